@@ -19,6 +19,8 @@
 // The commands only connect the parts and print for the user. The algorithms are in sgd/.
 
 #include <functional>
+#include <future>
+#include <stop_token>
 
 #include "daemon/options/options.hpp"
 
@@ -52,11 +54,15 @@ int run_keygen(const Options& options);
 
 using CoordinatorHandler = std::function<void(const std::string& name)>;
 
-/// Prints the progress of a run until it ends, as `hogwild watch` does. `nodes` are the HTTP
-/// addresses of nodes that this program started with `options`. Trusts their --http-cert. Returns
-/// the exit code. Calls `on_coordinator` with the name of each coordinator that it announces.
-int watch_local_nodes(Options options, std::vector<HostPort> nodes,
-                      CoordinatorHandler on_coordinator = {});
+/// Starts a thread that prints the progress of a run, as `hogwild watch` does. `nodes` are the HTTP
+/// addresses of nodes that this program started with `options`. Trusts their --http-cert. Calls
+/// `on_coordinator` with the name of each coordinator that it announces.
+///
+/// The future has the exit code for the result that was printed. It is nullopt if the nodes went
+/// first, or `stop` was requested. The last events of a node that has exited are still printed.
+[[nodiscard]] std::future<std::optional<int>> watch_own_nodes(
+    Options options, std::vector<HostPort> nodes, std::stop_token stop,
+    CoordinatorHandler on_coordinator = {});
 
 /// The hint appended to a client command's error if no node is listening at the address.
 inline constexpr const char* kNoNodeHint =

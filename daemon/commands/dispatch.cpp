@@ -151,7 +151,6 @@ int run_command_line(int count, char** arguments) {
   }
   use_json_errors = options->log.format == LogFormat::kJson;
   const int code = run(*options);
-  if (code == kDiverged) return kFailed;
   // These commands deliver their results elsewhere, so a failure of stdout is not an error.
   const bool prints_result =
       (options->command & (kNodeCommand | kTrainCommand | kServeCommand)) == 0;

@@ -1,17 +1,14 @@
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <malloc.h>
-#include <poll.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
+#include <atomic>
 #include <chrono>
-#include <cmath>
 #include <csignal>
 #include <cstdio>
-#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -42,101 +39,21 @@ using std::chrono::seconds;
 
 /// How long the nodes may take to exit after SIGTERM, before they are killed.
 constexpr seconds kShutdownTimeout{15};
-/// How long the watcher may take to print the result after all nodes have exited.
-constexpr seconds kResultTimeout{5};
 
-// ── Processes ──
+/// Creates a value that this process shares with the children that it forks afterwards.
+template <typename T>
+std::shared_ptr<T> share_with_children() {
+  void* memory =
+      ::mmap(nullptr, sizeof(T), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  if (memory == MAP_FAILED) throw std::bad_alloc();
+  return {new (memory) T(), [](T* value) { ::munmap(value, sizeof(T)); }};
+}
 
-/// Starts and reaps child processes, which never outlive this process. Blocks SIGCHLD and the
-/// termination signals, so that wait() can receive them synchronously.
-class ChildProcesses {
- public:
-  struct ChildExit {
-    pid_t pid;
-    int exit_code;  ///< As in a shell: 128 + N if killed by signal N.
-  };
-
-  ChildProcesses() = default;
-  ChildProcesses(const ChildProcesses&) = delete;
-  ChildProcesses& operator=(const ChildProcesses&) = delete;
-
-  /// Must be called before start(). Until then, a termination signal ends this process at once.
-  void block_signals() {
-    ::sigemptyset(&blocked_signals_);
-    for (const int signal : {SIGCHLD, SIGINT, SIGTERM, SIGHUP})
-      ::sigaddset(&blocked_signals_, signal);
-    ::sigprocmask(SIG_BLOCK, &blocked_signals_, &previous_mask_);
-  }
-
-  /// Forks a child that runs `work` and exits with its result. Returns the pid, or -1 on failure.
-  pid_t start(const std::function<int()>& work) {
-    const pid_t pid = start_child([&] {
-      ::sigprocmask(SIG_SETMASK, &previous_mask_, nullptr);
-      return work();
-    });
-    if (pid > 0) running_.push_back(pid);
-    return pid;
-  }
-
-  /// Waits for the next child to exit. Returns nullopt if a termination signal arrives or `timeout`
-  /// expires.
-  std::optional<ChildExit> wait(std::optional<seconds> timeout = {}) {
-    for (;;) {
-      int status = 0;
-      const pid_t pid = ::waitpid(-1, &status, WNOHANG);
-      if (pid > 0) {
-        if (std::erase(running_, pid) == 0) continue;  // Inherited across exec, as from <(zcat …).
-        return ChildExit{pid, WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status)};
-      }
-      const timespec time{timeout.value_or(seconds(3600)).count(), 0};
-      const int signal = ::sigtimedwait(&blocked_signals_, nullptr, &time);
-      if (signal > 0 && signal != SIGCHLD) signal_ = signal;
-      if (signal_ != 0 || (timeout && signal < 0 && errno == EAGAIN)) return std::nullopt;
-    }
-  }
-
-  /// Sends SIGTERM to all children, so that nodes leave cleanly. Kills those that take too long.
-  /// Returns the exit codes of the others.
-  std::vector<int> stop() {
-    std::vector<int> exit_codes;
-    for (const pid_t pid : running_) ::kill(pid, SIGTERM);
-    signal_ = 0;
-    const auto deadline = std::chrono::steady_clock::now() + kShutdownTimeout;
-    while (!running_.empty() && std::chrono::steady_clock::now() < deadline) {
-      const auto exited = wait(seconds(1));
-      if (exited) exit_codes.push_back(exited->exit_code);
-      if (!exited && signal_ != 0) break;  // A second Ctrl-C.
-    }
-    for (const pid_t pid : running_) ::kill(pid, SIGKILL);
-    while (!running_.empty() && ::waitpid(running_.back(), nullptr, 0) > 0) running_.pop_back();
-    return exit_codes;
-  }
-
-  /// Returns true if a termination signal has arrived. Does not block.
-  [[nodiscard]] bool is_stop_requested() {
-    sigset_t stop_signals = blocked_signals_;
-    ::sigdelset(&stop_signals, SIGCHLD);
-    const timespec no_wait{};
-    if (const int signal = ::sigtimedwait(&stop_signals, nullptr, &no_wait); signal > 0)
-      signal_ = signal;
-    return signal_ != 0;
-  }
-  [[nodiscard]] int signal() const { return signal_; }
-
- private:
-  sigset_t blocked_signals_{};
-  sigset_t previous_mask_{};
-  std::vector<pid_t> running_;
-  int signal_ = 0;  ///< The termination signal received, or 0.
-};
-
-// ── The cluster ──
-
-/// The ports that a node listens on. The node sends them to this process through a pipe.
-struct ListenPorts {
-  unsigned node = 0;
-  std::uint16_t gossip = 0;
-  std::uint16_t http = 0;
+/// The facts that a node tells the process that has forked it.
+struct NodeFacts {
+  std::atomic<std::uint16_t> http_port;
+  std::atomic<std::uint16_t> gossip_port;  ///< Set last, when the node has started.
+  std::atomic<bool> has_result;            ///< Set when the node exits.
 };
 
 std::string format_node_name(std::size_t index) { return fmt::format("node-{}", index + 1); }
@@ -159,7 +76,7 @@ void suggest_command(std::string_view label, std::string_view start, std::string
            end);
 }
 
-/// Implements `hogwild local` and `demo`: loads the data once, forks the nodes and a watcher that
+/// Implements `hogwild local` and `demo`: loads the data once, forks the nodes,
 /// prints their progress, and waits for them to exit.
 class LocalCluster {
  public:
@@ -187,19 +104,25 @@ class LocalCluster {
     }
     std::fflush(stdout);
     if (const auto loaded = load_rows(); !loaded)
-      return finish(report_error("local", loaded.error().message, loaded.error().exit_code));
-    children_.block_signals();
-    if (const int code = start_nodes(); code != kDone) return finish(code);
-    print_nodes();
-    if (options_.log.level > 0) print_suggestions();
-    watcher_ = children_.start([this] { return watch(); });
-    return supervise();
+      return report_error("local", loaded.error().message, loaded.error().exit_code);
+    const int start_code = start_nodes();
+    if (start_code == kDone && signal_ == 0) {
+      print_nodes();
+      if (options_.log.level > 0) print_suggestions();
+      start_watcher();
+      while (signal_ == 0 && is_any_running()) wait(seconds(1));
+    }
+    const int signal = stop_nodes();
+    return start_code == kDone ? conclude(signal) : start_code;
   }
 
  private:
   struct NodeProcess {
     pid_t pid = 0;
-    ListenPorts ports{};
+    std::optional<int> exit_code;  ///< As in a shell: 128 + N if killed by signal N.
+    std::shared_ptr<NodeFacts> facts = share_with_children<NodeFacts>();
+
+    [[nodiscard]] bool is_running() const { return pid > 0 && !exit_code; }
   };
 
   /// Locks the output directory for this run. If another run holds the lock, appends a number to
@@ -297,37 +220,30 @@ class LocalCluster {
 
   /// Starts the first node, then all the others, which join through it. Returns an exit code.
   int start_nodes() {
-    for (const auto& [first, last] :
-         {std::pair<std::size_t, std::size_t>(0, 1), {1, nodes_.size()}}) {
-      int pipe[2];
-      if (::pipe(pipe) != 0) return report_error("local", "cannot create a pipe", kFailed);
-      for (std::size_t i = first; i < last; ++i) {
-        nodes_[i].pid = children_.start([&, i] {
-          ::close(pipe[0]);
-          return run_node(make_node_options(i, pipe[1]), &inputs_);
-        });
-        if (nodes_[i].pid < 0)
-          return report_error("local", "cannot start another process; use fewer nodes", kFailed);
-      }
-      ::close(pipe[1]);  // The reader gets EOF once every node has written or exited.
-      for (pollfd readable{pipe[0], POLLIN, 0};;) {
-        if (::poll(&readable, 1, 100) == 0) {  // A node may be loading a large checkpoint.
-          if (children_.is_stop_requested()) return kFailed;
-          continue;
+    // From here on, wait() receives these signals.
+    sigset_t previous_mask;
+    ::sigemptyset(&signals_);
+    for (const int signal : {SIGCHLD, SIGINT, SIGTERM, SIGHUP}) ::sigaddset(&signals_, signal);
+    ::sigprocmask(SIG_BLOCK, &signals_, &previous_mask);
+    for (std::size_t i = 0; i < nodes_.size() && signal_ == 0; ++i) {
+      nodes_[i].pid = start_child([&] {
+        ::sigprocmask(SIG_SETMASK, &previous_mask, nullptr);
+        return run_node(make_node_options(i), &inputs_);
+      });
+      if (nodes_[i].pid < 0)
+        return report_error("local", "cannot start another process; use fewer nodes", kFailed);
+      if (i > 0 && i + 1 < nodes_.size()) continue;
+      for (const NodeProcess& node : std::span(nodes_).first(i + 1)) {
+        while (node.facts->gossip_port == 0 && signal_ == 0) {
+          if (node.exit_code) return *node.exit_code;  // It has printed why.
+          wait(std::chrono::milliseconds(1));
         }
-        ListenPorts ports;
-        if (::read(pipe[0], &ports, sizeof ports) != sizeof ports) break;
-        nodes_[ports.node].ports = ports;
       }
-      ::close(pipe[0]);
-      if (nodes_[0].ports.gossip != 0) continue;
-      const auto exited = children_.wait();  // The first node failed, and printed why.
-      return exited ? exited->exit_code : kFailed;
     }
     return kDone;
   }
 
-  [[nodiscard]] Options make_node_options(std::size_t index, int pipe) const {
+  [[nodiscard]] Options make_node_options(std::size_t index) const {
     Options node = options_;
     node.name = format_node_name(index);
     node.out = options_.out / node.name;
@@ -338,20 +254,22 @@ class LocalCluster {
     const unsigned first = options_.first_port;
     node.gossip.port = static_cast<std::uint16_t>(first == 0 ? 0 : first + 2 * index);
     node.http.port = static_cast<std::uint16_t>(first == 0 ? 0 : first + 2 * index + 1);
-    if (index > 0) node.join = {{"127.0.0.1", nodes_[0].ports.gossip}};
+    if (index > 0) node.join = {{"127.0.0.1", nodes_[0].facts->gossip_port.load()}};
     // The first node is already listening, but it competes for the CPUs with all starting nodes.
     node.join_warning_delay = seconds(30);
-    node.on_start = [=](const NodeOptions& started) {
-      const ListenPorts ports{static_cast<unsigned>(index), started.gossip.port, started.http.port};
-      static_cast<void>(!::write(pipe, &ports, sizeof ports));
-      ::close(pipe);
+    const auto facts = nodes_[index].facts;
+    node.on_start = [facts](const NodeOptions& started) {
+      facts->http_port = started.http.port;
+      facts->gossip_port = started.gossip.port;
     };
+    node.on_end = [facts](const auto& status) { facts->has_result = status.result.has_value(); };
+    node.should_leave = [this] { return is_stopping_->load(); };
     return node;
   }
 
   [[nodiscard]] std::string format_url(const NodeProcess& node) const {
     return fmt::format("{}://127.0.0.1:{}", options_.http_cert.empty() ? "http" : "https",
-                       node.ports.http);
+                       node.facts->http_port.load());
   }
 
   /// Lists the nodes. At log level 0 and on one screen, one address is enough to reach the run.
@@ -382,9 +300,9 @@ class LocalCluster {
     shared.learn.settings.is_split = false;
     if (!shared.key_file.empty()) shared.key_file = std::filesystem::absolute(shared.key_file);
     const auto suggest_join = [&] {
-      suggest_command(
-          "Add a node:", shell_quote(error ? "hogwild" : program.string()),
-          format_join_arguments(shared, fmt::format("127.0.0.1:{}", survivor.ports.gossip)));
+      suggest_command("Add a node:", shell_quote(error ? "hogwild" : program.string()),
+                      format_join_arguments(
+                          shared, fmt::format("127.0.0.1:{}", survivor.facts->gossip_port.load())));
     };
     if (!options_.rate) return suggest_join();
     // With a rate limit, the run is slow enough for the user to interact with it.
@@ -409,98 +327,83 @@ class LocalCluster {
     }
   }
 
-  [[nodiscard]] int watch() const {
+  void start_watcher() {
     std::vector<HostPort> endpoints;
-    for (const NodeProcess& node : nodes_) {
-      if (node.ports.http != 0) endpoints.push_back({"127.0.0.1", node.ports.http});
-    }
-    return watch_local_nodes(options_, endpoints,
-                             [this](const std::string& name) { suggest_election(name); });
+    for (const NodeProcess& node : nodes_)
+      endpoints.push_back({"127.0.0.1", node.facts->http_port});
+    watcher_ = watch_own_nodes(options_, endpoints, stop_watcher_.get_token(),
+                               [this](const std::string& name) { suggest_election(name); });
   }
 
   // ── Shutdown ──
 
-  /// Waits until all children have exited or a termination signal arrives. Returns the exit code.
-  int supervise() {
-    int watcher_exit_code = -1;
-    int failure = kDone;             // The exit code of the first node that failed.
-    std::optional<int> result_code;  // The exit code of a node that has written a model.
-    for (std::size_t remaining = nodes_.size(); remaining > 0 || watcher_exit_code < 0;) {
-      std::fflush(stdout);
-      const auto exited =
-          children_.wait(remaining > 0 ? std::nullopt : std::optional(kResultTimeout));
-      if (!exited) break;
-      if (exited->pid == watcher_) {
-        watcher_exit_code = exited->exit_code;
-        if (has_run_result(watcher_exit_code) && options_.on_finish == OnFinish::kServe &&
-            remaining > 0) {
-          print_to(stdout, "Serving the result; Ctrl-C ends it\n");
-        }
-        continue;
-      }
-      --remaining;
-      const auto node = std::ranges::find(nodes_, exited->pid, &NodeProcess::pid);
-      if (has_written_model(static_cast<std::size_t>(node - nodes_.begin()))) {
-        if (result_code != kDone) result_code = exited->exit_code;
-        continue;
-      }
-      if (failure == kDone) failure = exited->exit_code;
+  [[nodiscard]] bool is_any_running() const {
+    return std::ranges::any_of(nodes_, &NodeProcess::is_running);
+  }
+
+  /// Waits up to `timeout` for a termination signal or the exit of a node, and records either.
+  void wait(std::chrono::nanoseconds timeout) {
+    std::fflush(stdout);
+    const timespec time{timeout / seconds(1), (timeout % seconds(1)).count()};
+    const int signal = ::sigtimedwait(&signals_, nullptr, &time);
+    if (signal > 0 && signal != SIGCHLD) signal_ = signal;
+    for (std::size_t i = 0; i < nodes_.size() && signal == SIGCHLD; ++i) {
+      NodeProcess& node = nodes_[i];
+      int status = 0;
+      if (!node.is_running() || ::waitpid(node.pid, &status, WNOHANG) <= 0) continue;
+      node.exit_code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+      if (node.facts->has_result || *is_stopping_ || !watcher_.valid()) continue;
       // The watcher reports a killed node when the others notice it.
-      if (watcher_exit_code < 0 && exited->exit_code > 128 && options_.log.level > 0) continue;
-      print_to(stdout, "node-{} ended without a result, exit code {}\n", node - nodes_.begin() + 1,
-               exited->exit_code);
+      if (node.exit_code > 128 && options_.log.level > 0 && is_any_running()) continue;
+      print_to(stdout, "node-{} ended without a result, exit code {}\n", i + 1, *node.exit_code);
     }
-    has_printed_result_ = has_run_result(watcher_exit_code);
-    // The watcher decides if no node can: they still serve, were killed, or left the run to others.
-    const bool were_killed = result_code > 128 && watcher_exit_code == kDone;
-    const bool could_not_write = !result_code && failure == kFailed;
-    if (has_printed_result_ &&
-        (children_.signal() != 0 || were_killed || (!result_code && !could_not_write))) {
-      return finish(watcher_exit_code);
-    }
-    return finish(result_code.value_or(failure));
   }
 
-  [[nodiscard]] bool has_written_model(std::size_t node) const {
-    std::error_code error;
-    return last_write_time(options_.out / format_node_name(node) / "model.bin", error) >=
-           started_at_;
-  }
-
-  /// Stops all children. Returns `code`, or 128 + N if signal N arrived. As for a single node,
-  /// SIGTERM after the end of the run is not a failure.
-  int finish(int code) {
-    const int signal = children_.signal();
+  /// Makes the remaining nodes leave, and kills them after a timeout or a second signal. Returns
+  /// the termination signal that had arrived before, or 0.
+  int stop_nodes() {
+    stop_watcher_.request_stop();
+    const int signal = std::exchange(signal_, 0);
     if (signal != 0) {
-      print_to(stdout, "\n{}: stopping the nodes of this run\n",
+      print_to(stdout, "\n{}: stopping the nodes; an unfinished run saves the model so far\n",
                signal == SIGINT   ? "Interrupted"
                : signal == SIGHUP ? "Hung up"
                                   : "Terminated");
-      std::fflush(stdout);
     }
-    // Nodes that could not write their files keep serving the model, and fail only now.
-    const std::vector<int> exit_codes = children_.stop();
-    if (code == kDone && std::ranges::count(exit_codes, kFailed) > 0 &&
-        std::ranges::count(exit_codes, kDone) == 0 && signal != 0) {
-      code = kFailed;
+    // Signals arrive one by one. Without the flag, the first node could hand the run over to a node
+    // that has not got its signal yet, and so write no model.
+    *is_stopping_ = true;
+    for (const int request : {SIGTERM, SIGKILL}) {
+      for (const NodeProcess& node : nodes_) {
+        if (node.is_running()) ::kill(node.pid, request);
+      }
+      const auto deadline = std::chrono::steady_clock::now() + kShutdownTimeout;
+      while (is_any_running() && std::exchange(signal_, 0) == 0 &&
+             std::chrono::steady_clock::now() < deadline)
+        wait(seconds(1));
     }
-    if (!has_printed_result_) print_written_result(/*is_interrupted=*/signal != 0);
-    return signal == 0 || (signal == SIGTERM && has_printed_result_) ? code : 128 + signal;
+    return signal;
   }
 
-  /// Prints the report of a node that has written a model, for a result that the watcher missed.
-  void print_written_result(bool is_interrupted) const {
-    for (std::size_t index = 0; index < nodes_.size(); ++index) {
-      if (!has_written_model(index)) continue;
+  /// Prints a result that the watcher has missed. Returns the exit code of the most successful
+  /// node, or 128 + `signal`. As for a single node, SIGTERM after the end of the run is not a
+  /// failure.
+  int conclude(int signal) {
+    const std::optional<int> watched_code = watcher_.valid() ? watcher_.get() : std::nullopt;
+    const auto best = std::ranges::min_element(nodes_, {}, [](const NodeProcess& node) {
+      return std::pair(!node.facts->has_result, node.exit_code);
+    });
+    const bool has_result = best->facts->has_result;
+    if (has_result && !watched_code) {
       Options report;
-      report.out = options_.out / format_node_name(index);
-      if (is_interrupted) print_to(stdout, "The nodes have written the model so far:\n");
+      report.out = options_.out / format_node_name(static_cast<std::size_t>(best - nodes_.begin()));
       static_cast<void>(run_report(report));
-      return;
     }
+    if (signal != 0 && (signal != SIGTERM || !has_result)) return 128 + signal;
+    // Nodes that were killed while they served have no say.
+    return !has_result && watched_code ? *watched_code : best->exit_code.value_or(kFailed);
   }
 
-  std::filesystem::file_time_type started_at_ = std::filesystem::file_time_type::clock::now();
   Options options_;
   JobInputs inputs_;
   std::optional<DirectoryLock> out_lock_;
@@ -508,9 +411,11 @@ class LocalCluster {
   bool is_text_input_;  ///< True if the model classifies lines of text.
   std::vector<NodeProcess> nodes_;
   unsigned cpus_ = 0;  ///< The CPUs to divide among the nodes; 0 if --threads was given.
-  ChildProcesses children_;
-  pid_t watcher_ = 0;
-  bool has_printed_result_ = false;
+  sigset_t signals_{};
+  int signal_ = 0;  ///< The termination signal that has arrived, or 0.
+  std::shared_ptr<std::atomic<bool>> is_stopping_ = share_with_children<std::atomic<bool>>();
+  std::stop_source stop_watcher_;
+  std::future<std::optional<int>> watcher_;
 };
 
 }  // namespace

@@ -1,17 +1,12 @@
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <malloc.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#include <chrono>
-#include <csignal>
 #include <exception>
 #include <expected>
 #include <filesystem>
 #include <optional>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "daemon/commands/commands.hpp"
@@ -27,8 +22,6 @@
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/os/process.hpp"
-#include "sgd/data/data_source.hpp"
-#include "sgd/data/io/input_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -59,67 +52,39 @@ std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOpt
   return checkpoint;
 }
 
-/// Shows a node's progress on a terminal by running `hogwild watch` in a child process. Does
+/// Shows a node's progress on a terminal by running `hogwild watch` on a thread. Does
 /// nothing if the output is a pipe or a file, which get the plain log.
 class TerminalView {
  public:
   /// Modifies `options` so that the node passes its port to the view, and does not log what the
-  /// view prints. REQUIRES: the process is single-threaded, because this forks.
+  /// view prints.
   explicit TerminalView(Options& options) {
     const LogOptions& log = options.log;
     if (log.is_watched || !log.file.empty() || options.explicit_options.contains("log-format"))
       return;
     if (!terminal_size(STDOUT_FILENO) || !terminal_size(STDERR_FILENO)) return;
     const pid_t foreground = ::tcgetpgrp(STDOUT_FILENO);
-    if (foreground > 0 && foreground != ::getpgrp()) {  // A background job must not draw.
-      options.log.is_watched = true;
-      options.on_start = [](const NodeOptions& started) {
-        print_addresses(started);
-        print_to(stdout, "To follow the run: hogwild watch\n");
-      };
-      return;
-    }
-    int port[2];
-    if (::pipe2(port, O_CLOEXEC) != 0) return;
-    watcher_ = start_child([&options, &port]() -> int {
-      ::close(port[1]);
-      HostPort node{options.http.is_any_address() ? "127.0.0.1" : options.http.host};
-      if (::read(port[0], &node.port, sizeof node.port) != sizeof node.port) return kFailed;
-      const int exit_code = watch_local_nodes(options, {node});
-      if (has_run_result(exit_code) && options.on_finish == OnFinish::kServe) {
-        print_to(stdout, "Serving the result; Ctrl-C ends it\n");
-      }
-      return exit_code;
-    });
-    ::close(port[0]);
-    options.log.is_watched = options.log.has_viewer = watcher_ > 0;
-    options.on_start = [this, pipe = port[1]](const NodeOptions& started) {
-      name_ = started.name;
-      directory_ = started.out;
+    options.log.is_watched = true;
+    options.log.has_viewer = foreground <= 0 || foreground == ::getpgrp();
+    options.on_end = [this](const http::NodeStatus& status) { last_status_ = status; };
+    options.on_start = [this, &options](const NodeOptions& started) {
       print_addresses(started);
-      std::fflush(stdout);
-      static_cast<void>(!::write(pipe, &started.http.port, sizeof started.http.port));
-      ::close(pipe);
+      // A background job must not draw.
+      if (!options.log.has_viewer) return print_to(stdout, "To follow the run: hogwild watch\n");
+      if (started.mode != NodeMode::kIdle) directory_ = started.out;
+      HostPort node = started.http;
+      if (node.is_any_address()) node.host = "127.0.0.1";
+      watcher_ = watch_own_nodes(options, {node}, stop_.get_token());
     };
   }
-  /// Waits up to two seconds for the view to print the result, then stops it. If the node was
-  /// interrupted before the run ended, prints where its files are.
-  void finish(int exit_code) const {
-    if (watcher_ <= 0) return;
-    std::error_code error;
-    const bool has_result = last_write_time(directory_ / "model.bin", error) >= started_at_;
-    for (int remaining = exit_code == kDone || has_result ? 200 : 0; remaining > 0; --remaining) {
-      if (::waitpid(watcher_, nullptr, WNOHANG) != 0) return;
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
-    ::kill(watcher_, SIGTERM);
-    ::waitpid(watcher_, nullptr, 0);
-    redraw_line(stdout);  // Erase the live line.
-    if (exit_code != kInterrupted && exit_code != kTerminated) return;
-    if (last_write_time(directory_ / "report.html", error) < started_at_) return;  // No run began.
-    print_prose(stdout, fmt::format("{} left before the run was over; {}", name_,
-                                    has_result ? "it has written the model so far"
-                                               : "any other nodes continue"));
+  /// Prints how the node has ended, unless the watcher has done so. REQUIRES: its ports are closed.
+  void finish(int exit_code) {
+    stop_.request_stop();
+    if (!watcher_.valid() || watcher_.get()) return;
+    if (last_status_.result) return print_summary(stdout, last_status_.summary);
+    if (is_failure(exit_code) || !last_status_.run.id || directory_.empty()) return;
+    print_prose(stdout,
+                last_status_.node.name + " left before the run was over; any other nodes continue");
     print_to(stdout, "files     {}\n", directory_.string());
   }
 
@@ -146,9 +111,9 @@ class TerminalView {
             kDefaultGossipPort));
   }
 
-  std::filesystem::file_time_type started_at_ = std::filesystem::file_time_type::clock::now();
-  pid_t watcher_ = 0;
-  std::string name_;
+  std::stop_source stop_;
+  std::future<std::optional<int>> watcher_;
+  http::NodeStatus last_status_;
   std::filesystem::path directory_;
 };
 
@@ -170,6 +135,8 @@ int run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
   try {
     node = std::make_unique<Node>(options, std::move(keys), std::move(*checkpoint), log,
                                   std::move(inputs));
+  } catch (const std::invalid_argument& error) {
+    return report_error("node", error.what(), kUsage);
   } catch (const std::exception& error) {
     log.drain();
     return report_error("node", error.what(), kFailed);

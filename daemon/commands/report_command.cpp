@@ -3,7 +3,6 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/json.hpp>
 #include <chrono>
-#include <random>
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/log/console.hpp"
@@ -12,7 +11,6 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
-#include "daemon/report/html_report.hpp"
 #include "daemon/report/result_text.hpp"
 #include "daemon/report/run_files.hpp"
 #include "http/client/uploader.hpp"
@@ -33,21 +31,20 @@ void print_report(const NodeReport& report, const std::filesystem::path& directo
 }
 
 int upload(NodeReport& report, const Options& options) {
-  auto destination =
-      http::make_upload_options(options.upload, options.ca_file, std::random_device{}());
-  if (!destination) return report_error("report", destination.error(), kFailed);
-  destination->unreachable_timeout = std::chrono::seconds(10);  // Fail fast: the user can retry.
   report.upload = {options.upload, {}};
-  auto [files, bytes] = plan_upload(options.out, options.upload_model, report);
+  auto plan = plan_upload(options, report);
+  if (!plan) return report_error("report", plan.error(), kFailed);
+  auto& [destination, files, bytes] = *plan;
+  destination.unreachable_timeout = std::chrono::seconds(10);  // Fail fast: the user can retry.
   print_prose(
       stderr,
       fmt::format(
           "sending {} files of {} ({}) to {}{}", files.size(), options.out.string(),
           http::format_si(static_cast<double>(bytes), "B"), options.upload,
-          destination->proxy ? " through the proxy " + destination->proxy->server.text() : ""));
+          destination.proxy ? " through the proxy " + destination.proxy->server.text() : ""));
   boost::asio::io_context context;
   http::UploadOutcome outcome;
-  const http::Uploader uploader(context, kClocks, std::move(*destination), std::move(files),
+  const http::Uploader uploader(context, kClocks, std::move(destination), std::move(files),
                                 [&](http::UploadOutcome ended) { outcome = std::move(ended); });
   context.run();
   for (const auto& [name, link] : outcome.links) print_to(stdout, "{}  {}\n", name, link);
@@ -55,9 +52,7 @@ int upload(NodeReport& report, const Options& options) {
     print_prose(stderr, fmt::format("hogwild report: {} was not sent: {}", name, reason));
   }
   record_upload(outcome, report);
-  auto written = write_file(options.out / "report.html",
-                            render_html_report(report, list_run_files(options.out)));
-  if (written) written = write_file(options.out / "report.json", http::format_json(report) + '\n');
+  const auto written = write_reports(options.out, report);
   if (!written) return report_error("report", written.error(), kFailed);
   return outcome.errors.empty() ? kDone : kFailed;
 }

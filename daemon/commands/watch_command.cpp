@@ -85,43 +85,52 @@ std::string format_live_line(const http::NodeStatus& status,
 /// each event once, whichever node reports it.
 class RunWatcher {
  public:
-  RunWatcher(const Options& options, std::vector<HostPort> nodes,
+  RunWatcher(const Options& options, std::vector<HostPort> nodes, std::stop_token stop = {},
              CoordinatorHandler on_coordinator = {})
-      : options_(options), nodes_(std::move(nodes)), on_coordinator_(std::move(on_coordinator)) {
+      : options_(options),
+        nodes_(std::move(nodes)),
+        stop_(std::move(stop)),
+        on_coordinator_(std::move(on_coordinator)) {
     if (nodes_.empty()) nodes_.push_back(find_local_node());
   }
 
-  int run() {
+  /// Returns the exit code for the result that it has printed, or the reason why there is none.
+  std::expected<int, std::string> run() {
     for (auto last_response = Clock::now();;) {
       bool is_any_node_up = false;
       std::string reason;
-      for (std::size_t i = 0; i < nodes_.size(); ++i) {  // follow() may append to nodes_.
+      // follow() may append to nodes_.
+      for (std::size_t i = 0; i < nodes_.size() && !stop_.stop_requested(); ++i) {
         has_responded_ = false;
         const http::FetchError failure = follow(HostPort(nodes_[i]));
         if (end_) {
           follow_upload();
-          return print_result();
+          return print_result(nodes_[i]);
         }
         if (has_responded_) last_response = Clock::now();
         is_any_node_up = is_any_node_up || has_responded_ || !failure.is_node_down;
         reason = failure.message;
       }
       const bool is_lost = !is_any_node_up || Clock::now() - last_response > kUnreachableTimeout;
-      if (!live_.empty() && is_lost) print_to(stdout, "\n");
-      if (members_.empty()) {
-        const bool needs_hint = !is_any_node_up && options_.command == kWatchCommand;
-        return report_error("watch", reason + (needs_hint ? kNoNodeHint : ""), kFailed);
-      }
-      if (is_lost) {
-        return report_error("watch", "no node of the run can be reached any more: " + reason,
-                            kFailed);
-      }
+      if (!live_.empty() && is_lost) redraw_line(stdout);
+      if (members_.empty() && !owns_nodes())
+        return std::unexpected(reason + (is_any_node_up ? "" : kNoNodeHint));
+      if (is_lost) return std::unexpected("no node of the run can be reached any more: " + reason);
       std::this_thread::sleep_for(std::chrono::milliseconds(200));
     }
   }
 
  private:
   using Clock = std::chrono::steady_clock;
+
+  /// Returns true if this program has started the nodes. It then follows no others.
+  [[nodiscard]] bool owns_nodes() const { return options_.command != kWatchCommand; }
+
+  [[nodiscard]] bool passes_check(const HostPort& node, const char* target) const {
+    const auto response =
+        http::fetch(make_request(node, target), {.request_timeout = kEventTimeout});
+    return response && response->status == 200;
+  }
 
   /// Returns the size of the terminal if a live line takes the place of the table of evaluations.
   /// From log level 2 on, log lines scroll through the terminal instead.
@@ -151,6 +160,8 @@ class RunWatcher {
     http::EventReader events;
     const auto handle = [&](std::string_view type, std::string_view data) {
       const json::value event = http::parse_json(data);
+      // The stream of a node that has exited is read to its end.
+      if (!end_ && stop_.stop_requested() && passes_check(node, "/livez")) has_ended_ = true;
       if (event.is_null() || has_ended_) return;
       const auto size = find_live_terminal();
       if (size) redraw_line(stdout);
@@ -165,7 +176,7 @@ class RunWatcher {
       if (type == "evaluation" && std::exchange(is_waiting_, false)) live_ = "training";
       handle_event(node, type, event);
       if (size && !has_ended_) print_to(stdout, "{:.{}}", live_, size->columns - 1);
-      if (std::fflush(stdout) != 0) exit_on_broken_pipe();
+      if (std::fflush(stdout) != 0 && !owns_nodes()) exit_on_broken_pipe();
     };
     auto request = make_request(node, "/v1/events");
     request.accept = "text/event-stream";
@@ -180,7 +191,7 @@ class RunWatcher {
 
   /// Moves to the node that uploads, if the outcome of its upload is not known yet.
   void follow_upload() {
-    if (!awaited_uploader_) return;
+    if (!awaited_uploader_ || options_.command == kNodeCommand) return;
     const http::MemberStatus uploader = members_[*awaited_uploader_];
     has_ended_ = false;
     if (const auto address = reachable_http_address(uploader)) follow(*address);
@@ -192,7 +203,7 @@ class RunWatcher {
 
   /// Prints the summary, and above it the evaluations if their upload failed. Returns the exit
   /// code.
-  int print_result() {
+  int print_result(const HostPort& node) {
     const bool is_live = find_live_terminal().has_value();
     if (is_live) redraw_line(stdout);
     http::Summary& summary = end_->status.summary;
@@ -207,9 +218,12 @@ class RunWatcher {
       print_prose(stdout, fmt::to_string(fmt::join(end_->report.details, "\n")));
     print_to(stdout, "\n");
     print_summary(stdout, summary);
+    if (options_.on_finish == OnFinish::kServe && passes_check(node, "/readyz"))
+      print_to(stdout, "Serving the result; Ctrl-C ends it\n");
+    std::fflush(stdout);
     const auto& result = end_->status.result;
     if (!result || result->outcome != "incomplete") return kDone;
-    return result->diverged ? kDiverged : kIncomplete;
+    return result->diverged ? kFailed : kIncomplete;
   }
 
   /// Fetches the members and evaluations from before the event stream was opened.
@@ -289,7 +303,8 @@ class RunWatcher {
   void handle_member(const http::MemberStatus& member, bool should_announce) {
     const bool is_live = is_live_member(member);
     const auto address = reachable_http_address(member);
-    if (is_live && address && std::ranges::find(nodes_, *address) == nodes_.end()) {
+    if (!owns_nodes() && is_live && address &&
+        std::ranges::find(nodes_, *address) == nodes_.end()) {
       nodes_.push_back(*address);
     }
     const auto [known, is_new] = members_.try_emplace(member.id, member);
@@ -343,7 +358,8 @@ class RunWatcher {
 
   const Options& options_;
   const Clock::time_point started_ = Clock::now();
-  std::vector<HostPort> nodes_;                        ///< The endpoints to try, in order.
+  std::vector<HostPort> nodes_;  ///< The endpoints to try, in order.
+  std::stop_token stop_;
   std::map<std::string, http::MemberStatus> members_;  ///< The known members, by id.
   CoordinatorHandler on_coordinator_;
   std::string coordinator_id_;  ///< The id of the last coordinator that was announced.
@@ -364,13 +380,20 @@ class RunWatcher {
 
 }  // namespace
 
-int run_watch(const Options& options) { return RunWatcher(options, options.nodes).run(); }
+int run_watch(const Options& options) {
+  const auto code = RunWatcher(options, options.nodes).run();
+  return code ? *code : report_error("watch", code.error(), kFailed);
+}
 
-int watch_local_nodes(Options options, std::vector<HostPort> nodes,
-                      CoordinatorHandler on_coordinator) {
+std::future<std::optional<int>> watch_own_nodes(Options options, std::vector<HostPort> nodes,
+                                                std::stop_token stop,
+                                                CoordinatorHandler on_coordinator) {
   options.is_tls = !options.http_cert.empty();
   options.ca_file = options.http_cert;
-  return RunWatcher(options, std::move(nodes), std::move(on_coordinator)).run();
+  return std::async(std::launch::async, [=] {
+    const auto code = RunWatcher(options, nodes, stop, on_coordinator).run();
+    return code ? std::optional(*code) : std::nullopt;
+  });
 }
 
 }  // namespace hogwild::daemon

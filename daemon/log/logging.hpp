@@ -67,6 +67,10 @@ class Logging {
   /// Logs `event` with `fields` as a warning, which is printed at every log level. A terminal shows
   /// it in yellow.
   void warning(std::string_view event, std::initializer_list<LogField> fields = {}) {
+    warning(event, std::span(fields));
+  }
+  /// Logs `event` as a warning, with a list of fields that was built at run time.
+  void warning(std::string_view event, std::span<const LogField> fields) {
     log(*main_logger_, LogLevel::kMinimal, /*is_warning=*/true, event, fields);
   }
   /// Logs `event` with the field `key`=`text` to the console only, because the log files may be

@@ -195,11 +195,15 @@ void Node::handle(const sgd::command::LeaveTimedOut& command) {
 
 // ── Notices ──
 
-void Node::handle(const sgd::notice::JobInherited&) {
-  context_.log.warning(
-      "job_inherited",
-      {{"reason", "the node that stated the job is gone, so the others do the job without it"},
-       {"hint", "if only that node had the --test rows, start it again to get test metrics"}});
+void Node::handle(const sgd::notice::Warning& warning) {
+  auto values = warning.fields;  // LogField does not own its text.
+  std::vector<LogField> fields;
+  for (auto& [key, value] : values) {
+    if (const auto* peer = std::get_if<sgd::PeerId>(&value)) value = name_of(*peer);
+    const auto* text = std::get_if<std::string>(&value);
+    fields.push_back({key, text ? LogValue(*text) : LogValue(std::get<std::uint64_t>(value))});
+  }
+  context_.log.warning(warning.name, fields);
 }
 
 void Node::handle(const sgd::notice::RunEntered& notice) {
@@ -231,7 +235,7 @@ void Node::handle(const sgd::notice::RunEntered& notice) {
   timeline_.start();
   results_.on_run_entered();
   if (context_.options.mode == NodeMode::kIdle) return;
-  if (const auto limit = context_.run().rate_limit(); limit && !context_.options.rate) {
+  if (const auto limit = context_.run_status().rate_limit; limit && !context_.options.rate) {
     context_.log.event(LogLevel::kEvaluations, "rate_inherited",
                        {{"rate", *limit}, {"hint", "--rate gives this node a limit of its own"}});
   }
@@ -239,23 +243,9 @@ void Node::handle(const sgd::notice::RunEntered& notice) {
   loader_.exchange_rows();
 }
 
-void Node::handle(const sgd::notice::RunAbandoned& notice) {
-  context_.log.warning("run_given_up",
-                       {{"for", sgd::hex(notice.winner)},
-                        {"reason", "two runs of the same job met, and the other run continues"}});
-}
-
-void Node::handle(const sgd::notice::RunIgnored& notice) {
-  context_.log.warning("run_ignored",
-                       {{"run", sgd::hex(notice.run)},
-                        {"node", name_of(notice.peer)},
-                        {"reason", "that run has other data or settings; both runs continue"},
-                        {"hint", "give each job its own --cluster"}});
-}
-
 void Node::handle(const sgd::notice::DataMissing& notice) {
   const sgd::Run& run = context_.run();
-  if (run.joined() != nullptr && run.joined()->rows_missing() && run.wait()) {
+  if (context_.run_status().rows_missing && run.wait()) {
     return context_.log.warning(
         "data_missing", {{"reason", "the run is paused, and waits for " + run.wait()->text},
                          {"hint", "start that node again, or end the run with hogwild stop"}});
@@ -273,10 +263,6 @@ void Node::handle(const sgd::notice::DataMissing& notice) {
        {"hint", notice.run == 0
                     ? "start a member that has the data, with --train, --join and --expect"
                     : "start a member that has the data, with --train and --join"}});
-}
-
-void Node::handle(const sgd::notice::ShardLost& notice) {
-  context_.log.warning("shard_lost", {{"name", name_of(notice.peer)}, {"rows", notice.rows}});
 }
 
 void Node::handle(const sgd::notice::HistoryChanged&) {
@@ -307,27 +293,6 @@ void Node::handle(const sgd::notice::FellBehind& notice) {
   context_.log.event(LogLevel::kMembership, "fell_behind", {{"asking", name_of(notice.source)}});
 }
 
-void Node::handle(const sgd::notice::LeaderBypassed& notice) {
-  context_.log.warning("coordinator_skipped",
-                       {{"node", name_of(notice.leader)},
-                        {"reason",
-                         "the coordinator made no progress on evaluating or finishing; this "
-                         "node takes over"}});
-}
-
-void Node::handle(const sgd::notice::WorkLost& notice) {
-  context_.log.warning(
-      "work_lost", {{"lost", fmt::format("{} deltas that no node can retransmit", notice.deltas)},
-                    {"reason", "fell behind"}});
-}
-
-void Node::handle(const sgd::notice::DigestMismatch& notice) {
-  context_.log.warning(
-      "digest_mismatch",
-      {{"with", name_of(notice.peer)},
-       {"hint", "the same deltas gave different sums; this is a bug or a hardware fault"}});
-}
-
 void Node::handle(const sgd::notice::InvalidObject& notice) {
   if (Clock::now() < next_invalid_object_warning_at_) return;
   next_invalid_object_warning_at_ = Clock::now() + std::chrono::minutes(1);
@@ -335,14 +300,6 @@ void Node::handle(const sgd::notice::InvalidObject& notice) {
                        {{"kind", notice.kind},
                         {"from", name_of(notice.source)},
                         {"reason", "it is damaged, or exceeds a limit of the protocol"}});
-}
-
-void Node::handle(const sgd::notice::SumOverflowed& notice) {
-  context_.log.warning(
-      "overflow",
-      {{"reason",
-        fmt::format("the gradient sum of feature {} is too large; scale this feature down",
-                    notice.feature + 1)}});
 }
 
 void Node::handle(const sgd::notice::RoundCommitted& notice) {

@@ -26,6 +26,9 @@ using std::chrono::seconds;
 
 /// A host that was suspended for longer than this is assumed to have missed messages.
 constexpr seconds kMinSuspendTime{1};
+/// The time that `hogwild watch` has to move from another node to the uploader, however fast the
+/// upload is.
+constexpr seconds kWatcherHandoverTime{2};
 
 std::uint64_t random_uint64() {
   static std::random_device device;
@@ -49,7 +52,6 @@ Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> check
     : context_(std::move(options), log,
                membership::NodeId::from_words(random_uint64(), random_uint64())),
       loader_(context_, std::move(inputs)),
-      results_(context_, timeline_, [this] { backend_->publish_result(); }),
       backend_(std::make_unique<NodeBackend>(context_, transport_, seeds_, loader_, wait_monitor_,
                                              trainer_, checkpointer_, timeline_, results_)),
       suspended_time_(total_suspended_time()) {
@@ -112,6 +114,11 @@ void Node::init_name_and_directories() {
                            {{"reason", locked.error()}, {"hint", "give this node another --out"}});
       throw std::runtime_error("--out " + locked.error());
     }
+  }
+  for (const auto& path : {options.model, options.weights}) {
+    if (!path.empty() && is_run_file(path, options.out))
+      throw std::invalid_argument(path.string() +
+                                  ": each run replaces this file of --out; expected another name");
   }
   backend_->configure_access();
 }
@@ -199,6 +206,11 @@ void Node::log_start() {
 
 void Node::run_turn() {
   if (context_.is_closed) return;
+  if (!context_.is_leaving && context_.options.should_leave && context_.options.should_leave()) {
+    // The last handler may have queued a heartbeat that offers to take over from a leaving peer.
+    context_.outbox.datagrams.clear();
+    context_.leave(context_.leave_code(), "signal");
+  }
   const Instant now = Clock::now();
   const auto suspended = total_suspended_time();
   if (suspended - suspended_time_ > kMinSuspendTime) {
@@ -213,7 +225,9 @@ void Node::run_turn() {
   trainer_.step(now);
   drain_outbox();
   checkpointer_.save_if_run_changed();
-  check_shutdown(now);
+  if (context_.run().has_left() || context_.run().phase() == sgd::Phase::kDone)
+    context_.cancels_finish = true;
+  end_.resume();
   if (is_tick_due)
     backend_->publish_coordinator();  // This scans all members, so it is rate-limited.
   transport_.log_traffic(now);
@@ -284,36 +298,61 @@ void Node::handle_exit_signal(int signal) {
   context_.leave(signal == SIGINT ? kInterrupted : context_.leave_code(), "signal");
 }
 
-void Node::check_shutdown(Instant now) {
+Coroutine Node::run_to_end() {
+  using Stage = RunResults::Stage;
   const sgd::Run& run = context_.run();
-  if (run.phase() == sgd::Phase::kDone && (!context_.is_leaving || results_.is_uploading())) {
-    results_.step(now);
-    const bool keeps_serving = context_.options.on_finish == OnFinish::kServe;
-    if (results_.is_reported() && run.can_exit(now) && !keeps_serving &&
-        !results_.must_outlast_uploader(now))
-      context_.leave(kDone, "finished");
+  const auto has_left = [&] {
+    return context_.is_leaving && run.has_left() && context_.core->has_left(Clock::now());
+  };
+  const auto is_needed = [&](Instant now) {
+    return run.options().keeps_serving || !run.can_exit(now) || results_.must_outlast_uploader(now);
+  };
+  Instant earliest_exit{};
+
+  while (run.phase() != sgd::Phase::kDone && !has_left()) co_await kNextTurn;
+  if (run.phase() == sgd::Phase::kDone) {
+    // Export. The ExportModel command has started it.
+    while (results_.stage() != Stage::kExported) co_await kNextTurn;
+
+    // Report.
+    results_.write_report();
+    results_.log_outcome();
+
+    // Upload. Ctrl-C cancels it. SIGTERM does not, because a Kubernetes Job terminates all pods as
+    // soon as one has succeeded.
+    if (results_.start_upload()) {
+      backend_->publish_result();
+      if (context_.members().all().size() > 1) earliest_exit = Clock::now() + kWatcherHandoverTime;
+      while (results_.stage() == Stage::kUploading && context_.exit_code != kInterrupted)
+        co_await kNextTurn;
+    }
+    results_.complete();
+    backend_->publish_result();
+
+    // Linger.
+    while (!context_.is_leaving && is_needed(Clock::now())) co_await kNextTurn;
+    context_.leave(kDone, "finished");
+  } else {
+    results_.write_report();
   }
-  if (run.has_left() || run.phase() == sgd::Phase::kDone)
-    context_.cancels_finish.store(true, std::memory_order_relaxed);
-  if (context_.is_leaving && run.has_left() && !checkpointer_.flush_before_exit() &&
-      context_.core->has_left(now) && !results_.is_exporting() &&
-      !results_.is_upload_delaying_exit(now) && !backend_->is_page_awaiting_result(now)) {
-    shut_down();
-  }
+
+  // Leave. HTTP clients may still fetch the result.
+  while (!has_left() || checkpointer_.flush_before_exit()) co_await kNextTurn;
+  while (Clock::now() < earliest_exit || backend_->is_page_awaiting_result(Clock::now()))
+    co_await kNextTurn;
+  shut_down();
 }
 
 void Node::shut_down() {
-  if (context_.is_closed) return;
   context_.is_closed = true;
   trainer_.abort();
-  results_.close();
   context_.log.event(LogLevel::kMinimal, "left", {{"exit_code", context_.exit_code}});
   if (results_.writes_records()) {
     if (const auto finished = context_.log.finish_files(); !finished) {
       context_.log.warning("log_files_unfinished", {{"reason", finished.error()}});
     }
   }
-  results_.on_logs_closed();
+  if (context_.options.on_end) context_.options.on_end(backend_->status());
   signals_.cancel();
   transport_.close();
   backend_->close();

@@ -42,6 +42,7 @@
 #include "daemon/node/services/timeline_recorder.hpp"
 #include "daemon/node/services/trainer.hpp"
 #include "daemon/node/services/wait_monitor.hpp"
+#include "daemon/os/coroutine.hpp"
 #include "daemon/os/process.hpp"
 #include "sgd/job/stages/stepwise_evaluation.hpp"
 
@@ -59,7 +60,8 @@ class Node {
   /// `keys` encrypt the traffic between nodes; if empty, it is not encrypted. `checkpoint` is the
   /// saved run found in --state, if any. `log`
   /// must outlive the node.
-  /// Throws std::exception with a message for the user if the node cannot start.
+  /// Throws std::exception with a message for the user if the node cannot start; for a usage error,
+  /// that is std::invalid_argument.
   Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
        JobInputs inputs);
   ~Node();
@@ -87,8 +89,8 @@ class Node {
   void reload_files();
   void wait_for_signal(bool is_interrupted = false);
   void handle_exit_signal(int signal);
-  /// Advances the end of a finished run, and shuts down once the node has left the cluster.
-  void check_shutdown(Instant now);
+  /// Waits for the end of the run, or of this node's part in it, and takes all steps from there.
+  Coroutine run_to_end();
   void shut_down();
   void feed_watchdog();
 
@@ -109,21 +111,14 @@ class Node {
   void handle(const sgd::command::LeaveRefused& command);
   void handle(const sgd::command::LeaveOverflowed&);
   void handle(const sgd::command::LeaveTimedOut& command);
-  void handle(const sgd::notice::JobInherited&);
+  void handle(const sgd::notice::Warning& warning);
   void handle(const sgd::notice::RunEntered& notice);
-  void handle(const sgd::notice::RunAbandoned& notice);
-  void handle(const sgd::notice::RunIgnored& notice);
   void handle(const sgd::notice::DataMissing& notice);
-  void handle(const sgd::notice::ShardLost& notice);
   void handle(const sgd::notice::HistoryChanged&);
   void handle(const sgd::notice::StopOrdered& notice);
   void handle(const sgd::notice::StateConfirmed& notice);
   void handle(const sgd::notice::FellBehind& notice);
-  void handle(const sgd::notice::LeaderBypassed& notice);
-  void handle(const sgd::notice::WorkLost& notice);
-  void handle(const sgd::notice::DigestMismatch& notice);
   void handle(const sgd::notice::InvalidObject& notice);
-  void handle(const sgd::notice::SumOverflowed& notice);
   void handle(const sgd::notice::RoundCommitted& notice);
   void handle(const sgd::notice::CoordinatorChanged& notice);
   void handle(const sgd::notice::CoordinatorLost& notice);
@@ -149,13 +144,14 @@ class Node {
   Trainer trainer_{context_, transport_};
   Checkpointer checkpointer_{context_};
   TimelineRecorder timeline_{context_};
-  RunResults results_;
+  RunResults results_{context_, timeline_};
   std::unique_ptr<NodeBackend> backend_;
   // Signals
   /// It must be initialized before signals_ replaces the handler of SIGHUP.
   Terminal terminal_;
   boost::asio::signal_set signals_{context_.io, SIGTERM, SIGINT, SIGHUP};
   // Event loop
+  Coroutine end_ = run_to_end();
   boost::asio::steady_timer timer_{context_.io};
   std::optional<Instant> timer_deadline_;    ///< Empty while timer_ is not armed.
   std::chrono::nanoseconds suspended_time_;  ///< The host's total suspend time, as last noticed.

@@ -40,6 +40,10 @@
 #include "sgd/learn/rule/class_weight.hpp"
 #include "sgd/learn/rule/loss.hpp"
 
+namespace hogwild::http {
+struct NodeStatus;
+}
+
 namespace hogwild::daemon {
 
 using http::Duration;
@@ -199,6 +203,10 @@ struct NodeOptions {
   std::vector<std::string> notices;
   /// Called once the node is listening, with its actual name, ports and `advertise` filled in.
   std::function<void(const NodeOptions&)> on_start{};
+  /// Called with the node's last status, when all its files are written.
+  std::function<void(const http::NodeStatus&)> on_end{};
+  /// Polled in each turn of the event loop. If it returns true, the node leaves as after SIGTERM.
+  std::function<bool()> should_leave{};
 };
 
 /// The output format of the client commands (--format) and of `data info` (--json).

@@ -12,19 +12,11 @@ enum ExitCode : int {
   kIncomplete = 5,     ///< The result lacks training rows or a planned step.
   kInterrupted = 130,  ///< SIGINT.
   kTerminated = 143,   ///< SIGTERM, before the work was done.
-  /// The run has a result, but its model diverged. Only a watcher in a child process exits with
-  /// this code, so that its parent can tell it from other failures. main() turns it into kFailed.
-  kDiverged = 100,
 };
 
 /// Returns true if `exit_code` reports a failure, rather than success or a request to stop.
 [[nodiscard]] constexpr bool is_failure(int exit_code) {
   return exit_code != kDone && exit_code != kInterrupted && exit_code != kTerminated;
-}
-
-/// Returns true if a watcher's `exit_code` means that it has printed a result, of any outcome.
-[[nodiscard]] constexpr bool has_run_result(int exit_code) {
-  return exit_code == kDone || exit_code == kIncomplete || exit_code == kDiverged;
 }
 
 }  // namespace hogwild::daemon

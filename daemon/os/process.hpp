@@ -11,6 +11,7 @@
 //   output_file.hpp          atomic file replacement, used for models, reports and checkpoints
 //   http_token.hpp           the private file that holds a node's HTTP bearer token
 //   messages.hpp             printing that ignores write errors; formatting of file errors
+//   coroutine.hpp            a sequence of steps that the event loop polls
 //   wake_signal.hpp          an eventfd with which other threads wake the network thread
 //   clocks.hpp, version.hpp  the wall clock; the versions of the program and its protocol
 //

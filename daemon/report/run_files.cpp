@@ -9,6 +9,7 @@
 #include <cassert>
 #include <cerrno>
 #include <cmath>
+#include <random>
 
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
@@ -82,11 +83,28 @@ std::expected<void, std::string> archive_earlier_files(const std::filesystem::pa
                          ": cannot move the files of an earlier run: " + error.message());
 }
 
-UploadPlan plan_upload(const std::filesystem::path& directory, bool with_model, NodeReport report) {
-  UploadPlan upload;
+bool is_run_file(const std::filesystem::path& path, const std::filesystem::path& directory) {
+  std::error_code error;
+  const auto file = absolute(resolve_trusted_links(path), error);
+  return std::ranges::count(kRunFiles, file.filename().native()) > 0 &&
+         equivalent(file.parent_path(), directory, error);
+}
+
+sgd::WriteResult write_reports(const std::filesystem::path& directory, const NodeReport& report) {
+  const auto json = write_file(directory / "report.json", http::format_json(report) + '\n');
+  const auto html =
+      write_file(directory / "report.html", render_html_report(report, list_run_files(directory)));
+  return json ? html : json;
+}
+
+std::expected<UploadPlan, std::string> plan_upload(const NodeOptions& options, NodeReport report) {
+  auto server = http::make_upload_options(options.upload, options.ca_file, std::random_device{}());
+  if (!server) return std::unexpected(server.error());
+  UploadPlan upload{std::move(*server)};
+  const std::filesystem::path& directory = options.out;
   for (const auto& [name, bytes, link, error] : list_run_files(directory)) {
     const bool should_upload =
-        with_model || name.ends_with("_stats.csv") || name == "filtered_logs.txt";
+        options.upload_model || name.ends_with("_stats.csv") || name == "filtered_logs.txt";
     if (!should_upload || name.starts_with("report.")) continue;
     upload.files.push_back({name, directory / name});
     upload.bytes += bytes;

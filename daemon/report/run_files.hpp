@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/options/options.hpp"
 #include "daemon/os/output_file.hpp"
 #include "daemon/report/report_types.hpp"
 #include "http/api/types.hpp"
@@ -19,6 +20,9 @@ namespace hogwild::daemon {
 /// Returns the names and sizes of the run's output files that exist in `directory`, in upload
 /// order.
 [[nodiscard]] std::vector<http::ReportFile> list_run_files(const std::filesystem::path& directory);
+/// Returns true if `path` leads to one of the files that a run writes to `directory`.
+[[nodiscard]] bool is_run_file(const std::filesystem::path& path,
+                               const std::filesystem::path& directory);
 /// Moves the output files of an earlier run to `directory`/earlier, replacing the files there.
 /// Only another good result displaces an archived one: an incomplete result goes to
 /// earlier/incomplete, and the files of a run without a model are deleted.
@@ -33,16 +37,21 @@ namespace hogwild::daemon {
 
 /// Lists the output files of a run that are to be uploaded, in order.
 struct UploadPlan {
-  std::vector<http::Upload> files;
+  http::UploadOptions destination;
+  std::vector<http::Upload> files{};
   /// The total size, excluding the two reports, which are generated later.
   std::uint64_t bytes = 0;
 };
-/// Selects the files in `directory` to upload: the statistics and the filtered log, or all files if
-/// `with_model` is true. report.html and report.json come last, so that they can link to the
-/// others. They are rendered from `report`, without the parts that quote the data. REQUIRES:
-/// report.upload names the destination.
-[[nodiscard]] UploadPlan plan_upload(const std::filesystem::path& directory, bool with_model,
-                                     NodeReport report);
+/// Selects the files in --out to upload: the statistics and the filtered log, or all files with
+/// --upload-model. report.html and report.json come last, so that they can link to the others. They
+/// are rendered from `report`, without the parts that quote the data. Fails if the URL or the proxy
+/// is invalid. REQUIRES: report.upload is set.
+[[nodiscard]] std::expected<UploadPlan, std::string> plan_upload(const NodeOptions& options,
+                                                                 NodeReport report);
+
+/// Writes report.json and report.html to `directory`. Tries both, and returns the first error.
+[[nodiscard]] sgd::WriteResult write_reports(const std::filesystem::path& directory,
+                                             const NodeReport& report);
 
 /// Adds the links and the errors of `outcome` to `report`. REQUIRES: report.upload is set.
 void record_upload(const http::UploadOutcome& outcome, NodeReport& report);

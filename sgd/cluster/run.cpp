@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <cmath>
 #include <utility>
 
 #include "sgd/cluster/end/departure.hpp"
@@ -65,13 +66,33 @@ const Solution* Run::solution() const {
   return phase() >= Phase::kConfirmed ? final_record()->result.solution.get() : nullptr;
 }
 
-double Run::cluster_rate() const {
-  double sum = local_rate();
+RunStatus Run::status(Instant now) const {
+  RunStatus status{.waiting_since = local_.waits().since()};
+  status.has_background_work = (is_training() && !is_paused_) || input_jobs_ > 0 ||
+                               reduce_server_.is_computing() || (run_ && run_->is_evaluating());
+  if (!run_) return status;
+  status.lacks_coordinator =
+      rounds() && phase() <= Phase::kStopped && rounds()->lacks_coordinator(now);
+  if (!status.lacks_coordinator) status.coordinator = rounds() ? rounds()->coordinator() : leader();
+  status.rate_limit = run_->feeder.rate_limit();
+  status.elapsed_s = run_->elapsed_s(now);
+  status.rows_missing = run_->rows_missing();
+  status.is_progressing = phase() == Phase::kTraining && !status.lacks_coordinator;
+  if (!status.is_progressing) return status;
+
+  status.cluster_rate = status.local_rate = run_->feeder.rate();
   for (const auto& [id, peer] : peers().in_run()) {
     if (peer.heartbeat.phase == Phase::kTraining)
-      sum += static_cast<double>(peer.heartbeat.running->rate);
+      status.cluster_rate += static_cast<double>(peer.heartbeat.running->rate);
   }
-  return sum;
+  if (const double limit = spec()->settings.max_time_s; limit > 0)
+    status.remaining_s = std::max(0.0, limit - status.elapsed_s);
+  if (const double limit = spec()->max_updates(); limit > 0 && status.cluster_rate > 0) {
+    const double updates = limit - static_cast<double>(run_->updates() - run_->repeated_updates());
+    status.remaining_s =
+        std::fmin(status.remaining_s, std::max(0.0, updates) / status.cluster_rate);
+  }
+  return status;
 }
 
 // ── Copies ──
@@ -127,7 +148,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
     const std::optional<ShardKey>& shard = peer.heartbeat.shard;
     if (phase() == Phase::kTraining && lifecycle().is_staying() && shard &&
         peers().is_in_run(peer) && std::ranges::count(run_->find_missing_shards(), *shard) > 0) {
-      out.events.push_back(notice::ShardLost{id, shard->rows});
+      out.warn("shard_lost", {{"name", id}, {"rows", shard->rows}});
     }
   }
   fetcher_.on_members_changed(now);

@@ -63,6 +63,22 @@ struct SnapshotCounters {
   std::uint64_t bytes_total = 0;  ///< The total size of the received and sent snapshots.
 };
 
+/// The figures that a member shows of itself and its run. Without a run, most keep their defaults.
+struct RunStatus {
+  Instant waiting_since{};           ///< The time since which Run::wait() has had its reason.
+  bool has_background_work = false;  ///< True while other threads train, evaluate or decode.
+  /// The member that commits the rounds, or in an asynchronous run the leader; 0 if there is none.
+  PeerId coordinator = 0;
+  bool lacks_coordinator = false;  ///< True if the rounds stall because no member commits them.
+  bool is_progressing = false;     ///< True during SGD, unless it lacks a coordinator.
+  double local_rate = 0;           ///< This member's updates per second.
+  double cluster_rate = 0;  ///< The updates per second of all members, while `is_progressing`.
+  std::optional<double> rate_limit{};  ///< This member's own or inherited limit; see RowFeeder.
+  double elapsed_s = kUnknown;
+  double remaining_s = kUnknown;  ///< The estimated time until SGD reaches its first limit.
+  std::optional<std::uint64_t> rows_missing{};  ///< The rows of the shards whose nodes are gone.
+};
+
 /// A copy of a run that shares its large parts, so that taking it is cheap.
 struct SharedSnapshot {
   std::shared_ptr<const RunSpec> spec;
@@ -179,16 +195,13 @@ class Run {
   [[nodiscard]] std::optional<SharedSnapshot> try_copy_checkpoint(Instant now);
 
   // ── This member ──
+  /// Returns the current figures. Takes O(members) time.
+  [[nodiscard]] RunStatus status(Instant now) const;
   [[nodiscard]] const RunOptions& options() const { return local_.options(); }
   [[nodiscard]] const Lifecycle& lifecycle() const { return local_.lifecycle(); }
   [[nodiscard]] Phase phase() const { return lifecycle().phase(); }
   /// Returns true from the StartWorkers command until on_workers_stopped().
   [[nodiscard]] bool is_training() const { return lifecycle().has_workers(); }
-  /// Returns true while other threads train, evaluate or prepare a state for this member.
-  [[nodiscard]] bool has_background_work() const {
-    return (is_training() && !is_paused_) || input_jobs_ > 0 || reduce_server_.is_computing() ||
-           (run_ && run_->is_evaluating());
-  }
   /// Returns true if the other members no longer need this member, after leave().
   [[nodiscard]] bool has_left() const { return lifecycle().has_left(); }
   /// Returns true if this member was the last to leave, and has not reached ExportModel yet.
@@ -203,8 +216,6 @@ class Run {
   [[nodiscard]] const Timeouts& timeouts() const { return local_.timeouts(); }
   /// Returns what this member waited for at its last tick, if anything.
   [[nodiscard]] const std::optional<Wait>& wait() const { return local_.waits().current(); }
-  /// Returns the time since which this member has waited for the reason of wait().
-  [[nodiscard]] Instant waiting_since() const { return local_.waits().since(); }
   /// Returns the counters of the snapshots that this member has sent and received.
   [[nodiscard]] const SnapshotCounters& snapshots() const { return snapshots_; }
 
@@ -239,14 +250,6 @@ class Run {
   [[nodiscard]] std::optional<Outcome> outcome() const;
   /// Returns the member that evaluates and finishes the run.
   [[nodiscard]] PeerId leader() const { return run_ ? run_->ranking().leader() : 0; }
-  /// Returns this member's updates per second, or 0 if the rate is unknown.
-  [[nodiscard]] double local_rate() const { return run_ ? run_->feeder.rate() : 0.0; }
-  /// Returns this member's own or inherited limit in updates per second; see RowFeeder.
-  [[nodiscard]] std::optional<double> rate_limit() const {
-    return run_ ? run_->feeder.rate_limit() : std::nullopt;
-  }
-  /// Returns the updates per second of all training members together.
-  [[nodiscard]] double cluster_rate() const;
 
  private:
   /// A RunContext together with the steps that work on it. It is created again for each run.
@@ -262,7 +265,7 @@ class Run {
     std::unique_ptr<TrainingMode> training_mode;
     /// True if a peer has history rows or a final record to fetch.
     bool needs_report = false;
-    std::set<RunId> ignored_runs;  ///< The runs for which RunIgnored has been emitted.
+    std::set<RunId> ignored_runs;  ///< The runs that `run_ignored` has reported.
   };
 
   /// Tracks when heartbeats were last sent to all members (a sweep), and limits early sweeps.

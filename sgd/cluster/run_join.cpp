@@ -111,7 +111,10 @@ void Run::consider_run(PeerId from, const Peer& peer, Instant now, RunOutbox& ou
   if (run_ && heartbeat.phase >= Phase::kTraining && heartbeat.job_key != run_->job_key() &&
       run_->ignored_runs.size() < kMaxReportedRuns &&
       run_->ignored_runs.insert(heartbeat.run).second) {
-    out.events.push_back(notice::RunIgnored{heartbeat.run, from});
+    out.warn("run_ignored", {{"run", hex(heartbeat.run)},
+                             {"node", from},
+                             {"reason", "that run has other data or settings; both runs continue"},
+                             {"hint", "give each job its own --cluster"}});
   }
   if (input_jobs_ > 0 || next_run_ || !lifecycle().is_staying() ||
       !bootstrap_.should_join(peer, joined(), now)) {

@@ -177,7 +177,8 @@ std::optional<Wait> Run::find_training_wait(Instant now) {
   };
   const auto trainers = peers().filter_in_run(
       [](const Peer& peer) { return peer.heartbeat.rows != RowState::kNone; });
-  if (trainers.empty() || rate_limit() || peers().any_in_run(is_limited)) return std::nullopt;
+  if (trainers.empty() || run_->feeder.rate_limit() || peers().any_in_run(is_limited))
+    return std::nullopt;
   return Wait{Wait::Reason::kPeers, "updates from " + peers().format_names(trainers)};
 }
 

@@ -113,7 +113,7 @@ BOOST_AUTO_TEST_CASE(a_full_history_causes_no_leader_takeover) {
   std::set<sgd::PeerId> leaders;
   for (const std::size_t i : cluster.up_nodes()) leaders.insert(cluster.run(i).leader());
   BOOST_TEST(leaders.size() == 1U);
-  BOOST_TEST(cluster.events<notice::LeaderBypassed>().empty());
+  BOOST_TEST(cluster.warnings("coordinator_skipped").empty());
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -27,7 +27,7 @@ BOOST_AUTO_TEST_CASE(two_runs_that_meet_both_finish_unless_they_are_the_same_job
           BOOST_TEST(cluster.run(node).confirmation().confirmed == 2U);
           BOOST_TEST(cluster.run(node).confirmation().lost.empty());
         }
-        BOOST_TEST(cluster.events<notice::RunIgnored>().size() == 4U);
+        BOOST_TEST(cluster.warnings("run_ignored").size() == 4U);
       });
     }
   }

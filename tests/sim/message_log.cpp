@@ -55,6 +55,9 @@ std::string describe_fields(const sgd::notice::RunEntered& notice) {
   constexpr std::array kSources = {" as its creator", " from a checkpoint", " from a donor"};
   return kSources.at(static_cast<std::size_t>(notice.source));
 }
+std::string describe_fields(const sgd::notice::Warning& warning) {
+  return " " + std::string(warning.name);
+}
 std::string describe_fields(const sgd::notice::StopOrdered& notice) { return " " + notice.reason; }
 std::string describe_fields(const sgd::notice::RoundCommitted& notice) {
   return " " + std::to_string(notice.summary.round) + " with " +

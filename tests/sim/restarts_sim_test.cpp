@@ -40,7 +40,7 @@ void check_that_a_new_node_trains(SimCluster& cluster) {
   require_within(cluster, 20s, [&] { return cluster.trained_updates(last) > 2 * rows; });
   cluster.request_stop(0);
   require_consistent_result(cluster, 60s);
-  BOOST_TEST(cluster.events<notice::DigestMismatch>().empty());
+  BOOST_TEST(cluster.warnings("digest_mismatch").empty());
 }
 
 }  // namespace

@@ -79,7 +79,8 @@ BOOST_AUTO_TEST_CASE(a_shard_that_is_gone_pauses_the_run_and_is_missing_if_the_u
       const std::uint64_t updates = cluster.applied_updates(0);
       cluster.run_for(60s);
       BOOST_TEST(cluster.applied_updates(0) == updates);
-      BOOST_TEST(cluster.events<notice::ShardLost>().at(0).rows == kShardRows);
+      BOOST_TEST(std::get<std::uint64_t>(cluster.warnings("shard_lost").at(0).fields[1].second) ==
+                 kShardRows);
       cluster.request_stop(0);
       require_consistent_result(cluster, 60s);
       BOOST_TEST(cluster.run(0).final_record()->missing_rows() == kShardRows);

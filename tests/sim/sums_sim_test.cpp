@@ -261,7 +261,7 @@ BOOST_AUTO_TEST_CASE(other_readers_sum_the_rows_of_a_leader_whose_own_sums_hang)
   await_sum(cluster, 2);
   cluster.node(*cluster.leader()).hangs_in_sums = true;
   require_finish(cluster);
-  BOOST_TEST(cluster.events<notice::LeaderBypassed>().empty());
+  BOOST_TEST(cluster.warnings("coordinator_skipped").empty());
 }
 
 BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_of_the_finish_once_it_is_fast_enough) {

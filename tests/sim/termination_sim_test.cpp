@@ -97,7 +97,7 @@ BOOST_AUTO_TEST_CASE(slow_evaluations_leave_all_nodes_with_the_same_history) {
                           .evaluation_time = 8s,
                           .final_evaluation_time = 16s});
   require_consistent_result(cluster, 100s);
-  BOOST_TEST(cluster.events<notice::LeaderBypassed>().empty());
+  BOOST_TEST(cluster.warnings("coordinator_skipped").empty());
 }
 
 // Only the first node has test data. Its final evaluation takes 25 s.
@@ -114,7 +114,7 @@ BOOST_AUTO_TEST_CASE(a_slow_final_evaluation_causes_no_leader_takeover) {
                   const sgd::FinalRecord& record = *cluster.run(1).final_record();
                   BOOST_TEST(record.result.test_loss > 0.0);
                   BOOST_TEST(record.leader == cluster.peer_id(0));
-                  BOOST_TEST(cluster.events<notice::LeaderBypassed>().empty());
+                  BOOST_TEST(cluster.warnings("coordinator_skipped").empty());
                 });
 }
 

@@ -126,7 +126,7 @@ http::Config NodeBackend::config() const {
 
 http::ReportStatus NodeBackend::report() const {
   http::ReportStatus report;
-  report.complete = results_.has_all_files();
+  report.complete = results_.stage() == RunResults::Stage::kComplete;
   report.effects = results_.effects();
   report.upload = results_.upload_status();
   if (const auto& id = results_.uploader_id()) report.uploader = membership::to_string(*id);
@@ -262,7 +262,7 @@ void NodeBackend::publish_result() {
 }
 
 void NodeBackend::publish_coordinator() {
-  const sgd::PeerId current = coordinator();
+  const sgd::PeerId current = context_.run_status().coordinator;
   if (current == std::exchange(published_coordinator_, current)) return;
   server_.publish("coordinator", format_json(http::CoordinatorEvent{cluster().coordinator}));
 }

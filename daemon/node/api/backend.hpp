@@ -170,8 +170,6 @@ class NodeBackend final : public http::Backend {
   [[nodiscard]] std::optional<double> majority_accuracy() const;
   [[nodiscard]] http::TrainingInfo training() const;
   [[nodiscard]] http::ClusterInfo cluster() const;
-  /// Returns the member that commits the rounds, or in an asynchronous run the leader; or 0.
-  [[nodiscard]] sgd::PeerId coordinator() const;
   void add_membership_metrics(http::MetricsWriter& out) const;
   void add_round_metrics(http::MetricsWriter& out) const;
   void add_training_metrics(http::MetricsWriter& out) const;

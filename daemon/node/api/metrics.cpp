@@ -57,7 +57,7 @@ void NodeBackend::add_round_metrics(http::MetricsWriter& out) const {
   const sgd::Rounds* rounds = run.rounds();
   const auto counters = rounds ? rounds->counters() : sgd::RoundCounters();
   out.gauge("hogwild_coordinator", "1 if this node is the coordinator.")
-      .sample(rounds && rounds->is_coordinator() && !context_.lacks_coordinator());
+      .sample(rounds && rounds->is_coordinator() && !context_.run_status().lacks_coordinator);
   out.gauge("hogwild_coordinator_term", "Term number of the latest coordinator.")
       .sample(rounds ? rounds->last_commit().term : 0);
   out.counter("hogwild_elections_total", "Coordinator elections that this node has seen.")
@@ -95,7 +95,7 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   out.counter("hogwild_epochs_total", "Passes of the whole cluster over the training rows.")
       .sample(info.epoch);
   out.gauge("hogwild_rows_missing", "Training rows in shards whose nodes are gone.")
-      .sample(run.joined() == nullptr ? std::nullopt : run.joined()->rows_missing());
+      .sample(context_.run_status().rows_missing);
   out.gauge("hogwild_sampling_blocks", "Blocks of rows that finished epochs missed or repeated.");
   if (info.sampling) {
     out.samples("outcome", {{"missed", info.sampling->missed_blocks},

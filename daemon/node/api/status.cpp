@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cassert>
 #include <cmath>
-#include <limits>
 #include <numeric>
 #include <set>
 #include <string_view>
@@ -48,24 +47,6 @@ std::optional<http::FinishingInfo> describe_finishing(const sgd::Run& run) {
   return info;
 }
 
-/// Estimates the seconds until the run reaches its first limit. Returns infinity without a limit.
-double estimate_remaining_s(const sgd::Run& run, Instant now) {
-  const sgd::RunSettings& settings = run.spec()->settings;
-  const auto done = static_cast<double>(run.joined()->updates() - run.joined()->repeated_updates());
-  const double rate = run.cluster_rate();
-  double remaining = std::numeric_limits<double>::infinity();
-  const auto limit = [&](double seconds) {
-    remaining = std::min(remaining, std::max(0.0, seconds));
-  };
-  if (settings.max_time_s > 0) {
-    limit(settings.max_time_s - run.joined()->elapsed_s(now));
-  }
-  if (const double max_updates = run.spec()->max_updates(); rate > 0 && max_updates > 0) {
-    limit((max_updates - done) / rate);
-  }
-  return remaining;
-}
-
 }  // namespace
 
 http::HistoryRow NodeBackend::to_history_row(const sgd::HistoryPoint& point) const {
@@ -80,9 +61,10 @@ http::NodeState NodeBackend::state() const {
   using State = http::NodeState;
   const sgd::Run& run = context_.run();
   if (context_.has_failed) return State::kFailed;
-  if (results_.is_reported()) return State::kFinished;
+  if (results_.stage() == RunResults::Stage::kComplete && !run.lifecycle().is_interrupted())
+    return State::kFinished;
   if (run.phase() > sgd::Phase::kTraining) return State::kFinishing;
-  if (context_.lacks_coordinator()) return State::kWaiting;
+  if (context_.run_status().lacks_coordinator) return State::kWaiting;
   if (run.stop_order()) return State::kFinishing;
   if (run.is_training()) return State::kTraining;
   if (loader_.is_loading() || loader_.is_fetching()) return State::kLoading;
@@ -109,10 +91,10 @@ http::TrainingInfo NodeBackend::training() const {
   if (run.spec() == nullptr) return training;
   if (run.rounds() != nullptr) training.round = run.rounds()->last_commit().round;
   const std::uint64_t updates = run.replica()->sums().updates();
-  const bool is_progressing = run.phase() == sgd::Phase::kTraining && !context_.lacks_coordinator();
+  const sgd::RunStatus figures = context_.run_status();
   training.updates_total = updates;
   training.epoch = run.spec()->to_epochs(updates);
-  training.updates_per_second = is_progressing ? run.cluster_rate() : 0.0;
+  training.updates_per_second = figures.cluster_rate;
   training.nonzeros_per_second = estimate_nonzeros(*training.updates_per_second, loader_);
   training.majority_accuracy = majority_accuracy();
   if (run.is_training() && run.rounds() == nullptr) {
@@ -139,15 +121,8 @@ http::TrainingInfo NodeBackend::training() const {
   training.finishing = describe_finishing(run);
   if (run.stop_order()) training.stop_reason = run.stop_order()->text();
   if (run.final_record()) training.stop_reason = run.final_record()->stop.text();
-  if (is_progressing)
-    training.eta_seconds = if_finite(estimate_remaining_s(run, NodeContext::Clock::now()));
+  training.eta_seconds = if_finite(figures.remaining_s);
   return training;
-}
-
-sgd::PeerId NodeBackend::coordinator() const {
-  const sgd::Run& run = context_.run();
-  if (context_.lacks_coordinator()) return 0;
-  return run.rounds() != nullptr ? run.rounds()->coordinator() : run.leader();
 }
 
 http::ClusterInfo NodeBackend::cluster() const {
@@ -169,7 +144,8 @@ http::ClusterInfo NodeBackend::cluster() const {
     const bool is_dead = member.state == membership::MemberState::kDead;
     if (is_dead && live.contains(member.profile.name)) --cluster.members.dead;
   }
-  const membership::Member* member = context_.members().find(coordinator().bits);
+  const membership::Member* member =
+      context_.members().find(context_.run_status().coordinator.bits);
   if (member == nullptr) return cluster;
   cluster.coordinator = {membership::to_string(member->profile.id), member->profile.name};
   if (const sgd::Rounds* rounds = run.rounds()) {
@@ -192,7 +168,7 @@ std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
   info.round_seconds = duration<double>(rounds->round_time()).count();
   info.elections_total = rounds->counters().elections_total;
   info.stragglers_total = rounds->counters().stragglers_total;
-  if (context_.lacks_coordinator()) {
+  if (context_.run_status().lacks_coordinator) {
     info.waiting = "coordinator";
   } else if (!rounds->last_commit().has_started) {
     info.waiting = "members";
@@ -212,7 +188,7 @@ http::RunOverview NodeBackend::run_overview() const {
   overview.rows = spec.constants.rows;
   overview.has_test_data = spec.has_test_rows();
   overview.seed = std::to_string(spec.settings.seed);
-  overview.rows_missing = run.joined()->rows_missing();
+  overview.rows_missing = context_.run_status().rows_missing;
   if (const auto& resumed = run.joined()->resumed()) {
     overview.resumed_from = overview.id;
     overview.resumed_updates = resumed->updates;
@@ -304,10 +280,11 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
   }
   const sgd::Run& run = context_.run();
   const sgd::PeerId id(member.short_id());
-  if (coordinator() == id) row.roles.emplace_back("coordinator");
-  if (run.phase() != sgd::Phase::kTraining || context_.lacks_coordinator()) return row;
+  const sgd::RunStatus figures = context_.run_status();
+  if (figures.coordinator == id) row.roles.emplace_back("coordinator");
+  if (!figures.is_progressing) return row;
   if (member.is_self) {
-    row.updates_per_second = run.local_rate();
+    row.updates_per_second = figures.local_rate;
   } else if (const sgd::RunningSection* running = run.peers().find_running(id)) {
     row.updates_per_second = static_cast<double>(running->rate);
   }

@@ -87,11 +87,8 @@ struct NodeContext {
   /// Returns true if this node knows no other alive or suspect member.
   [[nodiscard]] bool is_alone() const { return members().counts().live() < 2; }
 
-  /// Returns true if a synchronous run is stalled because no member coordinates its rounds.
-  [[nodiscard]] bool lacks_coordinator() const {
-    return run().rounds() != nullptr && run().phase() <= sgd::Phase::kStopped &&
-           run().rounds()->lacks_coordinator(Clock::now());
-  }
+  /// Returns the current figures of the run.
+  [[nodiscard]] sgd::RunStatus run_status() const { return run().status(Clock::now()); }
 
   /// Returns the exit code for a node that is told to leave now. It is kTerminated if its work is
   /// unfinished, so that a Kubernetes Job or a batch system does not count the work as done.

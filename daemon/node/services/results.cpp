@@ -29,9 +29,6 @@ namespace {
 
 /// The maximum number of membership changes in report.json. Later changes are only in the logs.
 constexpr std::size_t kMaxMemberChanges = 10'000;
-/// The time that `hogwild watch` has to move from another node to the uploader, however fast the
-/// upload is.
-constexpr std::chrono::seconds kWatcherHandoverTime{2};
 /// The time in which Kubernetes notices that the uploader's pod has ended.
 constexpr std::chrono::seconds kPodExitTime{6};
 
@@ -42,27 +39,24 @@ std::string format_upload_command(const NodeOptions& options) {
                      options.ca_file.empty() ? "" : " --ca-file " + options.ca_file.string());
 }
 
-/// Returns true if a result with `outcome` is written to `path`, the value of --model or
-/// --weights-csv. A file from after `began_unix_ms` is taken for another member's result.
-bool should_write_to(const std::filesystem::path& path, const sgd::Outcome& outcome,
-                     std::uint64_t began_unix_ms, Logging& log) {
-  if (path.empty()) return false;
+/// Returns true if the file at `path` was written between `unix_ms` and now.
+bool is_written_since(const std::filesystem::path& path, std::uint64_t unix_ms) {
   struct stat file {};
-  const bool is_of_this_run =
-      ::stat(path.c_str(), &file) == 0 && S_ISREG(file.st_mode) &&
-      std::cmp_greater(file.st_mtim.tv_sec * 1000 + file.st_mtim.tv_nsec / 1'000'000,
-                       began_unix_ms);
-  if (!outcome.is_incomplete() && !is_of_this_run) return true;
-  log.warning("file_not_written", {{"file", path.native()}, {"outcome", outcome.name()}});
-  return false;
+  if (::stat(path.c_str(), &file) != 0) return false;
+  const auto to_ms = [](timespec time) { return time.tv_sec * 1000 + time.tv_nsec / 1'000'000; };
+  // A copy may keep the modification time of another clock, and chmod sets the change time.
+  const auto written = std::min(to_ms(file.st_mtim), to_ms(file.st_ctim));
+  return std::cmp_greater(written, unix_ms) && written <= wall_now().time_since_epoch().count();
 }
 
-void warn_of_outcome(const sgd::Outcome& outcome, Logging& log) {
-  if (outcome.is_incomplete()) {
-    log.warning(
-        "result_incomplete",
-        {{"reason", "the result is " + http::format_outcome(outcome.name(), outcome.reason())}});
-  }
+void warn_of_kept_file(const std::filesystem::path& path, const sgd::Outcome& outcome,
+                       const std::filesystem::path& out, Logging& log) {
+  const std::string reason = fmt::format(
+      "{}; the model of this run is {}",
+      outcome.is_incomplete() ? "the result is incomplete" : "the file is newer than the run",
+      (out / "model.bin").native());
+  log.warning("file_not_written",
+              {{"file", path.native()}, {"outcome", outcome.name()}, {"reason", reason}});
 }
 
 /// Writes the model, its weights and the statistics to the files that `options` name. While the
@@ -101,9 +95,10 @@ NodeReport RunResults::build_short_report() const {
   return report;
 }
 
-NodeReport RunResults::build_report(std::string state) const {
+NodeReport RunResults::build_report() const {
   NodeReport report = build_short_report();
-  report.node = {context_.options.name, std::move(state)};
+  report.node = {context_.options.name, is_failure(context_.exit_code) ? "failed" : "left"};
+  if (digest_ && !context_.run().lifecycle().is_interrupted()) report.node.state = "finished";
   if (const sgd::RunSpec* spec = context_.run().spec())
     report.history = make_history_rows(*spec, context_.run().history());
   for (const membership::Member& member : context_.members().all()) {
@@ -118,8 +113,8 @@ NodeReport RunResults::build_report(std::string state) const {
   }
   report.members = member_changes_;
   report.timeline = timeline_.timeline();
-  if (is_exported_) report.links = upload_.links;
-  if (upload_started_at_) report.upload = {context_.options.upload, upload_.errors};
+  if (digest_) report.links = upload_.links;
+  if (is_uploader()) report.upload = {context_.options.upload, upload_.errors};
   return report;
 }
 
@@ -148,10 +143,21 @@ void RunResults::open() {
   }
 }
 
-void RunResults::record_member_change(MemberChange change) {
-  if (const auto* run = context_.run().joined()) {
-    change.t_seconds = run->elapsed_s(NodeContext::Clock::now());
+// A node that sees the run under way compares each file only with itself, so no clock matters. Only
+// after a restart, or after the end, may a file that is already there be newer than the run.
+void RunResults::on_run_entered() {
+  const sgd::RunContext& run = *context_.run().joined();
+  is_result_old_ = context_.run().final_record().has_value();
+  for (const auto& path : {context_.options.model, context_.options.weights}) {
+    if ((is_result_old_ || run.resumed()) && is_written_since(path, run.spec().creator_start_time))
+      continue;
+    std::error_code absent;
+    earlier_files_[path] = last_write_time(path, absent);
   }
+}
+
+void RunResults::record_member_change(MemberChange change) {
+  change.t_seconds = context_.run_status().elapsed_s;
   if (member_changes_.size() < kMaxMemberChanges) member_changes_.push_back(std::move(change));
 }
 
@@ -174,20 +180,17 @@ void RunResults::export_model() {
       log_failures({.messages = {"--out " + locked.error()}});
     }
   }
-  is_exporting_ = true;
   context_.copy_model([this](sgd::ModelState state) { write_model(std::move(state)); });
 }
 
 void RunResults::write_model(sgd::ModelState state) {
   const sgd::RunContext& run = *context_.run().joined();
-  // The creator's clock may be ahead, and this node may have restarted after the others finished.
-  const std::uint64_t began_unix_ms =
-      std::min(run.spec().creator_start_time, context_.members().self().profile.start_time_unix_ms);
   context_.run_in_background(
       [state = std::move(state), spec = run.shared_spec(), history = context_.run().history(),
        rule = run.rule(), outcome = *context_.run().outcome(), options = context_.options,
-       result = context_.run().final_record()->result, began_unix_ms, has_files = out_.has_value(),
-       &log = context_.log, &is_leaving = context_.is_leaving]() mutable {
+       result = context_.run().final_record()->result, earlier = earlier_files_,
+       has_files = out_.has_value(), &log = context_.log,
+       &is_leaving = context_.is_leaving]() mutable {
         const sgd::LinearModel model = sgd::to_linear_model(std::move(state), *spec, *rule);
         const sgd::FeatureInfo feature_info = sgd::make_feature_info(model, *spec);
         DataNames names = explain_model(model, feature_info, result.column_shares, result.metrics);
@@ -195,9 +198,17 @@ void RunResults::write_model(sgd::ModelState state) {
         ResultPaths paths;
         ModelWriter::Failures failures;
         if (has_files) {
-          for (std::filesystem::path* path : {&options.model, &options.weights}) {
-            if (!should_write_to(*path, outcome, began_unix_ms, log)) path->clear();
-          }
+          const auto skip_if_protected = [&](std::filesystem::path& path, auto format) {
+            if (path.empty()) return;
+            std::error_code absent;
+            const bool is_newer = last_write_time(path, absent) != earlier[path] && !absent;
+            if (!outcome.is_incomplete() && (!is_newer || read_file(path) == format())) return;
+            warn_of_kept_file(std::exchange(path, {}), outcome, options.out, log);
+          };
+          skip_if_protected(options.model,
+                            [&] { return sgd::serialize_model(model).value_or(""); });
+          skip_if_protected(options.weights,
+                            [&] { return sgd::to_weights_csv(model, feature_info); });
           failures = write_result_files(options, model, feature_info,
                                         make_history_rows(*spec, history), log, is_leaving);
           paths = {options.model.empty() ? options.out / "model.bin" : options.model,
@@ -211,9 +222,13 @@ void RunResults::write_model(sgd::ModelState state) {
         ModelWriter::Failures failures;
         std::tie(failures, digest_, nonzero_weights_, explanation_, paths_) = std::move(exported);
         log_failures(failures);
-        on_exported();
+        stage_ = Stage::kExported;
       },
-      /*on_error=*/[this] { on_exported(); });
+      /*on_error=*/
+      [this] {
+        log_failures({.messages = {"the model could not be built, so it is not saved"}});
+        stage_ = Stage::kExported;
+      });
 }
 
 void RunResults::log_failures(const ModelWriter::Failures& failures) {
@@ -222,55 +237,6 @@ void RunResults::log_failures(const ModelWriter::Failures& failures) {
   if (failures.rescue_copy)
     context_.log.warning("model_rescued", {{"file", failures.rescue_copy->native()}});
   if (!failures.messages.empty()) context_.set_failure(kFailed, failures.messages.front());
-}
-
-void RunResults::on_exported() {
-  is_exporting_ = false;
-  is_exported_ = true;
-}
-
-void RunResults::step(Instant now) {
-  assert(context_.run().phase() == sgd::Phase::kDone);
-  if (is_reported_ || !is_exported_) return;
-  if (is_uploading() && !upload_started_at_) {  // Show the result without waiting for the upload.
-    upload_started_at_ = now;
-    write_report("finished");
-    print_result();
-    on_result_();
-    start_upload();
-  }
-  if (is_uploading()) return;
-  is_reported_ = true;
-  write_report("finished");
-  print_result();
-  print_links();
-  finish_logs();
-}
-
-// A node that keeps serving finishes its log files now. Other nodes do so when they exit.
-void RunResults::finish_logs() {
-  const auto finished = [this](const std::expected<void, std::string>& written) {
-    if (!written) context_.log.warning("log_files_unfinished", {{"reason", written.error()}});
-    has_all_files_ = true;
-    on_result_();
-  };
-  if (!writes_records() || context_.options.on_finish != OnFinish::kServe) return finished({});
-  context_.run_in_background([&log = context_.log] { return log.finish_files(); }, finished);
-}
-
-void RunResults::close() {
-  if (uploader_) upload_.first_error = "it was interrupted";
-  uploader_.reset();
-  if (is_reported_) return;
-  const bool has_finished = is_exported_ && !context_.run().lifecycle().is_interrupted();
-  write_report(has_finished ? "finished" : is_failure(context_.exit_code) ? "failed" : "left");
-  if (!is_exported_) return;
-  print_result();  // A signal interrupted the run, or its end.
-  print_links();
-}
-
-void RunResults::on_logs_closed() {
-  if (is_exported_ && !std::exchange(has_all_files_, true)) on_result_();
 }
 
 // ── Upload ──
@@ -297,16 +263,6 @@ void RunResults::choose_uploader() {
   if (first != nullptr) uploader_id_ = first->profile.id;
 }
 
-bool RunResults::is_uploading() const {
-  if (uploader_id_ != context_.id || !out_ || context_.exit_code == kInterrupted) return false;
-  return !upload_started_at_ || uploader_;
-}
-
-bool RunResults::is_upload_delaying_exit(Instant now) const {
-  return is_uploading() || (upload_started_at_ && context_.members().all().size() > 1 &&
-                            now - *upload_started_at_ < kWatcherHandoverTime);
-}
-
 bool RunResults::must_outlast_uploader(Instant now) const {
   if (!uploader_id_ || uploader_id_ == context_.id || http::get_env("JOB_COMPLETION_INDEX").empty())
     return false;
@@ -315,8 +271,8 @@ bool RunResults::must_outlast_uploader(Instant now) const {
 }
 
 std::optional<http::UploadStatus> RunResults::upload_status() const {
-  if (!upload_started_at_) return std::nullopt;
-  http::UploadStatus status{.url = context_.options.upload, .done = has_all_files_};
+  if (!is_uploader() || stage_ < Stage::kUploading) return std::nullopt;
+  http::UploadStatus status{.url = context_.options.upload, .done = stage_ == Stage::kComplete};
   if (upload_.links.empty() && !upload_.errors.empty()) {
     status.error = upload_.errors.begin()->second;  // All files failed, so omit the name.
   } else if (!upload_.first_error.empty()) {
@@ -326,21 +282,26 @@ std::optional<http::UploadStatus> RunResults::upload_status() const {
 }
 
 // Files are uploaded from --out. The logs are still being written, so they end at this moment.
-void RunResults::start_upload() {
-  auto options = http::make_upload_options(context_.options.upload, context_.options.ca_file,
-                                           context_.members().self().short_id());
-  if (!options) return on_upload_finished({.first_error = options.error()});
+bool RunResults::start_upload() {
+  if (!is_uploader()) return false;
+  stage_ = Stage::kUploading;
   context_.log.drain();  // The uploaded log must include all lines so far.
-  auto [files, bytes] = plan_upload(*out_, context_.options.upload_model, build_report("finished"));
+  auto plan = plan_upload(context_.options, build_report());
+  if (!plan) {
+    on_upload_finished({.first_error = plan.error()});
+    return true;
+  }
+  auto& [server, files, bytes] = *plan;
   context_.log.event(LogLevel::kMinimal, "uploading",
                      {{"to", context_.options.upload},
-                      {"through", options->proxy ? options->proxy->server.text() : "no proxy"},
+                      {"through", server.proxy ? server.proxy->server.text() : "no proxy"},
                       {"files", fmt::to_string(fmt::join(
                                     files | std::views::transform(&http::Upload::name), ", "))},
                       {"bytes", bytes}});
   uploader_.emplace(
-      context_.io, kClocks, std::move(*options), std::move(files),
+      context_.io, kClocks, std::move(server), std::move(files),
       [this](http::UploadOutcome outcome) { on_upload_finished(std::move(outcome)); });
+  return true;
 }
 
 void RunResults::on_upload_finished(http::UploadOutcome outcome) {
@@ -360,37 +321,34 @@ void RunResults::on_upload_finished(http::UploadOutcome outcome) {
     } else {
       context_.log.warning("upload_failed", fields);
       context_.log.drain();
-      const NodeReport report = build_report("finished");
+      const NodeReport report = build_report();
       write_with_timeout(STDOUT_FILENO,
                          EvaluationTable(report.is_regression()).format(report.history));
     }
   }
   upload_ = std::move(outcome);
-  uploader_.reset();
+  stage_ = Stage::kUploaded;
 }
 
 // ── Reports ──
 
-void RunResults::write_report(std::string_view state) {
+void RunResults::write_report() {
   if (!writes_records()) return;
-  const auto write = [&](const char* name, std::string_view content) {
-    if (const auto written = write_file(*out_ / name, content); !written) {
-      context_.log.warning("report_failed", {{"reason", written.error()}});
-      if (context_.exit_code == kDone && state == "finished")
-        context_.set_failure(kFailed, written.error());
-    }
+  const auto check = [&](const sgd::WriteResult& written) {
+    if (written) return;
+    context_.log.warning("report_failed", {{"reason", written.error()}});
+    if (context_.exit_code == kDone && digest_) context_.set_failure(kFailed, written.error());
   };
-  const NodeReport content = build_report(std::string(state));
-  if (!is_exported_) {  // No model was exported, so write the statistics so far.
-    write("val_stats.csv", format_val_stats_csv(content.history));
-    write("train_stats.csv", format_train_stats_csv(content.history));
+  const NodeReport report = build_report();
+  if (!digest_) {  // The statistics are otherwise written with the model.
+    check(write_file(*out_ / "val_stats.csv", format_val_stats_csv(report.history)));
+    check(write_file(*out_ / "train_stats.csv", format_train_stats_csv(report.history)));
   }
-  write("report.json", http::format_json(content) + '\n');
-  write("report.html", render_html_report(content, list_run_files(*out_)));
+  check(write_reports(*out_, report));
 }
 
-void RunResults::print_result() {
-  if (std::exchange(is_printed_, true)) return;
+void RunResults::log_outcome() {
+  assert(stage_ == Stage::kExported);
   Logging& log = context_.log;
   const NodeReport report = build_short_report();
   const http::ResultInfo& result = report.result;
@@ -407,16 +365,24 @@ void RunResults::print_result() {
   if (result.advice && !result.diverged)
     log.event(LogLevel::kMinimal, "advice", {{"hint", *result.advice}});
   if (context_.options.log.has_viewer) return;  // Its summary has the warnings.
-  warn_of_outcome(*context_.run().outcome(), log);
+  if (result.outcome_reason) {
+    const std::string outcome = http::format_outcome(result.outcome, result.outcome_reason);
+    log.warning("result_incomplete", {{"reason", "the result is " + outcome}});
+  }
   if (result.diverged) log.warning("diverged", {{"reason", sgd::kDivergedWarning}});
   if (const auto& leak = explanation_.leak_warning)
     log.log_sensitive(LogLevel::kMinimal, "data_warning", "reason", *leak);
 }
 
-void RunResults::print_links() {
-  if (!upload_started_at_ && out_ && !context_.options.upload.empty()) {
+void RunResults::complete() {
+  if (stage_ == Stage::kUploading) upload_.first_error = "it was interrupted";
+  uploader_.reset();
+  stage_ = Stage::kComplete;
+  if (is_uploader()) {
+    write_report();
+  } else if (out_ && !context_.options.upload.empty()) {
     const std::string command = format_upload_command(context_.options);
-    if (uploader_id_ && uploader_id_ != context_.id) {
+    if (uploader_id_) {
       const std::string name = context_.core->member_name(sgd::PeerId(uploader_id_->short_id()));
       context_.log.event(LogLevel::kMinimal, "uploader", {{"node", name}, {"again", command}});
     } else {
@@ -426,6 +392,7 @@ void RunResults::print_links() {
   for (const auto& [name, link] : upload_.links) {
     context_.log.event(LogLevel::kMinimal, "link", {{"file", name}, {"url", link}});
   }
+  context_.log.drain();  // Clients may now read the log files.
 }
 
 }  // namespace hogwild::daemon

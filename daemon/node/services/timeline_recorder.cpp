@@ -18,7 +18,7 @@ constexpr double kMaxSampleSeconds = 3;
 
 void TimelineRecorder::start() {
   timeline_ = {};
-  sampled_at_s_ = context_.run().joined()->elapsed_s(NodeContext::Clock::now());
+  sampled_at_s_ = context_.run_status().elapsed_s;
   if (!std::exchange(is_sampling_, true)) schedule_sample();
 }
 
@@ -39,16 +39,16 @@ void TimelineRecorder::schedule_sample() {
 
 void TimelineRecorder::sample() {
   const Instant now = NodeContext::Clock::now();
-  const double now_s = context_.run().joined()->elapsed_s(now);
+  const double now_s = context_.run_status().elapsed_s;
   timeline_.add_rates(std::max(sampled_at_s_, now_s - kMaxSampleSeconds), now_s,
                       current_rates(now));
   sampled_at_s_ = now_s;
 }
 
 std::vector<NodeRate> TimelineRecorder::current_rates(Instant now) const {
-  if (context_.lacks_coordinator()) return {};
+  if (context_.run_status().lacks_coordinator) return {};
   const sgd::Run& run = context_.run();
-  std::vector<NodeRate> rates{{context_.options.name, run.local_rate()}};
+  std::vector<NodeRate> rates{{context_.options.name, context_.run_status().local_rate}};
   for (const auto& [id, peer] : run.peers().in_run()) {
     // A member that hangs keeps its last heartbeat until it is declared dead.
     if (peer.heartbeat.phase == sgd::Phase::kTraining && run.peers().is_fresh(peer, now))

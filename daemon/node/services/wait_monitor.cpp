@@ -100,8 +100,9 @@ std::optional<WaitStatus> WaitMonitor::status() const {
     return WaitStatus{Reason::kJoin, run.wait()->text + "; " + error, error};
   }
   // The members of a healthy run often wait for each other for a moment.
-  const bool is_brief = NodeContext::Clock::now() - run.waiting_since() < kPollInterval;
-  if (run.joined() != nullptr && is_brief && !context_.lacks_coordinator()) return std::nullopt;
+  const sgd::RunStatus figures = context_.run_status();
+  const bool is_brief = NodeContext::Clock::now() - figures.waiting_since < kPollInterval;
+  if (run.joined() != nullptr && is_brief && !figures.lacks_coordinator) return std::nullopt;
   return WaitStatus{to_http(run.wait()->reason), run.wait()->text};
 }
 
@@ -116,9 +117,8 @@ void WaitMonitor::report_progress(Instant now) {
   const std::uint64_t bytes = loader_.progress().bytes.load();
   const bool has_computed = cpu_time - std::exchange(cpu_time_, cpu_time) >= kMinBusyTime;
   const bool has_read = bytes != std::exchange(bytes_read_, bytes);
-  sgd::Run& run = context_.run();
-  if (has_read || (has_computed && (loader_.is_loading() || run.has_background_work())))
-    run.note_progress(now);
+  const bool has_work = loader_.is_loading() || context_.run_status().has_background_work;
+  if (has_read || (has_computed && has_work)) context_.run().note_progress(now);
 }
 
 void WaitMonitor::warn_of_other_version() const {

@@ -76,7 +76,10 @@ void Lifecycle::drop_target(Instant now) {
 void Lifecycle::enter_run(SnapshotSource source, Instant now, RunOutbox& out) {
   assert(state_ == State::kJoining || state_ == State::kFollowing || state_ == State::kStopped);
   assert(target_run_ != 0 && is_staying());
-  if (state_ != State::kJoining) out.events.push_back(notice::RunAbandoned{target_run_});
+  if (state_ != State::kJoining) {
+    out.warn("run_given_up",
+             {{"for", hex(target_run_)}, {"reason", "another run of this job continues"}});
+  }
   target_run_ = 0;
   stop_order_.reset();
   final_record_.reset();

@@ -169,7 +169,8 @@ bool RunContext::try_take_task(Instant now, RunOutbox& out) {
   }
   if (current.members_ahead() > 0 &&
       std::exchange(bypassed_leader_, current.leader()) != current.leader()) {
-    out.events.push_back(notice::LeaderBypassed{bypassed_leader_});
+    out.warn("coordinator_skipped", {{"node", bypassed_leader_},
+                                     {"reason", "it made no progress, so this node takes over"}});
   }
   return true;
 }
@@ -186,7 +187,9 @@ void RunContext::check_overflow(Instant now, RunOutbox& out) {
   const SharedSums& sums = replica_->sums();
   if (const std::int64_t index = sums.overflowed_index(); index >= 0 && !stop_order()) {
     const std::size_t rank = static_cast<std::size_t>(index) / sums.layout().outputs();
-    out.events.push_back(notice::SumOverflowed{spec_->constants.feature_ids[rank]});
+    out.warn("overflow", {{"reason", "the gradient sum of feature " +
+                                         std::to_string(spec_->constants.feature_ids[rank] + 1) +
+                                         " is too large; scale this feature down"}});
     request_stop(StopReason::kOverflow, now, out);
   }
   if (sums.updates() > ByteReader::kMaxCounter / 2) request_stop(StopReason::kOverflow, now, out);

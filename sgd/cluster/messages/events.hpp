@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -85,29 +86,20 @@ struct LeaveTimedOut {
 
 namespace notice {
 
-/// All members that stated the job are gone before its run began, so this joiner states it.
-struct JobInherited {};
+/// A problem that only the log needs to know. docs/operations.md explains each `name`.
+struct Warning {
+  /// The log shows a PeerId as the name of that member.
+  using Value = std::variant<std::string, std::uint64_t, PeerId>;
+  std::string_view name;
+  std::vector<std::pair<std::string_view, Value>> fields;
+};
 /// This member now holds the spec and the state of a run.
 struct RunEntered {
   SnapshotSource source;
 };
-/// This member gives up its run for `winner`, another run of the same job.
-struct RunAbandoned {
-  RunId winner;
-};
-/// `peer` is in a run with other data or settings, which has no effect on this member's run.
-struct RunIgnored {
-  RunId run;
-  PeerId peer;
-};
 /// No live member has training rows.
 struct DataMissing {
   RunId run;  ///< 0 if there is no run yet.
-};
-/// `peer` is gone, and so are the `rows` of its shard.
-struct ShardLost {
-  PeerId peer;
-  std::uint64_t rows;
 };
 /// The evaluation history has a new row, or was replaced.
 struct HistoryChanged {};
@@ -124,26 +116,10 @@ struct StateConfirmed {
 struct FellBehind {
   PeerId source;
 };
-/// This member does a task that `leader` left undone.
-struct LeaderBypassed {
-  PeerId leader;
-};
-/// This many of this member's `deltas` are lost for good.
-struct WorkLost {
-  std::uint64_t deltas;
-};
-/// `peer` has the same deltas but different sums, which means a bug or faulty hardware.
-struct DigestMismatch {
-  PeerId peer;
-};
 /// An object from `source` does not decode. If `source` is this member, it does not encode.
 struct InvalidObject {
   PeerId source;
   const char* kind;  ///< For example "snapshot".
-};
-/// The gradient sum of the feature with the 0-based id `feature` overflowed.
-struct SumOverflowed {
-  std::uint32_t feature;
 };
 /// A synchronous round was committed.
 struct RoundCommitted {
@@ -169,11 +145,9 @@ using RunEvent =
                  command::ObtainRows, command::StartWorkers, command::StopWorkers,
                  command::Evaluate, command::ContinueEvaluation, command::ComputeReduction,
                  command::ExportModel, command::LeaveRefused, command::LeaveOverflowed,
-                 command::LeaveTimedOut, notice::JobInherited, notice::RunEntered,
-                 notice::RunAbandoned, notice::RunIgnored, notice::DataMissing, notice::ShardLost,
+                 command::LeaveTimedOut, notice::Warning, notice::RunEntered, notice::DataMissing,
                  notice::HistoryChanged, notice::StopOrdered, notice::StateConfirmed,
-                 notice::FellBehind, notice::LeaderBypassed, notice::WorkLost,
-                 notice::DigestMismatch, notice::InvalidObject, notice::SumOverflowed,
-                 notice::RoundCommitted, notice::CoordinatorChanged, notice::CoordinatorLost>;
+                 notice::FellBehind, notice::InvalidObject, notice::RoundCommitted,
+                 notice::CoordinatorChanged, notice::CoordinatorLost>;
 
 }  // namespace hogwild::sgd

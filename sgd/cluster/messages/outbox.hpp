@@ -98,6 +98,11 @@ struct RunOutbox {
   std::vector<FetchResult> chunks;
   std::vector<RunEvent> events;
   std::vector<RunJob> jobs;
+
+  /// Adds a notice::Warning to `events`. `name` and the keys must be string literals.
+  void warn(std::string_view name, decltype(notice::Warning::fields) fields) {
+    events.emplace_back(notice::Warning{name, std::move(fields)});
+  }
 };
 
 }  // namespace hogwild::sgd

@@ -196,7 +196,12 @@ void Bootstrap::track_expected_members(RunOutbox& out) {
     if (job == nullptr && !peer.heartbeat.job.empty()) job = &peer.heartbeat.job;
   }
   if (job == nullptr) {
-    if (met_job_ && local_.try_inherit_job(*met_job_)) out.events.push_back(notice::JobInherited{});
+    if (met_job_ && local_.try_inherit_job(*met_job_)) {
+      out.warn(
+          "job_inherited",
+          {{"reason", "the node that stated the job is gone, so the others do the job"},
+           {"hint", "if only that node had the --test rows, start it again for test metrics"}});
+    }
     return;
   }
   const RunSettings settings = adopt_settings({}, *job);

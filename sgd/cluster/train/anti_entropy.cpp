@@ -39,7 +39,9 @@ void AntiEntropy::on_heartbeat(PeerId from, const RunningSection& heartbeat, Ins
   replica.note_published(heartbeat.origin, heartbeat.last_seq, now);
   if (heartbeat.applied_hash == replica.applied_hash() && heartbeat.digest != replica.digest() &&
       !std::exchange(has_mismatch_, true)) {
-    out.events.push_back(notice::DigestMismatch{from});
+    out.warn("digest_mismatch",
+             {{"with", from},
+              {"hint", "the same deltas gave different sums; this is a bug or a hardware fault"}});
   }
 }
 
@@ -234,7 +236,8 @@ bool AntiEntropy::try_install(const StateSnapshot& state, PeerId donor, Instant 
   // A gap that no member can fill would block all later deltas of this origin, so start a new
   // origin.
   if (const std::uint64_t lost = replica.lost_local_deltas(); lost > 0) {
-    out.events.push_back(notice::WorkLost{lost});
+    out.warn("work_lost", {{"lost", std::to_string(lost) + " deltas that no node can retransmit"},
+                           {"reason", "fell behind"}});
     replica.switch_origin(OriginId(run_.local().generate_id()));
   }
   run_.mode().on_snapshot_installed(state, now);

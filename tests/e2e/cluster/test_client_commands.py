@@ -72,6 +72,7 @@ def test_a_node_shows_human_readable_progress(swarm):
 def test_an_interrupted_single_node_saves_its_current_model(swarm):
     screen = interrupt(start_on_terminal(swarm, *DATA, *ENDLESS, "--on-finish", "serve"), r"\x1b\[Ktraining  epoch")
     assert re.search(rf"model +{swarm.directory}/out(?s:.*)stopped   interrupted", screen)
+    assert "Serving" not in screen
     assert (swarm.directory / "out/model.bin").exists()
 
 

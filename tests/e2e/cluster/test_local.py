@@ -225,6 +225,18 @@ def test_a_signal_stops_all_nodes_and_sets_the_exit_code(swarm, number, code):
     assert_no_processes_remain(swarm)
 
 
+@pytest.mark.parametrize("mode", ["async", "sync"])
+def test_after_ctrl_c_every_node_has_the_model_so_far(swarm, mode):
+    local = start_in_background(swarm, "local", mode, 8, *ENDLESS, "--on-finish", "serve")
+    local.await_text(ROW)
+    os.setpriority(os.PRIO_PROCESS, local.process.pid, 19)  # Each signal that it sends now preempts it.
+    local.process.send_signal(SIGINT)
+    assert local.end() == 130
+    assert len(list(swarm.directory.glob("out/node-*/model.bin"))) == 8
+    assert local.screen.count("/model.bin") == 1
+    assert "Serving" not in local.screen
+
+
 def test_sigterm_after_the_result_exits_with_0(swarm):
     local = start_in_background(swarm, "local", "async", "1", "--epochs", "1", "--on-finish", "serve")
     local.await_text("Serving the result")

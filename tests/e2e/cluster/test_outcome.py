@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import time
 
 import pytest
 
@@ -99,7 +100,7 @@ def test_a_run_without_one_of_its_shards_is_incomplete(swarm):
 
 
 @pytest.mark.parametrize("is_written_by_peer", [False, True])
-def test_a_partial_result_replaces_only_a_model_from_before_the_run(swarm, model, is_written_by_peer):
+def test_a_result_replaces_only_a_model_from_before_the_run(swarm, model, is_written_by_peer):
     first, second = swarm.start_swarm(2, *ENDLESS, "--model", model)
     for node in [first, second]:
         node.await_updates(3000)
@@ -110,6 +111,36 @@ def test_a_partial_result_replaces_only_a_model_from_before_the_run(swarm, model
     first.assert_ends(0)
     assert get_outcome(first.report()) == ("complete", None)
     assert (model.read_bytes() == GOOD.encode()) == is_written_by_peer
+    assert (f"the model of this run is {first.out}/model.bin" in first.log) == is_written_by_peer
+
+
+def test_nodes_that_share_a_model_from_the_future_replace_it_silently(swarm, model):
+    os.utime(model, (time.time() + 3600,) * 2)
+    files = ["--model", model, "--weights-csv", swarm.directory / "weights.csv"]
+    for node in swarm.start_swarm(3, "--epochs", 1, *files, "--on-finish", "serve"):
+        assert f"model     {model}" in hogwild("watch", node.http).stdout
+        assert model.read_bytes() == (node.out / "model.bin").read_bytes()
+        assert "file_not_written" not in node.log
+
+
+def test_a_restart_of_a_finished_job_warns_only_of_a_newer_model_that_differs(swarm, model):
+    def warns():
+        node = swarm.launch("node", *DATA, "--epochs", 1, "--model", model, "--state", swarm.directory / "state")
+        node.assert_ends()
+        return "file_not_written" in node.log
+
+    assert [warns(), warns()] == [False, False]
+    model.write_text(GOOD)
+    assert warns()
+    assert model.read_text() == GOOD
+
+
+def test_the_model_cannot_be_a_file_that_each_run_moves_away(swarm):
+    (swarm.directory / "node-2").mkdir()
+    model = swarm.write("node-2/model.bin", GOOD)
+    swarm.launch("node-2", *DATA, "--model", model).assert_ends(2, "this file of --out")
+    hogwild("local", "async", 2, *DATA, "--model", model, "--out", swarm.directory, "--first-port", 0, code=2)
+    assert model.read_text() == GOOD
 
 
 @pytest.mark.parametrize("mode", ["async", "sync"])

@@ -146,8 +146,10 @@ BOOST_AUTO_TEST_CASE(entering_another_run_forgets_the_end_of_the_abandoned_run) 
     member.lifecycle.aim_at(kOtherRun, member.now);
     member.lifecycle.enter_run(SnapshotSource::kDonor, member.now, member.out);
     BOOST_TEST(member.has_become(kFollowing));
-    BOOST_TEST((member.has_emitted<notice::RunAbandoned, notice::RunEntered>()));
-    BOOST_TEST(last_event<notice::RunAbandoned>(member.out.events).winner == kOtherRun);
+    BOOST_TEST((member.has_emitted<notice::Warning, notice::RunEntered>()));
+    BOOST_TEST(
+        std::get<std::string>(last_event<notice::Warning>(member.out.events).fields[0].second) ==
+        hex(kOtherRun));
     BOOST_TEST(!member.lifecycle.stop_order());
     BOOST_TEST(!member.lifecycle.final_record());
   }

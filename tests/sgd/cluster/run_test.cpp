@@ -11,6 +11,7 @@
 
 #include "tests/sgd/cluster/toy_member.hpp"
 #include "tests/support/function_ref.hpp"
+#include "tests/support/warnings.hpp"
 
 namespace hogwild::sgd {
 
@@ -279,7 +280,7 @@ BOOST_AUTO_TEST_CASE(the_next_member_stops_and_finishes_a_run_whose_leader_is_in
   };
   BOOST_TEST((node.until(add_row_until_done) < 40s));
   BOOST_TEST(node.run.confirmation().lost == std::vector<std::string>{"faulty"});
-  BOOST_TEST(count_events<notice::LeaderBypassed>(node.events) == 1U);
+  BOOST_TEST(find_warnings(node.events, "coordinator_skipped").size() == 1U);
   BOOST_TEST(count_events<command::ExportModel>(node.events) == 1U);
 }
 
@@ -329,7 +330,7 @@ BOOST_FIXTURE_TEST_CASE(a_run_of_another_job_is_reported_once_and_has_no_effect,
   repeated_heartbeat->ending->stop = StopOrder{1'000'000, kFaulty, StopReason::kEpochs};
   repeated_heartbeat->ending->final_record_id = 9;
   step(10s);
-  BOOST_TEST(count_events<notice::RunIgnored>(events) == 1U);
+  BOOST_TEST(find_warnings(events, "run_ignored").size() == 1U);
   BOOST_TEST(requests == 0U);
   BOOST_CHECK(run.lifecycle().state() == Lifecycle::State::kTraining);
 }
@@ -375,7 +376,9 @@ BOOST_AUTO_TEST_CASE(an_overflow_names_its_feature) {
   while (sums.overflowed_index() < 0) sums.add({layout.cell_count() - 1, kMaxSumDelta});
   node.workers->pending.add_scalar(SumsLayout::kUpdatesCell, 1);
   node.drive_workers();
-  BOOST_TEST(last_event<notice::SumOverflowed>(node.out.events).feature == 1U);
+  BOOST_TEST(
+      std::get<std::string>(find_warnings(node.out.events, "overflow").at(0).fields[0].second)
+          .contains("feature 2 "));
   BOOST_TEST(node.run.stop_order().value().text() == "overflow");
 }
 
