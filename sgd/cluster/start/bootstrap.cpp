@@ -112,7 +112,7 @@ Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
       local_.peers().filter([this](const Peer& peer) { return has_rejected(peer.heartbeat.run); });
   if (!finished.empty()) {
     wait.text += "; the finished run of " + local_.peers().format_names(finished) +
-                 " has other settings or rows";
+                 " has other settings or rows, or this node has taken part in it";
   }
   return wait;
 }
@@ -439,6 +439,9 @@ void Bootstrap::set_checkpoint(Snapshot checkpoint) {
   const RunOptions& options = local_.options();
   RunSpec& spec = checkpoint.spec;
   if (const auto& record = checkpoint.state.final_record) {
+    // A spare node is restarted for the next job. It would exit at once with the last one.
+    if (options.waits_for_job && !options.keeps_serving)
+      return reject_run(spec.id, "this node has finished that run");
     // More training does not repair a state that has diverged, so the job starts again.
     const RunEnd end{.stop_reason = record->stop.reason, .missing_rows = record->missing_rows()};
     if (derive_outcome(spec, record->result, end).is_incomplete()) return;

@@ -8,7 +8,7 @@ import signal
 
 import pytest
 
-from support import ENDLESS, IDLE, SIGTERM, TEST, TRAIN, run
+from support import ENDLESS, HOGWILD, IDLE, SIGTERM, TEST, TRAIN, run
 
 
 def write_rows(swarm, name, count=600):
@@ -109,36 +109,47 @@ def test_a_node_that_wakes_after_the_end_has_no_second_complete_model(swarm):
     assert frozen.report()["result"]["outcome"] == "complete"
 
 
-def test_a_service_serves_its_model_again_after_a_reboot_and_takes_the_next_job(swarm):
+def test_a_service_serves_its_model_after_a_reboot_and_a_restarted_worker_waits_for_the_next_job(swarm):
     def start(name, *arguments):
-        return swarm.start(name, "--state", swarm.directory / f"state-{name}", "--on-finish", "serve", *arguments)
+        return swarm.start(name, "--state", swarm.directory / f"state-{name}", *arguments)
 
-    def shut_down(*nodes):
-        for node in nodes:
-            node.signal(SIGTERM)
-            node.assert_ends(0)
+    def reboot(service):
+        service.signal(SIGTERM)
+        service.assert_ends(0)
+        return start("service", *job, "--join", worker.gossip)
 
-    job = ["--train", write_rows(swarm, "a.svm"), "--expect", 2, "--epochs", 4]
-    first = start("first", *job)
-    joiner = start("joiner", "--join", first.gossip)
-    digest = first.await_finished()["result"]["digest"]
-    joiner.await_finished()
-    shut_down(first, joiner)
+    job = ["--train", write_rows(swarm, "a.svm"), "--expect", 2, "--epochs", 4, "--on-finish", "serve"]
+    service = start("service", *job)
+    start("worker", "--join", service.gossip).assert_ends(0)
+    digest = service.await_finished()["result"]["digest"]
+    worker = start("worker", "--join", service.gossip)
+    await_wait(worker, "job", "finished run")
 
-    joiner = start("joiner", "--join", first.gossip)  # It needs no other node to serve.
-    assert joiner.await_finished()["result"]["digest"] == digest
-    first = start("first", *job, "--join", joiner.gossip)
-    status = first.await_finished()
+    service = reboot(service)
+    status = service.await_finished()
     assert [status["result"]["digest"], status["result"]["outcome"]] == [digest, "complete"]
     assert not status["training"]["node_updates_total"]
-    shut_down(first)
 
     write_rows(swarm, "a.svm", 400)
-    first = start("first", *job, "--join", joiner.gossip)
-    next_digest = first.await_finished()["result"]["digest"]
-    assert next_digest != digest
-    assert joiner.await_finished()["result"]["digest"] == next_digest
-    shut_down(first, joiner)
+    service = reboot(service)
+    worker.assert_ends(0)
+    assert worker.digest() == service.await_finished()["result"]["digest"] != digest
+
+
+@pytest.mark.parametrize(("expect", "code"), [(1, 0), (3, 4)], ids=["trained", "never_started"])
+def test_a_service_keeps_its_model_and_its_piped_key_when_another_job_is_stated(swarm, expect, code):
+    key = swarm.write("key", run("keygen").stdout)
+    piped = ["bash", "-c", f'exec "$0" "$@" --key-file <(cat {key})', HOGWILD]
+    service = swarm.start("service", "--on-finish", "serve", "--state", swarm.directory / "state", program=piped)
+    job = ["--train", write_rows(swarm, "a.svm"), "--key-file", key, "--join", service.gossip]
+    swarm.launch("first", *job, "--expect", 2).assert_ends(0)
+    digest = service.await_finished()["result"]["digest"]
+    prediction = service.text("/v1/predict", "POST", "0 1:1")
+    swarm.launch("second", *job, "--lambda", 0.5, "--expect", expect, "--join-timeout", "3s").assert_ends(code)
+    assert service.text("/v1/predict", "POST", "0 1:1") == prediction
+    assert service.status()["result"]["digest"] == digest
+    service.signal(SIGTERM)
+    service.assert_ends(0)
 
 
 @pytest.mark.parametrize("division", [[], ["--split"], ["--shard"]], ids=["whole", "split", "shard"])
