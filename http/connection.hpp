@@ -55,6 +55,8 @@ class Connection {
   /// Makes the following operations fail once `timeout` has passed from now, or at the overall
   /// deadline (`time_left`) if that is earlier.
   void set_timeout(Duration timeout) { stream_.expires_after(std::min(timeout, time_left())); }
+  /// Lets the following operations take any time.
+  void clear_timeout() { stream_.expires_never(); }
   /// Closes any earlier connection, then tries `addresses` in order until a connection succeeds.
   /// Yields the last error if none does.
   Operation connect(std::span<const boost::asio::ip::tcp::endpoint> addresses,

@@ -83,7 +83,7 @@ sgd_control_sources = files(
   'cluster/member/attendance.cpp', 'cluster/member/evaluator.cpp', 'cluster/member/lifecycle.cpp',
   'cluster/member/local_member.cpp', 'cluster/member/peers.cpp', 'cluster/member/run_context.cpp',
   'cluster/member/timeouts.cpp', 'cluster/member/transfer.cpp',
-  'cluster/messages/heartbeat.cpp', 'cluster/messages/round_messages.cpp', 'cluster/messages/snapshot.cpp',
+  'cluster/messages/exchange.cpp', 'cluster/messages/heartbeat.cpp', 'cluster/messages/round_messages.cpp', 'cluster/messages/snapshot.cpp',
   'cluster/reduce/collector.cpp', 'cluster/reduce/owners.cpp', 'cluster/reduce/server.cpp',
   'cluster/run.cpp', 'cluster/run_heartbeat.cpp', 'cluster/run_join.cpp', 'cluster/run_tick.cpp',
   'cluster/run_transfer.cpp',

@@ -49,7 +49,7 @@ inline constexpr std::size_t kRefusalReasonCount = 11;
 ///     8  u64       short id of the sender
 ///    16  u64       short id of the recipient, or 0 for any process
 ///
-/// daemon/core/secure_channel.hpp describes the rest of an encrypted message.
+/// daemon/core/secure_channel.hpp describes the rest of an encrypted datagram.
 struct Envelope {
   /// The size of the encoded header.
   static constexpr std::size_t kBytes = 24;

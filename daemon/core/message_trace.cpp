@@ -65,7 +65,7 @@ MessageKind classify_message(Channel channel, Carrier carrier, std::span<const s
     case Channel::kMembership:
       return {is_request ? "membership_request" : "membership_response"};
     case Channel::kReplication:
-      return {is_request ? "chunk_request" : "chunk_response"};
+      return {is_request ? "transfer_request" : "transfer_response"};
   }
   return {kUnknownKind};
 }

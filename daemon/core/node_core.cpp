@@ -26,10 +26,8 @@ sgd::RunOptions with_name(sgd::RunOptions run, std::string_view name) {
   return run;
 }
 
-/// Timeout for one chunk of a transfer. After this time, another donor may be faster.
-constexpr std::chrono::seconds kChunkTimeout{10};
-/// The largest responses hold one chunk of a transfer, or the updates about all members.
-constexpr std::uint32_t kMaxTcpResponseBytes = 2U << 20U;
+/// The time in which a member must accept a request of the run. The body may come much later.
+constexpr std::chrono::seconds kTransferAcceptTimeout{10};
 /// At this number of peers, the traffic statistics of peers that are no longer live are evicted.
 constexpr std::size_t kMaxTrackedPeers = 2048;
 constexpr double kMaxHintsPerSecond = 20;
@@ -56,7 +54,6 @@ bool is_repair(const sgd::PeerDatagram& datagram) {
 NodeCore::NodeCore(NodeCoreOptions options, Instant now)
     : self_(options.self.id.short_id()),
       channel_(options.cluster, self_, options.keys),
-      name_channel_("", self_, options.keys),
       is_name_open_(options.adopts_cluster_name),
       swim_(options.swim, options.self, options.random_seed, now),
       run_(with_name(options.run, options.self.name), sgd::PeerId(self_),
@@ -107,74 +104,76 @@ void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, I
   call_run(now, out, &sgd::Run::on_datagram, sgd::PeerId(sender), payload);
 }
 
-Bytes NodeCore::on_tcp_request(Endpoint from, std::span<const std::byte> request, Instant now,
-                               NodeOutbox& out) {
-  const auto decrypted = channel_.decrypt_request(request);
-  if (!decrypted) {
-    auto name = decrypted.error() == RefusalReason::kOtherCluster
-                    ? answer_name_request(request)
-                    : std::unexpected(decrypted.error());
-    if (name) return std::move(*name);
-    record_refusal(name.error(), from, now, out);
-    return encode_hint(request, name.error(), now);
-  }
-  if (decrypted->envelope.sender != self_) fix_cluster_name(now, out);
-  const Channel channel = decrypted->envelope.channel;
-  trace(Direction::kReceived, decrypted->envelope.sender, channel, Carrier::kTcpRequest,
-        decrypted->payload, out);
-  Bytes response;
-  if (channel == Channel::kReplication) {
-    response = run_.on_request(sgd::PeerId(decrypted->envelope.sender), decrypted->payload, now);
-  } else {
-    membership::Outbox actions;
-    response =
-        swim_.on_tcp_request(from, decrypted->envelope.sender, decrypted->payload, now, actions);
-    route(actions, now, out);
-    if (response.empty()) return {};
-  }
-  trace(Direction::kSent, decrypted->envelope.sender, channel, Carrier::kTcpResponse, response,
-        out);
-  Bytes encrypted;
-  if (!channel_.encrypt_response(SecureChannel::request_header(request), channel,
-                                 decrypted->envelope.sender, response, encrypted)) {
-    ++traffic_.encrypt_failures_total;
-  }
-  return encrypted;
+std::expected<Envelope, RefusalReason> NodeCore::check_head(std::string_view cluster,
+                                                            std::span<const std::byte> head,
+                                                            bool has_key) const {
+  using enum RefusalReason;
+  const auto envelope = decode_envelope(head, hash_cluster_name(cluster), self_);
+  if (envelope && envelope->is_encrypted != channel_.is_encrypted())
+    return std::unexpected(envelope->is_encrypted ? kEncrypted : kNotEncrypted);
+  if (envelope && envelope->is_encrypted && !has_key) return std::unexpected(kUnknownKey);
+  return envelope;
 }
 
-void NodeCore::on_tcp_response(
+sgd::RpcMessage NodeCore::on_tcp_request(Endpoint from, std::span<const std::byte> request,
+                                         bool has_key, Instant now, NodeOutbox& out) {
+  const std::string& cluster = channel_.cluster();
+  const bool asks_for_name = decode_envelope(request, hash_cluster_name(""), self_).has_value();
+  const auto envelope = check_head(asks_for_name ? "" : cluster, request, has_key);
+  if (!envelope) {
+    record_refusal(envelope.error(), from, now, out);
+    return {encode_hint(request, envelope.error(), now)};
+  }
+  const Channel channel = envelope->channel;
+  const std::uint64_t sender = envelope->sender;
+  if (asks_for_name) return {encode_head("", channel, sender, std::as_bytes(std::span(cluster)))};
+  if (sender != self_) fix_cluster_name(now, out);
+  const auto payload = request.subspan(Envelope::kBytes);
+  trace(Direction::kReceived, sender, channel, Carrier::kTcpRequest, payload, out);
+  sgd::RpcMessage response;
+  if (channel == Channel::kReplication) {
+    response.exchange = run_.on_request(sgd::PeerId(sender), payload, now);
+  } else {
+    membership::Outbox actions;
+    response.head = swim_.on_tcp_request(from, sender, payload, now, actions);
+    route(actions, now, out);
+    if (response.head.empty()) return {};
+  }
+  trace(Direction::kSent, sender, channel, Carrier::kTcpResponse, response.head, out);
+  return {encode_head(cluster, channel, sender, response.head), response.exchange};
+}
+
+std::expected<std::span<const std::byte>, membership::TcpFailure> NodeCore::open_response(
+    const InFlightRequest& request, std::span<const std::byte> response, Instant now,
+    NodeOutbox& out) {
+  const auto envelope =
+      check_head(request.asks_for_name ? "" : channel_.cluster(), response, /*has_key=*/true);
+  if (const auto hint = decode_hint(response); hint && hint->requester == self_) {
+    on_hint(*hint, request.to, now, out);
+  } else if (!envelope) {
+    record_refusal(envelope.error(), request.to, now, out);
+  } else if (envelope->channel == request.channel) {
+    const auto payload = response.subspan(Envelope::kBytes);
+    trace(Direction::kReceived, envelope->sender, request.channel, Carrier::kTcpResponse, payload,
+          out);
+    forget_refusal(request.to);
+    if (envelope->sender != self_ && !request.asks_for_name) fix_cluster_name(now, out);
+    return payload;
+  }
+  return std::unexpected(membership::TcpFailure::kClosed);
+}
+
+bool NodeCore::on_tcp_response(
     std::uint64_t token, std::expected<std::span<const std::byte>, membership::TcpFailure> response,
     Instant now, NodeOutbox& out) {
   const auto entry = pending_tcp_.extract(token);
-  if (entry.empty()) return;
+  if (entry.empty()) return false;
   const InFlightRequest& request = entry.mapped();
-  if (request.asks_for_name) {
-    if (response) on_name_response(request, *response, now, out);
-    return;
-  }
-  if (response) {
-    const auto hint = decode_hint(*response);
-    const auto decrypted = channel_.decrypt_response(request.header, *response);
-    if (decrypted && decrypted->envelope.channel == request.channel) {
-      response = decrypted->payload;
-      trace(Direction::kReceived, decrypted->envelope.sender, request.channel,
-            Carrier::kTcpResponse, *response, out);
-      forget_refusal(request.to);
-      if (decrypted->envelope.sender != self_) fix_cluster_name(now, out);
-    } else {
-      if (hint && hint->requester == self_) {
-        on_hint(*hint, request.to, now, out);
-      } else if (!decrypted) {
-        record_refusal(decrypted.error(), request.to, now, out);
-      }
-      response = std::unexpected(membership::TcpFailure::kClosed);
-    }
-  }
-  if (request.channel == Channel::kMembership) {
-    return call_swim(now, out, &Swim::on_tcp_response, request.token, response);
-  }
-  call_run(now, out, &sgd::Run::on_response, request.token,
-           response ? std::optional(*response) : std::nullopt);
+  if (response) response = open_response(request, *response, now, out);
+  if (response && request.asks_for_name) on_name_response(request.to, *response, now, out);
+  if (request.swim_token != 0)
+    call_swim(now, out, &Swim::on_tcp_response, request.swim_token, response);
+  return response.has_value();
 }
 
 void NodeCore::record_refusal(RefusalReason reason, Endpoint from, Instant now, NodeOutbox& out) {
@@ -257,7 +256,6 @@ bool NodeCore::remove(std::uint64_t short_id, Instant now, NodeOutbox& out) {
 }
 
 void NodeCore::set_keys(KeyRing keys, std::vector<std::byte> meta, Instant now, NodeOutbox& out) {
-  name_channel_.set_keys(keys);
   channel_.set_keys(std::move(keys));
   if (is_leaving_) return;
   call_swim(now, out, &Swim::set_meta, std::move(meta));
@@ -298,8 +296,8 @@ void NodeCore::route(membership::Outbox& actions, Instant now, NodeOutbox& out) 
     congestion_.on_control_sent(encoded.size, now);
   }
   for (const membership::TcpRequest& request : actions.tcp_requests) {
-    send_tcp_request(request.to, request.to_id, Channel::kMembership, request.token, request.bytes,
-                     request.timeout, out);
+    send_tcp_request({Channel::kMembership, request.to, request.token}, request.to_id,
+                     {request.bytes}, request.timeout, out);
   }
   if (actions.events.empty()) return;
   for (membership::MemberEvent& event : actions.events) {
@@ -379,10 +377,10 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now, NodeOutbox& out) {
     const membership::Member* member = swim_.members().find(request.to.bits);
     // Without an address, the request fails in the same way as a request without a response.
     const Endpoint to = member == nullptr ? Endpoint{} : member->profile.gossip;
-    send_tcp_request(to, request.to.bits, Channel::kReplication, request.token, request.bytes,
-                     kChunkTimeout, out);
+    send_tcp_request({Channel::kReplication, to}, request.to.bits, request.message,
+                     kTransferAcceptTimeout, out);
   }
-  for (sgd::FetchResult& chunk : actions.chunks) out.chunks.push_back(std::move(chunk));
+  for (sgd::FetchedRows& chunk : actions.chunks) out.chunks.push_back(std::move(chunk));
   for (sgd::RunEvent& event : actions.events) {
     if (std::holds_alternative<sgd::notice::RunEntered>(event)) meet_initial_members(now, out);
     out.run_events.push_back(std::move(event));
@@ -495,17 +493,23 @@ void NodeCore::adapt_rate(Instant now) {
   }
 }
 
-void NodeCore::send_tcp_request(Endpoint to, std::uint64_t recipient, Channel channel,
-                                std::uint64_t token, std::span<const std::byte> request,
-                                std::chrono::nanoseconds timeout, NodeOutbox& out) {
-  trace(Direction::kSent, recipient, channel, Carrier::kTcpRequest, request, out);
-  Bytes message;
-  // On failure the message is empty. The receiver closes the connection, and the request fails.
-  if (!channel_.encrypt_request(channel, recipient, request, message))
-    ++traffic_.encrypt_failures_total;
-  pending_tcp_[++last_token_] = {channel, token, to, SecureChannel::request_header(message)};
-  out.tcp_requests.push_back({last_token_, to, std::move(message), timeout, kMaxTcpResponseBytes,
-                              /*is_pipelined=*/channel == Channel::kReplication});
+Bytes NodeCore::encode_head(std::string_view cluster, Channel channel, std::uint64_t recipient,
+                            std::span<const std::byte> payload) const {
+  const Envelope envelope{channel, channel_.is_encrypted(), self_, recipient};
+  Bytes head(Envelope::kBytes + payload.size());
+  std::ranges::copy(encode(envelope, hash_cluster_name(cluster)), head.begin());
+  std::ranges::copy(payload, head.begin() + Envelope::kBytes);
+  return head;
+}
+
+void NodeCore::send_tcp_request(const InFlightRequest& request, std::uint64_t recipient,
+                                sgd::RpcMessage message, std::chrono::nanoseconds timeout,
+                                NodeOutbox& out) {
+  trace(Direction::kSent, recipient, request.channel, Carrier::kTcpRequest, message.head, out);
+  message.head = encode_head(request.asks_for_name ? "" : channel_.cluster(), request.channel,
+                             recipient, message.head);
+  pending_tcp_[++last_token_] = request;
+  out.tcp_requests.push_back({last_token_, request.to, std::move(message), timeout});
 }
 
 double NodeCore::measure_latency_s() const {

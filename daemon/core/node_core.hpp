@@ -7,7 +7,7 @@
 //   to them, and tells the run which members exist.
 // * Envelope (envelope.hpp) is the header of each message. It names the cluster, the protocol, the
 //   sender and the recipient.
-// * SecureChannel encrypts and authenticates messages with the keys from cluster_key.hpp.
+// * SecureChannel encrypts and authenticates datagrams with the keys from cluster_key.hpp.
 // * CongestionControl (congestion.hpp) adapts the send rate to the measured packet loss.
 // * MemberMeta is the HTTP address, version and key ids that a node gossips.
 //
@@ -73,13 +73,8 @@ struct OutgoingDatagrams {
 struct OutgoingRequest {
   std::uint64_t token = 0;
   Endpoint to;
-  Bytes bytes;
-  std::chrono::nanoseconds timeout{};
-  /// Limits the memory for the response, which an unauthenticated process could send.
-  std::uint32_t max_response_bytes = 0;
-  /// True if the request may share a connection with other requests. Membership requests need a
-  /// new connection, because probes test whether the other process still accepts connections.
-  bool is_pipelined = false;
+  sgd::RpcMessage message;
+  std::chrono::nanoseconds timeout{};  ///< For the head of the response.
 };
 
 /// A notification that this node refused a message, or that another node reports refusing a request
@@ -109,7 +104,7 @@ struct NodeOutbox {
   std::vector<sgd::RunJob> jobs;  ///< Pass the result of each to NodeCore::complete_job().
   std::vector<RefusalEvent> refusals;
   std::vector<AdoptionEvent> adoptions;
-  std::vector<sgd::FetchResult> chunks;  ///< Downloaded chunks of the run's data set.
+  std::vector<sgd::FetchedRows> chunks;  ///< Downloaded chunks of the run's data set.
   std::vector<MessageTrace> traces;      ///< See NodeCore::set_tracing().
 
   /// Returns the bytes of a batch in `datagrams`. They are valid until the outbox changes.
@@ -187,15 +182,15 @@ class NodeCore {
   /// authentication. Ignores run messages from senders that are not live members.
   void on_datagram(Endpoint from, std::span<const std::byte> datagram, Instant now,
                    NodeOutbox& out);
-  /// Handles an untrusted TCP request, and returns the encoded response. Appends events and any
-  /// further messages to `out`. For a refused request, the response may give the reason (a
-  /// RefusalHint). If it is empty, the caller closes the connection without a response.
-  [[nodiscard]] Bytes on_tcp_request(Endpoint from, std::span<const std::byte> request, Instant now,
-                                     NodeOutbox& out);
-  /// Handles the response to, or the failure of, the OutgoingRequest with this token. Appends
-  /// follow-up messages, events and downloaded data to `out`. Call it exactly once per request. A
-  /// response that fails authentication counts as a failure.
-  void on_tcp_response(std::uint64_t token,
+  /// Handles the head of an untrusted TCP request, and returns the response. `has_key` says whether
+  /// TLS has authenticated the sender. Appends events and any further messages to `out`. For a
+  /// refused request, the response is empty, or gives the reason (a RefusalHint).
+  [[nodiscard]] sgd::RpcMessage on_tcp_request(Endpoint from, std::span<const std::byte> request,
+                                               bool has_key, Instant now, NodeOutbox& out);
+  /// Handles the head of the response to, or the failure of, the OutgoingRequest with this token.
+  /// Returns true if it accepts the response. Call it exactly once per request. REQUIRES: with a
+  /// key, anything longer than a RefusalHint has come through TLS.
+  bool on_tcp_response(std::uint64_t token,
                        std::expected<std::span<const std::byte>, membership::TcpFailure> response,
                        Instant now, NodeOutbox& out);
   /// Handles an ICMP "port unreachable" error for a member's gossip port. ICMP errors can
@@ -289,10 +284,9 @@ class NodeCore {
   /// A TCP request whose response has not arrived yet.
   struct InFlightRequest {
     Channel channel;
-    std::uint64_t token;  ///< The token that Swim or Run gave to the request.
     Endpoint to;
-    SecureChannel::RequestHeader header;
-    bool asks_for_name = false;  ///< True if it went through `name_channel_`.
+    membership::TcpToken swim_token = 0;
+    bool asks_for_name = false;
   };
 
   /// Calls `swim.step(arguments..., now, outbox)`, and routes the resulting outbox into `out`.
@@ -320,9 +314,20 @@ class NodeCore {
   void adapt_rate(Instant now);
   /// Returns half of the median round-trip time to the live members, in seconds, or 0 if unknown.
   [[nodiscard]] double measure_latency_s() const;
-  void send_tcp_request(Endpoint to, std::uint64_t recipient, Channel channel, std::uint64_t token,
-                        std::span<const std::byte> request, std::chrono::nanoseconds timeout,
-                        NodeOutbox& out);
+  /// Returns the head of a TCP message: the envelope for `cluster`, followed by `payload`.
+  [[nodiscard]] Bytes encode_head(std::string_view cluster, Channel channel,
+                                  std::uint64_t recipient,
+                                  std::span<const std::byte> payload) const;
+  /// Checks the envelope of a TCP message for `cluster`; see on_tcp_request() for `has_key`.
+  [[nodiscard]] std::expected<Envelope, RefusalReason> check_head(std::string_view cluster,
+                                                                  std::span<const std::byte> head,
+                                                                  bool has_key) const;
+  /// Returns the payload of `response`, or records why it is a refusal or is refused.
+  [[nodiscard]] std::expected<std::span<const std::byte>, membership::TcpFailure> open_response(
+      const InFlightRequest& request, std::span<const std::byte> response, Instant now,
+      NodeOutbox& out);
+  void send_tcp_request(const InFlightRequest& request, std::uint64_t recipient,
+                        sgd::RpcMessage message, std::chrono::nanoseconds timeout, NodeOutbox& out);
   void record_refusal(RefusalReason reason, Endpoint from, Instant now, NodeOutbox& out);
   void report_refusal(const RefusalEvent& event, Instant now, NodeOutbox& out);
   [[nodiscard]] Bytes encode_hint(std::span<const std::byte> request, RefusalReason reason,
@@ -330,10 +335,8 @@ class NodeCore {
   void forget_refusal(Endpoint at);
   void on_hint(const RefusalHint& hint, Endpoint from, Instant now, NodeOutbox& out);
   // The adoption of a cluster name (node_core_join.cpp).
-  [[nodiscard]] std::expected<Bytes, RefusalReason> answer_name_request(
-      std::span<const std::byte> request);
-  void on_name_response(const InFlightRequest& request, std::span<const std::byte> response,
-                        Instant now, NodeOutbox& out);
+  void on_name_response(Endpoint seed, std::span<const std::byte> payload, Instant now,
+                        NodeOutbox& out);
   /// Makes the current cluster name final. Does nothing if it is final already.
   void fix_cluster_name(Instant now, NodeOutbox& out);
 
@@ -341,8 +344,7 @@ class NodeCore {
   std::uint64_t self_;
   // Network thread only.
   SecureChannel channel_;
-  SecureChannel name_channel_;  ///< Carries only the requests for a cluster's name, and responses.
-  bool is_name_open_;           ///< True while this node may adopt another cluster name.
+  bool is_name_open_;                 ///< True while this node may adopt another cluster name.
   std::vector<Endpoint> open_seeds_;  ///< The seeds that were asked while the name was open.
   membership::Swim swim_;
   sgd::Run run_;

@@ -13,19 +13,16 @@ namespace {
 
 /// Maximum number of senders with a replay window. Only authenticated senders get one.
 constexpr std::size_t kMaxSenders = 4096;
-/// A larger plaintext buffer, left by a large TCP message, is freed at the next small message.
-constexpr std::size_t kMaxRetainedBufferBytes = 64U << 10U;
 
 const unsigned char* as_uchars(const std::byte* bytes) {
   return reinterpret_cast<const unsigned char*>(bytes);
 }
 unsigned char* as_uchars(std::byte* bytes) { return reinterpret_cast<unsigned char*>(bytes); }
 
-/// Encrypts or decrypts `in` into `out`, depending on how `context` was created. `header` and
-/// `request` are the additional authenticated data. If `key` is null, the context keeps its key.
+/// Encrypts or decrypts `in` into `out`, depending on how `context` was created. `header` is
+/// the additional authenticated data. If `key` is null, the context keeps its key.
 bool run_cipher(EVP_CIPHER_CTX* context, const std::byte* key, std::uint64_t number,
-                SecureChannel::ByteView header, SecureChannel::ByteView request,
-                SecureChannel::ByteView in, std::byte* out) {
+                SecureChannel::ByteView header, SecureChannel::ByteView in, std::byte* out) {
   std::array<unsigned char, 12> nonce{};
   std::memcpy(nonce.data() + 4, &number, sizeof number);
   const auto add = [context](SecureChannel::ByteView bytes, std::byte* to) {
@@ -36,7 +33,7 @@ bool run_cipher(EVP_CIPHER_CTX* context, const std::byte* key, std::uint64_t num
   };
   return ::EVP_CipherInit_ex(context, nullptr, nullptr, as_uchars(key), nonce.data(), /*enc=*/-1) ==
              1 &&
-         add(header, nullptr) && add(request, nullptr) && add(in, out);
+         add(header, nullptr) && add(in, out);
 }
 
 std::uint32_t key_generation(std::uint64_t number) {
@@ -86,14 +83,6 @@ void SecureChannel::forget_derived_keys() {
   }
 }
 
-SecureChannel::RequestHeader SecureChannel::request_header(ByteView request) {
-  RequestHeader header{};
-  const bool is_encrypted =
-      request.size() >= header.size() && (request[3] & std::byte{0x80}) != std::byte{0};
-  if (is_encrypted) std::copy_n(request.begin(), header.size(), header.begin());
-  return header;
-}
-
 SecureChannel::DerivedKey SecureChannel::derive_key(const ClusterKey& key, std::uint64_t sender,
                                                     Lane lane, std::uint32_t generation) const {
   // The only variable-length field comes last, so different inputs give different bytes.
@@ -107,8 +96,9 @@ SecureChannel::DerivedKey SecureChannel::derive_key(const ClusterKey& key, std::
   return {key.id, generation, hmac_sha256(key.root, info)};
 }
 
-bool SecureChannel::encrypt(Lane lane, Channel channel, std::uint64_t recipient, ByteView payload,
-                            ByteView request, Bytes& out) {
+bool SecureChannel::encrypt_datagram(Channel channel, std::uint64_t recipient, ByteView payload,
+                                     Bytes& out) {
+  const Lane lane = datagram_lane(channel);
   auto& [next_number, context] = sending_[lane];
   if (is_encrypted() && next_number >= kMaxMessages) return false;
   out.resize(out.size() + overhead() + payload.size());
@@ -130,16 +120,15 @@ bool SecureChannel::encrypt(Lane lane, Channel channel, std::uint64_t recipient,
   std::byte* const tag = message.last(kTagBytes).data();
   int length = 0;
   const bool is_done =
-      run_cipher(context.get(), nullptr, number, message.first(kEncryptedHeaderBytes), request,
-                 payload, &message[kEncryptedHeaderBytes]) &&
+      run_cipher(context.get(), nullptr, number, message.first(kEncryptedHeaderBytes), payload,
+                 &message[kEncryptedHeaderBytes]) &&
       ::EVP_CipherFinal_ex(context.get(), as_uchars(tag), &length) == 1 &&
       ::EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_AEAD_GET_TAG, kTagBytes, tag) == 1;
   assert(is_done);  // Encryption does not depend on input from the network.
   return true;
 }
 
-std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt(bool is_tcp, ByteView message,
-                                                                      ByteView request) {
+std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt_datagram(ByteView message) {
   const auto envelope = decode_envelope(message, cluster_hash_, self_);
   if (!envelope) return std::unexpected(envelope.error());
   if (envelope->is_encrypted != is_encrypted()) {
@@ -155,28 +144,23 @@ std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt(bool is_tc
       std::ranges::find(keys_, static_cast<std::uint16_t>(number_and_key_id), &ClusterKey::id);
   if (key == keys_.end()) return std::unexpected(RefusalReason::kUnknownKey);
 
-  const Lane lane = is_tcp ? kTcpLane : datagram_lane(envelope->channel);
+  const Lane lane = datagram_lane(envelope->channel);
   const auto known = senders_.find(envelope->sender);
   const ReceiveLane* const state = known == senders_.end() ? nullptr : &known->second.lanes[lane];
-  // A response needs no replay check, because it is bound to a request that was sent only once.
-  if (request.empty() && state && !state->window.is_new(number)) {
-    return std::unexpected(RefusalReason::kReplayed);
-  }
+  if (state && !state->window.is_new(number)) return std::unexpected(RefusalReason::kReplayed);
   const bool has_key = state && state->key && state->key->cluster_key_id == key->id &&
                        state->key->generation == key_generation(number);
   const DerivedKey derived_key =
       has_key ? *state->key : derive_key(*key, envelope->sender, lane, key_generation(number));
 
   const ByteView body = message.subspan(kEncryptedHeaderBytes, message.size() - overhead());
-  if (plaintext_.capacity() > kMaxRetainedBufferBytes && body.size() <= kMaxRetainedBufferBytes)
-    plaintext_ = Bytes();
   plaintext_.resize(body.size());
   std::array<std::byte, kTagBytes> tag;
   std::ranges::copy(message.last(kTagBytes), tag.begin());
   int length = 0;
   const bool is_authentic =
       run_cipher(decrypt_context_.get(), derived_key.bytes.data(), number,
-                 message.first(kEncryptedHeaderBytes), request, body, plaintext_.data()) &&
+                 message.first(kEncryptedHeaderBytes), body, plaintext_.data()) &&
       ::EVP_CIPHER_CTX_ctrl(decrypt_context_.get(), EVP_CTRL_AEAD_SET_TAG, kTagBytes, tag.data()) ==
           1 &&
       ::EVP_CipherFinal_ex(decrypt_context_.get(), as_uchars(tag.data()), &length) == 1;
@@ -190,7 +174,7 @@ std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt(bool is_tc
   Sender& sender = state ? known->second : senders_[envelope->sender];
   sender.last_used = ++decrypted_count_;
   sender.lanes[lane].key = derived_key;
-  if (request.empty()) sender.lanes[lane].window.mark_seen(number);
+  sender.lanes[lane].window.mark_seen(number);
   return DecryptedMessage{*envelope, plaintext_};
 }
 

@@ -63,9 +63,9 @@ struct DecryptedMessage {
   std::span<const std::byte> payload;
 };
 
-/// Adds the plaintext header (Envelope) to outgoing messages between nodes, and checks and removes
+/// Adds the plaintext header (Envelope) to outgoing datagrams between nodes, and checks and removes
 /// it from incoming messages. If the cluster has a key, it also encrypts and authenticates
-/// messages, and rejects replays.
+/// messages, and rejects replays. TCP uses TLS instead (daemon/net/cluster_tls.hpp).
 ///
 /// An encrypted message has this layout:
 ///
@@ -78,13 +78,11 @@ struct DecryptedMessage {
 /// The AES key is derived from the cluster key with HKDF-Expand (RFC 5869). The inputs are the
 /// protocol version, the cluster name, the sender's id and socket, and the upper bits of the
 /// message number, so the key changes every 2^24 messages. The nonce is the message number. Hence
-/// no nonce repeats under a key, although no state survives a restart. The tag of a TCP response
-/// also covers the first 32 bytes of the request, which binds the response to that request.
+/// no nonce repeats under a key, although no state survives a restart.
 ///
 /// Only the recipient in the envelope accepts a message, and only once, so a recorded message is
-/// useless at another process or after a restart. Two kinds of messages have no recipient, and
-/// replaying them is harmless: broadcast deltas are deduplicated by their own sequence numbers, and
-/// TCP probes only ask which process listens at an address.
+/// useless at another process or after a restart. Broadcast deltas have no recipient, but they are
+/// deduplicated by their own sequence numbers.
 ///
 /// AES-256-GCM took 0.9 µs for 1,400 bytes in our measurement, and ChaCha20-Poly1305 1.3 µs.
 /// The class does no I/O and reads no clock. It allocates once per sender, not per datagram.
@@ -102,8 +100,6 @@ class SecureChannel {
   static constexpr std::uint64_t kMaxMessages = std::uint64_t{1} << 48U;
   /// Number of messages after which a sender derives a new AES key.
   static constexpr std::uint64_t kMessagesPerKey = std::uint64_t{1} << 24U;
-  /// The first 32 bytes of an encrypted TCP request. The response authenticates them too.
-  using RequestHeader = std::array<std::byte, kEncryptedHeaderBytes>;
 
   /// Creates the channel of the process with the short id `self`, in the cluster named `cluster`.
   /// Empty `keys` disable encryption. Only tests set `first_number`, the number of the first
@@ -132,47 +128,14 @@ class SecureChannel {
   /// process. Returns false, and appends nothing, if the socket has already sent kMaxMessages
   /// encrypted messages.
   [[nodiscard]] bool encrypt_datagram(Channel channel, std::uint64_t recipient, ByteView payload,
-                                      Bytes& out) {
-    return encrypt(datagram_lane(channel), channel, recipient, payload, {}, out);
-  }
-  /// Appends a TCP request with a header and `payload` to `out`, encrypted if there is a key.
-  /// `channel` names the protocol of the payload. `recipient` is a member's short id, or 0 for any
-  /// process. Returns false, and appends nothing, after kMaxMessages encrypted TCP messages.
-  [[nodiscard]] bool encrypt_request(Channel channel, std::uint64_t recipient, ByteView payload,
-                                     Bytes& out) {
-    return encrypt(kTcpLane, channel, recipient, payload, {}, out);
-  }
-  /// Appends a TCP response with a header and `payload` to `out`. `channel` names the protocol of
-  /// the payload, and `recipient` is the requester's short id. If there is a key, the response is
-  /// encrypted, and is valid only for the request with the header `request`. Returns false, and
-  /// appends nothing, after kMaxMessages encrypted TCP messages.
-  [[nodiscard]] bool encrypt_response(const RequestHeader& request, Channel channel,
-                                      std::uint64_t recipient, ByteView payload, Bytes& out) {
-    return encrypt(kTcpLane, channel, recipient, payload, request, out);
-  }
+                                      Bytes& out);
   /// Checks a received UDP datagram, and decrypts it if there is a key. On failure, returns the
   /// reason and does not record the message as seen.
-  [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt_datagram(ByteView message) {
-    return decrypt(/*is_tcp=*/false, message, {});
-  }
-  /// Checks a received TCP request, and decrypts it if there is a key. On failure, returns the
-  /// reason and does not record the message as seen.
-  [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt_request(ByteView message) {
-    return decrypt(/*is_tcp=*/true, message, {});
-  }
-  /// Checks a received TCP response, and decrypts it if there is a key. An encrypted response fails
-  /// with kForged unless it was made for the request with the header `request`.
-  [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt_response(
-      const RequestHeader& request, ByteView message) {
-    return decrypt(/*is_tcp=*/true, message, request);
-  }
-  /// Returns the header of an encoded TCP request, for encrypt_response() and decrypt_response().
-  /// Returns zeros if the request is not encrypted.
-  [[nodiscard]] static RequestHeader request_header(ByteView request);
+  [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt_datagram(ByteView message);
 
  private:
   /// The sockets of a node. Each socket has its own message numbers and derived keys.
-  enum Lane : std::uint8_t { kGossipLane, kDataLane, kTcpLane, kLaneCount };
+  enum Lane : std::uint8_t { kGossipLane, kDataLane, kLaneCount };
   [[nodiscard]] static Lane datagram_lane(Channel channel) {
     return channel == Channel::kMembership ? kGossipLane : kDataLane;
   }
@@ -205,12 +168,6 @@ class SecureChannel {
   /// Drops all cipher contexts and derived keys, so that no old key material stays in memory.
   void forget_derived_keys();
   [[nodiscard]] static CipherContext new_context(bool encrypts, const DerivedKey* key);
-  // `request` is the header of the request for a response, and is empty for other messages.
-  [[nodiscard]] bool encrypt(Lane lane, Channel channel, std::uint64_t recipient, ByteView payload,
-                             ByteView request, Bytes& out);
-  [[nodiscard]] std::expected<DecryptedMessage, RefusalReason> decrypt(bool is_tcp,
-                                                                       ByteView message,
-                                                                       ByteView request);
   [[nodiscard]] DerivedKey derive_key(const ClusterKey& key, std::uint64_t sender, Lane lane,
                                       std::uint32_t generation) const;
 

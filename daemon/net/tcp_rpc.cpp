@@ -1,24 +1,19 @@
 #include "daemon/net/tcp_rpc.hpp"
 
-#include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <sys/socket.h>
 
 #include <algorithm>
-#include <array>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
-#include <boost/asio/read.hpp>
 #include <boost/asio/steady_timer.hpp>
-#include <boost/asio/write.hpp>
-#include <boost/beast/core/tcp_stream.hpp>
-#include <cassert>
-#include <deque>
+#include <cstring>
 #include <list>
 #include <map>
-#include <utility>
 
+#include "daemon/core/envelope.hpp"
 #include "daemon/net/addresses.hpp"
+#include "daemon/net/cluster_tls.hpp"
+#include "http/connection.hpp"
 #include "http/resolver.hpp"
 
 namespace hogwild::daemon {
@@ -26,35 +21,28 @@ namespace {
 
 namespace asio = boost::asio;
 using asio::ip::tcp;
-using boost::beast::tcp_stream;
 using boost::system::error_code;
 using http::kAwait;
 using membership::TcpFailure;
+using std::chrono::steady_clock;
 
-/// Limits the inbound connections that are not pipelines.
-constexpr std::size_t kMaxInboundConnections = 64;
-/// Prevents one host from using up all connections. Loopback addresses are exempt.
-constexpr std::size_t kMaxInboundConnectionsPerHost = 24;
-/// Pipelines have their own limit, so that long transfers never keep out a membership request.
-constexpr std::size_t kMaxInboundPipelines = 256;
-/// The bit of the length prefix that marks a pipelined request.
-constexpr std::uint32_t kPipelinedFlag = 1U << 31U;
-/// Pipelined requests ask for chunks, which takes less than 100 bytes.
-constexpr std::uint32_t kMaxPipelinedRequestBytes = 4U << 10U;
-/// The longest request is a push-pull, which takes 13 bytes per member.
-constexpr std::uint32_t kMaxTcpRequestBytes = 256U << 10U;
+/// Limits the inbound connections of each Link::Role, so that strangers never displace a transfer,
+/// and transfers never keep out a probe.
+constexpr std::size_t kMaxInboundConnections = 128;
+/// The longest request head is a push-pull, which takes 13 bytes per member.
+constexpr std::size_t kMaxRequestHeadBytes = 256U << 10U;
+/// The longest response head holds the updates about all members.
+constexpr std::size_t kMaxResponseHeadBytes = 2U << 20U;
 /// The length prefix is not trusted, so the buffer starts at this size and grows as data arrive.
 constexpr std::size_t kInitialReadBytes = 4U << 10U;
+/// The time in which a new client must finish its handshake and send a head.
 constexpr std::chrono::seconds kRequestReadTimeout{5};
-constexpr std::chrono::seconds kResponseWriteTimeout{60};
-/// Time until a response must begin, so that a silent member does not cause a long delay.
-constexpr std::chrono::seconds kFirstByteTimeout{10};
+/// The time in which a client must take the head of a response, or send its next request.
+constexpr std::chrono::seconds kServerIdleTimeout{60};
 /// Leaves time for three SYN attempts. After that, it is better to try another member.
 constexpr std::chrono::milliseconds kTcpConnectTimeout{3500};
-/// A client closes a pipeline that has had no request for this time.
-constexpr std::chrono::seconds kClientIdleTimeout{5};
-/// A server waits longer, because its last responses may still be crossing a slow link.
-constexpr std::chrono::seconds kServerIdleTimeout{30};
+/// After a pause, the rate limit lets the bytes of this time pass at once.
+constexpr std::chrono::milliseconds kSendBurstTime{100};
 
 /// Returns the part of an address that identifies a host: all of IPv4, or the /64 prefix of IPv6.
 asio::ip::address to_host_prefix(const asio::ip::address& address) {
@@ -66,17 +54,8 @@ asio::ip::address to_host_prefix(const asio::ip::address& address) {
   return asio::ip::address_v6(bytes);
 }
 
-/// Limits TCP segments so that packets fit into 1,280 bytes, the minimum MTU of IPv6. Call it
-/// before connect() or listen().
-void limit_segment_size(int handle) {
-  const int bytes = 1220;
-  static_cast<void>(::setsockopt(handle, IPPROTO_TCP, TCP_MAXSEG, &bytes, sizeof bytes));
-}
-
-/// Keeps a small message from waiting for the acknowledgement of the previous message.
-void disable_nagle(tcp_stream& stream) {
-  error_code ignored;
-  stream.socket().set_option(tcp::no_delay(true), ignored);
+void set_socket_option(auto& socket, int level, int name, int value) {
+  static_cast<void>(::setsockopt(socket.native_handle(), level, name, &value, sizeof value));
 }
 
 TcpFailure to_failure(error_code error) {
@@ -84,338 +63,317 @@ TcpFailure to_failure(error_code error) {
   return error == asio::error::connection_refused ? TcpFailure::kRefused : TcpFailure::kClosed;
 }
 
-asio::awaitable<error_code> connect_stream(tcp_stream& stream, tcp::endpoint to,
-                                           std::chrono::nanoseconds timeout) {
-  error_code error;
-  stream.socket().open(to.protocol(), error);
-  limit_segment_size(stream.socket().native_handle());
-  stream.expires_after(std::min<std::chrono::nanoseconds>(timeout, kTcpConnectTimeout));
-  co_return std::get<0>(co_await stream.async_connect(to, kAwait));
+/// Returns the greeting for `key`, with the envelope at the start of `head`.
+sgd::Bytes make_greeting(sgd::Bytes head, const ClusterKey& key) {
+  head.resize(Envelope::kBytes + sizeof key.id);
+  std::memcpy(&head[Envelope::kBytes], &key.id, sizeof key.id);
+  return head;
 }
-
-asio::awaitable<error_code> write_framed(tcp_stream& stream, const TcpRpc::Bytes& message) {
-  const auto length = static_cast<std::uint32_t>(message.size());
-  const std::array<asio::const_buffer, 2> parts{asio::buffer(&length, sizeof length),
-                                                asio::buffer(message)};
-  co_return std::get<0>(co_await asio::async_write(stream, parts, kAwait));
-}
-
-asio::awaitable<error_code> read_prefix(tcp_stream& stream, std::uint32_t& prefix) {
-  co_return std::get<0>(
-      co_await asio::async_read(stream, asio::buffer(&prefix, sizeof prefix), kAwait));
-}
-
-/// Replaces `message` by the next `length` bytes. Fails if `length` exceeds `max_bytes`.
-asio::awaitable<error_code> read_body(tcp_stream& stream, std::uint32_t length,
-                                      std::uint32_t max_bytes, TcpRpc::Bytes& message) {
-  error_code error;
-  if (length > max_bytes) error = asio::error::message_size;
-  message.clear();
-  while (!error && message.size() < length) {
-    const std::size_t received = message.size();
-    const std::size_t limit = std::max({kInitialReadBytes, 2 * received, message.capacity()});
-    message.resize(std::min<std::size_t>(length, limit));
-    error =
-        std::get<0>(co_await asio::async_read(stream, asio::buffer(message) + received, kAwait));
-  }
-  co_return error;
-}
-
-/// The client's end of a connection that carries pipelined requests. One coroutine reads the
-/// responses while another writes the requests. Each of them holds `self` to keep the object alive.
-class ClientPipeline : public std::enable_shared_from_this<ClientPipeline> {
- public:
-  /// A request that is waiting for its response.
-  struct PendingRequest {
-    std::chrono::nanoseconds timeout;
-    std::uint32_t max_response_bytes;
-    TcpRpc::ResponseCallback callback;
-  };
-
-  ClientPipeline(const asio::any_io_executor& executor, tcp::endpoint to)
-      : to_(std::move(to)), stream_(executor), timer_(executor) {}
-
-  /// Sends `message` as soon as possible. The first call opens the connection.
-  /// REQUIRES: !is_closed().
-  void send(const TcpRpc::Bytes& message, PendingRequest request) {
-    assert(!is_closed());
-    const std::uint32_t prefix = static_cast<std::uint32_t>(message.size()) | kPipelinedFlag;
-    const auto prefix_bytes = std::as_bytes(std::span(&prefix, 1));
-    unsent_.insert(unsent_.end(), prefix_bytes.begin(), prefix_bytes.end());
-    unsent_.insert(unsent_.end(), message.begin(), message.end());
-    pending_.push_back(std::move(request));
-    if (pending_.size() == 1) restart_timer();
-    if (state_ == State::kOpen) start_writing();
-    if (state_ != State::kNew) return;
-    state_ = State::kConnecting;
-    asio::co_spawn(stream_.get_executor(), connect_and_read(shared_from_this()), asio::detached);
-  }
-
-  /// Closes the connection, and drops the pending requests without calling their callbacks.
-  void abandon() {
-    pending_.clear();
-    close(TcpFailure::kClosed);
-  }
-
-  [[nodiscard]] bool is_closed() const { return state_ == State::kClosed; }
-
- private:
-  using Self = std::shared_ptr<ClientPipeline>;
-  enum class State : std::uint8_t { kNew, kConnecting, kOpen, kClosed };
-
-  // Also reads while no request is pending, and so notices at once when the server closes.
-  asio::awaitable<void> connect_and_read([[maybe_unused]] Self self) {
-    if (is_closed()) co_return;
-    error_code error = co_await connect_stream(stream_, to_, kTcpConnectTimeout);
-    if (error || is_closed()) co_return close(to_failure(error));
-    state_ = State::kOpen;
-    stream_.expires_never();
-    disable_nagle(stream_);
-    start_writing();
-    TcpRpc::Bytes response;
-    while (true) {
-      std::uint32_t length = 0;
-      error = co_await read_prefix(stream_, length);
-      if (error || pending_.empty()) break;
-      error = co_await read_body(stream_, length, pending_.front().max_response_bytes, response);
-      if (error || is_closed()) break;
-      const TcpRpc::ResponseCallback callback = std::move(pending_.front().callback);
-      pending_.pop_front();
-      restart_timer();
-      callback(std::span<const std::byte>(response));
-    }
-    close(TcpFailure::kClosed);
-  }
-
-  void start_writing() {
-    if (std::exchange(is_writing_, true)) return;
-    asio::co_spawn(stream_.get_executor(), write(shared_from_this()), asio::detached);
-  }
-
-  // Leaves an error to the reader, which first delivers the responses that have already arrived.
-  asio::awaitable<void> write([[maybe_unused]] Self self) {
-    while (!unsent_.empty()) {
-      const TcpRpc::Bytes bytes = std::exchange(unsent_, {});
-      co_await asio::async_write(stream_, asio::buffer(bytes), kAwait);
-    }
-    is_writing_ = false;
-  }
-
-  /// Starts the timeout of the oldest pending request, or the idle timeout if there is none.
-  void restart_timer() {
-    timer_.expires_after(pending_.empty() ? kClientIdleTimeout : pending_.front().timeout);
-    timer_.async_wait([self = shared_from_this()](error_code error) {
-      // A restart cannot cancel a handler that is already queued.
-      if (error || self->timer_.expiry() > std::chrono::steady_clock::now()) return;
-      self->close(TcpFailure::kTimeout);
-    });
-  }
-
-  void close(TcpFailure failure) {
-    state_ = State::kClosed;
-    stream_.close();
-    timer_.cancel();
-    for (const PendingRequest& request : std::exchange(pending_, {})) {
-      request.callback(std::unexpected(failure));
-    }
-  }
-
-  tcp::endpoint to_;
-  tcp_stream stream_;
-  asio::steady_timer timer_;
-  State state_ = State::kNew;
-  std::deque<PendingRequest> pending_;  ///< Oldest first. Empty once the connection is closed.
-  TcpRpc::Bytes unsent_;                ///< The requests that write() has not yet taken.
-  bool is_writing_ = false;
-};
 
 }  // namespace
 
-/// The state that TcpRpc shares with its coroutines. Each coroutine holds `self` to keep it alive.
+/// The state that TcpRpc shares with its coroutines, which keep it alive.
 struct TcpRpc::SharedState {
-  using Self = std::shared_ptr<SharedState>;
-  using Clock = std::chrono::steady_clock;
-  struct InboundConnection {
-    tcp_stream stream;
-    tcp::endpoint from;
-    asio::ip::address host = to_host_prefix(from.address());
-    bool awaits_request = true;  ///< True until the complete request has arrived.
-    bool is_pipeline = false;    ///< True if it is in `pipelines`, false if in `connections`.
-  };
-  using ConnectionList = std::list<InboundConnection>;
-
-  tcp::acceptor acceptor;
+  tcp::acceptor acceptor;  ///< No callback may run once it is closed.
+  double bytes_per_second;
+  steady_clock::time_point next_send_at{};  ///< When the rate limit allows the next chunk.
   RequestHandler handler{};
-  ConnectionList connections{};  ///< Oldest first.
-  /// The connections that were served a pipelined request, ordered by their last request.
-  ConnectionList pipelines{};
-  /// The outbound pipelines, by server. They are owned by their coroutines.
-  std::map<tcp::endpoint, std::weak_ptr<ClientPipeline>> client_pipelines{};
-  bool is_destroyed = false;  ///< True after ~TcpRpc(). No callback may run then.
+  std::vector<std::shared_ptr<ClusterTls>> keys{};
+  std::list<Link*> links{};  ///< Ordered by their last change of role.
 
-  asio::awaitable<void> accept(Self self) {
-    while (acceptor.is_open()) {
-      auto [error, socket] = co_await acceptor.async_accept(kAwait);
-      if (error == asio::error::operation_aborted) co_return;
-      if (error) {  // Out of file descriptors or memory, which may be temporary.
-        asio::steady_timer pause(acceptor.get_executor(), std::chrono::milliseconds(100));
-        co_await pause.async_wait(kAwait);
-        continue;
-      }
-      const auto from = socket.remote_endpoint(error);
-      // A rejected client may retry.
-      if (error || !evict_if_full(to_host_prefix(from.address()))) continue;
-      const auto client =
-          connections.insert(connections.end(), {tcp_stream(std::move(socket)), from});
-      asio::co_spawn(acceptor.get_executor(), serve(self, client), asio::detached);
+  static asio::awaitable<void> accept(std::shared_ptr<SharedState> self);
+};
+
+/// One connection, at either end. It is owned by its coroutine, or by its wait while it is idle.
+///
+/// The first error sticks, and makes all later reads and writes do nothing. A series of them
+/// therefore needs one check, before it uses a result.
+class TcpRpc::Link : public std::enable_shared_from_this<Link> {
+ public:
+  enum class Role : std::uint8_t {
+    kStranger,  ///< Inbound, and has had no Exchange so far.
+    kServing,   ///< Inbound.
+    kCalling,   ///< Outbound, with a request.
+    kIdle,      ///< Outbound, and free for the next request.
+  };
+
+  Link(std::shared_ptr<SharedState> shared, tcp::socket socket, tcp::endpoint peer)
+      : shared_(std::move(shared)), connection_(std::move(socket)), peer_(std::move(peer)) {}
+  ~Link() { shared_->links.erase(entry_); }
+
+  /// Responds to requests until the connection fails, or a request has no Exchange.
+  asio::awaitable<void> serve([[maybe_unused]] std::shared_ptr<Link> self) {
+    admit_as(Role::kStranger);
+    configure_socket();
+    connection_.set_timeout(kRequestReadTimeout);
+    sgd::Bytes head = co_await read_frame(kMaxRequestHeadBytes);
+    const auto key = std::ranges::find_if(
+        shared_->keys, [&](const auto& tls) { return head == make_greeting(head, tls->key); });
+    if (key != shared_->keys.end()) {
+      tls_ = *key;
+      co_await write_frame({});
+      if (!error_) check(co_await connection_.handshake(tls_->server));
+      head = co_await read_frame(kMaxRequestHeadBytes);
+    }
+    while (!error_) {
+      const sgd::RpcMessage response = shared_->handler(to_endpoint(peer_), head, tls_ != nullptr);
+      if (response.head.empty()) co_return;
+      const bool has_bodies = attach(response.exchange);
+      connection_.set_timeout(kServerIdleTimeout);
+      co_await write_frame(response.head);
+      if (!has_bodies) co_return;
+      admit_as(Role::kServing);
+      co_await receive_body();
+      co_await send_body();
+      detach();
+      connection_.set_timeout(kServerIdleTimeout);
+      head = co_await read_frame(kMaxRequestHeadBytes);
     }
   }
 
-  /// Returns true if a new connection from `host` can be served. At a connection limit, closes the
-  /// oldest connection that has not completed its request, so that idle clients cannot lock others
-  /// out. Returns false if there is no such connection.
-  bool evict_if_full(const asio::ip::address& host) {
-    const auto host_count =
-        static_cast<std::size_t>(std::ranges::count(connections, host, &InboundConnection::host));
-    const bool is_host_full = !host.is_loopback() && host_count >= kMaxInboundConnectionsPerHost;
-    if (!is_host_full && connections.size() < kMaxInboundConnections) return true;
-    const auto oldest = std::ranges::find_if(connections, [&](const InboundConnection& connection) {
-      return connection.awaits_request && (!is_host_full || connection.host == host);
-    });
-    if (oldest == connections.end()) return false;
-    oldest->stream.close();
-    oldest->awaits_request = false;
+  /// Carries out TcpRpc::request().
+  asio::awaitable<void> call(std::shared_ptr<Link> self, sgd::RpcMessage request,
+                             std::chrono::milliseconds timeout, ResponseCallback callback) {
+    const bool has_bodies = attach(request.exchange);
+    sgd::Bytes head;
+    connection_.set_timeout(timeout);
+    if (!error_ && !connection_.socket().is_open()) head = co_await connect(request.head, timeout);
+    co_await write_frame(request.head);
+    if (has_bodies) {
+      co_await send_body();
+      connection_.set_timeout(timeout);
+    }
+    if (!error_) head = co_await read_frame(kMaxResponseHeadBytes);
+    if (!shared_->acceptor.is_open()) co_return;
+    const bool is_accepted = head.empty() ? callback(std::unexpected(to_failure(error_)))
+                                          : callback(std::span<const std::byte>(head));
+    if (!is_accepted || !has_bodies) close();
+    co_await receive_body();
+    detach();
+    if (error_) co_return;
+    role_ = Role::kIdle;  // The wait ends when the server closes the connection, or on try_reuse().
+    connection_.socket().async_wait(tcp::socket::wait_read, [self](error_code) {});
+  }
+
+  /// Reserves this connection for call() and returns true, if it is idle and leads to `peer`.
+  bool try_reuse(const tcp::endpoint& peer) {
+    if (role_ != Role::kIdle || error_ || peer != peer_) return false;
+    if (tls_ && tls_->key != shared_->keys.front()->key) return false;
+    role_ = Role::kCalling;
+    connection_.socket().cancel(error_);
     return true;
   }
 
-  /// Makes room for one more pipeline. At the limit, closes the least recently used pipeline of the
+  [[nodiscard]] bool has_key_outside(const KeyRing& keys) const {
+    return tls_ && std::ranges::count(keys, tls_->key) == 0;
+  }
+
+  void close() {
+    check(asio::error::operation_aborted);
+    connection_.close();
+    timer_.cancel();
+  }
+
+ private:
+  void check(error_code error) {
+    if (!error_) error_ = error;
+  }
+
+  // A response may take any time, so the kernel's probes have to notice a broken path.
+  void configure_socket() {
+    constexpr int kKeepAliveSeconds = 2;
+    set_socket_option(connection_.socket(), IPPROTO_TCP, TCP_NODELAY, 1);
+    set_socket_option(connection_.socket(), SOL_SOCKET, SO_KEEPALIVE, 1);
+    for (const int name : {TCP_KEEPIDLE, TCP_KEEPINTVL})
+      set_socket_option(connection_.socket(), IPPROTO_TCP, name, kKeepAliveSeconds);
+  }
+
+  /// Takes an inbound `role`. Beyond its limit, closes the least recently used connection of the
   /// host that has the most, so that a host that hoards connections displaces only its own.
-  void evict_pipeline_if_full() {
-    if (pipelines.size() < kMaxInboundPipelines) return;
+  void admit_as(Role role) {
+    role_ = role;
+    shared_->links.splice(shared_->links.end(), shared_->links, entry_);
+    std::vector<Link*> rivals;
     std::map<asio::ip::address, std::size_t> counts;
-    for (const InboundConnection& pipeline : pipelines) ++counts[pipeline.host];
-    const auto victim = std::ranges::max_element(pipelines, {}, [&](const auto& pipeline) {
-      return pipeline.stream.socket().is_open() ? counts[pipeline.host] : 0;
+    for (Link* link : shared_->links) {
+      if (link->role_ != role || link->error_) continue;
+      rivals.push_back(link);
+      ++counts[link->host_];
+    }
+    if (rivals.size() <= kMaxInboundConnections) return;
+    std::ranges::max(rivals, {}, [&](const Link* link) { return counts[link->host_]; })->close();
+  }
+
+  /// Opens the connection, and starts TLS if there is a key. If the server refuses that, fails and
+  /// returns its hint, which is too short to pass for an authenticated head.
+  asio::awaitable<sgd::Bytes> connect(const sgd::Bytes& head, std::chrono::milliseconds timeout) {
+    const auto deadline = steady_clock::now() + timeout;
+    const auto connect_timeout = std::min(timeout, kTcpConnectTimeout);
+    check(co_await connection_.connect(std::span(&peer_, 1), connect_timeout));
+    configure_socket();
+    connection_.set_timeout(std::chrono::ceil<http::Duration>(deadline - steady_clock::now()));
+    if (shared_->keys.empty()) co_return sgd::Bytes();
+    tls_ = shared_->keys.front();
+    const sgd::Bytes greeting = make_greeting(head, tls_->key);
+    co_await write_frame(greeting);
+    sgd::Bytes hint = co_await read_frame(sizeof(HintBytes));
+    if (!hint.empty()) close();
+    if (!error_) check(co_await connection_.handshake(tls_->client));
+    co_return hint;
+  }
+
+  // ── Frames ──
+
+  asio::awaitable<void> write_frame(std::span<const std::byte> frame) {
+    const auto length = static_cast<std::uint32_t>(frame.size());
+    const std::string_view prefix(reinterpret_cast<const char*>(&length), sizeof length);
+    const std::string_view content(reinterpret_cast<const char*>(frame.data()), frame.size());
+    if (!error_) check(co_await connection_.write(prefix, content));
+  }
+
+  /// Returns the next `count` bytes, or none after an error. It never reads ahead, so no plaintext
+  /// is left in the buffer when TLS begins.
+  asio::awaitable<sgd::Bytes> read_exactly(std::size_t count) {
+    auto& buffer = connection_.buffer;
+    buffer.clear();
+    while (!error_ && buffer.size() < count) {
+      const std::size_t step =
+          std::min(count - buffer.size(), std::max(kInitialReadBytes, buffer.capacity()));
+      check(co_await connection_.read_some(step));
+    }
+    const auto* first = static_cast<const std::byte*>(buffer.data().data());
+    co_return sgd::Bytes(first, error_ ? first : first + count);
+  }
+
+  asio::awaitable<sgd::Bytes> read_frame(std::size_t max_bytes) {
+    const sgd::Bytes prefix = co_await read_exactly(sizeof(std::uint32_t));
+    const auto length = sgd::ByteReader(prefix).fixed<std::uint32_t>();
+    if (length > max_bytes) check(asio::error::message_size);
+    co_return co_await read_exactly(length);
+  }
+
+  // ── Bodies. Between attach() and detach(), the Exchange exists unless there is an error. ──
+
+  /// Returns false if there is no Exchange to attach to.
+  bool attach(std::weak_ptr<sgd::Exchange> exchange) {
+    exchange_ = std::move(exchange);
+    if (exchange_.expired()) return false;
+    exchange_.lock()->attach([weak = weak_from_this()] {
+      const auto link = weak.lock();
+      if (link) link->timer_.cancel();
+      if (link && link->exchange_.expired()) link->close();
     });
-    victim->stream.close();
+    return true;
   }
 
-  ConnectionList& list_of(const InboundConnection& client) {
-    return client.is_pipeline ? pipelines : connections;
+  void detach() {
+    if (const auto exchange = exchange_.lock()) exchange->close(steady_clock::now());
   }
 
-  asio::awaitable<void> serve([[maybe_unused]] Self self, ConnectionList::iterator client) {
-    const auto erase = [client](SharedState* state) { state->list_of(*client).erase(client); };
-    const std::unique_ptr<SharedState, decltype(erase)> cleanup(this, erase);
-    disable_nagle(client->stream);
-    bool expects_request = true;
-    while (expects_request) expects_request = co_await serve_request(client);
+  /// Waits until `time`, a change of the Exchange, or close().
+  asio::awaitable<void> pause(steady_clock::time_point time = steady_clock::time_point::max()) {
+    timer_.expires_at(time);
+    co_await timer_.async_wait(kAwait);
   }
 
-  /// Reads one request and writes its response. Returns true if further requests may follow.
-  asio::awaitable<bool> serve_request(ConnectionList::iterator client) {
-    client->awaits_request = true;
-    client->stream.expires_after(client->is_pipeline ? kServerIdleTimeout : kRequestReadTimeout);
-    std::uint32_t prefix = 0;
-    error_code error = co_await read_prefix(client->stream, prefix);
-    const bool is_pipelined = client->is_pipeline || (prefix & kPipelinedFlag) != 0;
-    const std::uint32_t max_bytes = is_pipelined ? kMaxPipelinedRequestBytes : kMaxTcpRequestBytes;
-    Bytes request;
-    if (!error) {
-      error = co_await read_body(client->stream, prefix & ~kPipelinedFlag, max_bytes, request);
+  asio::awaitable<void> send_body() {
+    connection_.clear_timeout();
+    while (!error_ && !exchange_.lock()->has_body()) co_await pause();
+    while (!error_) {
+      const sgd::Bytes chunk = exchange_.lock()->next_chunk(steady_clock::now());
+      if (chunk.empty()) break;
+      const std::chrono::duration<double> cost(static_cast<double>(chunk.size()) /
+                                               shared_->bytes_per_second);
+      const auto turn = std::max(shared_->next_send_at, steady_clock::now() - kSendBurstTime);
+      shared_->next_send_at = turn + std::chrono::ceil<steady_clock::duration>(cost);
+      while (!error_ && steady_clock::now() < turn) co_await pause(turn);
+      co_await write_frame(chunk);
     }
-    client->awaits_request = false;
-    if (error || is_destroyed) co_return false;
-    const Bytes response = handler(to_endpoint(client->from), request);
-    if (response.empty()) co_return false;
-    if (is_pipelined) {
-      if (!client->is_pipeline) evict_pipeline_if_full();
-      pipelines.splice(pipelines.end(), list_of(*client), client);
-      client->is_pipeline = true;
-    }
-    client->stream.expires_after(kResponseWriteTimeout);
-    error = co_await write_framed(client->stream, response);
-    co_return is_pipelined && !error && acceptor.is_open();
+    co_await write_frame({});
   }
 
-  asio::awaitable<void> send_request([[maybe_unused]] Self self, tcp::endpoint to, Bytes message,
-                                     std::chrono::nanoseconds timeout,
-                                     std::uint32_t max_response_bytes, ResponseCallback callback) {
-    const auto begin = Clock::now();
-    const auto deadline = begin + timeout;
-    tcp_stream stream(acceptor.get_executor());
-    error_code error = co_await connect_stream(stream, to, timeout);
-    stream.expires_at(std::min(deadline, begin + kFirstByteTimeout));
-    if (!error) error = co_await write_framed(stream, message);
-    std::uint32_t length = 0;
-    if (!error) error = co_await read_prefix(stream, length);
-    stream.expires_at(deadline);
-    Bytes response;
-    if (!error) error = co_await read_body(stream, length, max_response_bytes, response);
-    if (is_destroyed) co_return;
-    if (!error) co_return callback(std::span<const std::byte>(response));
-    callback(std::unexpected(to_failure(error)));
+  asio::awaitable<void> receive_body() {
+    connection_.clear_timeout();
+    while (!error_ && !exchange_.lock()->has_arrived()) {
+      while (!error_ && !exchange_.lock()->has_room()) co_await pause();
+      sgd::Bytes chunk = co_await read_frame(sgd::kMaxChunkBytes);
+      if (!error_) exchange_.lock()->receive(std::move(chunk), steady_clock::now());
+    }
   }
 
-  /// Returns the outbound pipeline to `to`, which is new if there is no usable one.
-  std::shared_ptr<ClientPipeline> find_or_add_client_pipeline(const tcp::endpoint& to) {
-    std::erase_if(client_pipelines, [](const auto& entry) { return entry.second.expired(); });
-    std::shared_ptr<ClientPipeline> pipeline = client_pipelines[to].lock();
-    if (!pipeline || pipeline->is_closed()) {
-      pipeline = std::make_shared<ClientPipeline>(acceptor.get_executor(), to);
-      client_pipelines[to] = pipeline;
-    }
-    return pipeline;
-  }
+  std::shared_ptr<SharedState> shared_;
+  std::list<Link*>::iterator entry_ = shared_->links.insert(shared_->links.end(), this);
+  std::shared_ptr<ClusterTls> tls_;  ///< Null without TLS.
+  http::Connection connection_;
+  tcp::endpoint peer_;
+  asio::ip::address host_ = to_host_prefix(peer_.address());
+  asio::steady_timer timer_{shared_->acceptor.get_executor()};
+  Role role_ = Role::kCalling;
+  error_code error_;
+  std::weak_ptr<sgd::Exchange> exchange_;
 };
 
-TcpRpc::TcpRpc(asio::io_context& context, const tcp::endpoint& bind)
-    : shared_(new SharedState{tcp::acceptor(context, bind.protocol())}) {
+asio::awaitable<void> TcpRpc::SharedState::accept(std::shared_ptr<SharedState> self) {
+  const auto executor = self->acceptor.get_executor();
+  while (true) {
+    auto [error, socket] = co_await self->acceptor.async_accept(kAwait);
+    if (!self->acceptor.is_open()) co_return;
+    if (error) {  // Out of file descriptors or memory, which may be temporary.
+      asio::steady_timer pause(executor, std::chrono::milliseconds(100));
+      co_await pause.async_wait(kAwait);
+    } else if (const auto from = socket.remote_endpoint(error); !error) {
+      const auto link = std::make_shared<Link>(self, std::move(socket), from);
+      asio::co_spawn(executor, link->serve(link), asio::detached);
+    }
+  }
+}
+
+TcpRpc::TcpRpc(asio::io_context& context, const tcp::endpoint& bind, double bytes_per_second)
+    : shared_(new SharedState{tcp::acceptor(context, bind.protocol()), bytes_per_second}) {
   tcp::acceptor& acceptor = shared_->acceptor;
   acceptor.set_option(tcp::acceptor::reuse_address(true));
   acceptor.bind(bind);
-  limit_segment_size(acceptor.native_handle());
+  // The packets of both directions then fit into 1,280 bytes, the minimum MTU of IPv6.
+  set_socket_option(acceptor, IPPROTO_TCP, TCP_MAXSEG, 1220);
   acceptor.listen();
 }
 
-TcpRpc::~TcpRpc() {
-  close();
-  shared_->is_destroyed = true;
-  for (const auto& [to, entry] : shared_->client_pipelines) {
-    if (const auto pipeline = entry.lock()) pipeline->abandon();
-  }
-}
+TcpRpc::~TcpRpc() { close(); }
 
 std::uint16_t TcpRpc::port() const { return shared_->acceptor.local_endpoint().port(); }
 
 void TcpRpc::start(RequestHandler handler) {
   shared_->handler = std::move(handler);
-  asio::co_spawn(shared_->acceptor.get_executor(), shared_->accept(shared_), asio::detached);
+  asio::co_spawn(shared_->acceptor.get_executor(), SharedState::accept(shared_), asio::detached);
 }
 
-void TcpRpc::request(const membership::Endpoint& to, Bytes message,
-                     std::chrono::nanoseconds timeout, std::uint32_t max_response_bytes,
-                     ResponseCallback callback) {
-  asio::co_spawn(shared_->acceptor.get_executor(),
-                 shared_->send_request(shared_, {to_address(to), to.port}, std::move(message),
-                                       timeout, max_response_bytes, std::move(callback)),
+void TcpRpc::set_keys(const KeyRing& keys) {
+  shared_->keys.clear();
+  for (const ClusterKey& key : keys) shared_->keys.push_back(std::make_shared<ClusterTls>(key));
+  for (Link* link : shared_->links) {
+    if (link->has_key_outside(keys)) link->close();
+  }
+}
+
+void TcpRpc::request(const membership::Endpoint& to, sgd::RpcMessage message,
+                     std::chrono::nanoseconds timeout, ResponseCallback callback) {
+  const tcp::endpoint peer(to_address(to), to.port);
+  const auto executor = shared_->acceptor.get_executor();
+  std::shared_ptr<Link> link;
+  for (Link* open : shared_->links) {
+    if (!link && !message.exchange.expired() && open->try_reuse(peer))
+      link = open->shared_from_this();
+  }
+  if (!link) link = std::make_shared<Link>(shared_, tcp::socket(executor), peer);
+  const auto limit = std::chrono::ceil<std::chrono::milliseconds>(timeout);
+  asio::co_spawn(executor, link->call(link, std::move(message), limit, std::move(callback)),
                  asio::detached);
-}
-
-void TcpRpc::request_pipelined(const membership::Endpoint& to, const Bytes& message,
-                               std::chrono::nanoseconds timeout, std::uint32_t max_response_bytes,
-                               ResponseCallback callback) {
-  assert(message.size() <= kMaxPipelinedRequestBytes);
-  shared_->find_or_add_client_pipeline({to_address(to), to.port})
-      ->send(message, {timeout, max_response_bytes, std::move(callback)});
 }
 
 void TcpRpc::close() {
   error_code ignored;
   shared_->acceptor.close(ignored);
-  for (SharedState::InboundConnection& pipeline : shared_->pipelines) {
-    if (pipeline.awaits_request) pipeline.stream.close();
-  }
+  for (Link* link : shared_->links) link->close();
 }
 
 }  // namespace hogwild::daemon

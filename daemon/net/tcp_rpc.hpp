@@ -3,38 +3,48 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <chrono>
-#include <cstddef>
 #include <cstdint>
 #include <expected>
 #include <functional>
 #include <memory>
 #include <span>
-#include <vector>
 
+#include "daemon/core/cluster_key.hpp"
 #include "membership/types/outbox.hpp"
+#include "sgd/cluster/messages/exchange.hpp"
 
 namespace hogwild::daemon {
 
-/// Sends and serves requests between nodes over TCP. A connection carries either one request and
-/// its response, or a pipeline: a series of requests, whose responses follow in the same order.
-/// Each message is preceded by its length, as a little-endian u32. In a pipelined request, the top
-/// bit of the length is set, which asks the server to keep the connection open.
+/// Sends and serves requests between nodes over TCP. All bytes travel in frames, each of which is
+/// preceded by its length as a little-endian u32:
 ///
-/// The number of inbound connections, the size of a request and the time for each phase are
-/// limited. Buffers grow with the bytes that have arrived, not with the announced length.
+///     request    head [chunk ... empty frame]
+///     response   head [chunk ... empty frame]
+///
+/// Messages with an sgd::Exchange have chunks, and their connection is kept for the next request.
+/// Other requests get a new connection, because a probe tests whether a process still accepts one.
+///
+/// With a key, the client first sends a greeting: the Envelope of its head and the u16 id of its
+/// key. A server that has this key responds with an empty frame, and TLS begins. Any other server
+/// takes the greeting for a request, so that its RefusalHint can say what is wrong.
+///
+/// The number of inbound connections, and the size and time of a head are limited. The owner of an
+/// Exchange limits its bodies. Buffers grow with the bytes that have arrived.
 /// Thread safety: use it only on the network thread, which it never blocks.
 class TcpRpc {
  public:
-  using Bytes = std::vector<std::byte>;
-  /// Computes the response to a request. An empty result closes the connection without a response.
-  using RequestHandler =
-      std::function<Bytes(const membership::Endpoint& from, std::span<const std::byte>)>;
-  /// Receives the response to a request, or the failure. The bytes are valid only during the call.
+  /// Returns the response to the request with this `head`. `has_key` is true if it came through
+  /// TLS.
+  using RequestHandler = std::function<sgd::RpcMessage(
+      const membership::Endpoint& from, std::span<const std::byte> head, bool has_key)>;
+  /// Receives the head of a response, or the failure. Returns true if the body should be read.
   using ResponseCallback =
-      std::function<void(std::expected<std::span<const std::byte>, membership::TcpFailure>)>;
+      std::function<bool(std::expected<std::span<const std::byte>, membership::TcpFailure>)>;
 
-  /// Binds and listens. Throws boost::system::system_error on failure.
-  TcpRpc(boost::asio::io_context& context, const boost::asio::ip::tcp::endpoint& bind);
+  /// Binds and listens. All bodies together are sent with at most `bytes_per_second`. Throws
+  /// boost::system::system_error on failure.
+  TcpRpc(boost::asio::io_context& context, const boost::asio::ip::tcp::endpoint& bind,
+         double bytes_per_second);
   ~TcpRpc();
   TcpRpc(const TcpRpc&) = delete;
   TcpRpc& operator=(const TcpRpc&) = delete;
@@ -43,23 +53,18 @@ class TcpRpc {
   [[nodiscard]] std::uint16_t port() const;
   /// Starts to accept connections, and responds to each request with the result of `handler`.
   void start(RequestHandler handler);
-  /// Sends `message` over a new connection, and calls `callback` exactly once, asynchronously,
-  /// unless this object is destroyed first. `timeout` covers the whole exchange. In addition, the
-  /// connection must be established within 3.5 s, and the response must begin within 10 s. A
-  /// response longer than `max_response_bytes` fails with kClosed.
-  void request(const membership::Endpoint& to, Bytes message, std::chrono::nanoseconds timeout,
-               std::uint32_t max_response_bytes, ResponseCallback callback);
-  /// Like request(), but all pipelined requests to `to` share one connection, and are sent without
-  /// waiting for earlier responses. `timeout` starts when the previous request is complete. If one
-  /// request fails, all requests behind it fail too. The connection closes after 5 idle seconds.
-  /// REQUIRES: `message` has at most 4 KiB.
-  void request_pipelined(const membership::Endpoint& to, const Bytes& message,
-                         std::chrono::nanoseconds timeout, std::uint32_t max_response_bytes,
-                         ResponseCallback callback);
-  /// Stops accepting connections and requests. Requests in progress continue.
+  /// Replaces the cluster keys, and closes the connections whose key is no longer among them.
+  void set_keys(const KeyRing& keys);
+  /// Sends `message`, and calls `callback` exactly once, asynchronously, unless close() comes
+  /// first. `timeout` covers the time until the head of the response, and restarts after a body is
+  /// sent. REQUIRES: with a key, the head begins with an Envelope.
+  void request(const membership::Endpoint& to, sgd::RpcMessage message,
+               std::chrono::nanoseconds timeout, ResponseCallback callback);
+  /// Stops accepting connections, and closes the open ones.
   void close();
 
  private:
+  class Link;
   struct SharedState;
   std::shared_ptr<SharedState> shared_;  ///< Shared, because coroutines can outlive this object.
 };

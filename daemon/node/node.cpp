@@ -141,8 +141,6 @@ void Node::create_core(KeyRing keys) {
   core.run.reading = state_reading_rules(context_.options, loader_.inputs());
   core.run.reads_by_job =
       core.run.brings_rows() && !core.run.states_job() && !loader_.inputs().loaded;
-  // Serving data and snapshots may use half of the bandwidth. The rest is reserved for training.
-  core.run.donor_bytes_per_second = core.max_bytes_per_second / 2;
   context_.core = std::make_unique<NodeCore>(std::move(core), context_.started_at);
 }
 
@@ -263,7 +261,7 @@ void Node::drain_outbox() {
       });
     }
     for (const RefusalEvent& refusal : outbox.refusals) on_refusal(refusal);
-    for (sgd::FetchResult& chunk : outbox.chunks) loader_.store_chunk(std::move(chunk));
+    for (sgd::FetchedRows& chunk : outbox.chunks) loader_.store_chunk(std::move(chunk));
     outbox.clear();
   }
 }

@@ -20,20 +20,16 @@ Bytes SharedSnapshot::encode() const { return encode_snapshot(*spec, state, *sum
 Run::Run(RunOptions options, PeerId self, std::uint64_t start_time, std::uint64_t seed, Instant now)
     : local_(std::move(options), self, start_time, seed, now),
       last_tick_at_(now),
-      next_cleanup_at_(now),
-      fetcher_(local_.peers(), local_.random()),
-      donor_(seed, local_.options().donor_bytes_per_second, local_.options().chunk_bytes) {}
+      next_cleanup_at_(now) {}
 
 void Run::start_input_job(std::size_t bytes, RunJob job, Instant now, RunOutbox& out) {
   if (bytes <= local_.options().max_inline_bytes) return job()(now, out);
   ++input_jobs_;
-  auto counted_job = [this, job = std::move(job)]() mutable -> JobCompletion {
-    return [this, complete = job()](Instant finished_at, RunOutbox& outbox) mutable {
-      --input_jobs_;
-      if (!has_left()) complete(finished_at, outbox);
-    };
+  const auto on_done = [this](JobCompletion complete, Instant finished_at, RunOutbox& later) {
+    --input_jobs_;
+    if (!has_left()) complete(finished_at, later);
   };
-  local_.start_job(std::move(counted_job), out);
+  local_.start_job(make_job(std::move(job), on_done), out);
 }
 
 void Run::check_invariants() const {
@@ -144,6 +140,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
   if (has_left()) return;
   const Peers::Changes change = local_.peers().set_members(members, now);
   for (const auto& [id, peer] : change.departed) {
+    for (auto& [kind, donor] : donors_) donor.drop(id);
     bootstrap_.on_member_departed(id, peer);
     const std::optional<ShardKey>& shard = peer.heartbeat.shard;
     if (phase() == Phase::kTraining && lifecycle().is_staying() && shard &&
@@ -151,7 +148,6 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
       out.warn("shard_lost", {{"name", id}, {"rows", shard->rows}});
     }
   }
-  fetcher_.on_members_changed(now);
   // A stated job may have to yield to the job of a seed, so no other peer stands in for the seed.
   const bool may_yield = options().states_job() && !bootstrap_.will_resume();
   if (!peers().empty() && !may_yield) bootstrap_.allow_start(now);

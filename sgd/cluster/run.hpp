@@ -20,8 +20,7 @@
 //     wait for an input, but no longer than until run.next_deadline():
 //       membership change:  run.set_members(members, now, out);
 //       datagram:           run.on_datagram(from, payload, now, out);
-//       TCP request:        respond with run.on_request(from, request, now);
-//       TCP response:       run.on_response(token, response, now, out);
+//       TCP request:        carry the Exchange of run.on_request(from, head, now);
 //       finished job:       completion(now, out);
 //       deadline:           run.on_tick(now, out);
 //     while the workers run: run.drive_workers(workers, link, now, out);
@@ -121,28 +120,21 @@ class Run {
   /// Handles a UDP payload from member `from`. Malformed payloads are counted and dropped. Adds any
   /// replies and resulting events to `out`.
   void on_datagram(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
-  /// Returns the response to a TCP request (a ChunkRequest) from member `from`. It is never empty.
-  [[nodiscard]] Bytes on_request(PeerId from, std::span<const std::byte> request, Instant now);
-  /// Handles the response to the TCP request (PeerRequest) with `token`. Pass no `response` if the
-  /// request failed. Adds downloaded chunks of rows and any resulting events to `out`.
-  void on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response,
-                   Instant now, RunOutbox& out);
+  /// Handles the `head` of a TCP request (a TransferRequest) from member `from`. Returns the
+  /// Exchange for its body and its response, which has expired if the request is refused.
+  [[nodiscard]] std::weak_ptr<Exchange> on_request(PeerId from, std::span<const std::byte> head,
+                                                   Instant now);
   /// Lets other members download the run's training or test rows from this member.
   /// REQUIRES: joined().
-  void offer_data(DataSplit split, OfferedData data);
+  void offer_data(DataSplit split, Body file);
   /// Starts downloading the run's training or test rows from other members. The chunks appear in
-  /// RunOutbox::chunks. To resume a download, pass its OfferedData::id and the number of bytes that
-  /// are already stored; otherwise pass zeros.
-  /// REQUIRES: joined().
-  void fetch_data(DataSplit split, std::uint64_t id, std::uint64_t stored_bytes, Instant now);
-  /// Reports that the caller has stored a FetchResult of `bytes` bytes from RunOutbox::chunks. The
-  /// download pauses while 8 MiB are not stored.
-  void on_chunk_stored(DataSplit split, std::uint64_t bytes, Instant now);
+  /// RunOutbox::chunks. They follow the `stored_bytes` of an earlier download. REQUIRES: joined().
+  void fetch_data(DataSplit split, std::uint64_t stored_bytes, Instant now);
+  /// Reports that the caller has stored the last FetchedRows of `split`, and can take more.
+  void on_chunk_stored(DataSplit split, Instant now);
   /// Reports that the downloaded training or test rows failed validation. The next fetch_data()
   /// prefers to download from other members.
-  void report_corrupt_data(DataSplit split, Instant now) {
-    fetcher_.report_corrupt_data(to_transfer_kind(split), now);
-  }
+  void report_corrupt_data(DataSplit split, Instant now);
   /// Runs all timers of the protocol. Call it when next_deadline() is reached. Adds the heartbeats,
   /// other messages and events that are due to `out`.
   void on_tick(Instant now, RunOutbox& out);
@@ -252,6 +244,15 @@ class Run {
   [[nodiscard]] PeerId leader() const { return run_ ? run_->ranking().leader() : 0; }
 
  private:
+  /// The download of one row file.
+  struct RowDownload {
+    Fetcher fetcher;
+    std::uint64_t offset = 0;  ///< The bytes that the caller has got.
+    bool is_storing = false;   ///< True until the caller has stored them.
+    bool is_complete = false;
+    std::set<PeerId> donors{};  ///< The members that have supplied bytes.
+  };
+
   /// A RunContext together with the steps that work on it. It is created again for each run.
   struct ActiveRun : RunContext {
     ActiveRun(LocalMember& local, ReduceCollector& collector, PreparedRun& run,
@@ -265,7 +266,9 @@ class Run {
     std::unique_ptr<TrainingMode> training_mode;
     /// True if a peer has history rows or a final record to fetch.
     bool needs_report = false;
-    std::set<RunId> ignored_runs;  ///< The runs that `run_ignored` has reported.
+    std::map<DataSplit, RowDownload> downloads;
+    std::map<TransferKind, Body> row_files;  ///< See offer_data().
+    std::set<RunId> ignored_runs;            ///< The runs that `run_ignored` has reported.
   };
 
   /// Tracks when heartbeats were last sent to all members (a sweep), and limits early sweeps.
@@ -277,15 +280,6 @@ class Run {
     /// Limits the heartbeats of early sweeps. The burst suffices for a run with 100 members.
     TokenBucket extra{/*per_second=*/100, /*burst=*/1000};
   };
-
-  /// A large object that another member has requested, and that a RunJob encodes.
-  struct Encoding {
-    bool has_started = false;
-    std::optional<Bytes> bytes{};  ///< Set when the job has finished.
-    Instant finished_at{};
-  };
-  /// Returns the bytes of an object for another member. Any thread may call it.
-  using Encoder = std::move_only_function<Bytes()>;
 
   /// Schedules the tick that follows an input.
   void on_input(Instant now) { local_.ticks().wake_at(now); }
@@ -346,21 +340,23 @@ class Run {
 
   // run_transfer.cpp: TCP transfers.
   [[nodiscard]] std::optional<FetchTarget> find_fetch_target() const;
-  void request_missing_state(Instant now, RunOutbox& out);
-  [[nodiscard]] RunJob make_snapshot_decoder(FetchResult fetched);
-  [[nodiscard]] RunJob make_report_decoder(FetchResult fetched);
+  void fetch_missing_state(Instant now, RunOutbox& out);
+  void fetch_rows(Instant now, RunOutbox& out);
   [[nodiscard]] const ReadingRules& reading_rules() const {
     return run_ ? run_->spec().reading : options().reading;
   }
   void on_reading_rules(FetchResult fetched, Instant now, RunOutbox& out);
-  void on_fetched(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out);
-  void on_fetched(RunReport report, PeerId from, Instant now, RunOutbox& out);
-  [[nodiscard]] bool can_serve(TransferKind kind) const;
-  [[nodiscard]] std::size_t estimate_bytes(TransferKind kind) const;
-  [[nodiscard]] Encoder try_make_encoder(TransferKind kind, Instant now);
-  [[nodiscard]] std::expected<Bytes, Unavailable> serialize(const ChunkRequest& request,
-                                                            Instant now);
-  void continue_encodings(Instant now, RunOutbox& out);
+  void on_snapshot(FetchResult fetched, Instant now, RunOutbox& out);
+  void on_snapshot_failed(PeerId from, Instant now);
+  void catch_up(Snapshot& snapshot, PeerId from, Instant now, RunOutbox& out);
+  void on_report(FetchResult fetched, Instant now, RunOutbox& out);
+  void serve_readers(Instant now, RunOutbox& out);
+  void encode_snapshot_for_readers(Instant now, RunOutbox& out);
+  void encode_report_for_readers(Instant now, RunOutbox& out);
+  /// Gives the Donor of `kind` the result of `encoder`, which runs in a job if it `has_model` and
+  /// the model is large.
+  void start_encoding(TransferKind kind, bool has_model, std::function<Bytes()> encoder,
+                      Instant now, RunOutbox& out);
 
   LocalMember local_;
   ReduceServer reduce_server_{local_};
@@ -377,9 +373,8 @@ class Run {
   Instant last_tick_at_;
   Instant next_cleanup_at_;
   HeartbeatSchedule heartbeats_;
-  Fetcher fetcher_;
-  Donor donor_;
-  std::map<TransferKind, Encoding> encodings_;
+  Fetcher fetcher_{local_};  ///< For all objects but row files.
+  std::map<TransferKind, Donor> donors_;
   SnapshotCounters snapshots_;
 };
 

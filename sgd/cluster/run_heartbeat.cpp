@@ -199,7 +199,6 @@ void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& 
             ? (peer.heartbeat.sent_us + static_cast<std::uint64_t>(held)) % ByteReader::kMaxCounter
             : 0;
     heartbeat.knows_receiver_leaves = peer.heartbeat.is_leaving;
-    heartbeat.has_answer = reduce_server_.has_unread_answer(id);
     if (rotation) rotation->choose(peer, heartbeat.running->version_vector);
     for (Bytes& fragment : encode_heartbeat(heartbeat))
       out.datagrams.push_back({id, std::move(fragment)});
@@ -214,7 +213,7 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
   const bool begins_leave = heartbeat.is_leaving && !peer->heartbeat.is_leaving;
   const bool is_another_origin = peer->heartbeat.origin() != heartbeat.origin();
   const bool has_news = is_first || heartbeat.job_key != peer->heartbeat.job_key ||
-                        heartbeat.phase != peer->heartbeat.phase || heartbeat.has_answer;
+                        heartbeat.phase != peer->heartbeat.phase;
   // Most heartbeats only repeat the previous one, so many of them share a tick.
   on_input(has_news ? now : now + kIdleTickInterval);
   note_progress_of(*peer, heartbeat, now);

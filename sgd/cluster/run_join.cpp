@@ -179,8 +179,8 @@ void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutb
   StateSnapshot& state = run.state;
   local_.peers().enter_run(run.spec->id, run.spec->initial_members);
   bootstrap_.on_run_entered();
-  fetcher_.clear();
-  encodings_.clear();
+  fetcher_.cancel();
+  donors_.clear();
   local_.lifecycle().enter_run(source, now, out);
   run_ = std::make_unique<ActiveRun>(local_, reduce_collector_, run, source, now);
   reduce_server_.enter_run(*run_);

@@ -26,13 +26,12 @@ void Run::on_tick(Instant now, RunOutbox& out) {
   check_invariants();
   if (run_) run_->anti_entropy.send_nacks(now, out);
   reduce_server_.on_tick(now, out);
-  if (const auto leaders = reduce_server_.take_leaders_to_notify(); !leaders.empty())
-    send_heartbeat_to(leaders, now, out);
-  request_missing_state(now, out);
-  continue_encodings(now, out);
+  fetch_missing_state(now, out);
+  if (run_) fetch_rows(now, out);
+  serve_readers(now, out);
   if (now >= next_cleanup_at_) collect_garbage(now);
   const Instant next_sweep = send_heartbeats_if_due(now, out);
-  local_.ticks().wake_at(std::min({next_sweep, fetcher_.next_deadline(now), find_next_timer(now)}));
+  local_.ticks().wake_at(std::min(next_sweep, find_next_timer(now)));
 }
 
 // ── The states ──
@@ -120,9 +119,8 @@ void Run::maintain_run(Instant now, RunOutbox& out) {
 
 void Run::collect_garbage(Instant now) {
   next_cleanup_at_ = now + timeouts().heartbeat_interval();
-  donor_.drop_idle_snapshots(now);
   if (!run_) return;
-  const bool has_readers = donor_.has_readers(now) || !encodings_.empty();
+  const bool has_readers = donors_[TransferKind::kSnapshot].has_readers();
   run_->anti_entropy.collect_garbage(/*should_keep_deltas=*/has_readers, now);
   run_->feeder.close_passed_epochs(now);
 }
@@ -164,7 +162,7 @@ std::optional<Wait> Run::find_training_wait(Instant now) {
     return wait;
   }
   const auto has_train = [](const Peer& peer) { return peer.heartbeat.has_train(); };
-  if (fetcher_.is_fetching(TransferKind::kTrain))
+  if (run_->downloads.contains(DataSplit::kTrain) && !run_->can_train())
     return peers().wait_for_transfer("the rows of the run", peers().filter_in_run(has_train));
   if (rounds() != nullptr && rounds()->lacks_coordinator(now))
     return Wait{Wait::Reason::kPeers, "the members of the run", /*ends_by_itself=*/true};

@@ -1,9 +1,6 @@
-// The TCP transfers of Run, which fetch and serve snapshots, reports, sums and data sets.
-//
-// Large objects are encoded and decoded in a RunJob. Such a job must not touch the Run: it captures
-// `this` only to pass it on to its completion.
+// The TCP transfers of Run, which fetch and serve snapshots, reports and row files. Large objects
+// are encoded and decoded in a RunJob.
 #include <algorithm>
-#include <array>
 #include <cassert>
 #include <utility>
 
@@ -11,34 +8,61 @@
 
 namespace hogwild::sgd {
 
-// ── Fetching ──
+// ── Fetching rows ──
 
-void Run::fetch_data(DataSplit split, std::uint64_t id, std::uint64_t stored_bytes, Instant now) {
+void Run::fetch_data(DataSplit split, std::uint64_t stored_bytes, Instant now) {
   assert(joined());
-  fetcher_.start({to_transfer_kind(split), run_->spec().id, id, stored_bytes});
+  run_->downloads.erase(split);
+  run_->downloads.emplace(split, RowDownload{Fetcher(local_), stored_bytes});
   on_input(now);
 }
 
-void Run::on_chunk_stored(DataSplit split, std::uint64_t bytes, Instant now) {
-  fetcher_.on_chunk_stored(to_transfer_kind(split), bytes);
+void Run::fetch_rows(Instant now, RunOutbox& out) {
+  for (auto& [split, download] : run_->downloads) {
+    if (download.is_storing || download.is_complete) continue;
+    const auto has_rows = [is_train = split == DataSplit::kTrain](const Peer& peer) {
+      return is_train ? peer.heartbeat.has_train() : peer.heartbeat.has_test;
+    };
+    const TransferRequest request{to_transfer_kind(split), run_->spec().id, download.offset};
+    auto fetched = download.fetcher.fetch({request, peers().filter_in_run(has_rows)}, now, out);
+    if (!fetched || fetched->chunks.empty()) continue;
+    download.offset += fetched->bytes;
+    download.is_storing = true;
+    download.is_complete = fetched->is_complete;
+    download.donors.insert(fetched->from);
+    out.chunks.push_back({split, std::move(fetched->chunks), fetched->is_complete});
+  }
+}
+
+void Run::on_chunk_stored(DataSplit split, Instant now) {
+  if (run_->downloads.contains(split)) run_->downloads.at(split).is_storing = false;
+  local_.waits().note_progress(now);
   on_input(now);
 }
+
+void Run::report_corrupt_data(DataSplit split, Instant now) {
+  const auto download = run_->downloads.extract(split);
+  if (!download) return;
+  for (const PeerId id : download.mapped().donors) local_.peers().record_response(id, false, now);
+}
+
+// ── Fetching the state ──
 
 // Returns the most urgent object to fetch. Apart from data sets, only one is fetched at a time.
 std::optional<FetchTarget> Run::find_fetch_target() const {
   if (input_jobs_ > 0 || next_run_) return std::nullopt;
   if (const RunId target = lifecycle().target_run(); target != 0) {
-    return FetchTarget{TransferKind::kSnapshot, target, peers().filter([&](const Peer& peer) {
+    return FetchTarget{{TransferKind::kSnapshot, target}, peers().filter([&](const Peer& peer) {
                          return peer.heartbeat.run == target &&
                                 peer.heartbeat.phase >= Phase::kTraining;
                        })};
   }
   if (auto donors = bootstrap_.list_rule_donors(last_tick_at_); !donors.empty())
-    return FetchTarget{TransferKind::kReadingRules, 0, std::move(donors)};
+    return FetchTarget{{TransferKind::kReadingRules, 0}, std::move(donors)};
   if (!run_) return std::nullopt;
   const RunId run = run_->spec().id;
   if (auto donors = run_->anti_entropy.donors(); !donors.empty()) {
-    return FetchTarget{TransferKind::kSnapshot, run, std::move(donors)};
+    return FetchTarget{{TransferKind::kSnapshot, run}, std::move(donors)};
   }
   if (run_->needs_report && phase() != Phase::kDone) {
     auto donors = peers().filter_in_run([&](const Peer& peer) {
@@ -46,226 +70,162 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
       return peer.heartbeat.final_record_id() != 0 ||
              (running && running->history_size > history().size());
     });
-    if (!donors.empty()) return FetchTarget{TransferKind::kReport, run, std::move(donors)};
+    if (!donors.empty()) return FetchTarget{{TransferKind::kReport, run}, std::move(donors)};
   }
   if (auto donors = run_->find_members_ahead_in_finish(); !donors.empty())
-    return FetchTarget{TransferKind::kReport, run, std::move(donors)};
+    return FetchTarget{{TransferKind::kReport, run}, std::move(donors)};
   return std::nullopt;
 }
 
-void Run::request_missing_state(Instant now, RunOutbox& out) {
-  for (const TransferKind kind : {TransferKind::kTrain, TransferKind::kTest}) {
-    if (!fetcher_.is_fetching(kind)) continue;
-    const auto has_split = [kind](const Peer& peer) {
-      return kind == TransferKind::kTrain ? peer.heartbeat.has_train() : peer.heartbeat.has_test;
-    };
-    fetcher_.request_chunks(kind, peers().filter_in_run(has_split), now, out);
-  }
-  // No donor is left.
-  if (!fetcher_.fetch(find_fetch_target(), now, out)) local_.lifecycle().drop_target(now);
-}
-
-void Run::on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response,
-                      Instant now, RunOutbox& out) {
-  if (has_left()) return;
-  on_input(now);
-  if (reduce_collector_.on_response(token, response, now) ||
-      reduce_server_.on_response(token, response, now))
-    return;
-  auto result = fetcher_.on_response(token, response, now);
-  // A whole object is progress only if it can be used, which ends the wait anyway.
-  const bool is_served = response && !std::ranges::equal(*response, Donor::absent_response());
-  if (is_served && (!result || is_dataset(result->kind))) local_.waits().note_progress(now);
-  if (!result) return;
-  const std::size_t bytes = result->size();
-  switch (result->kind) {
-    case TransferKind::kTrain:
-    case TransferKind::kTest:
-      return out.chunks.push_back(std::move(*result));
-    case TransferKind::kSnapshot:
-      return start_input_job(bytes, make_snapshot_decoder(std::move(*result)), now, out);
-    case TransferKind::kReport:
-      return start_input_job(bytes, make_report_decoder(std::move(*result)), now, out);
-    case TransferKind::kReadingRules:
-      return on_reading_rules(std::move(*result), now, out);
-    case TransferKind::kReduceTask:
-    case TransferKind::kReduceAnswer:
-      return;  // Each has a Fetcher of its own.
-  }
+void Run::fetch_missing_state(Instant now, RunOutbox& out) {
+  const auto target = find_fetch_target();
+  if (!target || has_left()) return fetcher_.cancel();
+  if (target->donors.empty()) return local_.lifecycle().drop_target(now);
+  auto fetched = fetcher_.fetch(*target, now, out);
+  if (!fetched) return;
+  const TransferKind kind = target->request.kind;
+  if (kind == TransferKind::kSnapshot) return on_snapshot(std::move(*fetched), now, out);
+  if (!fetched->is_complete) return;
+  if (kind == TransferKind::kReport) return on_report(std::move(*fetched), now, out);
+  on_reading_rules(std::move(*fetched), now, out);
 }
 
 void Run::on_reading_rules(FetchResult fetched, Instant now, RunOutbox& out) {
-  auto rules = decode<ReadingRules>(concatenate(std::move(fetched.parts)));
+  auto rules = decode<ReadingRules>(concatenate(std::move(fetched.chunks)));
   if (!rules) return local_.peers().record_response(fetched.from, false, now);
-  if (std::ranges::count(bootstrap_.list_rule_donors(now), fetched.from) > 0)
-    local_.load_rows(std::move(*rules), out);
+  local_.load_rows(std::move(*rules), out);
 }
 
-RunJob Run::make_snapshot_decoder(FetchResult fetched) {
-  return [this, fetched = std::move(fetched), target = lifecycle().target_run(),
-          prepare = make_preparer(SnapshotSource::kDonor)]() mutable -> JobCompletion {
-    Bytes bytes = concatenate(std::move(fetched.parts));
-    auto snapshot = decode<Snapshot>(bytes);
-    const std::size_t size = std::exchange(bytes, Bytes()).size();
-    const PeerId from = fetched.from;
-    if (!snapshot) {
-      return [this, from, size](Instant now, RunOutbox& out) {
-        if (size > 0) out.events.push_back(notice::InvalidObject{from, "snapshot"});
-        ++snapshots_.failed_total;
-        local_.peers().record_response(from, false, now);
-        // Two members that each aim at the other's run refuse each other's requests. Both decide
-        // again at the next heartbeat.
-        local_.lifecycle().drop_target(now);
-      };
-    }
-    JobCompletion use;
-    if (snapshot->spec.id == target) {
-      use = prepare(std::move(*snapshot));
-    } else {
-      use = [this, from, decoded = std::move(*snapshot)](Instant now, RunOutbox& out) mutable {
-        on_fetched(std::move(decoded), from, now, out);
-      };
-    }
-    return [this, size, use = std::move(use)](Instant now, RunOutbox& out) mutable {
-      ++snapshots_.received_total;
-      snapshots_.bytes_total += size;
-      use(now, out);
-    };
+void Run::on_snapshot(FetchResult fetched, Instant now, RunOutbox& out) {
+  if (!fetched.is_complete) return on_snapshot_failed(fetched.from, now);
+  auto read = [chunks = std::move(fetched.chunks)]() mutable {
+    return decode<Snapshot>(concatenate(std::move(chunks)));
   };
+  const auto use = [this, from = fetched.from, bytes = fetched.bytes](
+                       std::optional<Snapshot> snapshot, Instant at, RunOutbox& later) {
+    if (!snapshot) {
+      later.events.push_back(notice::InvalidObject{from, "snapshot"});
+      return on_snapshot_failed(from, at);
+    }
+    ++snapshots_.received_total;
+    snapshots_.bytes_total += bytes;
+    if (snapshot->spec.id != lifecycle().target_run()) return catch_up(*snapshot, from, at, later);
+    auto job = [prepare = make_preparer(SnapshotSource::kDonor),
+                run = std::move(*snapshot)]() mutable { return prepare(std::move(run)); };
+    start_input_job(bytes, std::move(job), at, later);
+  };
+  start_input_job(fetched.bytes, make_job(std::move(read), use), now, out);
 }
 
-RunJob Run::make_report_decoder(FetchResult fetched) {
-  return
-      [this, fetched = std::move(fetched), spec = run_->shared_spec()]() mutable -> JobCompletion {
-        const bool has_arrived = fetched.size() > 0;
-        return [this, has_arrived, from = fetched.from, run = spec->id,
-                object = decode<RunReport>(concatenate(std::move(fetched.parts)), *spec)](
-                   Instant now, RunOutbox& out) mutable {
-          if (run != run_->spec().id) return;
-          if (!object && has_arrived) out.events.push_back(notice::InvalidObject{from, "result"});
-          if (!object) return local_.peers().record_response(from, false, now);
-          on_fetched(std::move(*object), from, now, out);
-        };
-      };
+// Two members that each aim at the other's run refuse each other's requests. Both decide again at
+// the next heartbeat.
+void Run::on_snapshot_failed(PeerId from, Instant now) {
+  ++snapshots_.failed_total;
+  local_.peers().record_response(from, false, now);
+  local_.lifecycle().drop_target(now);
 }
 
-void Run::on_fetched(Snapshot snapshot, PeerId from, Instant now, RunOutbox& out) {
+void Run::catch_up(Snapshot& snapshot, PeerId from, Instant now, RunOutbox& out) {
   if (!run_ || snapshot.spec.id != run_->spec().id || phase() >= Phase::kConfirmed) return;
   if (!run_->anti_entropy.try_install(snapshot.state, from, now, out)) return;
   adopt_termination(snapshot.state, now, out);
   run_->termination.confirm_if_equal(now, out);
 }
 
-void Run::on_fetched(RunReport report, PeerId /*from*/, Instant now, RunOutbox& out) {
-  run_->needs_report = false;
-  if (report.final_record) {
-    run_->termination.adopt(*report.final_record, now, out);
-  } else if (!final_record()) {
-    run_->stop_rules.copy_rows(0, report.history, now, out);
-    run_->finish().save(std::move(report.finish));
-  }
+// No other run is entered while an input job runs.
+void Run::on_report(FetchResult fetched, Instant now, RunOutbox& out) {
+  auto read = [chunks = std::move(fetched.chunks), spec = run_->shared_spec()]() mutable {
+    return decode<RunReport>(concatenate(std::move(chunks)), *spec);
+  };
+  const auto use = [this, from = fetched.from](std::optional<RunReport> report, Instant at,
+                                               RunOutbox& later) {
+    if (!report) {
+      later.events.push_back(notice::InvalidObject{from, "result"});
+      return local_.peers().record_response(from, false, at);
+    }
+    run_->needs_report = false;
+    if (report->final_record) return run_->termination.adopt(*report->final_record, at, later);
+    if (final_record()) return;
+    run_->stop_rules.copy_rows(0, report->history, at, later);
+    run_->finish().save(std::move(report->finish));
+  };
+  start_input_job(fetched.bytes, make_job(std::move(read), use), now, out);
 }
 
 // ── Serving ──
 
-void Run::offer_data(DataSplit split, OfferedData data) {
+void Run::offer_data(DataSplit split, Body file) {
   assert(joined());
-  donor_.offer(run_->spec().id, to_transfer_kind(split), std::move(data));
+  run_->row_files[to_transfer_kind(split)] = std::move(file);
 }
 
-Bytes Run::on_request(PeerId from, std::span<const std::byte> request, Instant now) {
-  const auto chunk_request = decode<ChunkRequest>(request);
-  if (!chunk_request || has_left()) return Donor::absent_response();
+std::weak_ptr<Exchange> Run::on_request(PeerId from, std::span<const std::byte> head, Instant now) {
+  const auto request = decode<TransferRequest>(head);
+  if (!request || has_left()) return {};
   on_input(now);
-  check_invariants();
-  if (phase() == Phase::kDone && chunk_request->run == run_->spec().id)
-    local_.waits().note_progress(now);
-  if (const auto [kind, run, id, offset] = *chunk_request; is_part_of_reduction(kind)) {
-    if (run != (run_ ? run_->spec().id : 0)) return Donor::absent_response();
-    const auto object = kind == TransferKind::kReduceTask
-                            ? reduce_collector_.find_task(from, id, now)
-                            : reduce_server_.find_answer(from, id, now);
-    return donor_.serve(object, offset, now);
+  const auto [kind, run, offset] = *request;
+  if (kind != TransferKind::kReadingRules && run != (run_ ? run_->spec().id : 0)) return {};
+  const auto exchange = make_exchange(local_, now);
+  if (kind >= TransferKind::kTrain) {
+    if (!run_ || !run_->row_files.contains(kind)) return {};
+    exchange->send(run_->row_files[kind], offset);
   }
-  Donor::Serializer serializer;
-  if (!is_dataset(chunk_request->kind)) serializer = [&] { return serialize(*chunk_request, now); };
-  return donor_.on_request(from, *chunk_request, serializer, now);
+  kind == TransferKind::kReduction ? reduce_server_.accept(from, exchange, now)
+                                   : donors_[kind].add(from, exchange);
+  return exchange;
 }
 
-bool Run::can_serve(TransferKind kind) const {
-  if (!run_ || next_run_) return false;
+void Run::serve_readers(Instant now, RunOutbox& out) {
+  for (auto& [kind, donor] : donors_) {
+    donor.on_tick(now);
+    if (phase() == Phase::kDone && donor.has_readers()) local_.waits().note_progress(now);
+    if (!donor.needs_copy()) continue;
+    if (kind == TransferKind::kReadingRules) {
+      donor.set_copy(encode(reading_rules()), now);
+    } else if (!run_ || next_run_) {
+      donor.set_copy({}, now);
+    } else if (kind == TransferKind::kReport) {
+      encode_report_for_readers(now, out);
+    } else {
+      encode_snapshot_for_readers(now, out);
+    }
+  }
+}
+
+void Run::encode_snapshot_for_readers(Instant now, RunOutbox& out) {
   // A member that is about to leave this run, or is missing the final state, has no snapshot.
-  return kind == TransferKind::kReport ||
-         (lifecycle().target_run() == 0 && (!final_record() || phase() >= Phase::kConfirmed));
-}
-
-std::size_t Run::estimate_bytes(TransferKind kind) const {
-  assert(can_serve(kind));
-  const auto& record = final_record();
-  const bool has_model = kind == TransferKind::kSnapshot || run_->finish().saved() ||
-                         (record && record->result.solution);
-  return has_model ? sizeof(std::int32_t) * run_->spec().layout().sum_count() : 0;
-}
-
-// Returns null while the sums are still being copied.
-Run::Encoder Run::try_make_encoder(TransferKind kind, Instant now) {
-  assert(can_serve(kind));
-  if (kind == TransferKind::kReport) {
-    const auto finish = final_record() ? nullptr : run_->finish().saved();
-    return [report = RunReport{history(), final_record(), finish}, spec = run_->shared_spec()] {
-      return encode(report, *spec);
-    };
-  }
+  if (lifecycle().target_run() != 0 || (final_record() && phase() < Phase::kConfirmed))
+    return donors_[TransferKind::kSnapshot].set_copy({}, now);
   auto copy = try_copy_run(now);
-  if (!copy) return nullptr;
+  if (!copy) return local_.ticks().wake_at(now);  // The next tick copies another slice.
   copy->state.final_record = final_record();
   copy->state.members.push_back({local_.id(), options().name});
-  return [snapshot = std::move(*copy)] { return snapshot.encode(); };
+  auto encoder = [snapshot = std::move(*copy)] { return snapshot.encode(); };
+  start_encoding(TransferKind::kSnapshot, /*has_model=*/true, std::move(encoder), now, out);
 }
 
-std::expected<Bytes, Unavailable> Run::serialize(const ChunkRequest& request, Instant now) {
-  const TransferKind kind = request.kind;
-  if (kind == TransferKind::kReadingRules) return encode(reading_rules());
-  if (!can_serve(kind) || request.run != run_->spec().id)
-    return std::unexpected(Unavailable::kAbsent);
-  Bytes bytes;
-  if (estimate_bytes(kind) <= options().max_inline_bytes) bytes = try_make_encoder(kind, now)();
-  if (bytes.empty()) {  // A job encodes a large object, and reports an invalid one.
-    if (!encodings_[kind].bytes) return std::unexpected(Unavailable::kBusy);
-    bytes = std::move(*encodings_.extract(kind).mapped().bytes);
-    if (bytes.empty()) return std::unexpected(Unavailable::kAbsent);
-  }
-  if (kind == TransferKind::kSnapshot) {
-    ++snapshots_.sent_total;
-    snapshots_.bytes_total += bytes.size();
-  }
-  return bytes;
+void Run::encode_report_for_readers(Instant now, RunOutbox& out) {
+  const auto& record = final_record();
+  const RunReport report{history(), record, record ? nullptr : run_->finish().saved()};
+  const bool has_model = report.finish || (record && record->result.solution);
+  auto encoder = [report, spec = run_->shared_spec()] { return encode(report, *spec); };
+  start_encoding(TransferKind::kReport, has_model, std::move(encoder), now, out);
 }
 
-void Run::continue_encodings(Instant now, RunOutbox& out) {
-  std::erase_if(encodings_, [&](const auto& entry) {
-    const auto& [kind, encoding] = entry;
-    return encoding.bytes ? now - encoding.finished_at > kReaderIdleTimeout
-                          : !encoding.has_started && !can_serve(kind);
-  });
-  for (auto& [kind, encoding] : encodings_) {
-    if (encoding.has_started) continue;
-    Encoder encoder = try_make_encoder(kind, now);
-    if (!encoder) {
-      local_.ticks().wake_at(now);
-      continue;
+void Run::start_encoding(TransferKind kind, bool has_model, std::function<Bytes()> encoder,
+                         Instant now, RunOutbox& out) {
+  const auto send = [this, kind, run = run_->spec().id](Bytes bytes, Instant at, RunOutbox& later) {
+    if (bytes.empty()) later.events.push_back(notice::InvalidObject{local_.id(), "transfer"});
+    if (kind == TransferKind::kSnapshot) {
+      ++snapshots_.sent_total;
+      snapshots_.bytes_total += bytes.size();
     }
-    encoding.has_started = true;
-    const RunId run = run_->spec().id;
-    out.jobs.emplace_back([this, kind = kind, run, encoder = std::move(encoder)]() mutable {
-      return JobCompletion(
-          [this, kind, run, bytes = encoder()](Instant at, RunOutbox& later) mutable {
-            if (bytes.empty())
-              later.events.push_back(notice::InvalidObject{local_.id(), "transfer"});
-            if (run == run_->spec().id) encodings_[kind] = {true, std::move(bytes), at};
-          });
-    });
-  }
+    if (run == run_->spec().id) donors_[kind].set_copy(std::move(bytes), at);
+  };
+  const std::size_t model_bytes = sizeof(std::int32_t) * run_->spec().layout().sum_count();
+  if (!has_model || model_bytes <= options().max_inline_bytes) return send(encoder(), now, out);
+  donors_[kind].expect_copy();
+  local_.start_job(make_job(std::move(encoder), send), out);
 }
 
 }  // namespace hogwild::sgd

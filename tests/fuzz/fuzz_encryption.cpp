@@ -20,13 +20,10 @@ void receive(std::span<const std::byte> bytes) {
   constexpr std::uint64_t kSelf = 7;
   static daemon::SecureChannel encrypted("hogwild", kSelf, {key(1), key(2)});
   static daemon::SecureChannel plaintext("hogwild", kSelf, {});
-  const auto header = daemon::SecureChannel::request_header(bytes);
-  for (const auto& decrypted : {encrypted.decrypt_datagram(bytes), encrypted.decrypt_request(bytes),
-                                encrypted.decrypt_response(header, bytes)}) {
-    if (decrypted) std::abort();  // A forged message was accepted.
-    const auto hint = daemon::make_hint(bytes, decrypted.error());
-    if (hint && daemon::encode(*hint).size() > bytes.size()) std::abort();  // Amplification.
-  }
+  const auto forged = encrypted.decrypt_datagram(bytes);
+  if (forged) std::abort();  // A forged message was accepted.
+  const auto hint = daemon::make_hint(bytes, forged.error());
+  if (hint && daemon::encode(*hint).size() > bytes.size()) std::abort();  // Amplification.
   static_cast<void>(daemon::decode_hint(bytes));
   if (const auto decrypted = plaintext.decrypt_datagram(bytes)) {
     static_cast<void>(membership::decode_packet(decrypted->payload));

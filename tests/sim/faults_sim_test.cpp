@@ -203,7 +203,6 @@ BOOST_AUTO_TEST_CASE(every_async_seed_ends_with_identical_states) {
       options.donor_bytes_per_second = 1e6 * static_cast<double>(faults.random_below(5));
     }
     if (faults.random_below(4) == 0) options.early_stopping = 2 + faults.random_below(5);
-    if (faults.random_below(2) == 0) options.chunk_bytes = 300 + faults.random_below(3'000);
     SimCluster cluster(options);
     faults.start(cluster, 2 + faults.random_below(6));
     faults.inject(cluster);

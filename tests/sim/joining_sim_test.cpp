@@ -94,13 +94,13 @@ BOOST_AUTO_TEST_CASE(a_large_state_is_transferred_despite_a_link_failure) {
   cluster.start({0}, /*has_data=*/false);
   std::uint64_t chunks = 0;
   cluster.intercept = [&](std::size_t, Bytes& bytes) { chunks += bytes.size() > 100'000 ? 1 : 0; };
-  require_within(cluster, 60s, [&] { return chunks == mebibytes / 2; });
+  require_within(cluster, 60s, [&] { return chunks >= 2 * mebibytes; });
   cluster.partition(0b01);
   cluster.run_for(500ms);
   cluster.heal();
   require_within(cluster, 60s, [&] { return cluster.run(1).spec() != nullptr; });
   BOOST_TEST(cluster.run(1).replica()->digest() == digest);
-  BOOST_TEST(chunks == mebibytes + 8);  // The run's constants add 8. No chunk is sent twice.
+  BOOST_TEST(chunks == 4 * (mebibytes + 8));  // The run's constants add 8. No chunk is sent twice.
 }
 
 // A node that joins without --train gets the run's settings and data from its peers.
@@ -124,12 +124,8 @@ BOOST_AUTO_TEST_CASE(a_member_without_data_fetches_it_and_takes_part) {
 
 // A donor of corrupt data is tried last, so three bad donors cost at most three bad downloads.
 BOOST_AUTO_TEST_CASE(a_joiner_that_gets_corrupt_data_tries_other_donors) {
-  StartedCluster cluster({.seed = 13,
-                          .epochs = 20,
-                          .expect = 4,
-                          .data_bytes = 30'000,
-                          .chunk_bytes = 10'000,
-                          .bad_donors = 3});
+  StartedCluster cluster(
+      {.seed = 13, .epochs = 20, .expect = 4, .data_bytes = 30'000, .bad_donors = 3});
   cluster.run_for(300ms);
   std::vector<std::size_t> joiners;
   for (int i = 0; i < 8; ++i) joiners.push_back(cluster.start({0}, /*has_data=*/false));

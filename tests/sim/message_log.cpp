@@ -112,11 +112,11 @@ void MessageLog::add_datagram(sgd::Instant now, std::size_t from, std::size_t to
 
 void MessageLog::add_request(sgd::Instant now, std::size_t from, std::size_t to,
                              std::span<const std::byte> request) {
-  constexpr std::array kObjects = {"the snapshot",        "the report",        "the task of a sum",
-                                   "the answer to a sum", "the training rows", "the test rows"};
+  constexpr std::array kObjects = {"the snapshot", "the report",        "the reading rules",
+                                   "a reduction",  "the training rows", "the test rows"};
   const auto payload = find_run_payload(request, /*is_datagram=*/false);
   if (payload.empty()) return;
-  const sgd::TransferKind kind = sgd::decode<sgd::ChunkRequest>(payload).value().kind;
+  const sgd::TransferKind kind = sgd::decode<sgd::TransferRequest>(payload).value().kind;
   add_line(now, names_[from] + " => " + names_[to],
            std::string("TCP request for ") + kObjects.at(static_cast<std::size_t>(kind)));
 }

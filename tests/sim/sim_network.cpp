@@ -105,17 +105,18 @@ void SimCluster::enqueue_datagram(std::size_t to, bool is_data, Datagram datagra
 
 // The request fails if the server is down, cut off or too slow.
 void SimCluster::send_tcp_request(std::size_t from, const daemon::OutgoingRequest& request) {
-  trace(request.bytes);
-  const auto rpc = std::make_shared<TcpRequest>(TcpRequest{from, request.token});
+  trace(request.message.head);
+  const auto rpc =
+      std::make_shared<TcpRequest>(TcpRequest{request.token, {from, request.message.exchange}});
   fail_tcp_request_after(request.timeout, rpc, TcpFailure::kTimeout);
   const auto to = node_at(request.to);
   if (!to) return fail_tcp_request_after(draw_latency(), rpc, TcpFailure::kRefused);
-  if (is_cut(from, *to) || is_cut(*to, from) || tcp_blocked_.contains(address(*to))) {
+  if (is_path_broken(from, *to)) {
     return fail_tcp_request_after(seconds(2), rpc, TcpFailure::kTimeout);
   }
   const Duration with_handshake = draw_latency() * 3;
-  send_tcp_message(from, *to, request.bytes.size(), with_handshake,
-                   [this, rpc, to = *to, bytes = request.bytes]() mutable {
+  send_tcp_message(from, *to, request.message.head.size(), with_handshake,
+                   [this, rpc, to = *to, bytes = request.message.head]() mutable {
                      if (!is_up(to))
                        return fail_tcp_request_after(draw_latency(), rpc, TcpFailure::kRefused);
                      if (!can_run(to))
@@ -128,11 +129,17 @@ void SimCluster::send_tcp_request(std::size_t from, const daemon::OutgoingReques
 
 Duration SimCluster::serve_tcp_request(const std::shared_ptr<TcpRequest>& rpc, std::size_t server,
                                        Bytes& request, NodeOutbox& out) {
-  const std::size_t client = rpc->client;
+  const std::size_t client = rpc->client.node;
   if (intercept) intercept(server, request);
   if (log != nullptr) log->add_request(now(), client, server, request);
-  Bytes response =
-      core(server).on_tcp_request(node_endpoint(address(client), 50000), request, now(), out);
+  auto [response, exchange] = core(server).on_tcp_request(
+      node_endpoint(address(client), 50000), request, options_.is_encrypted, now(), out);
+  rpc->server = {server, exchange};
+  for (const TcpEnd* end : {&rpc->client, &rpc->server}) {
+    if (end->exchange.expired()) continue;
+    end->exchange.lock()->attach([this, rpc] { schedule({}, [this, rpc] { move_bodies(rpc); }); });
+  }
+  watch_connection(rpc, now());
   const std::size_t size = response.size();
   const CpuCosts& cpu = options_.limits.cpu;
   const Duration cost = 2 * cpu.tcp_message + time_for_bytes(request.size(), cpu.receive_byte) +
@@ -140,10 +147,10 @@ Duration SimCluster::serve_tcp_request(const std::shared_ptr<TcpRequest>& rpc, s
   const milliseconds transfer = size >= 1'000 ? options_.transfer_time : milliseconds(0);
   send_tcp_message(server, client, size, cost + draw_latency() + transfer,
                    [this, rpc, server, response = std::move(response)]() mutable {
-                     if (response.empty() || !is_up(server) || is_cut(server, rpc->client)) {
-                       return complete_tcp_request(*rpc, std::unexpected(TcpFailure::kClosed));
+                     if (response.empty() || !is_up(server) || is_cut(server, rpc->client.node)) {
+                       return complete_tcp_request(rpc, std::unexpected(TcpFailure::kClosed));
                      }
-                     complete_tcp_request(*rpc, std::move(response));
+                     complete_tcp_request(rpc, std::move(response));
                    });
   return cost;
 }
@@ -158,25 +165,98 @@ void SimCluster::send_tcp_message(std::size_t from, std::size_t to, std::size_t 
       });
 }
 
-void SimCluster::complete_tcp_request(TcpRequest& rpc, TcpResult result) {
-  if (std::exchange(rpc.has_ended, true)) return;
-  post(rpc.client, [this, rpc, result = std::move(result)](NodeOutbox& out) mutable {
+void SimCluster::complete_tcp_request(const std::shared_ptr<TcpRequest>& rpc, TcpResult result) {
+  if (std::exchange(rpc->has_ended, true)) return;
+  post(rpc->client.node, [this, rpc, result = std::move(result)](NodeOutbox& out) mutable {
     const CpuCosts& cpu = options_.limits.cpu;
-    NodeCore& client = core(rpc.client);
-    if (!result) {
-      client.on_tcp_response(rpc.token, std::unexpected(result.error()), now(), out);
-      return cpu.tcp_message;
-    }
-    if (intercept) intercept(rpc.client, *result);
-    client.on_tcp_response(rpc.token, std::span<const std::byte>(*result), now(), out);
-    return cpu.tcp_message + time_for_bytes(result->size(), cpu.receive_byte);
+    std::expected<std::span<const std::byte>, TcpFailure> head;
+    if (result && intercept) intercept(rpc->client.node, *result);
+    result ? head = *result : head = std::unexpected(result.error());
+    rpc->is_accepted = core(rpc->client.node).on_tcp_response(rpc->token, head, now(), out);
+    rpc->is_accepted ? move_bodies(rpc) : close_connection(*rpc);
+    return cpu.tcp_message + time_for_bytes(result ? result->size() : 0, cpu.receive_byte);
   });
+}
+
+void SimCluster::watch_connection(const std::shared_ptr<TcpRequest>& rpc, Instant alive_at) {
+  if (!is_path_broken(rpc->client.node, rpc->server.node)) alive_at = now();
+  if (rpc->is_closed || now() - alive_at > seconds(20)) return close_connection(*rpc);
+  move_bodies(rpc);
+  schedule(milliseconds(200), [this, rpc, alive_at] { watch_connection(rpc, alive_at); });
+}
+
+void SimCluster::move_bodies(const std::shared_ptr<TcpRequest>& rpc) {
+  TcpEnd& client = rpc->client;
+  TcpEnd& server = rpc->server;
+  if (rpc->is_closed || is_path_broken(client.node, server.node)) return;
+  const bool is_refused = server.exchange.expired() && !server.has_sent_all;
+  if (is_refused || client.exchange.expired() || !is_up(client.node) || !is_up(server.node))
+    return close_connection(*rpc);
+  deliver_chunks(client, server);
+  send_chunks(rpc, client, server.node);
+  if (rpc->is_accepted) deliver_chunks(server, client);
+  if (client.has_sent_all && client.in_flight.empty()) send_chunks(rpc, server, client.node);
+  if (server.has_sent_all) close_end(server);
+  if (client.exchange.lock()->has_arrived()) close_connection(*rpc);
+}
+
+void SimCluster::send_chunks(const std::shared_ptr<TcpRequest>& rpc, TcpEnd& from, std::size_t to) {
+  constexpr std::size_t kWindowChunks = 8;
+  const auto exchange = from.exchange.lock();
+  while (!from.has_sent_all && can_run(from.node) && exchange->has_body() &&
+         from.in_flight.size() < kWindowChunks) {
+    Bytes chunk = exchange->next_chunk(now());
+    trace(chunk);
+    const std::size_t size = chunk.size();
+    from.has_sent_all = size == 0;
+    Duration delay = draw_latency() + (size >= 1'000 ? options_.transfer_time : milliseconds(0));
+    if (const double rate = options_.donor_bytes_per_second; rate > 0 && size > 0) {
+      Instant& turn = hosts_[from.node].next_chunk_at;
+      turn = std::max(turn, now());
+      delay += turn - now();
+      turn += nanoseconds(static_cast<std::int64_t>(1e9 * static_cast<double>(size) / rate));
+    }
+    post(from.node,
+         [this, size](NodeOutbox&) { return time_for_bytes(size, options_.limits.cpu.send_byte); });
+    auto* slot = &from.in_flight.emplace_back();
+    send_tcp_message(from.node, to, size, delay,
+                     [this, rpc, slot, chunk = std::move(chunk)]() mutable {
+                       *slot = std::move(chunk);
+                       move_bodies(rpc);
+                     });
+  }
+}
+
+void SimCluster::deliver_chunks(TcpEnd& from, TcpEnd& to) {
+  const auto exchange = to.exchange.lock();
+  while (!from.in_flight.empty() && from.in_flight.front() && can_run(to.node) &&
+         exchange->has_room()) {
+    Bytes chunk = std::move(*from.in_flight.front());
+    from.in_flight.pop_front();
+    if (intercept && !chunk.empty()) intercept(to.node, chunk);
+    const Duration cost = time_for_bytes(chunk.size(), options_.limits.cpu.receive_byte);
+    if (!exchange->has_arrived()) exchange->receive(std::move(chunk), now());
+    post(to.node, [cost](NodeOutbox&) { return cost; });
+  }
+}
+
+void SimCluster::close_end(TcpEnd& end) {
+  const auto exchange = std::exchange(end.exchange, {}).lock();
+  if (!exchange) return;
+  exchange->close(now());
+  request_turn(end.node);
+}
+
+void SimCluster::close_connection(TcpRequest& rpc) {
+  rpc.is_closed = true;
+  close_end(rpc.client);
+  close_end(rpc.server);
 }
 
 void SimCluster::fail_tcp_request_after(Duration delay, std::shared_ptr<TcpRequest> rpc,
                                         TcpFailure failure) {
   schedule(delay, [this, rpc = std::move(rpc), failure] {
-    complete_tcp_request(*rpc, std::unexpected(failure));
+    complete_tcp_request(rpc, std::unexpected(failure));
   });
 }
 

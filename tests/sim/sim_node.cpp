@@ -74,8 +74,6 @@ SimProcess make_process(const SimOptions& options, std::size_t index,
   }
   if (options.configure) options.configure(settings);
   run.delta_log_bytes = options.delta_log_bytes;
-  run.donor_bytes_per_second = options.donor_bytes_per_second;
-  run.chunk_bytes = options.chunk_bytes;
   run.max_ended_origins = options.max_ended_origins;
   run.max_inline_bytes = options.max_inline_bytes;
   return {.name = node_name(index),
@@ -110,28 +108,29 @@ void SimNode::leave(LeaveCause cause, Instant now, NodeOutbox& out) {
 void SimNode::fetch_data(Instant now) {
   if (options_.data_bytes == 0) return;
   downloaded.clear();
-  core.run().fetch_data(sgd::DataSplit::kTrain, 0, 0, now);
+  core.run().fetch_data(sgd::DataSplit::kTrain, 0, now);
 }
 
 void SimNode::offer_data() {
   if (options_.data_bytes == 0 || data.rows().train == nullptr) return;
   const bool is_bad = process.address < options_.bad_donors;
-  const auto read = [is_bad](std::uint64_t offset, std::span<std::byte> bytes) {
+  const auto read = [is_bad, size = options_.data_bytes,
+                     bytes = Bytes()](std::uint64_t offset) mutable {
+    bytes.resize(std::min(sgd::kMaxChunkBytes, size - std::min(size, offset)));
     for (std::byte& byte : bytes) byte = data_byte(is_bad ? ~offset++ : offset++);
+    return std::span<const std::byte>(bytes);
   };
-  core.run().offer_data(sgd::DataSplit::kTrain, {1, options_.data_bytes, read});
+  core.run().offer_data(sgd::DataSplit::kTrain, read);
 }
 
-bool SimNode::store_chunk(const sgd::FetchResult& chunk, Instant now, NodeOutbox& out) {
+bool SimNode::store_chunk(const sgd::FetchedRows& chunk, Instant now, NodeOutbox& out) {
   if (is_disk_full) {
     leave(LeaveCause::kDiskFull, now, out);
     return false;
   }
-  if (chunk.is_restart) downloaded.clear();
-  require(chunk.offset == downloaded.size(), "a piece out of order");
-  for (const Bytes& part : chunk.parts)
+  for (const Bytes& part : chunk.chunks)
     downloaded.insert(downloaded.end(), part.begin(), part.end());
-  core.run().on_chunk_stored(sgd::DataSplit::kTrain, chunk.size(), now);
+  core.run().on_chunk_stored(sgd::DataSplit::kTrain, now);
   if (!chunk.is_last) return false;
   for (std::uint64_t i = 0; i < downloaded.size(); ++i) {
     if (downloaded[i] == data_byte(i)) continue;

@@ -40,8 +40,7 @@ struct SimOptions {
   std::uint64_t early_stopping = 0;
   /// The size of the training data that nodes without data download. 0 disables downloads.
   std::uint64_t data_bytes = 0;
-  double donor_bytes_per_second = 0;
-  std::size_t chunk_bytes = sgd::kMaxChunkBytes;
+  double donor_bytes_per_second = 0;  ///< Limits each node's TCP bodies, unless it is 0.
   std::size_t max_ended_origins = sgd::RunOptions().max_ended_origins;
   std::size_t bad_donors = 0;  ///< This many of the first nodes serve corrupt data.
   bool is_encrypted = false;   ///< True if all nodes share a cluster key.
@@ -136,7 +135,7 @@ class SimNode {
   /// Returns the description of `data`, with the free memory of this node.
   [[nodiscard]] sgd::LocalData describe_data() const;
   /// Stores a downloaded chunk. Returns true if the download is now complete and correct.
-  [[nodiscard]] bool store_chunk(const sgd::FetchResult& chunk, Instant now, NodeOutbox& out);
+  [[nodiscard]] bool store_chunk(const sgd::FetchedRows& chunk, Instant now, NodeOutbox& out);
   /// Starts the worker. It calls `wake` when it needs a turn of the network thread.
   void start_training(const std::function<void()>& wake);
   /// Makes the worker, if there is one, compute a value that is too large.

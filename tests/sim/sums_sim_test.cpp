@@ -22,7 +22,6 @@ SimOptions make_finished_job(Division division, std::uint32_t nodes = 3) {
           .epochs = 0,
           .updates_per_second = 400'000,
           .expect = nodes,
-          .chunk_bytes = 256,
           .is_sharded = division == Division::kShards,
           .is_split = division == Division::kSplit,
           .text_segments = division == Division::kSplit ? 4 * nodes : 0,
@@ -119,7 +118,6 @@ BOOST_AUTO_TEST_CASE(the_death_of_any_node_in_any_sum_costs_at_most_ten_sums) {
 
 BOOST_AUTO_TEST_CASE(a_successor_continues_the_finish_of_a_hinge) {
   SimOptions options = make_finished_job(Division::kSplit);
-  options.chunk_bytes = sgd::kMaxChunkBytes;
   options.configure = [configure = options.configure](sgd::RunSettings& settings) {
     configure(settings);
     settings.loss = sgd::Loss::kHinge;
@@ -146,7 +144,6 @@ BOOST_AUTO_TEST_CASE(every_seed_survives_a_death_in_a_sum) {
       options.drop = static_cast<double>(random() % 2) / 10;
       options.is_sync = random() % 2 == 0;
       options.features = random() % 2 == 0 ? 40 : 2'000;
-      options.chunk_bytes = 4'096;
       const sgd::RunResult expected = finish_undisturbed(options);
       const std::size_t victim = random() % options.expect;
       const std::size_t number = 1 + random() % expected.solution->passes;
@@ -160,7 +157,6 @@ SimOptions make_long_finish(std::uint32_t nodes) {
   SimOptions options = make_finished_job(Division::kReplicated, nodes);
   options.rows = 1'500;
   options.features = 2'000;
-  options.chunk_bytes = sgd::kMaxChunkBytes;
   options.sum_time = 300ms;
   return options;
 }
@@ -256,6 +252,32 @@ BOOST_AUTO_TEST_CASE(other_readers_replace_a_member_that_hangs_is_unreachable_or
   }
 }
 
+BOOST_AUTO_TEST_CASE(an_answer_that_is_not_finite_is_asked_for_again) {
+  const SimOptions options = make_finished_job(Division::kShards, 2);
+  StartedCluster undisturbed(options);
+  const sgd::RunResult expected = require_finish(undisturbed);
+  BOOST_TEST(undisturbed.events<notice::InvalidObject>().empty());
+  // The last sum has the metrics. A sender that declares an overflow is believed the third time.
+  for (const std::size_t number : {std::size_t{3}, undisturbed.started_sums()}) {
+    for (const auto& [is_declared, faults] : {std::pair(false, 5U), {true, 2U}, {true, 3U}}) {
+      StartedCluster cluster(options);
+      await_sum(cluster, number);
+      const std::size_t leader = *cluster.leader();
+      unsigned left = faults;
+      cluster.intercept = [&, declares = is_declared](std::size_t to, Bytes& message) {
+        const bool has_envelope = message[0] == std::byte{'h'} && message[1] == std::byte{'w'};
+        if (to != leader || has_envelope || left == 0) return;
+        --left;
+        std::fill_n(message.begin() + 10, 16, std::byte{0xff});
+        if (declares) message.back() = std::byte{0};
+      };
+      require_consistent_result(cluster, 20s);
+      BOOST_TEST(cluster.events<notice::InvalidObject>().size() == (is_declared ? 2U : faults));
+      if (faults != 3) BOOST_TEST(require_finish(cluster).objective == expected.objective);
+    }
+  }
+}
+
 BOOST_AUTO_TEST_CASE(other_readers_sum_the_rows_of_a_leader_whose_own_sums_hang) {
   StartedCluster cluster(make_finished_job(Division::kSplit));
   await_sum(cluster, 2);
@@ -267,7 +289,6 @@ BOOST_AUTO_TEST_CASE(other_readers_sum_the_rows_of_a_leader_whose_own_sums_hang)
 BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_of_the_finish_once_it_is_fast_enough) {
   SimOptions options = make_finished_job(Division::kSplit);
   options.features = 2'000;
-  options.chunk_bytes = sgd::kMaxChunkBytes;
   options.sum_time = 1s;
   StartedCluster cluster(options);
   await_sum(cluster, 2);
@@ -358,7 +379,6 @@ BOOST_AUTO_TEST_CASE(a_hundred_members_finish, *expensive()) {
   for (const Division division : {Division::kReplicated, Division::kSplit, Division::kShards}) {
     SimOptions options = make_finished_job(division, 100);
     options.rows = division == Division::kShards ? 100 : 10'000;
-    options.chunk_bytes = 4'096;
     BOOST_TEST(finish_undisturbed(options).train_accuracy > 0.9);
   }
 }

@@ -26,13 +26,15 @@ constexpr std::chrono::milliseconds kTrafficTotalsInterval{20};
 void Transport::open() {
   HostPort& address = context_.options.gossip;
   const ip::address bind = resolve(address, "gossip");
+  // Transfers and reductions may use half of the bandwidth. The rest is reserved for training.
+  const double tcp_rate = static_cast<double>(context_.options.bandwidth_bits_per_second) / 8 / 2;
   for (int attempts_left = address.port == 0 ? kMaxPortAttempts : 1; attempts_left > 0;
        --attempts_left) {
     try {
       // Only the TCP port keeps another node off the shared UDP port, so it is held for longer.
       data_socket_.reset();
       gossip_socket_.reset();
-      tcp_.emplace(context_.io, ip::tcp::endpoint(bind, address.port));
+      tcp_.emplace(context_.io, ip::tcp::endpoint(bind, address.port), tcp_rate);
       const ip::udp::endpoint udp(bind, tcp_->port());
       gossip_socket_.emplace(context_.io, udp, kReceiveBufferBytes / 8);
       data_socket_.emplace(context_.io, udp, kReceiveBufferBytes);
@@ -99,8 +101,10 @@ void Transport::start() {
   FaultSpec data_fault = context_.options.fault;
   data_fault.seed ^= 0x9e3779b9U;  // Gives this socket its own random sequence.
   data_socket_->start(data_fault, receive, unreachable);
-  tcp_->start([this](const Endpoint& from, std::span<const std::byte> request) {
-    return context_.core->on_tcp_request(from, request, NodeContext::Clock::now(), context_.outbox);
+  tcp_->set_keys(context_.core->channel().keys());
+  tcp_->start([this](const Endpoint& from, std::span<const std::byte> head, bool has_key) {
+    return context_.core->on_tcp_request(from, head, has_key, NodeContext::Clock::now(),
+                                         context_.outbox);
   });
   if (!context_.options.key_file.empty()) watch_key_file();
 }
@@ -129,18 +133,14 @@ void Transport::send(NodeOutbox& outbox) {
         ->send(datagrams.to, bytes, datagrams.segment_bytes);
   }
   for (OutgoingRequest& request : outbox.tcp_requests) {
-    const auto on_response = [this, token = request.token, to = request.to](auto response) {
-      if (!response && response.error() == membership::TcpFailure::kClosed && on_broken_request_)
+    const bool is_watched = on_broken_request_ && request.message.exchange.expired();
+    const auto on_response = [this, is_watched, token = request.token, to = request.to](auto head) {
+      if (is_watched && !head && head.error() == membership::TcpFailure::kClosed)
         on_broken_request_(to);
-      context_.core->on_tcp_response(token, response, NodeContext::Clock::now(), context_.outbox);
+      return context_.core->on_tcp_response(token, head, NodeContext::Clock::now(),
+                                            context_.outbox);
     };
-    if (request.is_pipelined) {
-      tcp_->request_pipelined(request.to, request.bytes, request.timeout,
-                              request.max_response_bytes, on_response);
-    } else {
-      tcp_->request(request.to, std::move(request.bytes), request.timeout,
-                    request.max_response_bytes, on_response);
-    }
+    tcp_->request(request.to, std::move(request.message), request.timeout, on_response);
   }
 }
 
@@ -189,6 +189,7 @@ void Transport::reload_keys() {
   context_.log.event(
       LogLevel::kMinimal, "keys_loaded",
       {{"seals_with", format_key_id(keys->front().id)}, {"accepts", format_key_ids(*keys, ",")}});
+  tcp_->set_keys(*keys);
   context_.core->set_keys(*keys, member_meta(*keys), NodeContext::Clock::now(), context_.outbox);
 }
 

@@ -40,8 +40,8 @@ class Transport {
   /// Sends a join request to the node at `seed`. Does nothing if this node is leaving.
   /// With `may_adopt_name`, a node without --cluster takes the cluster name of `seed`.
   void join(const Endpoint& seed, bool may_adopt_name);
-  /// Calls `handler` with the destination of each TCP request that fails without being refused or
-  /// timing out, as it does at a port that speaks another protocol.
+  /// Calls `handler` with the destination of each membership request that fails without being
+  /// refused or timing out, as it does at a port that speaks another protocol.
   void set_broken_request_handler(std::function<void(const Endpoint&)> handler) {
     on_broken_request_ = std::move(handler);
   }

@@ -208,31 +208,27 @@ void DataLoader::start_download(sgd::DataSplit split) {
   if (!file) return context_.fail(file.error());
   context_.log.event(
       LogLevel::kMembership, "fetching_data",
-      {{"part", split_name(split)}, {"id", sgd::hex(id)}, {"have_bytes", (*file)->existing_bytes}});
-  context_.run().fetch_data(split, (*file)->existing_bytes > 0 ? id : 0, (*file)->existing_bytes,
-                            NodeContext::Clock::now());
+      {{"part", split_name(split)}, {"id", sgd::hex(id)}, {"have_bytes", (*file)->stored_bytes}});
+  context_.run().fetch_data(split, (*file)->stored_bytes, NodeContext::Clock::now());
   download.file = std::move(*file);
 }
 
-void DataLoader::store_chunk(sgd::FetchResult chunk) {
-  const auto split =
-      chunk.kind == sgd::TransferKind::kTrain ? sgd::DataSplit::kTrain : sgd::DataSplit::kTest;
+void DataLoader::store_chunk(sgd::FetchedRows chunk) {
+  const sgd::DataSplit split = chunk.split;
   const auto& download = downloads_[static_cast<std::size_t>(split)];
   if (!download || !download->file) return;
-  const std::uint64_t size = chunk.size();
-  const std::uint64_t end = chunk.offset + size;
   const bool is_last = chunk.is_last;
   context_.run_on(
       context_.disk_thread,
       [file = download->file, chunk = std::move(chunk)] { return file->store(chunk); },
-      [this, split, size, end, is_last, file = download->file](const auto& stored) {
+      [this, split, is_last, file = download->file](const auto& stored) {
         auto& current = downloads_[static_cast<std::size_t>(split)];
         if (!current || current->file != file) return;  // The download was restarted.
         if (!stored) return context_.fail(stored.error());
-        context_.run().on_chunk_stored(split, size, NodeContext::Clock::now());
+        context_.run().on_chunk_stored(split, NodeContext::Clock::now());
         if (!is_last) return;
         context_.log.event(LogLevel::kMembership, "data_fetched",
-                           {{"part", split_name(split)}, {"bytes", end}});
+                           {{"part", split_name(split)}, {"bytes", file->stored_bytes}});
         current->path = file->path();
         load_downloads();
       });
@@ -306,14 +302,17 @@ void DataLoader::offer(sgd::DataSplit split, const sgd::TrainingRows& rows) {
   const auto make_offer = [split, rows, spec] {
     const std::uint64_t id = make_download_id(spec->constants, split);
     const auto image = std::make_shared<const sgd::RowFileImage>(rows, spec->constants.labels, id);
-    return sgd::OfferedData{id, image->file_bytes(),
-                            std::bind_front(&sgd::RowFileImage::read, image)};
+    return sgd::Body([image, buffer = sgd::Bytes()](std::uint64_t offset) mutable {
+      constexpr std::uint64_t kMaxReadBytes = 1U << 20U;
+      offset = std::min(offset, image->file_bytes());
+      buffer.resize(std::min(kMaxReadBytes, image->file_bytes() - offset));
+      image->read(offset, buffer);
+      return std::span<const std::byte>(buffer);
+    });
   };
-  context_.run_on(context_.protocol_thread, make_offer,
-                  [this, split, spec](sgd::OfferedData offered) {
-                    if (context_.run().spec()->id == spec->id)
-                      context_.run().offer_data(split, std::move(offered));
-                  });
+  context_.run_on(context_.protocol_thread, make_offer, [this, split, spec](sgd::Body offered) {
+    if (context_.run().spec()->id == spec->id) context_.run().offer_data(split, std::move(offered));
+  });
 }
 
 }  // namespace hogwild::daemon

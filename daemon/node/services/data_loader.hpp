@@ -40,7 +40,7 @@ class DataLoader {
   /// the test rows if it lacks only those.
   void exchange_rows();
   /// Writes a downloaded chunk to disk in the background. Loads the data once all chunks are there.
-  void store_chunk(sgd::FetchResult chunk);
+  void store_chunk(sgd::FetchedRows chunk);
 
   [[nodiscard]] const JobInputs& inputs() const { return inputs_; }
   /// Returns the data, or null if nothing is loaded yet.

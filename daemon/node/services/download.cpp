@@ -25,21 +25,18 @@ std::expected<std::shared_ptr<DownloadFile>, std::string> DownloadFile::open(
   file.native_handle(::open(partial.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (!file.is_open()) return file_error(partial, "cannot open");
   boost::system::error_code error;
-  download->existing_bytes = file.size(error);
+  download->stored_bytes = file.size(error);
   return download;
 }
 
-std::expected<void, std::string> DownloadFile::store(const sgd::FetchResult& chunk) {
-  if (chunk.is_restart && ::ftruncate(file.native_handle(), 0) != 0) {
-    return file_error(path(), "cannot truncate the file");
-  }
+std::expected<void, std::string> DownloadFile::store(const sgd::FetchedRows& rows) {
   boost::system::error_code error;
-  file.seek(chunk.offset, error);
-  for (const sgd::Bytes& part : chunk.parts) {
-    if (!error) file.write(part.data(), part.size(), error);
+  file.seek(stored_bytes, error);
+  for (const sgd::Bytes& chunk : rows.chunks) {
+    if (!error) stored_bytes += file.write(chunk.data(), chunk.size(), error);
   }
   if (error) return file_error(path(), "cannot write the run's data");
-  if (!chunk.is_last || final_path.empty()) return {};
+  if (!rows.is_last || final_path.empty()) return {};
   const bool is_renamed = ::fsync(file.native_handle()) == 0 &&
                           std::rename((final_path + ".partial").c_str(), final_path.c_str()) == 0;
   if (!is_renamed) return file_error(final_path, "cannot sync and rename the download");

@@ -19,9 +19,9 @@ struct DownloadFile {
   [[nodiscard]] static std::expected<std::shared_ptr<DownloadFile>, std::string> open(
       const std::filesystem::path& directory, const std::string& name);
 
-  /// Writes `chunk` at its offset. After the last chunk, syncs a named file and renames it to
+  /// Appends `rows`. After the last chunk, syncs a named file and renames it to
   /// `final_path`. This blocks on the disk, so do not call it on the network thread.
-  [[nodiscard]] std::expected<void, std::string> store(const sgd::FetchResult& chunk);
+  [[nodiscard]] std::expected<void, std::string> store(const sgd::FetchedRows& rows);
   /// Returns a /proc/self/fd path that opens the file, even if the file is anonymous.
   [[nodiscard]] std::string path() const {
     return "/proc/self/fd/" + std::to_string(file.native_handle());
@@ -29,8 +29,8 @@ struct DownloadFile {
 
   boost::beast::file_posix file;
   std::string final_path;  ///< The path of the completed file. Empty for an anonymous file.
-  /// The size of the partial file that open() found.
-  std::uint64_t existing_bytes = 0;
+  /// The size of the file so far.
+  std::uint64_t stored_bytes = 0;
 };
 
 }  // namespace hogwild::daemon

@@ -36,10 +36,6 @@ struct RunOptions {
   std::size_t max_ended_origins = 512;
   std::string name{};          ///< This member's name.
   std::uint64_t name_key = 0;  ///< A hash of this member's name, which selects its rows.
-  /// The rate limit for all TCP transfers to other members; 0 means no limit.
-  double donor_bytes_per_second = 0;
-  /// The maximum size of a chunk that this member serves.
-  std::size_t chunk_bytes = kMaxChunkBytes;
   /// The most bytes that one call copies, encodes or decodes on the network thread, which takes a
   /// few milliseconds. Larger states are copied in slices, and coded in a RunJob.
   std::size_t max_inline_bytes = std::size_t{1} << 20U;

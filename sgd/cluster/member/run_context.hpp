@@ -17,7 +17,7 @@
 // * LeaderRanking and TakeoverTimer (leader.hpp) choose the member that does a task for all.
 // * Evaluator has the evaluation history.
 // * TrainingMode is the interface behind which asynchronous and synchronous runs differ.
-// * Donor and Fetcher (transfer.hpp) transfer snapshots and data sets in chunks over TCP.
+// * Donor and Fetcher (transfer.hpp) transfer snapshots and data sets over TCP.
 
 #include <cstdint>
 #include <memory>

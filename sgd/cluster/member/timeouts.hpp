@@ -72,7 +72,7 @@ inline constexpr std::chrono::seconds kMissingDataWarningDelay{5};
 /// timer-driven batches of deltas per second.
 inline constexpr std::chrono::microseconds kBroadcastIntervalPerMember{250};
 /// A run without any update for this time counts as waiting, and a member without progress on a sum
-/// is replaced. A dead member is noticed sooner. Extended.
+/// or a transfer is replaced. A dead member is noticed sooner. Extended.
 inline constexpr std::chrono::seconds kStallDelay{30};
 /// The time between refills of the workers' queue under --rate, which is too short to notice.
 inline constexpr std::chrono::milliseconds kRateLimitedFeedInterval{20};
@@ -110,28 +110,14 @@ inline constexpr std::chrono::minutes kRestartRetention{10};
 /// Members that start a download within this time of the first member share its snapshot, so that
 /// many joiners cost the memory of one.
 inline constexpr std::chrono::seconds kSnapshotSharingWindow{1};
-/// A snapshot is dropped if none of its readers has requested a chunk for this time, which is
-/// the timeout of a request.
-inline constexpr std::chrono::seconds kReaderIdleTimeout{10};
-/// The delay before a failed request is retried, so that a busy donor is not flooded.
-inline constexpr std::chrono::milliseconds kChunkRetryDelay{30};
 /// The minimum time between the starts of two downloads, so that failures do not loop.
 inline constexpr std::chrono::milliseconds kMinFetchInterval{100};
-/// How long a fetcher waits for a busy donor to serialize an object. If it moved on at once, every
-/// donor would serialize a copy.
-inline constexpr std::chrono::seconds kBusyDonorTimeout{5};
-/// A chunk that arrives within this time of its request doubles the window of requests.
-inline constexpr std::chrono::seconds kFastChunkLatency{1};
-/// A chunk that takes longer than this halves the window, long before requests time out.
-inline constexpr std::chrono::seconds kSlowChunkLatency{2};
 
 // ── The end of a run ──
 
 /// The leader's wait for all members to stop with the same deltas. It outlasts the detection of a
 /// dead member. Extended.
 inline constexpr std::chrono::seconds kMaxBarrierWait{10};
-/// The limit of the time between two questions for the answer to a sum, which grows with the wait.
-inline constexpr std::chrono::milliseconds kMaxSumPollInterval{500};
 /// The minimum wait for a slow member's part of a sum before others do it. It outlasts a busy
 /// host's scheduling pauses.
 inline constexpr std::chrono::seconds kMinReduceStragglerWait{1};

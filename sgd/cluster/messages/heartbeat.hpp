@@ -146,8 +146,6 @@ struct Heartbeat {
   bool has_leader_task = false;
   bool is_leaving = false;             ///< True if the sender is about to leave the cluster.
   bool knows_receiver_leaves = false;  ///< True if the sender has seen the receiver's `is_leaving`.
-  /// True if the sender has ended the receiver's task of a sum, and has not been asked since.
-  bool has_answer = false;
 
   std::optional<WaitingSection> waiting{};  ///< Present exactly before kTraining.
   std::optional<RunningSection> running{};  ///< Present exactly from kTraining on.

@@ -8,6 +8,7 @@
 
 #include "sgd/base/ids.hpp"
 #include "sgd/cluster/messages/events.hpp"
+#include "sgd/cluster/messages/exchange.hpp"
 #include "sgd/data/dataset/dataset.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 #include "sgd/learn/metrics/history.hpp"
@@ -27,8 +28,7 @@ struct PeerDatagram {
 /// A request that the caller of Run must send to member `to` over TCP.
 struct PeerRequest {
   PeerId to = 0;
-  std::uint64_t token = 0;  ///< Identifies the request. Pass it to Run::on_response().
-  Bytes bytes;
+  RpcMessage message;
 };
 
 /// The kinds of objects that one member can fetch from another over TCP.
@@ -36,46 +36,21 @@ enum class TransferKind : std::uint8_t {
   kSnapshot,      ///< A Snapshot, for a member that joins or has fallen behind.
   kReport,        ///< A RunReport, with the history and the final record.
   kReadingRules,  ///< The ReadingRules of a job, for a joiner with rows of its own.
-  kReduceTask,    ///< A ReduceTask, from the leader.
-  kReduceAnswer,  ///< The ReduceAnswer to that task, for the leader.
+  kReduction,     ///< The ReduceAnswer to the ReduceTask in the body of the request.
   kTrain,         ///< The run's training rows, as a row file.
   kTest,          ///< The run's test rows, as a row file.
 };
 
-/// Returns true for the training and test rows, which are passed on chunk by chunk instead of being
-/// assembled in memory.
-[[nodiscard]] constexpr bool is_dataset(TransferKind kind) { return kind >= TransferKind::kTrain; }
-/// Returns true for the objects of a sum, which only one member has, under an id that both know.
-[[nodiscard]] constexpr bool is_part_of_reduction(TransferKind kind) {
-  return kind == TransferKind::kReduceTask || kind == TransferKind::kReduceAnswer;
-}
 /// Returns the TransferKind that fetches the training split or the test split.
 [[nodiscard]] constexpr TransferKind to_transfer_kind(DataSplit split) {
   return split == DataSplit::kTrain ? TransferKind::kTrain : TransferKind::kTest;
 }
 
-/// The maximum size of one chunk of a TCP transfer.
-inline constexpr std::size_t kMaxChunkBytes = std::size_t{1} << 20U;
-
-/// The result of a fetch from another member. It is either the next chunks of a data set, or a
-/// whole object of any other TransferKind.
-struct FetchResult {
-  TransferKind kind = TransferKind::kSnapshot;
-  PeerId from = 0;
-  /// The consecutive chunks; see concatenate(). Empty if the fetch failed and was abandoned.
-  std::vector<Bytes> parts;
-  // The remaining fields apply only to data sets.
-  std::uint64_t offset = 0;  ///< The position of the first part in the file, in bytes.
-  /// True if earlier chunks belong to a different file and must be discarded.
-  bool is_restart = false;
-  bool is_last = false;  ///< True if the last part completes the file.
-
-  /// Returns the total size of the parts, in bytes.
-  [[nodiscard]] std::uint64_t size() const {
-    std::uint64_t bytes = 0;
-    for (const Bytes& part : parts) bytes += part.size();
-    return bytes;
-  }
+/// The next part of the row file that this member downloads.
+struct FetchedRows {
+  DataSplit split = DataSplit::kTrain;
+  std::vector<Bytes> chunks;
+  bool is_last = false;  ///< True if these chunks complete the file.
 };
 
 struct RunOutbox;
@@ -95,7 +70,7 @@ struct RunOutbox {
   std::vector<PeerRequest> requests;
   /// Fetched chunks of the run's data sets, which the caller must store, and then report to
   /// Run::on_chunk_stored().
-  std::vector<FetchResult> chunks;
+  std::vector<FetchedRows> chunks;
   std::vector<RunEvent> events;
   std::vector<RunJob> jobs;
 
@@ -104,5 +79,15 @@ struct RunOutbox {
     events.emplace_back(notice::Warning{name, std::move(fields)});
   }
 };
+
+/// Returns the job that calls `work()` on another thread, and then `on_done(result, now, out)` on
+/// the network thread.
+[[nodiscard]] RunJob make_job(auto work, auto on_done) {
+  return [work = std::move(work), on_done = std::move(on_done)]() mutable -> JobCompletion {
+    return [result = work(), on_done = std::move(on_done)](Instant now, RunOutbox& out) mutable {
+      on_done(std::move(result), now, out);
+    };
+  };
+}
 
 }  // namespace hogwild::sgd

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <numeric>
 
 #include "sgd/base/mix64.hpp"
 #include "sgd/data/dataset/labels.hpp"
@@ -36,7 +37,34 @@ struct UnseenCount {
   double weight;
 };
 
+/// Adds up all of `sums`, so that the result is not finite if one of them is not.
+double add_all(const MetricSums& sums) {
+  double total = sums.weight + sums.loss + sums.correct + sums.log_loss + sums.log_loss_weight +
+                 sums.absolute_error + sums.squared_error + sums.target_mean + sums.target_scatter;
+  for (const LabelCounts& each : sums.labels)
+    total += each.actual + each.predicted + each.true_positives;
+  for (const ProbabilityBin& bin : sums.probability_bins)
+    total += bin.rows[0] + bin.rows[1] + bin.probability_sum;
+  for (const auto& [key, weight] : sums.unseen) total += weight;
+  for (const auto& scores : sums.scores) {
+    for (const WeightedValue& score : scores) total += score.weight;
+  }
+  return std::accumulate(sums.confusion.begin(), sums.confusion.end(), total);
+}
+
 }  // namespace
+
+bool has_finite_sums(const ReduceAnswer& answer) {
+  const TrainingSums& training = answer.training;
+  double total = add_all(training.metrics) + training.zero_loss + add_all(answer.private_test);
+  for (const double sum : answer.pass) total += sum;
+  for (const double sum : training.column_moments) total += sum;
+  for (const auto& summary : answer.summaries) {  // Its code() checks the other numbers.
+    total += summary->columns.mean_squared_weight + static_cast<double>(summary->columns.max_norm) +
+             summary->labels.prior_offset.value_or(0);
+  }
+  return std::isfinite(total);
+}
 
 std::uint64_t FinalRecord::id() const {
   const std::uint64_t hash =
@@ -252,10 +280,11 @@ void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
   switch (request.kind) {
     case ReduceKind::kStatistics:
       if (codec.is_reading()) answer.summaries.emplace_back();
-      return code(codec, answer.summaries.front());
+      code(codec, answer.summaries.front());
+      break;
     case ReduceKind::kPass:
-      return codec.raw(answer.pass,
-                       count_sums(*request.pass, make_problem(*format.spec, *format.rule)));
+      codec.raw(answer.pass, count_sums(*request.pass, make_problem(*format.spec, *format.rule)));
+      break;
     case ReduceKind::kMetrics:
       TrainingSums& sums = answer.training;
       code(codec, sums.metrics, format.spec->constants.labels);
@@ -264,6 +293,8 @@ void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
       if (format.spec->has_private_test())
         code(codec, answer.private_test, format.spec->constants.labels);
   }
+  // The sender declares an overflow, so that damage on the way never passes for one.
+  codec.tag(static_cast<std::uint8_t>(has_finite_sums(answer)));
 }
 
 void code(Codec& codec, Snapshot& snapshot) {

@@ -140,6 +140,8 @@ void code(Codec& codec, PartitionSet& partitions);
 void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format);
 /// Encodes or decodes `task`.
 void code(Codec& codec, ReduceTask& task, const ReduceFormat& format);
+/// Returns false if a sum in `answer` is infinite or NaN.
+[[nodiscard]] bool has_finite_sums(const ReduceAnswer& answer);
 /// Encodes or decodes one member's `answer`, which must have the shape that `request` asks for.
 void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
           const ReduceFormat& format);

@@ -8,51 +8,28 @@
 
 namespace hogwild::sgd {
 
-struct ReduceCollector::Task {
-  enum class State : std::uint8_t { kPending, kAnswered, kAdding, kAdded, kFailed };
+/// The answer to a task, on its way into the total.
+struct ReduceCollector::Answer {
+  PeerId member;
+  PartitionSet partitions;
+  std::optional<ShardKey> shard;
+  std::vector<Bytes> chunks;        ///< The response of another member.
+  std::optional<ReduceAnswer> own;  ///< The answer of this member.
+  bool is_added = false;
 
-  /// Returns true if the answer has begun to arrive.
-  [[nodiscard]] bool is_computed() const {
-    if (state != State::kPending) return state != State::kFailed;
-    return fetcher && fetcher->has_chunks(TransferKind::kReduceAnswer);
-  }
-
-  /// Returns true if `summary` describes exactly the partitions of this task.
+  /// Returns true if `summary` describes exactly the partitions of the task.
   [[nodiscard]] bool is_covered_by(const DataSummary& summary) const {
     if (shard)
       return summary.segments.empty() && shard == ShardKey{summary.fingerprint, summary.rows()};
     return std::ranges::equal(summary.segments, partitions.indices, {}, &SegmentSummary::index);
   }
-
-  void decode_answer(const ReduceRequest& request, const ReduceFormat& format) {
-    answer = decode<ReduceAnswer>(concatenate(std::move(parts)), request, format);
-    if (answer && !answer->summaries.empty() && !is_covered_by(*answer->summaries.front()))
-      answer.reset();
-  }
-
-  PeerId member;
-  PartitionSet partitions;
-  std::optional<ShardKey> shard;
-  std::weak_ptr<Reduction> sum;
-  Instant started_at;
-  Instant active_at = started_at;           ///< The last sign that the member works on the task.
-  std::optional<std::uint64_t> progress{};  ///< The member's progress counter at `active_at`.
-  State state = State::kPending;
-  bool is_trial = false;
-  // These three fields are not used for this member's own task.
-  std::uint64_t id = 0;
-  std::optional<Fetcher> fetcher{};
-  Bytes head{};
-  // In kAdding, the remaining fields belong to another thread.
-  std::vector<Bytes> parts{};
-  std::optional<ReduceAnswer> answer{};
 };
 
 struct ReduceCollector::Reduction {
   std::shared_ptr<const ReduceRequest> request;
   std::vector<std::uint32_t> unassigned;
   Instant next_assignment_at{};
-  std::vector<std::shared_ptr<Task>> tasks{};  ///< Without the trials and the added tasks.
+  std::vector<Task> tasks{};  ///< In the order in which their answers will be added.
   std::size_t started_tasks = 0;
   /// The time in which half of the tasks were computed.
   std::optional<std::chrono::nanoseconds> median_time{};
@@ -60,8 +37,32 @@ struct ReduceCollector::Reduction {
   std::map<PeerId, Instant> first_failure_at{};
   std::chrono::nanoseconds failing_time{};
   bool is_encoding_started = false;
-  std::optional<Bytes> encoded_request{};
-  ReduceAnswer total{};  ///< Belongs to another thread while a task is in kAdding.
+  std::shared_ptr<const Bytes> encoded_request{};
+  std::vector<PeerId> adding{};  ///< The members whose answers a job is adding.
+  // The remaining fields belong to that job.
+  ReduceAnswer total{};
+  std::map<std::uint32_t, int> overflows{};  ///< By partition, the answers that were not finite.
+
+  /// Adds `answer` to the total, unless it is invalid.
+  void add(Answer& answer, const ReduceFormat& format) {
+    auto sums = std::move(answer.own);
+    if (!sums) {
+      sums = decode<ReduceAnswer>(concatenate(std::move(answer.chunks)), *request, format);
+      if (!sums || (!has_finite_sums(*sums) && !confirm_overflow(answer.partitions))) return;
+      if (!sums->summaries.empty() && !answer.is_covered_by(*sums->summaries.front())) return;
+    }
+    total.add(std::move(*sums));
+    answer.is_added = true;
+  }
+
+  /// Counts an answer that is not finite, and returns true if the weights must be the cause. A line
+  /// search has to learn of that. The third answer comes from another reader, if there is one.
+  bool confirm_overflow(const PartitionSet& partitions) {
+    int attempts = 0;
+    for (const std::uint32_t index : partitions.indices)
+      attempts = std::max(attempts, ++overflows[index]);
+    return attempts >= 3;
+  }
 };
 
 void ReduceCollector::reset(ReduceFormat format, ReduceOwners owners) {
@@ -78,8 +79,9 @@ void ReduceCollector::start(std::shared_ptr<const ReduceRequest> request) {
 }
 
 void ReduceCollector::cancel() {
+  if (reduction_) reduction_->tasks.clear();  // A job may keep the rest alive on another thread.
   reduction_.reset();
-  pending_.clear();
+  trials_.clear();
   server_.drop(local_.id());
 }
 
@@ -87,15 +89,17 @@ std::optional<ReduceAnswer> ReduceCollector::on_tick(const std::vector<PeerId>& 
                                                      Instant now, RunOutbox& out) {
   assert(reduction_);
   owners_.set_readers(readers);
-  review_pending_tasks(now);
+  for (Task& task : reduction_->tasks) watch_progress(task, now);
   // The total of a reproducible run must not depend on the speed of the members.
   if (format_.spec && !format_.spec->settings.is_reproducible()) bypass_stragglers(now);
-  retire_tasks(now);
-  if (reduction_->tasks.empty() && reduction_->unassigned.empty())
+  review_tasks(now);
+  if (reduction_->tasks.empty() && reduction_->unassigned.empty() && reduction_->adding.empty())
     return std::move(std::exchange(reduction_, nullptr)->total);
   assign_partitions(now, out);
-  fetch_answers(now, out);
+  for (const Task& task : reduction_->tasks) send_request(task, out);
+  for (const auto& [member, trial] : trials_) send_request(trial, out);
   add_answers(out);
+  make_room_for_answers(now);
   return std::nullopt;
 }
 
@@ -107,10 +111,11 @@ bool ReduceCollector::lacks_reader() const {
 
 std::vector<PeerId> ReduceCollector::list_awaited_members() const {
   assert(reduction_);
-  std::set<PeerId> members;
-  for (const auto& task : reduction_->tasks) {
-    if (task->state == Task::State::kPending || reduction_->first_failure_at.contains(task->member))
-      members.insert(task->member);
+  std::set<PeerId> members(reduction_->adding.begin(), reduction_->adding.end());
+  std::erase_if(members, [this](PeerId id) { return !reduction_->first_failure_at.contains(id); });
+  for (const Task& task : reduction_->tasks) {
+    if (!task.is_answered() || reduction_->first_failure_at.contains(task.member))
+      members.insert(task.member);
   }
   for (const std::uint32_t index : reduction_->unassigned) members.insert(owners_.owner(index));
   members.erase(0);
@@ -135,16 +140,20 @@ void ReduceCollector::assign_partitions(Instant now, RunOutbox& out) {
   reduction_->next_assignment_at = now + kMinFetchInterval;
   if (reduction_->started_tasks == 0) {
     for (auto& [member, share] : owners_.find_lost_shares()) {
-      if (!pending_.contains(member))
-        start_task(member, std::move(share), now, out)->is_trial = true;
+      if (!trials_.contains(member))
+        trials_.emplace(member, start_task(member, std::move(share), now, out));
     }
+  }
+  std::set<PeerId> busy;  // A member works on one task at a time.
+  for (const Task& task : reduction_->tasks) {
+    if (!task.is_answered()) busy.insert(task.member);
   }
   std::map<PeerId, PartitionSet> shares;
   std::vector<PeerId> members;  // In the order of their first partitions.
   std::ranges::sort(reduction_->unassigned);
   for (const std::uint32_t index : std::exchange(reduction_->unassigned, {})) {
     const PeerId owner = owners_.owner(index);
-    if (owner == 0 || (pending_.contains(owner) && !pending_[owner]->is_trial)) {
+    if (owner == 0 || busy.contains(owner)) {
       reduction_->unassigned.push_back(index);
       continue;
     }
@@ -156,75 +165,58 @@ void ReduceCollector::assign_partitions(Instant now, RunOutbox& out) {
   reduction_->started_tasks += members.size();
 }
 
-std::shared_ptr<ReduceCollector::Task> ReduceCollector::start_task(PeerId member,
-                                                                   PartitionSet partitions,
-                                                                   Instant now, RunOutbox& out) {
-  const auto shard = owners_.partitions()[partitions.indices.front()].shard;
-  const auto task = pending_[member] =
-      std::make_shared<Task>(Task{member, std::move(partitions), shard, reduction_, now});
+ReduceCollector::Task ReduceCollector::start_task(PeerId member, PartitionSet partitions,
+                                                  Instant now, RunOutbox& out) {
+  trials_.erase(member);
+  Task task{member, std::move(partitions), now};
   if (member == local_.id()) {
-    server_.start_own_task(task->partitions, reduction_->request);
-    return task;
+    task.own = server_.start_own_task(task.partitions, reduction_->request);
+  } else {
+    task.exchange =
+        start_request(local_, member, {TransferKind::kReduction, format_.run()}, now, out);
+    task.exchange->set_capacity(kMaxChunkBytes, now);
   }
-  task->id = local_.generate_id();
-  task->head = encode(task->partitions);
-  task->fetcher.emplace(local_.peers(), local_.random());
-  task->fetcher->start_from(member, {TransferKind::kReduceAnswer, format_.run(), task->id});
-  const auto encode_request = [sum = reduction_, format = format_]() -> JobCompletion {
-    Bytes encoded = encode(*sum->request, format);
-    return [sum, bytes = std::move(encoded)](Instant, RunOutbox&) mutable {
-      sum->encoded_request = std::move(bytes);
-    };
-  };
-  if (!std::exchange(reduction_->is_encoding_started, true)) local_.start_job(encode_request, out);
   return task;
 }
 
-std::expected<OfferedData, Unavailable> ReduceCollector::find_task(PeerId member, std::uint64_t id,
-                                                                   Instant now) {
-  const auto entry = pending_.find(member);
-  if (!reduction_ || !reduction_->encoded_request || entry == pending_.end())
-    return std::unexpected(Unavailable::kAbsent);
-  Task& task = *entry->second;
-  if (task.id != id || task.sum.lock() != reduction_) return std::unexpected(Unavailable::kAbsent);
-  task.active_at = now;
-  const std::span<const std::byte> tail = *reduction_->encoded_request;
-  return view_as_offer(id, task.head, tail);
+// The first task of another member starts the job that encodes the request for all of them.
+void ReduceCollector::send_request(const Task& task, RunOutbox& out) {
+  if (task.own || task.exchange->has_body()) return;
+  if (reduction_->encoded_request)
+    return task.exchange->send(make_body(encode(task.partitions), reduction_->encoded_request));
+  if (std::exchange(reduction_->is_encoding_started, true)) return;
+  const auto write = [request = reduction_->request, format = format_] {
+    return encode(*request, format);
+  };
+  const auto keep = [reduction = reduction_](Bytes bytes, Instant, RunOutbox&) {
+    reduction->encoded_request = std::make_shared<const Bytes>(std::move(bytes));
+  };
+  local_.start_job(make_job(write, keep), out);
 }
 
 // ── Watching the members ──
 
-// Takes this member's own answer, fails the task of a member that is gone, and notices a stall.
-void ReduceCollector::poll(Task& task, Instant now) {
-  const Peer* peer = local_.peers().find(task.member);
-  if (!task.fetcher) {
-    if (auto answer = server_.take_own_answer()) {
-      task.answer = std::move(*answer);
-      task.state = Task::State::kAnswered;
-    } else if (answer.error() == Unavailable::kAbsent) {
-      task.state = Task::State::kFailed;
-    }
-  } else if (peer == nullptr) {
-    task.state = Task::State::kFailed;
-  }
-  if (task.state != Task::State::kPending || task.is_trial) return;
-  const std::uint64_t progress = peer != nullptr ? peer->heartbeat.progress : local_.progress();
-  if (std::exchange(task.progress, progress).value_or(progress) != progress || task.is_computed()) {
+bool ReduceCollector::has_failed(const Task& task, Instant now) const {
+  if (task.is_answered()) return false;
+  if (task.own) return task.own->is_done;
+  if (!local_.peers().contains(task.member)) return true;
+  return task.is_computed() ? has_ended(*task.exchange, now) : task.exchange->is_closed();
+}
+
+// A member may compute for any time, as long as its heartbeats show progress.
+void ReduceCollector::watch_progress(Task& task, Instant now) {
+  if (task.is_answered() || has_failed(task, now)) return;
+  if (task.exchange) task.active_at = std::max(task.active_at, task.exchange->active_at());
+  if (task.is_computed() && task.exchange->has_room() &&
+      !reduction_->first_failure_at.contains(task.member))
+    local_.waits().note_progress(now);
+  const std::uint64_t progress =
+      task.own ? local_.progress() : local_.peers().find(task.member)->heartbeat.progress;
+  if (std::exchange(task.progress, progress).value_or(progress) != progress) {
     task.active_at = now;
     owners_.set_suspect(task.member, false);
   } else if (now - task.active_at > local_.timeouts().extended(kStallDelay)) {
     owners_.set_suspect(task.member, true);
-  }
-}
-
-void ReduceCollector::review_pending_tasks(Instant now) {
-  for (auto entry = pending_.begin(); entry != pending_.end();) {
-    Task& task = *entry->second;
-    if (task.state == Task::State::kPending) poll(task, now);
-    const bool has_passed_trial = task.is_trial && task.is_computed();
-    if (has_passed_trial) owners_.set_suspect(task.member, false);
-    const bool has_ended = has_passed_trial || task.state != Task::State::kPending;
-    entry = has_ended ? pending_.erase(entry) : std::next(entry);
   }
 }
 
@@ -233,8 +225,8 @@ void ReduceCollector::bypass_stragglers(Instant now) {
   // Half of the members can do the work of all in twice the time.
   constexpr int kMaxSlowdown = 3;
   std::vector<const Task*> computing;
-  for (const auto& task : reduction_->tasks) {
-    if (!task->is_computed()) computing.push_back(task.get());
+  for (const Task& task : reduction_->tasks) {
+    if (!task.is_computed()) computing.push_back(&task);
   }
   if (computing.empty() || 2 * computing.size() > reduction_->started_tasks) return;
   if (!reduction_->median_time) reduction_->median_time = now - computing.front()->started_at;
@@ -249,86 +241,81 @@ void ReduceCollector::bypass_stragglers(Instant now) {
   owners_.bypass_if_loaded(slow);
 }
 
-void ReduceCollector::retire_tasks(Instant now) {
-  for (auto& task : std::exchange(reduction_->tasks, {})) {
-    const PeerId member = task->member;
-    if (task->state == Task::State::kAdded) {
-      owners_.set_suspect(member, false);
-      owners_.note_loaded(member, task->partitions);
-      local_.note_progress(now);
-      continue;
-    }
-    if (task->state == Task::State::kFailed) {
-      // One failure may be a lost connection, which is no reason to read the rows elsewhere.
-      const auto [first, is_first] = reduction_->first_failure_at.try_emplace(member, now);
-      if (!is_first) owners_.set_suspect(member, true);
-      reduction_->failing_time = std::max(reduction_->failing_time, now - first->second);
-    } else if (!task->is_computed() && owners_.is_suspect(member) &&
-               !owners_.is_suspect(owners_.owner(task->partitions.indices.front()))) {
-      task->is_trial = true;
+void ReduceCollector::review_tasks(Instant now) {
+  std::erase_if(trials_, [&](const auto& entry) {
+    const auto& [member, trial] = entry;
+    if (trial.is_computed()) owners_.set_suspect(member, false);
+    return trial.is_computed() || has_failed(trial, now);
+  });
+  for (Task& task : std::exchange(reduction_->tasks, {})) {
+    const PeerId member = task.member;
+    const PeerId owner = owners_.owner(task.partitions.indices.front());
+    if (has_failed(task, now)) {
+      local_.peers().record_response(member, false, now);
+      ask_again(member, task.partitions, now);
+    } else if (!task.is_computed() && owners_.is_suspect(member) && !owners_.is_suspect(owner)) {
+      std::ranges::copy(task.partitions.indices, std::back_inserter(reduction_->unassigned));
+      trials_.insert_or_assign(member, std::move(task));
     } else {
       reduction_->tasks.push_back(std::move(task));
-      continue;
     }
-    std::ranges::copy(task->partitions.indices, std::back_inserter(reduction_->unassigned));
   }
 }
 
-// ── Collecting answers ──
-
-// Only the answers that are next to be added get beyond their first chunk, which limits the memory.
-// The statistics are all kept anyway.
-void ReduceCollector::fetch_answers(Instant now, RunOutbox& out) {
-  if (reduction_->is_encoding_started && !reduction_->encoded_request) return;
-  const auto next =
-      std::span(reduction_->tasks).first(std::min(reduction_->tasks.size(), kMaxHeldAnswers));
-  for (const auto& [member, task] : pending_) {
-    const bool is_held = format_.spec && task->is_computed() && std::ranges::count(next, task) == 0;
-    if (!task->fetcher || is_held) continue;
-    if (const Peer* peer = local_.peers().find(member); peer && peer->heartbeat.has_answer)
-      task->fetcher->note_ready(TransferKind::kReduceAnswer, peer->last_heartbeat_at);
-    task->fetcher->request_chunks(TransferKind::kReduceAnswer, {member}, now, out);
-    local_.ticks().wake_at(task->fetcher->next_deadline(now));
-  }
+// One failure may be a lost connection, which is no reason to read the rows elsewhere.
+void ReduceCollector::ask_again(PeerId member, const PartitionSet& partitions, Instant now) {
+  const auto [first, is_first] = reduction_->first_failure_at.try_emplace(member, now);
+  if (!is_first) owners_.set_suspect(member, true);
+  reduction_->failing_time = std::max(reduction_->failing_time, now - first->second);
+  std::ranges::copy(partitions.indices, std::back_inserter(reduction_->unassigned));
 }
 
-bool ReduceCollector::on_response(std::uint64_t token,
-                                  std::optional<std::span<const std::byte>> response, Instant now) {
-  for (const auto& [member, task] : pending_) {
-    if (!task->fetcher || !task->fetcher->awaits(token)) continue;
-    if (auto fetched = task->fetcher->on_response(token, response, now)) {
-      task->parts = std::move(fetched->parts);
-      task->state = task->parts.empty() ? Task::State::kFailed : Task::State::kAnswered;
-    } else if (task->is_computed() && reduction_ &&
-               !reduction_->first_failure_at.contains(member)) {
-      local_.waits().note_progress(now);
-    }
-    return true;
+// ── Adding answers ──
+
+// Only the answers that are next to be added are read in full, which limits the memory. The
+// statistics are all kept anyway.
+void ReduceCollector::make_room_for_answers(Instant now) {
+  for (std::size_t position = reduction_->adding.size(); const Task& task : reduction_->tasks) {
+    const bool is_next = position++ < kMaxHeldAnswers || !format_.spec;
+    if (task.exchange)
+      task.exchange->set_capacity(is_next ? Exchange::kMaxCapacity : kMaxChunkBytes, now);
   }
-  return false;
 }
 
 void ReduceCollector::add_answers(RunOutbox& out) {
-  std::vector<std::shared_ptr<Task>> tasks;
-  for (const auto& task : reduction_->tasks) {
-    if (task->state != Task::State::kAnswered) break;
-    task->state = Task::State::kAdding;
-    tasks.push_back(task);
+  std::vector<Task>& tasks = reduction_->tasks;
+  const auto end = std::ranges::find_if_not(tasks, &Task::is_answered);
+  if (end == tasks.begin() || !reduction_->adding.empty()) return;
+  std::vector<Answer> answers;
+  for (const Task& task : std::span(tasks.begin(), end)) {
+    answers.push_back({task.member, task.partitions, partitions()[task.partitions.indices[0]].shard,
+                       task.own ? std::vector<Bytes>() : task.exchange->take_chunks(),
+                       task.own ? std::move(task.own->answer) : std::nullopt});
+    reduction_->adding.push_back(task.member);
   }
-  if (tasks.empty()) return;
-  const auto add = [tasks, sum = reduction_, format = format_]() -> JobCompletion {
-    for (const auto& task : tasks) {
-      if (!task->answer) task->decode_answer(*sum->request, format);
-      if (task->answer) sum->total.add(std::move(*task->answer));
-    }
-    return [tasks](Instant, RunOutbox& later) {
-      for (const auto& task : tasks) {
-        task->state = task->answer ? Task::State::kAdded : Task::State::kFailed;
-        if (!task->answer) later.events.push_back(notice::InvalidObject{task->member, "sum"});
-      }
-    };
+  tasks.erase(tasks.begin(), end);
+  auto add = [answers = std::move(answers), reduction = reduction_, format = format_]() mutable {
+    for (Answer& answer : answers) reduction->add(answer, format);
+    return std::move(answers);
   };
-  local_.start_job(add, out);
+  const auto on_done = [this, reduction = reduction_](const auto& added, Instant now,
+                                                      RunOutbox& later) {
+    if (reduction != reduction_) return;
+    reduction_->adding.clear();
+    for (const Answer& answer : added) on_added(answer, now, later);
+  };
+  local_.start_job(make_job(std::move(add), on_done), out);
+}
+
+void ReduceCollector::on_added(const Answer& answer, Instant now, RunOutbox& out) {
+  local_.peers().record_response(answer.member, true, now);
+  if (!answer.is_added) {
+    out.events.push_back(notice::InvalidObject{answer.member, "sum"});
+    return ask_again(answer.member, answer.partitions, now);
+  }
+  owners_.set_suspect(answer.member, false);
+  owners_.note_loaded(answer.member, answer.partitions);
+  local_.note_progress(now);
 }
 
 }  // namespace hogwild::sgd

@@ -3,19 +3,9 @@
 // The sum over all partitions (sgd/job/stages/reduction.hpp) on the network.
 //
 // The leader gives each partition to one of its readers. A reader's partitions and the request make
-// up a *task*. Tasks and answers can be as large as the model, so both travel as ordinary TCP
-// transfers, in which the receiver asks for each chunk:
-//
-//     leader (ReduceCollector)                member (ReduceServer)
-//       answer to task 7?      ───►        busy
-//       the task               ◄───        task 7?
-//       answer to task 7?      ───►        busy, while it computes
-//                              ◄───        heartbeat: the answer is ready
-//       answer to task 7?      ───►        the answer
-//
-// The first question is thus the order, and its repetition finds a member that has failed. Only the
-// leader knows which partitions are missing. An all-reduce would spare its link, but every member
-// would then have state to recover.
+// up a *task*. A task is one TCP request, and its answer is the response. Only the leader knows
+// which partitions are missing. An all-reduce would spare its link, but every member would then
+// have state to recover.
 //
 // A member that fails or is slow loses its partitions to other readers. It still gets its task, but
 // as a *trial*, for which no reduction waits. Once it answers a trial, it has its partitions back.
@@ -37,7 +27,8 @@ namespace hogwild::sgd {
 /// of its final evaluation. It never gives up; its caller decides how long to wait.
 ///
 /// Invariants:
-/// * Each partition is unassigned, in one task that is no trial, or in the total. The total is
+/// * Each partition is unassigned, in one task that is no trial, being added, or in the total. The
+/// total is
 ///   returned only when it has all of them.
 /// * Answers are added in the order of their tasks, so equal assignments give equal bits.
 ///
@@ -54,16 +45,10 @@ class ReduceCollector {
   void start(std::shared_ptr<const ReduceRequest> request);
   /// Ends the current reduction, if there is one, without a total.
   void cancel();
-  /// Assigns the missing partitions to the live `readers`, and fetches and adds their answers.
+  /// Assigns the missing partitions to the live `readers`, and adds their answers.
   /// Returns the total once it is complete. REQUIRES: a reduction is under way.
   [[nodiscard]] std::optional<ReduceAnswer> on_tick(const std::vector<PeerId>& readers, Instant now,
                                                     RunOutbox& out);
-  /// Returns the encoded ReduceTask with `id`, which `member` has asked for.
-  [[nodiscard]] std::expected<OfferedData, Unavailable> find_task(PeerId member, std::uint64_t id,
-                                                                  Instant now);
-  /// Handles the response to the TCP request `token`. Returns false if that was not its request.
-  bool on_response(std::uint64_t token, std::optional<std::span<const std::byte>> response,
-                   Instant now);
 
   [[nodiscard]] const std::vector<Partition>& partitions() const { return owners_.partitions(); }
 
@@ -78,27 +63,47 @@ class ReduceCollector {
   [[nodiscard]] std::chrono::nanoseconds failing_time() const;
 
  private:
-  struct Task;
+  /// The partitions that one member is asked to sum.
+  struct Task {
+    PeerId member;
+    PartitionSet partitions;
+    Instant started_at;
+    Instant active_at = started_at;           ///< The last sign that the member works on the task.
+    std::optional<std::uint64_t> progress{};  ///< The member's progress counter at `active_at`.
+    std::shared_ptr<Exchange> exchange{};     ///< Set for the task of another member.
+    std::shared_ptr<OwnAnswer> own{};         ///< Set for the task of this member.
+
+    [[nodiscard]] bool is_answered() const {
+      return own ? own->is_done && own->answer : exchange->has_arrived();
+    }
+    /// Returns true if the answer has at least begun to arrive.
+    [[nodiscard]] bool is_computed() const {
+      return is_answered() || (exchange && exchange->buffered_bytes() > 0);
+    }
+  };
+  struct Answer;
   struct Reduction;
 
   void assign_partitions(Instant now, RunOutbox& out);
-  std::shared_ptr<Task> start_task(PeerId member, PartitionSet partitions, Instant now,
-                                   RunOutbox& out);
-  void poll(Task& task, Instant now);
-  void review_pending_tasks(Instant now);
+  [[nodiscard]] Task start_task(PeerId member, PartitionSet partitions, Instant now,
+                                RunOutbox& out);
+  void send_request(const Task& task, RunOutbox& out);
+  [[nodiscard]] bool has_failed(const Task& task, Instant now) const;
+  void watch_progress(Task& task, Instant now);
   void bypass_stragglers(Instant now);
-  void retire_tasks(Instant now);
-  void fetch_answers(Instant now, RunOutbox& out);
+  void review_tasks(Instant now);
+  void ask_again(PeerId member, const PartitionSet& partitions, Instant now);
+  void make_room_for_answers(Instant now);
   void add_answers(RunOutbox& out);
+  void on_added(const Answer& answer, Instant now, RunOutbox& out);
 
   LocalMember& local_;
   ReduceServer& server_;
   ReduceFormat format_;
   ReduceOwners owners_;
-  std::shared_ptr<Reduction>
-      reduction_;  ///< Shared with the jobs that work on it. Null between two reductions.
-  /// The unanswered task of each member, which keeps only one. A trial may outlast its reduction.
-  std::map<PeerId, std::shared_ptr<Task>> pending_;
+  /// Shared with the jobs that work on it. Null between two reductions.
+  std::shared_ptr<Reduction> reduction_;
+  std::map<PeerId, Task> trials_;  ///< A trial may outlast its reduction.
 };
 
 }  // namespace hogwild::sgd

@@ -59,7 +59,9 @@ class JoinNetwork {
     if (next == requests.end()) return {};
     const OutgoingRequest request = std::move(*next);
     requests.erase(next);
-    Bytes response = to.core->on_tcp_request(from.address, request.bytes, kNow, to.out);
+    const bool has_key = from.core->channel().keys() == to.core->channel().keys();
+    Bytes response =
+        to.core->on_tcp_request(from.address, request.message.head, has_key, kNow, to.out).head;
     respond(from, request, response);
     return response;
   }
@@ -182,7 +184,7 @@ BOOST_AUTO_TEST_CASE(without_the_key_the_name_is_neither_revealed_nor_accepted) 
   for (const auto& [seed_key, joiner_key, reason] :
        {std::tuple<std::uint8_t, std::uint8_t, RefusalReason>{1, 0, kNotEncrypted},
         {0, 1, kEncrypted},
-        {1, 2, kForged}}) {
+        {1, 2, kUnknownKey}}) {
     Host& seed = start("secret", seed_key);
     Host& joiner = start({}, joiner_key);
     join(joiner, seed);
@@ -192,17 +194,8 @@ BOOST_AUTO_TEST_CASE(without_the_key_the_name_is_neither_revealed_nor_accepted) 
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_replayed_response_and_an_invalid_name_are_not_adopted) {
-  Host& seed = start("red", 1);
+BOOST_AUTO_TEST_CASE(an_invalid_name_is_not_adopted) {
   Host& joiner = start({}, 1);
-  join(joiner, seed);
-  const OutgoingRequest first = std::exchange(joiner.out.tcp_requests, {}).at(0);
-  const Bytes recorded = seed.core->on_tcp_request(joiner.address, first.bytes, kNow, seed.out);
-  respond(joiner, first, {});
-  join(joiner, seed);
-  respond(joiner, std::exchange(joiner.out.tcp_requests, {}).at(0), recorded);
-  BOOST_TEST(joiner.cluster() == "hogwild");
-
   join(joiner, start("\x1b[2J", 1));
   settle();
   BOOST_TEST(joiner.cluster() == "hogwild");

@@ -41,13 +41,6 @@ Bytes datagram(SecureChannel& channel, std::string_view text, Channel to = Chann
   return message;
 }
 
-Bytes request(SecureChannel& channel, std::string_view text, std::uint64_t recipient = 0) {
-  Bytes message;
-  BOOST_TEST_REQUIRE(
-      channel.encrypt_request(Channel::kReplication, recipient, bytes(text), message));
-  return message;
-}
-
 /// Returns the payload of a message as a string, or "refused: " and the reason.
 std::string outcome(const std::expected<DecryptedMessage, RefusalReason>& decrypted) {
   return decrypted ? as_string(decrypted->payload)
@@ -104,18 +97,6 @@ BOOST_AUTO_TEST_CASE(modified_or_truncated_message_is_refused_and_the_original_i
     BOOST_TEST(outcome(decrypt(message)) == "payload");
   };
   check(datagram(a, "payload"), [&](auto message) { return b.decrypt_datagram(message); });
-  const Bytes sent_request = request(a, "payload");
-  check(sent_request, [&](auto message) { return b.decrypt_request(message); });
-  const auto header = SecureChannel::request_header(sent_request);
-  Bytes response;
-  BOOST_TEST_REQUIRE(
-      b.encrypt_response(header, Channel::kMembership, kA, bytes("payload"), response));
-  check(response, [&](auto message) { return a.decrypt_response(header, message); });
-  // A response is valid only for its own request, and a request is accepted only once.
-  const auto other = SecureChannel::request_header(request(a, "payload"));
-  BOOST_TEST(outcome(a.decrypt_response(other, response)) == "refused: forged");
-  BOOST_TEST(outcome(a.decrypt_request(response)) == "refused: forged");
-  BOOST_TEST(outcome(b.decrypt_request(sent_request)) == "refused: replayed");
 }
 
 // A recorded message is useless at any other process, including a successor at the same address.
@@ -127,8 +108,6 @@ BOOST_AUTO_TEST_CASE(message_for_one_process_is_refused_by_other_processes) {
     const Bytes message = datagram(a, "for b", Channel::kMembership, kB);
     BOOST_TEST(receive(successor, message) == "refused: other_process");
     BOOST_TEST(receive(b, message) == "for b");
-    BOOST_TEST(outcome(successor.decrypt_request(request(a, "x", kB))) == "refused: other_process");
-    BOOST_TEST(outcome(b.decrypt_request(request(a, "x", kB))) == "x");
   }
 }
 
@@ -148,13 +127,9 @@ BOOST_AUTO_TEST_CASE(recipient_and_cluster_of_a_message_are_authenticated) {
 }
 
 BOOST_AUTO_TEST_CASE(each_socket_has_its_own_numbers_and_keys) {
-  const Bytes sent_request = request(a, "request");
-  BOOST_TEST(receive(b, sent_request) == "refused: forged");
   const Bytes data = datagram(a, "data");
-  BOOST_TEST(outcome(b.decrypt_request(data)) == "refused: forged");
   BOOST_TEST(receive(b, data) == "data");
   BOOST_TEST(receive(b, datagram(a, "gossip", Channel::kMembership)) == "gossip");
-  BOOST_TEST(outcome(b.decrypt_request(sent_request)) == "request");
 }
 
 BOOST_AUTO_TEST_CASE(wrong_key_and_wrong_cluster_have_distinct_refusal_reasons) {
@@ -200,7 +175,7 @@ BOOST_AUTO_TEST_CASE(equal_plaintexts_never_give_equal_ciphertexts) {
     for (const std::uint64_t first : {std::uint64_t{0}, SecureChannel::kMessagesPerKey}) {
       a = SecureChannel("c", self, {kOld}, first);
       for (int i = 0; i < 3; ++i) {
-        BOOST_TEST((is_new(datagram(a, "the same")) && is_new(request(a, "the same"))));
+        BOOST_TEST(is_new(datagram(a, "the same")));
         BOOST_TEST(is_new(datagram(a, "the same", Channel::kMembership)));
       }
     }
@@ -238,7 +213,7 @@ BOOST_AUTO_TEST_CASE(replay_window_accepts_each_number_once_and_rejects_old_numb
 }
 
 BOOST_AUTO_TEST_CASE(hint_carries_the_reason_and_the_requester_in_a_version_independent_encoding) {
-  const HintBytes wire = encode(make_hint(request(a, ""), RefusalReason::kUnknownKey).value());
+  const HintBytes wire = encode(make_hint(datagram(a, ""), RefusalReason::kUnknownKey).value());
   Bytes future = bytes({"hw\x63\3\7\0\0\0\xaa\xaa\0\0\0\0\0\0", 16});
   const RefusalHint read = decode_hint(future).value();
   BOOST_TEST(
@@ -254,7 +229,7 @@ BOOST_AUTO_TEST_CASE(no_hint_is_sent_for_forged_or_replayed_requests_or_for_hint
   using enum RefusalReason;
   for (const RefusalReason silent :
        {kTruncated, kWrongProtocol, kBadChannel, kForged, kReplayed, kOtherProcess}) {
-    BOOST_TEST(!make_hint(request(a, "x"), silent));
+    BOOST_TEST(!make_hint(datagram(a, "x"), silent));
   }
   BOOST_TEST(!make_hint(encode(RefusalHint{.requester = kA}), kOtherVersion));
 }
@@ -279,7 +254,7 @@ BOOST_AUTO_TEST_CASE(mutated_envelopes_and_metas_are_decoded_or_refused) {
     std::string text = random.one_in(2) ? meta_text : as_string(datagram(a, meta_text));
     mutate(random, {"hw", "\x01", "\x02", "\x81", "\x82", "\xff"}, text);
     const Bytes message = bytes(text);
-    static_cast<void>(receive(b, message) + outcome(b.decrypt_request(message)));
+    static_cast<void>(receive(b, message));
     const auto hint = make_hint(message, RefusalReason::kOtherVersion);
     if (hint && encode(*hint).size() > message.size()) return "a hint is longer than its request";
     const auto read = decode_meta(message);

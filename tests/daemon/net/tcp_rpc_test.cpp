@@ -26,9 +26,10 @@ using http::RawSocket;
 using membership::TcpFailure;
 
 const boost::asio::ip::tcp::endpoint kAnyPort(boost::asio::ip::address_v4::loopback(), 0);
+constexpr double kRate = 1e15;
 
-std::string framed(const std::string& message, bool is_pipelined = false) {
-  const auto length = static_cast<std::uint32_t>(message.size()) | (is_pipelined ? 1U << 31U : 0);
+std::string framed(const std::string& message) {
+  const auto length = static_cast<std::uint32_t>(message.size());
   std::string bytes(sizeof length, '\0');
   std::memcpy(bytes.data(), &length, sizeof length);
   return bytes + message;
@@ -41,14 +42,13 @@ struct RpcResult {
 };
 
 /// Sends "aaaa" to a local port, and waits for the result.
-RpcResult send_request(std::uint16_t port, std::chrono::nanoseconds timeout,
-                       std::uint32_t max_response_bytes = 1U << 20U) {
+RpcResult send_request(std::uint16_t port, std::chrono::nanoseconds timeout) {
   boost::asio::io_context context;
-  TcpRpc rpc(context, kAnyPort);
+  TcpRpc rpc(context, kAnyPort, kRate);
   RpcResult result;
   const auto begin = std::chrono::steady_clock::now();
-  const TcpRpc::Bytes message(4, std::byte{'a'});
-  rpc.request(membership::Endpoint::v4({127, 0, 0, 1}, port), message, timeout, max_response_bytes,
+  const sgd::Bytes message(4, std::byte{'a'});
+  rpc.request(membership::Endpoint::v4({127, 0, 0, 1}, port), {message}, timeout,
               [&](const auto& response) {
                 result.took = std::chrono::steady_clock::now() - begin;
                 if (response) {
@@ -56,31 +56,10 @@ RpcResult send_request(std::uint16_t port, std::chrono::nanoseconds timeout,
                 } else {
                   result.failure = response.error();
                 }
+                return true;
               });
   context.run();
   return result;
-}
-
-/// Sends the pipelined requests "a", "b", ... to a local port, and returns their responses in the
-/// order of the callbacks. A timeout yields "timeout", and any other failure "failed".
-std::vector<std::string> send_pipelined(std::uint16_t port, std::size_t count,
-                                        std::chrono::nanoseconds timeout) {
-  boost::asio::io_context context;
-  TcpRpc rpc(context, kAnyPort);
-  std::vector<std::string> results;
-  const auto on_response = [&](const auto& response) {
-    if (response) {
-      results.emplace_back(reinterpret_cast<const char*>(response->data()), response->size());
-    } else {
-      results.emplace_back(response.error() == TcpFailure::kTimeout ? "timeout" : "failed");
-    }
-  };
-  for (std::size_t i = 0; i < count; ++i) {
-    rpc.request_pipelined(membership::Endpoint::v4({127, 0, 0, 1}, port),
-                          {static_cast<std::byte>('a' + i)}, timeout, 100, on_response);
-  }
-  while (results.size() < count) context.run_one();
-  return results;
 }
 
 /// Returns the size of all live allocations, or 0 under a sanitizer.
@@ -101,15 +80,15 @@ BOOST_AUTO_TEST_CASE(large_response_arrives_complete) {
   BOOST_TEST((send_request(server.port(), 10s).response == text));
 }
 
-BOOST_AUTO_TEST_CASE(request_to_a_silent_server_fails_at_the_first_byte_timeout, *real_time()) {
+BOOST_AUTO_TEST_CASE(request_to_a_silent_server_fails_at_its_timeout, *real_time()) {
   resume_clock();
   RawServer server({[](RawSocket& socket) {
     socket.read(8);
     socket.read_rest();
   }});
-  const RpcResult result = send_request(server.port(), 60s);
+  const RpcResult result = send_request(server.port(), 1s);
   BOOST_CHECK(result.failure == TcpFailure::kTimeout);
-  BOOST_TEST((result.took > 8s && result.took < 18s));
+  BOOST_TEST((result.took >= 1s));
 }
 
 BOOST_AUTO_TEST_CASE(response_with_an_oversized_length_fails_at_once) {
@@ -117,7 +96,7 @@ BOOST_AUTO_TEST_CASE(response_with_an_oversized_length_fails_at_once) {
   {
     RawServer server({[&](RawSocket& socket) {
       socket.read(8);
-      socket.send(std::string("\x01\x00\x10\x00", 4));  // 1 MiB and a byte
+      socket.send(std::string("\x01\x00\x20\x00", 4));  // 2 MiB and a byte
       socket.read_rest();
       has_client_closed = true;
     }});
@@ -129,12 +108,12 @@ BOOST_AUTO_TEST_CASE(response_with_an_oversized_length_fails_at_once) {
 /// A TcpRpc server that echoes requests, on its own thread.
 struct Echo {
   boost::asio::io_context context;
-  TcpRpc rpc{context, kAnyPort};
+  TcpRpc rpc{context, kAnyPort, kRate};
   std::jthread thread;
 
   Echo() {
-    rpc.start([](const auto&, std::span<const std::byte> request) {
-      return TcpRpc::Bytes(request.begin(), request.end());
+    rpc.start([](const auto&, std::span<const std::byte> request, bool) {
+      return sgd::RpcMessage{{request.begin(), request.end()}};
     });
     thread = std::jthread([this] { context.run(); });
   }
@@ -162,11 +141,11 @@ BOOST_AUTO_TEST_CASE(request_with_an_oversized_length_is_closed_at_once) {
 
 BOOST_AUTO_TEST_CASE(announced_length_allocates_no_memory_before_the_bytes_arrive) {
   boost::asio::io_context context;
-  TcpRpc rpc(context, kAnyPort);
+  TcpRpc rpc(context, kAnyPort, kRate);
   bool has_request = false;
-  rpc.start([&](const auto&, std::span<const std::byte>) {
+  rpc.start([&](const auto&, std::span<const std::byte>, bool) {
     has_request = true;
-    return TcpRpc::Bytes();
+    return sgd::RpcMessage();
   });
   const std::size_t before = allocated_bytes();
   std::vector<RawSocket> clients;
@@ -181,61 +160,122 @@ BOOST_AUTO_TEST_CASE(announced_length_allocates_no_memory_before_the_bytes_arriv
   BOOST_TEST(allocated_bytes() < before + (std::size_t{2} << 20U));
 }
 
-using Strings = std::vector<std::string>;
+/// A client and a server on one thread, and both ends of their last request.
+struct RpcPair {
+  explicit RpcPair(const KeyRing& keys = {}, double rate = kRate)
+      : server(context, kAnyPort, rate) {
+    client.set_keys(keys);
+    server.set_keys(keys);
+    server.start([this](const membership::Endpoint& from, auto head, bool has_key) {
+      ports.push_back(from.port);
+      is_authenticated = has_key;
+      served = make_end();
+      return sgd::RpcMessage{{head.begin(), head.end()}, served};
+    });
+  }
 
-BOOST_AUTO_TEST_CASE(pipelined_requests_share_a_connection_and_fail_together_if_it_closes) {
-  RawServer server({[](RawSocket& socket) {
-    // All requests arrive before the first response is sent.
-    if (socket.read(15) == framed("a", true) + framed("b", true) + framed("c", true)) {
-      socket.send(framed("first"));
+  static std::shared_ptr<sgd::Exchange> make_end() {
+    auto end = std::make_shared<sgd::Exchange>([](auto) {}, sgd::Exchange::Instant());
+    end->set_capacity(sgd::Exchange::kMaxCapacity, {});
+    return end;
+  }
+  static ClusterKey make_key(std::uint16_t id, std::uint8_t secret) {
+    ClusterKey key;
+    key.id = id;
+    key.root.fill(std::byte{secret});
+    return key;
+  }
+  /// Sends a request, and returns true once the server has its `body`.
+  bool ask(sgd::Bytes body = {}) {
+    served.reset();
+    asked = make_end();
+    asked->send(sgd::make_body(std::move(body)));
+    client.request(membership::Endpoint::v4({127, 0, 0, 1}, server.port()), {sgd::Bytes(40), asked},
+                   10s, [](auto head) { return head.has_value(); });
+    while (!asked->is_closed() && !(served && served->has_arrived())) context.run_one();
+    return !asked->is_closed();
+  }
+  /// Returns the response, or nothing after a failure.
+  std::optional<sgd::Bytes> await_response() {
+    while (!asked->is_closed() || (served && !served->is_closed())) context.run_one();
+    if (!asked->has_arrived()) return std::nullopt;
+    return sgd::concatenate(asked->take_chunks());
+  }
+
+  boost::asio::io_context context;
+  TcpRpc client{context, kAnyPort, kRate};
+  TcpRpc server;
+  std::shared_ptr<sgd::Exchange> asked;
+  std::shared_ptr<sgd::Exchange> served;
+  std::vector<std::uint16_t> ports;
+  bool is_authenticated = false;
+};
+
+BOOST_AUTO_TEST_CASE(large_requests_get_deferred_responses_over_one_connection) {
+  const sgd::Bytes body(3'000'000, std::byte{7});
+  for (const KeyRing& keys : {KeyRing(), KeyRing{RpcPair::make_key(1, 1)}}) {
+    RpcPair pair(keys);
+    for (int pass = 0; pass < 3; ++pass) {
+      BOOST_TEST_REQUIRE(pair.ask(body));
+      pair.served->send(sgd::make_body(sgd::concatenate(pair.served->take_chunks())));
+      BOOST_CHECK(pair.await_response() == body);
+      BOOST_TEST(pair.ports.back() == pair.ports.front());
+      BOOST_TEST(pair.is_authenticated == !keys.empty());
     }
-  }});
-  BOOST_CHECK(send_pipelined(server.port(), 3, 10s) == Strings({"first", "failed", "failed"}));
+  }
 }
 
-// The server is a slow link. Its four responses take longer than the timeout, but each is in time.
-BOOST_AUTO_TEST_CASE(the_timeout_of_a_pipelined_request_starts_after_the_previous_response,
-                     *real_time()) {
+BOOST_AUTO_TEST_CASE(a_full_reader_holds_back_an_endless_body_and_can_cancel_it) {
+  RpcPair pair;
+  BOOST_TEST_REQUIRE(pair.ask());
+  pair.asked->set_capacity(0, {});
+  pair.served->send([chunk = sgd::Bytes(50'000)](auto) { return std::span(chunk); });
+  while (pair.asked->has_room()) pair.context.run_one();
+  pair.context.poll();
+  BOOST_TEST(pair.asked->buffered_bytes() == 50'000U);
+  pair.asked.reset();
+  while (!pair.served->is_closed()) pair.context.run_one();
+}
+
+BOOST_AUTO_TEST_CASE(strangers_do_not_displace_a_request_that_waits_for_its_response) {
+  RpcPair pair;
+  BOOST_TEST_REQUIRE(pair.ask());
+  std::vector<RawSocket> silent;
+  for (int i = 0; i < 300; ++i) {
+    silent.push_back(RawSocket::connect(pair.server.port()));
+    pair.context.poll();
+  }
+  pair.served->send(sgd::make_body(sgd::Bytes(1)));
+  BOOST_CHECK(pair.await_response() == sgd::Bytes(1));
+}
+
+BOOST_AUTO_TEST_CASE(bodies_respect_the_rate_limit, *real_time()) {
   resume_clock();
-  RawServer server({[](RawSocket& socket) {
-    for (int i = 0; i < 4; ++i) {
-      std::this_thread::sleep_for(300ms);
-      socket.send(framed("ok"));
-    }
-    socket.read_rest();
-  }});
-  BOOST_CHECK(send_pipelined(server.port(), 5, 1s) == Strings({"ok", "ok", "ok", "ok", "timeout"}));
+  RpcPair pair({}, 4e6);
+  BOOST_TEST_REQUIRE(pair.ask());
+  const auto begin = std::chrono::steady_clock::now();
+  pair.served->send(sgd::make_body(sgd::Bytes(3'000'000)));
+  BOOST_CHECK(pair.await_response() && std::chrono::steady_clock::now() - begin > 500ms);
 }
 
-BOOST_AUTO_TEST_CASE(a_hundred_pipelines_stay_open_and_do_not_keep_out_other_requests) {
-  Echo echo;
-  std::vector<RawSocket> clients;
-  for (int i = 0; i < 100; ++i) {
-    clients.push_back(RawSocket::connect(echo.rpc.port()));
-    clients.back().send(framed("one", true));
-    BOOST_TEST(clients.back().read(7) == framed("one"));
-  }
-  BOOST_TEST(send_request(echo.rpc.port(), 2s).response == "aaaa");
-  for (RawSocket& client : clients) {
-    client.send(framed("two", true));
-    BOOST_TEST(client.read(7) == framed("two"));
+BOOST_AUTO_TEST_CASE(another_key_is_not_authenticated_even_if_it_has_the_same_id) {
+  for (const ClusterKey& key : {RpcPair::make_key(1, 2), RpcPair::make_key(2, 2)}) {
+    RpcPair pair({RpcPair::make_key(1, 1)});
+    pair.client.set_keys({key});
+    BOOST_TEST((!pair.ask() && !pair.is_authenticated));
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_least_recently_used_pipeline_is_closed_at_the_limit) {
-  Echo echo;
-  std::vector<RawSocket> clients;
-  for (int i = 0; i < 256; ++i) {
-    clients.push_back(RawSocket::connect(echo.rpc.port()));
-    clients.back().send(framed("x", true));
-    clients.back().read(5);
+BOOST_AUTO_TEST_CASE(a_connection_lasts_until_its_key_is_retired) {
+  const ClusterKey old = RpcPair::make_key(1, 1);
+  const ClusterKey next = RpcPair::make_key(2, 2);
+  RpcPair pair({old});
+  for (const KeyRing& keys : {KeyRing{next, old}, KeyRing{next}}) {
+    BOOST_TEST_REQUIRE(pair.ask());
+    pair.server.set_keys(keys);
+    pair.served->send(sgd::make_body({}));
+    BOOST_TEST(pair.await_response().has_value() == (keys.size() == 2));
   }
-  clients[0].send(framed("x", true));
-  clients[0].read(5);
-  BOOST_CHECK(send_pipelined(echo.rpc.port(), 2, 2s) == Strings({"a", "b"}));
-  BOOST_TEST(clients[1].read_rest() == "");  // closed
-  clients[0].send(framed("y", true));
-  BOOST_TEST(clients[0].read(5) == framed("y"));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -2,7 +2,10 @@
 
 import os
 import re
+import socket
+import ssl
 import struct
+import subprocess
 
 import pytest
 
@@ -129,6 +132,22 @@ def test_hints_about_another_protocol_version_are_rate_limited(swarm):
         struct.pack("<I", 16) + b"hw",
         b"\x03" + struct.pack("<I", 2) + struct.pack("<Q", 77),
     )
+
+
+def test_a_seed_with_a_certificate_in_place_of_the_key_is_not_trusted(swarm):
+    pem = swarm.directory / "impostor.pem"
+    request = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=hogwild".split()
+    subprocess.run([*request, "-keyout", pem, "-out", pem], check=True, capture_output=True)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(pem)
+    with socket.create_server(("127.0.0.1", 0)) as seed:
+        key = key_file(swarm, "node", new_key()[0])
+        swarm.start("node", *IDLE, "--key-file", key, "--join", f"127.0.0.1:{seed.getsockname()[1]}")
+        with seed.accept()[0] as connection:
+            connection.recv(30, socket.MSG_WAITALL)  # the greeting
+            connection.sendall(bytes(4))
+            with pytest.raises(ssl.SSLError, match="UNKNOWN_CA"):
+                tls.wrap_socket(connection, server_side=True)
 
 
 def test_a_member_that_missed_a_key_rotation_reports_it_and_recovers(swarm):

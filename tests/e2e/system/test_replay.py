@@ -72,6 +72,7 @@ def send_request(request, port):
     """Sends `request` over TCP, and returns the complete response."""
     with connect(f"127.0.0.1:{port}") as connection:
         connection.sendall(request)
+        connection.shutdown(socket.SHUT_WR)
         return connection.makefile("rb").read()
 
 

@@ -65,10 +65,9 @@ struct SingleNode {
         next_heartbeat_at = now + 100ms;
         send_heartbeat(*repeated_heartbeat);
       }
-      if (pending_timeout && now >= pending_timeout->second) {
-        run.on_response(std::exchange(pending_timeout, std::nullopt)->first, std::nullopt, now,
-                        out);
-      }
+      if (now >= timeout_at && !silent.expired()) silent.lock()->close(now);
+      if (const auto from = forwarded.lock(); from && from->has_body() && !reader.expired())
+        carry_body(*from, *std::exchange(reader, {}).lock(), now);
       run.on_tick(now, out);
       process_outbox();
       if (now >= end) return;
@@ -120,6 +119,22 @@ struct SingleNode {
   void publish(std::uint64_t seq, std::int64_t updates) {
     receive(make_updates_delta({run.spec()->id, kFaultyOrigin, seq}, updates));
   }
+  void respond(const RpcMessage& request) {
+    const auto exchange = request.exchange.lock();
+    if (response == Response::kTimeout) {
+      silent = exchange;
+      timeout_at = now + 10s;
+    } else if (response == Response::kForward) {
+      reader = exchange;
+      forwarded = donor_run->on_request(kSelf, request.head, now);
+    } else {
+      if (response == Response::kObject) {
+        exchange->receive(object, now);
+        exchange->receive({}, now);
+      }
+      exchange->close(now);
+    }
+  }
   void process_outbox() {
     while (!out.events.empty() || !out.requests.empty() || !out.jobs.empty()) {
       RunOutbox batch = std::move(out);
@@ -129,22 +144,7 @@ struct SingleNode {
       for (RunJob& job : batch.jobs) job()(now, out);
       for (const PeerRequest& request : batch.requests) {
         ++requests;
-        if (response == Response::kRefusal)
-          run.on_response(request.token, Donor::absent_response(), now, out);
-        if (response == Response::kForward) {
-          run.on_response(request.token, donor_run->on_request(kSelf, request.bytes, now), now,
-                          out);
-        }
-        if (response == Response::kObject) {
-          Donor donor(1, 0);
-          const ChunkRequest asked = decode<ChunkRequest>(request.bytes).value();
-          const Bytes chunk = is_part_of_reduction(asked.kind)
-                                  ? donor.serve(view_as_offer(asked.id, object), asked.offset, now)
-                                  : donor.on_request(
-                                        kSelf, asked, [this] { return object; }, now);
-          run.on_response(request.token, chunk, now, out);
-        }
-        if (response == Response::kTimeout) pending_timeout = {request.token, now + 10s};
+        respond(request.message);
       }
       sent += batch.datagrams.size();
     }
@@ -168,8 +168,10 @@ struct SingleNode {
   Response response = Response::kRefusal;
   Run* donor_run = &run;
   Bytes object;
-  /// The token and the deadline of the request that will time out.
-  std::optional<std::pair<std::uint64_t, Instant>> pending_timeout;
+  std::weak_ptr<Exchange> silent;  ///< The request that fails at `timeout_at`.
+  Instant timeout_at{};
+  std::weak_ptr<Exchange> reader;  ///< The request that gets the response of `forwarded`.
+  std::weak_ptr<Exchange> forwarded;
   std::optional<WorkerChannel> workers;
   std::vector<RunEvent> events;
   std::size_t jobs = 0;
@@ -247,7 +249,8 @@ BOOST_AUTO_TEST_CASE(no_run_starts_without_a_shard_whose_summary_is_unavailable_
     DataSummary forged = local;
     forged.fingerprint = 4;
     forged.columns.rows = (std::uint64_t{1} << 40U) - 1;
-    node.object = encode(forged);
+    node.object = encode(ReduceAnswer{.summaries = {std::make_shared<const DataSummary>(forged)}},
+                         ReduceRequest{.kind = ReduceKind::kStatistics}, ReduceFormat());
     node.response = is_served ? SingleNode::Response::kObject : SingleNode::Response::kTimeout;
     LocalData data = local_data();
     data.shard = ShardKey{local.fingerprint, local.rows()};
@@ -366,7 +369,7 @@ BOOST_AUTO_TEST_CASE(a_large_snapshot_is_encoded_and_decoded_in_jobs) {
   BOOST_TEST_REQUIRE(joiner.run.is_training());
   BOOST_TEST(joiner.run.replica()->digest() == donor.run.replica()->digest());
   BOOST_TEST(donor.jobs == 2U);
-  BOOST_TEST(joiner.jobs == 1U);
+  BOOST_TEST(joiner.jobs == 2U);
 }
 
 BOOST_AUTO_TEST_CASE(an_overflow_names_its_feature) {
@@ -460,15 +463,16 @@ BOOST_FIXTURE_TEST_CASE(deltas_that_never_arrive_cause_few_snapshot_requests, Cr
 // A member that targets another run serves no snapshots of its current run.
 BOOST_FIXTURE_TEST_CASE(
     a_member_still_serves_snapshots_while_a_larger_run_is_advertised_but_unavailable, Creator) {
-  const Bytes request = encode(ChunkRequest{TransferKind::kSnapshot, run.spec()->id, 0, 0});
+  const Bytes request = encode(TransferRequest{TransferKind::kSnapshot, run.spec()->id});
   repeated_heartbeat = in_run();
   repeated_heartbeat->run = 99;
   repeated_heartbeat->running->updates = 1'000'000;
   response = Response::kTimeout;
   int served = 0;
   for (int second = 0; second < 300; ++second) {
+    const auto exchange = run.on_request(3, request, now);
     step(1s);
-    served += run.on_request(3, request, now).size() > 1 ? 1 : 0;
+    served += !exchange.expired() && exchange.lock()->has_body() ? 1 : 0;
   }
   BOOST_TEST(requests > 2U);
   BOOST_TEST(served > 180);

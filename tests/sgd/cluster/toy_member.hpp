@@ -35,6 +35,13 @@ Event last_event(const std::vector<RunEvent>& events) {
   return last.value();
 }
 
+/// Passes the whole body of `from` to `to`, and closes both, as the transport does.
+inline void carry_body(Exchange& from, Exchange& to, Instant now) {
+  while (!to.has_arrived()) to.receive(from.next_chunk(now), now);
+  from.close(now);
+  to.close(now);
+}
+
 /// Returns the description of training and test rows with toy_constants().
 inline LocalData toy_data() {
   const RunConstants constants = toy_constants();

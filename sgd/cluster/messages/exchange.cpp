@@ -1,0 +1,76 @@
+#include "sgd/cluster/messages/exchange.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <utility>
+
+namespace hogwild::sgd {
+
+Body make_body(Bytes first, std::shared_ptr<const Bytes> shared) {
+  return [first = std::move(first), shared = std::move(shared)](std::uint64_t offset) {
+    if (offset < first.size() || !shared) return std::span<const std::byte>(first).subspan(offset);
+    return std::span(*shared).subspan(offset - first.size());
+  };
+}
+
+Bytes concatenate(std::vector<Bytes> chunks) {
+  if (chunks.size() == 1) return std::move(chunks.front());
+  std::size_t size = 0;
+  for (const Bytes& chunk : chunks) size += chunk.size();
+  Bytes whole;
+  whole.reserve(size);
+  for (Bytes& chunk : chunks) {
+    whole.insert(whole.end(), chunk.begin(), chunk.end());
+    chunk = Bytes();
+  }
+  return whole;
+}
+
+void Exchange::send(Body body, std::uint64_t offset) {
+  assert(!has_body());
+  body_ = std::move(body);
+  offset_ = offset;
+  wake_transport_();
+}
+
+void Exchange::set_capacity(std::uint64_t bytes, Instant now) {
+  if (!has_room()) active_at_ = now;
+  if (std::exchange(capacity_, bytes) < bytes) wake_transport_();
+}
+
+std::vector<Bytes> Exchange::take_chunks() {
+  buffered_bytes_ = 0;
+  wake_transport_();
+  return std::exchange(chunks_, {});
+}
+
+Bytes Exchange::next_chunk(Instant now) {
+  if (unsent_.empty()) unsent_ = body_(offset_);
+  Bytes chunk(unsent_.data(), unsent_.data() + std::min(unsent_.size(), kMaxChunkBytes));
+  unsent_ = unsent_.subspan(chunk.size());
+  offset_ += chunk.size();
+  active_at_ = now;
+  if (chunk.empty()) body_ = make_body({});  // The response may take long, so free the request.
+  return chunk;
+}
+
+void Exchange::receive(Bytes chunk, Instant now) {
+  has_arrived_ = chunk.empty();
+  buffered_bytes_ += chunk.size();
+  // Tiny chunks would take much more memory than the capacity accounts for.
+  if (!chunks_.empty() && chunks_.back().size() + chunk.size() <= kMaxChunkBytes) {
+    chunks_.back().insert(chunks_.back().end(), chunk.begin(), chunk.end());
+  } else {
+    chunks_.push_back(std::move(chunk));
+  }
+  active_at_ = now;
+  wake_protocol_(now);
+}
+
+void Exchange::close(Instant now) {
+  is_closed_ = true;
+  attach([] {});
+  wake_protocol_(now);
+}
+
+}  // namespace hogwild::sgd

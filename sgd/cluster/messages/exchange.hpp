@@ -1,0 +1,95 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <vector>
+
+#include "sgd/base/byte_io.hpp"
+
+namespace hogwild::sgd {
+
+/// The maximum size of the chunks in which a Body travels.
+inline constexpr std::size_t kMaxChunkBytes = 256U << 10U;
+
+/// The content of a request or response, which need not be in memory. It returns some bytes from
+/// `offset` on, which are valid until the next call, or no bytes at its end.
+using Body = std::function<std::span<const std::byte>(std::uint64_t offset)>;
+
+/// Returns the Body that consists of `first`, followed by `shared` if that is not null.
+[[nodiscard]] Body make_body(Bytes first, std::shared_ptr<const Bytes> shared = nullptr);
+/// Joins `chunks` into one buffer. Frees each chunk once it is copied, so that the bytes are never
+/// in memory twice. Takes linear time, so keep large bodies off the network thread.
+[[nodiscard]] Bytes concatenate(std::vector<Bytes> chunks);
+
+/// One end of a TCP request and its response. Each end sends one Body and receives one, of any size
+/// and at any time.
+///
+/// The protocol owns the Exchange, and destroys it to cancel or refuse the request. The transport
+/// moves the bytes through a weak_ptr. It reads only while there is room, so TCP's flow control
+/// holds the sender back.
+///
+/// Thread safety: network thread only.
+class Exchange {
+ public:
+  using Instant = std::chrono::steady_clock::time_point;
+  /// The capacity for a body that is collected in memory. A longer body stalls.
+  static constexpr std::uint64_t kMaxCapacity = std::uint64_t{1} << 36U;
+
+  /// `wake_protocol` is called when a chunk has arrived, and on close().
+  Exchange(std::function<void(Instant)> wake_protocol, Instant now)
+      : wake_protocol_(std::move(wake_protocol)), active_at_(now) {}
+  Exchange(const Exchange&) = delete;
+  Exchange& operator=(const Exchange&) = delete;
+  ~Exchange() { wake_transport_(); }
+
+  // ── For the protocol ──
+  /// Sends `body` from `offset` on. REQUIRES: !has_body().
+  void send(Body body, std::uint64_t offset = 0);
+  /// Makes the transport read until more than `bytes` wait for take_chunks(). The default is 0.
+  void set_capacity(std::uint64_t bytes, Instant now);
+  /// Returns the chunks that have arrived since the last call.
+  [[nodiscard]] std::vector<Bytes> take_chunks();
+  [[nodiscard]] std::uint64_t buffered_bytes() const { return buffered_bytes_; }
+  /// Returns true if the body of the other end is complete.
+  [[nodiscard]] bool has_arrived() const { return has_arrived_; }
+  /// Returns true once the response has been transferred, or the connection has failed.
+  [[nodiscard]] bool is_closed() const { return is_closed_; }
+  /// Returns the last time at which a chunk moved, or set_capacity() found the sender held back.
+  [[nodiscard]] Instant active_at() const { return active_at_; }
+
+  // ── For the transport ──
+  /// Calls `wake` when has_body() or has_room() may have become true, and on destruction.
+  void attach(std::function<void()> wake) { wake_transport_ = std::move(wake); }
+  [[nodiscard]] bool has_body() const { return body_ != nullptr; }
+  [[nodiscard]] bool has_room() const { return buffered_bytes_ <= capacity_; }
+  /// Returns the next chunk to send. The last chunk is empty. REQUIRES: has_body().
+  [[nodiscard]] Bytes next_chunk(Instant now);
+  /// Stores a result of next_chunk() at the other end.
+  void receive(Bytes chunk, Instant now);
+  /// Detaches the transport, after success or failure.
+  void close(Instant now);
+
+ private:
+  std::function<void(Instant)> wake_protocol_;
+  std::function<void()> wake_transport_ = [] {};
+  Body body_;
+  std::uint64_t offset_ = 0;           ///< The position of the next chunk in `body_`.
+  std::span<const std::byte> unsent_;  ///< The rest of the last result of `body_`.
+  std::vector<Bytes> chunks_;
+  std::uint64_t buffered_bytes_ = 0;  ///< The total size of `chunks_`.
+  std::uint64_t capacity_ = 0;
+  bool has_arrived_ = false;
+  bool is_closed_ = false;
+  Instant active_at_;
+};
+
+/// A TCP request or response, as the transport gets it.
+struct RpcMessage {
+  Bytes head{};  ///< The short part, which is sent at once. A server sends no empty head.
+  std::weak_ptr<Exchange> exchange{};  ///< Carries the bodies. Membership messages have none.
+};
+
+}  // namespace hogwild::sgd
