@@ -134,9 +134,7 @@ std::string describe_model(const http::ResultInfo& result, const std::string& pa
                             : result.nodes > 0 ? "not saved on this node"
                                                : "not saved; --model FILE saves it";
   if (result.nodes < 2) return place;
-  const std::string nodes = !result.lost.empty() ? std::to_string(result.nodes)
-                            : result.nodes == 2  ? "both"
-                                                 : fmt::format("all {}", result.nodes);
+  const std::string nodes = result.nodes == 2 ? "both" : fmt::format("all {}", result.nodes);
   return fmt::format("{}, identical on {} nodes ({:.8})", place, nodes, to_display(result.digest));
 }
 

@@ -15,7 +15,9 @@ void Attendance::set(const RunMember& member) {
 void Attendance::note_member(PeerId id, const Peer& peer) {
   const Heartbeat& heartbeat = peer.heartbeat;
   if (!heartbeat.running) return;
-  set({id, peer.name, heartbeat.phase >= Phase::kConfirmed ? heartbeat.final_record_id() : 0});
+  const bool has_confirmed = heartbeat.phase >= Phase::kConfirmed;
+  set({id, peer.name, has_confirmed ? heartbeat.final_record_id() : 0});
+  if (heartbeat.is_leaving && !has_confirmed) others_.erase(peer.name);
 }
 
 void Attendance::drop_departed(const Peers& peers) {

@@ -18,7 +18,8 @@ class Attendance {
   /// `members` come from the snapshot from which this member, called `name`, enters the run.
   Attendance(std::string name, const std::vector<RunMember>& members);
 
-  /// Records the member `id`, if its heartbeat says that it holds the state of the run.
+  /// Records the member `id`, if its heartbeat says that it holds the state of the run. Drops
+  /// it if it leaves without a result.
   void note_member(PeerId id, const Peer& peer);
   /// Drops the members that have left the cluster without a result, or have been removed from it.
   void drop_departed(const Peers& peers);

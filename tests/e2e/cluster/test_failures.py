@@ -94,7 +94,7 @@ def test_a_bad_line_in_the_copy_of_one_node_ends_only_that_node(swarm):
     shares = "event=statistics_pass_started segments=([0-9]+)"
     wait_until(lambda: sum(int(n) for node in nodes for n in re.findall(shares, node.log)) >= 3, "all files are read")
     for node in nodes:
-        node.await_status(lambda s: s["node"]["wait_reason"] == "more_nodes", "the node still waits")
+        node.await_training()
 
 
 def test_a_changed_shared_file_ends_all_nodes_of_a_run(swarm):

@@ -79,7 +79,7 @@ def test_a_stop_reason_does_not_change_the_outcome(swarm):
     node = swarm.start("node", *DATA, *ENDLESS)
     node.await_training()
     node.text("/v1/stop?reason=overflow", "POST", status=202)
-    node.assert_ends(0, 'stop_reason="requested: overflow"')
+    node.assert_ends(0, "stop_reason=overflow")
 
 
 # ---- Tokens ---------------------------------------------------------------------------------------------------------
