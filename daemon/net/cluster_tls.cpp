@@ -36,6 +36,9 @@ ClusterTls::ClusterTls(const ClusterKey& cluster_key) : key(cluster_key) {
   for (SSL_CTX* context : {client.native_handle(), server.native_handle()}) {
     SSL_CTX_set_ex_data(context, cluster_tls_slot(), this);
     SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256");  // The callbacks imply SHA-256.
+    // A seed shakes hands with every member on its network thread. P-384, which some systems
+    // prefer, takes milliseconds each time.
+    SSL_CTX_set1_groups_list(context, "X25519:P-256");
     SSL_CTX_set_num_tickets(context, 0);
   }
   SSL_CTX_set_psk_client_callback(client.native_handle(), provide_client_psk);
