@@ -12,18 +12,18 @@
 namespace hogwild::sgd {
 namespace {
 
+bool is_reader(const Heartbeat& heartbeat) {
+  return heartbeat.phase >= Phase::kTraining && heartbeat.has_train();
+}
+
+}  // namespace
+
 // --expect only says when a run starts. The fingerprint adds the rows of all shards.
 std::uint64_t compute_job_key(const RunSpec& spec) {
   JobStatement job = spec.job;
   job.erase("expect");
   return hash_job(job) ^ spec.constants.train_fingerprint;
 }
-
-bool is_reader(const Heartbeat& heartbeat) {
-  return heartbeat.phase >= Phase::kTraining && heartbeat.has_train();
-}
-
-}  // namespace
 
 PreparedRun prepare_run(Snapshot snapshot, OriginId origin, std::size_t delta_log_bytes) {
   auto spec = std::make_shared<const RunSpec>(std::move(snapshot.spec));

@@ -49,6 +49,9 @@ struct PreparedRun {
 [[nodiscard]] PreparedRun prepare_run(Snapshot snapshot, OriginId origin,
                                       std::size_t delta_log_bytes);
 
+/// Returns RunContext::job_key() for the run `spec`.
+[[nodiscard]] std::uint64_t compute_job_key(const RunSpec& spec);
+
 /// Describes the checkpoint from which this member resumed its run.
 struct ResumeInfo {
   std::uint64_t updates = 0;  ///< The number of updates in the checkpoint.

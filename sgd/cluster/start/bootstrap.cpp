@@ -509,8 +509,10 @@ bool Bootstrap::will_resume() const {
 }
 
 bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
-  if (!checkpoint_ || !peer.heartbeat.running || peer.heartbeat.run != checkpoint_->spec.id)
-    return false;
+  if (!checkpoint_ || !peer.heartbeat.running) return false;
+  // Two runs of one job decide between themselves which of them goes on.
+  if (peer.heartbeat.run != checkpoint_->spec.id)
+    return will_resume() && peer.heartbeat.job_key == compute_job_key(checkpoint_->spec);
   if (checkpoint_->state.final_record) return true;
   const auto& finish = checkpoint_->state.finish;
   if (finish && finish->passes() > peer.heartbeat.saved_pass() &&

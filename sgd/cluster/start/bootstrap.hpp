@@ -87,7 +87,7 @@ class Bootstrap {
   /// Checks the checkpoint against this member's job, once its data are loaded. Drops a finished
   /// run of another job. Returns a message for the user if an unfinished run has another job.
   [[nodiscard]] std::expected<void, std::string> validate_checkpoint();
-  /// Returns true if `peer` is in the checkpoint's run and is missing deltas that the checkpoint
+  /// Returns true if `peer` trains the checkpoint's job, and lacks work that the checkpoint
   /// has. This member then resumes its checkpoint instead of fetching a snapshot, so that no work
   /// is lost.
   [[nodiscard]] bool is_checkpoint_ahead_of(const Peer& peer) const;
