@@ -1,12 +1,13 @@
 """A run resumes when all nodes stop, by a signal or a crash, and restart with the same --state."""
 
+import random
 import re
 import resource
 import shutil
 
 import pytest
 
-from support import DATA, ENDLESS, IDLE, SGD, SIGTERM, TEST, TRAIN, synthetic_rows, wait_until
+from support import DATA, ENDLESS, IDLE, SGD, SIGTERM, TEST, TRAIN, synthetic_rows, trained, wait_until
 
 ROWS = 20000  # in TRAIN
 TRAINING = [*DATA, "--rate", ROWS, "--log-level", 2]
@@ -163,3 +164,30 @@ def test_a_full_disk_is_reported_and_the_run_continues(swarm):
     node.signal(SIGTERM)  # a checkpoint in progress has a temporary file too
     node.assert_ends(143)
     assert list(swarm.directory.glob("state-node/.*")) == []
+
+
+def make_gauges(count):
+    """Returns a table whose class shows only in small differences of similar columns, beside two useless ids."""
+    rng = random.Random(1)
+    lines = ["a,b," + "".join(f"g{j}," for j in range(60)) + "label\n"]
+    for _ in range(count):
+        leak, level = rng.randrange(6), rng.uniform(0, 40)
+        gauges = "".join(f"{level + rng.random() - 0.3 * (j % 6 == leak):.3f}," for j in range(60))
+        lines.append(f"v{rng.randrange(1500)},v{rng.randrange(1500)},{gauges}pipe{leak}\n")
+    return lines
+
+
+def test_a_badly_conditioned_finish_reaches_the_minimum_although_it_is_stopped_every_ten_passes(swarm):
+    job = ["--train", swarm.write("gauges.csv", make_gauges(5000)), "--lambda", 1e-4]
+    expected = trained(*job)["result"]
+    for _ in range(expected["exact_passes"] // 4):
+        node = start_with_state(swarm, "a", *job, "--log-level", 2)
+        node.await_log(r"(event=exact_pass .*\n.*){10}|event=left ")
+        node.signal(SIGTERM)
+        node.end()
+        result = node.report()["result"]
+        if result["outcome"] == "complete":
+            break
+    assert len(swarm.nodes) > 1
+    assert result["outcome"] == "complete"
+    assert result["objective"] == pytest.approx(expected["objective"], rel=2e-3)
