@@ -139,7 +139,7 @@ def test_a_locked_mismatched_or_corrupt_checkpoint_is_refused(swarm):
     assert_refused(4, "--updates is not set here and 1000000000 in the run", *TRAINING)
     other_rows = [TEST if argument == TRAIN else argument for argument in CHECKPOINTING]
     assert_refused(4, "training data has fingerprint [0-9a-f]{16} here and [0-9a-f]{16} in the run", *other_rows)
-    other = swarm.start("other", *CHECKPOINTING)  # meanwhile, the cluster has started another run
+    other = swarm.start("other", *CHECKPOINTING, "--lambda", 0.1)  # meanwhile, the cluster has started another job
     other.await_training()
     assert_refused(4, "the checkpoint in --state belongs to run", "--join", other.gossip)
     content = (swarm.directory / "state-node/checkpoint").read_bytes()
