@@ -133,6 +133,7 @@ RunningSection Run::build_running_section() const {
   return {.origin = replica.self(),
           .has_workers = is_training(),
           .lacks_memory = run_->lacks_memory(),
+          .awaits_download = run_->awaits_download(),
           .updates = run_->updates(),
           .last_seq = replica.last_seq(),
           .rate = static_cast<std::uint64_t>(run_->feeder.rate()),
@@ -164,7 +165,8 @@ Heartbeat Run::build_heartbeat(Instant now) const {
     if (options().states_job()) heartbeat.job = local_.job();
     heartbeat.has_leader_task = bootstrap_.has_leader_task();
     heartbeat.waiting = {.has_checkpoint = bootstrap_.will_resume(),
-                         .has_seeds = options().must_meet_peer};
+                         .has_seeds = options().must_meet_peer,
+                         .has_met_expect = bootstrap_.has_met_expect()};
     return heartbeat;
   }
   heartbeat.run = run_->spec().id;

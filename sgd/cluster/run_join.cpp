@@ -188,9 +188,7 @@ void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutb
   run_->attendance().drop_departed(peers());
   run_->mode().start(state, source, now, out);
   adopt_termination(state, now, out);
-  const bool lacks_rows = !local_.data()->has_train && !options().names_training_data;
-  if (lacks_rows && options().is_trainer && !final_record() && !run_->spec().is_read_in_parts())
-    out.events.push_back(command::ObtainRows{});
+  if (run_->awaits_download() && !final_record()) out.events.push_back(command::ObtainRows{});
   request_rows(out);
   start_workers_if_ready(now, out);
 }

@@ -108,10 +108,12 @@ void Run::notice_stall(Instant now) {
 
 // An evaluation outlasts the state in which it began.
 void Run::maintain_run(Instant now, RunOutbox& out) {
-  const auto is_silent_shard = [&](const Peer& peer) {
-    return peer.heartbeat.shard && !peers().is_fresh(peer, now);
+  // A member that stays silent without being declared dead is only behind a broken link.
+  const auto is_silent_owner = [&](const Peer& peer) {
+    return run_->spec().settings.divides_rows() && peer.heartbeat.has_train() &&
+           !peers().is_fresh(peer, now) && now - peer.last_heartbeat_at < kStallDelay;
   };
-  if (!final_record() && (run_->find_wait_for_partitions() || peers().any_in_run(is_silent_shard)))
+  if (!final_record() && (run_->find_wait_for_partitions() || peers().any_in_run(is_silent_owner)))
     run_->discount_pause(now - last_tick_at_, now);
   run_->continue_evaluation(now, out);
   if (final_record()) run_->final_reductions.abandon(out);

@@ -238,6 +238,16 @@ BOOST_AUTO_TEST_CASE(a_finish_needs_one_member_with_enough_memory) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_small_member_waits_for_a_large_one_that_still_downloads_the_rows) {
+  SimOptions options = make_long_finish(2);
+  options.small_nodes = 1;
+  options.data_bytes = 3'000'000;
+  options.donor_bytes_per_second = 1e6;
+  SimCluster cluster(options);
+  cluster.start({cluster.start({})}, /*has_data=*/false);
+  require_finish(cluster);
+}
+
 BOOST_AUTO_TEST_CASE(other_readers_replace_a_member_that_hangs_is_unreachable_or_leaves) {
   const SimOptions options = make_finished_job(Division::kSplit);
   const sgd::RunResult expected = finish_undisturbed(options);

@@ -194,7 +194,7 @@ bool DataLoader::is_fetching() const {
 
 void DataLoader::start_download(sgd::DataSplit split) {
   const std::uint64_t id = make_download_id(context_.run().spec()->constants, split);
-  SplitDownload& download = downloads_[static_cast<std::size_t>(split)].emplace();
+  SplitDownload& download = downloads_[static_cast<std::size_t>(split)].emplace(SplitDownload{});
   std::string name;
   if (!context_.options.state.empty()) {  // A restarted node can reuse a file in --state.
     name = fmt::format("{}-{:016x}.hwd", split_name(split), id);
@@ -234,14 +234,16 @@ void DataLoader::store_chunk(sgd::FetchedRows chunk) {
       });
 }
 
+// Training does not wait for the test rows, whose only donor may be gone.
 void DataLoader::load_downloads() {
   std::vector<std::pair<sgd::DataSplit, std::string>> files;
   for (const sgd::DataSplit split : kSplits) {
-    const auto& download = downloads_[static_cast<std::size_t>(split)];
+    auto& download = downloads_[static_cast<std::size_t>(split)];
     if (!download) continue;
-    if (download->path.empty()) return;  // This split is still incomplete.
-    files.emplace_back(split, download->path);
+    if (download->path.empty()) break;  // This split is still incomplete.
+    if (!std::exchange(download->is_loaded, true)) files.emplace_back(split, download->path);
   }
+  if (files.empty()) return;
   if (!data_)
     context_.reading_s += sgd::seconds_between(downloads_began_at_, NodeContext::Clock::now());
   start_loading([files, open_files = downloads_,

@@ -78,6 +78,7 @@ class DataLoader {
   struct SplitDownload {
     std::shared_ptr<DownloadFile> file;  ///< Null if a complete file was found in --state.
     std::string path;                    ///< Empty until the download is complete.
+    bool is_loaded = false;              ///< True once the loader thread has been given the file.
   };
 
   NodeContext& context_;

@@ -143,14 +143,15 @@ void RunResults::open() {
   }
 }
 
-// A node that sees the run under way compares each file only with itself, so no clock matters. Only
-// after a restart, or after the end, may a file that is already there be newer than the run.
+// An initial member compares each file only with itself, so no clock matters. For a process that
+// comes later, a file that is already there may be newer than the run.
 void RunResults::on_run_entered() {
   const sgd::RunContext& run = *context_.run().joined();
   is_result_old_ = context_.run().final_record().has_value();
+  const bool is_late = run.updates() > 0 &&
+                       !std::ranges::binary_search(run.spec().initial_members, run.local().id());
   for (const auto& path : {context_.options.model, context_.options.weights}) {
-    if ((is_result_old_ || run.resumed()) && is_written_since(path, run.spec().creator_start_time))
-      continue;
+    if (is_late && is_written_since(path, run.spec().creator_start_time)) continue;
     std::error_code absent;
     earlier_files_[path] = last_write_time(path, absent);
   }

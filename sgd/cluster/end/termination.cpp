@@ -82,12 +82,13 @@ std::optional<Wait> Termination::await_leader(Instant now, RunOutbox& out) {
   if (auto wait = run_.find_wait_for_rows()) return reductions_.may_wait() ? wait : std::nullopt;
   const Peers& peers = run_.peers();
   auto wait_for_reader = run_.find_wait_for_partitions();
-  const auto is_large = [](const Peer& peer) {
-    const Heartbeat& heartbeat = peer.heartbeat;
-    return heartbeat.rows >= RowState::kEncoding &&
-           !(heartbeat.running && heartbeat.running->lacks_memory);
+  const auto may_be_large = [](const Peer& peer) {
+    const auto& running = peer.heartbeat.running;
+    return !running || running->awaits_download ||
+           (peer.heartbeat.rows >= RowState::kEncoding && !running->lacks_memory);
   };
-  const bool may_lead = run_.can_train() && !(run_.lacks_memory() && peers.any_in_run(is_large));
+  const bool may_lead =
+      run_.can_train() && !(run_.lacks_memory() && peers.any_in_run(may_be_large));
   if (may_lead) {
     const auto& waits = run_.local().waits();
     const auto stagger =

@@ -64,13 +64,20 @@ bool LocalMember::try_inherit_job(JobStatement job) {
   const bool can_stop = !settings.stops_on_test_loss() || data_->has_test || settings.holdout > 0;
   if (!can_stop || settings.init != settings_.init || find_conflict(own, job)) return false;
 
-  settings_ = std::move(settings);
+  own_options_ = {options_, std::exchange(settings_, std::move(settings))};
   options_.explicit_settings = std::move(given);
   if (rules_) options_.reading = *rules_;
   job_ = std::move(job);
   job_.merge(own);
   ticks_.note_change();
   return true;
+}
+
+void LocalMember::drop_inherited_job() {
+  if (!own_options_) return;
+  std::tie(options_, settings_) = *std::exchange(own_options_, std::nullopt);
+  set_job(job_data_);
+  ticks_.note_change();
 }
 
 void LocalMember::set_job(const std::optional<JobData>& data) {

@@ -117,6 +117,8 @@ class LocalMember {
   /// Makes this joiner state `job`, as if its command line had those options. Returns false, and
   /// changes nothing, if it lacks the rows or another input of that job.
   bool try_inherit_job(JobStatement job);
+  /// Undoes try_inherit_job(), if that has succeeded.
+  void drop_inherited_job();
 
   [[nodiscard]] Lifecycle& lifecycle() { return lifecycle_; }
   [[nodiscard]] const Lifecycle& lifecycle() const { return lifecycle_; }
@@ -140,6 +142,8 @@ class LocalMember {
   RunOptions options_;
   RunSettings settings_ = options_.settings;
   JobStatement job_;
+  /// The values of `options_` and `settings_` that an inherited job has replaced.
+  std::optional<std::pair<RunOptions, RunSettings>> own_options_;
   std::optional<JobData> job_data_;
   std::shared_ptr<const LocalData> data_;
   std::optional<ReadingRules> rules_;

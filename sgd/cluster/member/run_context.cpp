@@ -261,6 +261,12 @@ bool RunContext::will_train() const {
   return local_.options().is_trainer && local_.data() && local_.data()->has_train;
 }
 
+bool RunContext::awaits_download() const {
+  const RunOptions& options = local_.options();
+  return options.is_trainer && !options.names_training_data && !will_train() &&
+         !spec_->is_read_in_parts();
+}
+
 std::optional<Wait> RunContext::find_wait_for_rows() const {
   const auto has_train = [](const Peer& peer) { return peer.heartbeat.has_train(); };
   if (will_train() || peers().any_in_run(has_train)) return std::nullopt;

@@ -120,7 +120,7 @@ class RunContext {
   ///
   /// The leader gets true at once. Another member gets true when all members before it in the order
   /// of succession (by available data, then by age) have been inactive for a timeout each. It then
-  /// adds a LeaderBypassed notice to `out`, once per leader.
+  /// adds a warning to `out`, once per leader.
   [[nodiscard]] bool try_take_task(Instant now, RunOutbox& out);
   /// Restarts the wait of try_take_task(), because another member has done the task.
   void note_task_done(Instant now) { takeover_timer_.restart(now); }
@@ -202,6 +202,8 @@ class RunContext {
   [[nodiscard]] bool can_evaluate() const;
   /// Returns true if this member can train now, or will once its rows use the run's feature order.
   [[nodiscard]] bool will_train() const;
+  /// Returns true if this member is to train on rows that it has not downloaded yet.
+  [[nodiscard]] bool awaits_download() const;
   /// Returns the wait for training rows, if no live member of the run has any.
   [[nodiscard]] std::optional<Wait> find_wait_for_rows() const;
   /// Returns true if a silent member of the run may still return, so that deltas must be kept for

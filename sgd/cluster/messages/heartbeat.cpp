@@ -54,12 +54,13 @@ void code(Codec& codec, StopOrder& stop) {
 }
 
 static void code(Codec& codec, WaitingSection& waiting) {
-  codec.flags(waiting.has_checkpoint, waiting.has_seeds);
+  codec.flags(waiting.has_checkpoint, waiting.has_seeds, waiting.has_met_expect);
 }
 
 static void code(Codec& codec, RunningSection& running) {
   codec.fixed(running.origin, running.applied_hash, running.digest);
-  codec.flags(running.has_workers, running.lacks_memory, running.rate_limit);
+  codec.flags(running.has_workers, running.lacks_memory, running.awaits_download,
+              running.rate_limit);
   if (running.rate_limit) codec.fixed(*running.rate_limit);
   codec.counter(running.updates, running.last_seq, running.rate, running.first_epoch,
                 running.history_size);

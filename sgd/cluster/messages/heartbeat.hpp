@@ -83,6 +83,7 @@ enum class RowState : std::uint8_t {
 struct WaitingSection {
   bool has_checkpoint = false;  ///< True if the sender is about to resume a checkpoint.
   bool has_seeds = false;       ///< True if the sender has --join.
+  bool has_met_expect = false;  ///< True if the sender has seen all expected members at once.
 };
 
 /// The section of a Heartbeat from a member that holds the state of a run.
@@ -90,7 +91,8 @@ struct RunningSection {
   OriginId origin = 0;        ///< The id under which the sender publishes deltas. Never 0.
   bool has_workers = false;   ///< True if the sender's workers run, so that more deltas may follow.
   bool lacks_memory = false;  ///< See RunContext::lacks_memory().
-  std::uint64_t updates = 0;  ///< The updates of all members in the sender's replica.
+  bool awaits_download = false;        ///< See RunContext::awaits_download().
+  std::uint64_t updates = 0;           ///< The updates of all members in the sender's replica.
   std::uint64_t last_seq = 0;          ///< The sequence number of the sender's last delta.
   std::uint64_t rate = 0;              ///< The sender's recent updates per second; 0 if unknown.
   std::optional<double> rate_limit{};  ///< See RowFeeder::rate_limit().

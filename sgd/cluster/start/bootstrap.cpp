@@ -190,6 +190,12 @@ std::vector<PeerId> Bootstrap::list_candidates(const RunSettings& settings) cons
 }
 
 void Bootstrap::track_expected_members(RunOutbox& out) {
+  const Peers& peers = local_.peers();
+  const auto states_other_job = [&](const Peer& peer) {
+    return find_conflict(peer.heartbeat.job, local_.job()).has_value();
+  };
+  if (!peers.filter(states_other_job).empty()) local_.drop_inherited_job();
+
   const JobStatement* job = local_.options().states_job() ? &local_.job() : nullptr;
   for (const auto& [id, peer] : local_.peers()) {
     if (is_open(peer.heartbeat)) return;
@@ -205,7 +211,14 @@ void Bootstrap::track_expected_members(RunOutbox& out) {
     return;
   }
   const RunSettings settings = adopt_settings({}, *job);
-  const bool is_met = (met_job_ && !find_conflict(*met_job_, *job)) ||
+  // A restarted member takes the word of a survivor, unless that may have counted a refused member.
+  const auto has_met = [key = hash_job(*job)](const Peer& peer) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    return heartbeat.job_key == key && heartbeat.waiting && heartbeat.waiting->has_met_expect;
+  };
+  const bool is_vouched =
+      !peers.filter(has_met).empty() && std::ranges::none_of(peers.gone(), &MemberView::has_failed);
+  const bool is_met = is_vouched || (met_job_ && !find_conflict(*met_job_, *job)) ||
                       list_candidates(settings).size() + 1 >= settings.expect;
   met_job_ = is_met && !settings.is_sharded ? std::optional(*job) : std::nullopt;
 }

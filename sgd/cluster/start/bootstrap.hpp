@@ -54,6 +54,7 @@ class Bootstrap {
 
   /// Returns the hash of the job that this member accepts, or 0.
   [[nodiscard]] std::uint64_t accepted_job() const { return accepted_job_; }
+  [[nodiscard]] bool has_met_expect() const { return met_job_.has_value(); }
   /// Returns true if this member collects the statistics for a new run from responsive members.
   [[nodiscard]] bool has_leader_task() const { return is_collecting_; }
   /// Handles the departure of `peer`, which was the member `id`.

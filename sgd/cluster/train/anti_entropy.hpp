@@ -21,7 +21,7 @@ class AntiEntropy {
 
   // ── Deltas ──
   /// Learns from a heartbeat which deltas (datagrams of model changes) exist, so that missing ones
-  /// can be requested. Adds a DigestMismatch notice to `out`, once, if the sender has the same
+  /// can be requested. Adds a warning to `out`, once, if the sender has the same
   /// deltas but a different state.
   void on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now, RunOutbox& out);
   /// Adds the deltas that `nack` requests to `out`, addressed to `from`, if they are still in the
@@ -54,8 +54,7 @@ class AntiEntropy {
   /// Replaces the local state by the snapshot `state` from member `donor`, and reapplies the logged
   /// deltas that it is missing. Returns false if the snapshot is invalid, has no new deltas, or
   /// would lose local deltas. After 4 seconds without a lossless snapshot, the member with fewer
-  /// updates accepts the loss. Lost deltas of this member are reported in `out` as a WorkLost
-  /// notice.
+  /// updates accepts the loss. Lost deltas of this member are reported in `out` as a warning.
   [[nodiscard]] bool try_install(const StateSnapshot& state, PeerId donor, Instant now,
                                  RunOutbox& out);
 
@@ -65,7 +64,7 @@ class AntiEntropy {
   void retire_origins();
 
   RunContext& run_;
-  bool has_mismatch_ = false;  ///< True once kDigestMismatch has been emitted.
+  bool has_mismatch_ = false;  ///< True once that mismatch has been reported.
   /// The index of the origin at which trim_delta_log() continues.
   std::size_t next_trim_index_ = 0;
   bool needs_snapshot_ = false;
