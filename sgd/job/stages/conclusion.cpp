@@ -63,8 +63,8 @@ class Conclusion {
       if (!total) return std::nullopt;
       return std::move(total->pass);
     };
-    Solution solution =
-        solve(make_problem(spec_, rule_), model_->weights, sum_pass, saved.pass.get(), saved.steps);
+    Solution solution = solve(make_problem(spec_, rule_), model_->weights, sum_pass,
+                              saved.pass.get(), saved.steps, options_.resources.threads);
     return solution.passes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;
   }
 

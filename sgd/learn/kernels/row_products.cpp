@@ -39,11 +39,6 @@ DenseBlock<double> widen(const DenseKernels& kernels, DenseBlock<float> block,
   }
 }
 
-void narrow(std::span<const double> values, std::vector<float>& buffer) {
-  buffer.resize(values.size());
-  for (std::size_t i = 0; i < values.size(); ++i) buffer[i] = static_cast<float>(values[i]);
-}
-
 /// Adds the transpose of `pending` (outputs, columns) to `sums`, and clears `pending`.
 template <class Scalar>
 void move_transposed(std::vector<Scalar>& pending, std::size_t outputs, double* sums) {
@@ -87,7 +82,7 @@ void RowScorer::score(const RowMatrix& rows, std::size_t first, std::size_t coun
   const DenseKernels& kernels = get_kernels(options_.instruction_set).dense;
   const DenseBlock<float> block = view_block(rows, first, count);
   if (options_.uses_floats) {
-    if (float_weights_.empty()) narrow(weights_, float_weights_);
+    if (float_weights_.empty()) float_weights_.assign(weights_.begin(), weights_.end());
     float_scores_.resize(count * outputs);
     kernels.floats.multiply(block, float_weights_.data(), outputs, float_scores_.data());
     std::copy_n(float_scores_.data(), float_scores_.size(), scores);
@@ -104,17 +99,20 @@ void RowScorer::score_sparse_floats(const RowMatrix& rows, std::size_t first, st
                                     double* scores) {
   // The kernel reads beyond its row, but later blocks may not have been verified.
   constexpr std::size_t kOverread = 8;
-  if (float_weights_.empty()) narrow(weights_, float_weights_);
+  if (float_weights_.empty()) float_weights_.assign(weights_.begin(), weights_.end());
   const auto dot = get_kernels(options_.instruction_set).sparse_dot;
   for (std::size_t i = 0; i < count; ++i) {
     prefetch_row(rows, first + count + i);
-    if (rows.offset(first + i + 1) + kOverread > rows.offset(first + count)) {
-      score_sparse(rows, first + i, scores + i);
-      continue;
-    }
+    const auto features = rows.features(first + i);
     const auto values = rows.values(first + i);
-    scores[i] = bias_[0] + double{dot(rows.features(first + i).data(), values.data(), values.size(),
-                                      float_weights_.data())};
+    float sum = 0.0F;
+    if (rows.offset(first + i + 1) + kOverread <= rows.offset(first + count)) {
+      sum = dot(features.data(), values.data(), values.size(), float_weights_.data());
+    } else {  // score_sparse() would read the doubles, which are not in the cache.
+      for (std::size_t k = 0; k < values.size(); ++k)
+        sum += values[k] * float_weights_[features[k]];
+    }
+    scores[i] = bias_[0] + double{sum};
   }
 }
 
@@ -180,7 +178,7 @@ void ColumnAccumulator::add_dense(DenseBlock<float> block, const double* factors
   pending_rows_ += block.rows;
   const DenseKernels& kernels = get_kernels(options_.instruction_set).dense;
   if (options_.uses_floats && terms_ == Terms::kValues) {
-    narrow({factors, block.rows * outputs_}, float_factors_);
+    float_factors_.assign(factors, factors + block.rows * outputs_);
     float_sums_.resize(outputs_ * block.columns);
     return kernels.floats.add_transposed(block, float_factors_.data(), outputs_,
                                          float_sums_.data());

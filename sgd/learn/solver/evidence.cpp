@@ -62,8 +62,7 @@ double scan_evidence(const LossPoint& point, QuadraticModel model, double observ
 EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& point,
                                    const QuadraticModel& model, double l2, double observations) {
   constexpr double kPerfectFit = 1e-6;
-  const double squares =
-      point.parameters.tail(point.parameters.size() - point.mean_curvatures.size()).squaredNorm();
+  const double squares = point.squared_norm;
   if (!std::isnormal(squares) || !(model.trace() > kNegligibleLoss)) return {l2};
   // The quadratic model of the logistic loss holds only nearby, so classes take one step of
   // MacKay's iteration, whose fixed point has observations·l2·‖w‖² = the number of effective

@@ -11,9 +11,9 @@ namespace {
 /// Returns 1/`weight`, or 0 for rows without any weight.
 double invert_weight(double weight) { return weight == 0.0 ? 0.0 : 1.0 / weight; }
 
-/// Returns the `count` totals from `first` on, times `factor`.
-Eigen::VectorXd scale_totals(const std::vector<double>& totals, std::size_t first,
-                             std::size_t count, double factor) {
+/// Returns an expression for the `count` totals from `first` on, times `factor`.
+auto scale_totals(const std::vector<double>& totals, std::size_t first, std::size_t count,
+                  double factor) {
   return factor * Eigen::VectorXd::Map(totals.data() + first, static_cast<Eigen::Index>(count));
 }
 
@@ -47,7 +47,9 @@ std::vector<double> MeanLoss::run_pass(PassKind kind) {
 }
 
 std::vector<double> MeanLoss::run_pass(PassKind kind, const Eigen::VectorXd& parameters) {
-  request_.parameters.assign(parameters.data(), parameters.data() + parameters.size());
+  request_.parameters.resize(size_.parameters());
+  auto requested = Eigen::VectorXd::Map(request_.parameters.data(), parameters.size());
+  ranges_.for_each([&](ParameterRange range) { range.of(requested) = range.of(parameters); });
   return run_pass(kind);
 }
 
@@ -55,10 +57,17 @@ LossPoint MeanLoss::evaluate(Eigen::VectorXd parameters) {
   const std::vector<double> totals = run_pass(PassKind::kGradient, parameters);
   const GradientLayout at{size_};
   const double factor = invert_weight(totals[at.weight]);
+  const auto measure = [&](ParameterRange range) -> Eigen::Vector2d {
+    if (!range.has_weights()) return {0.0, 0.0};
+    return {range.of(parameters).squaredNorm(), range.of(parameters).lpNorm<1>()};
+  };
+  const Eigen::Vector2d norms = ranges_.sum(measure, Eigen::Vector2d(0.0, 0.0));
   return {
       .parameters = std::move(parameters),
+      .squared_norm = norms[0],
+      .l1_norm = norms[1],
       .loss = factor * totals[at.loss],
-      .gradient = scale_totals(totals, 0, size_.parameters(), factor),
+      .gradient = ranges_.evaluate(scale_totals(totals, 0, size_.parameters(), factor)),
       .mean_squared_slope = factor * totals[at.squared_slope],
       .mean_curvatures = scale_totals(totals, at.curvatures, size_.outputs, factor),
       .validation_loss = invert_weight(totals[at.validation_weight]) * totals[at.validation_loss],
@@ -83,7 +92,8 @@ LossHessian MeanLoss::compute_hessian(const Eigen::VectorXd& parameters) {
     hessian.diagonal = hessian.head.diagonal();
     return hessian;
   }
-  hessian.diagonal = scale_totals(totals, 0, size_.parameters(), invert_weight(totals[at.weight]));
+  hessian.diagonal = ranges_.evaluate(
+      scale_totals(totals, 0, size_.parameters(), invert_weight(totals[at.weight])));
   // The sample may have missed a rare feature. Correcting the other entries would add noise that
   // hides the small difference between two similar columns.
   for (Eigen::Index i = 0; i < hessian.head.rows(); ++i) {

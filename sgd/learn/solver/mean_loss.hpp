@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "sgd/learn/solver/census.hpp"
+#include "sgd/learn/solver/parameter_ranges.hpp"
 #include "sgd/learn/solver/pass.hpp"
 
 namespace hogwild::sgd {
@@ -13,6 +14,8 @@ namespace hogwild::sgd {
 struct LossPoint {
   /// The intercepts, followed by the weights in the order of Weights::w.
   Eigen::VectorXd parameters{};
+  double squared_norm = 0.0;  ///< ‖w‖², without the intercepts.
+  double l1_norm = 0.0;       ///< ‖w‖₁, without the intercepts.
   double loss = 0.0;
   Eigen::VectorXd gradient{};
   double mean_squared_slope = 0.0;    ///< The mean of ℓ′² of the first output.
@@ -47,8 +50,9 @@ class MeanLoss {
  public:
   /// `request` selects the loss and the validation rows of each pass, and the caller may change it
   /// between passes. This object fills in the rest. All arguments must outlive it.
-  MeanLoss(const Problem& problem, const PassFunction& sum, PassRequest& request)
-      : size_(problem.size), sum_(sum), request_(request) {}
+  MeanLoss(const Problem& problem, const PassFunction& sum, PassRequest& request,
+           unsigned threads = 1)
+      : size_(problem.size), ranges_(size_, threads), sum_(sum), request_(request) {}
 
   /// Returns the loss and its gradient at `parameters`.
   [[nodiscard]] LossPoint evaluate(Eigen::VectorXd parameters);
@@ -68,12 +72,14 @@ class MeanLoss {
   [[nodiscard]] SolverProgress& progress() const { return request_.progress; }
 
   [[nodiscard]] const PassRequest& request() const { return request_; }
+  [[nodiscard]] const ParameterRanges& ranges() const { return ranges_; }
 
  private:
   [[nodiscard]] std::vector<double> run_pass(PassKind kind);
   [[nodiscard]] std::vector<double> run_pass(PassKind kind, const Eigen::VectorXd& parameters);
 
   const ProblemSize& size_;
+  ParameterRanges ranges_;
   const PassFunction& sum_;
   PassRequest& request_;
 };

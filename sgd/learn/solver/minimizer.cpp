@@ -17,7 +17,7 @@ Minimizer::Minimizer(const Problem& problem, MeanLoss& loss, double l2)
       outputs_(static_cast<Eigen::Index>(problem.size.outputs)),
       weights_(static_cast<Eigen::Index>(problem.size.parameters()) - outputs_),
       l2_(l2),
-      model_(problem.size, l2, loss.request().steps),
+      model_(problem.size, loss.ranges(), l2, loss.request().steps),
       resumed_(loss.progress().descent) {
   if (!problem.size.is_small() && model_.steps().empty())
     missing_steps_ = std::min(resumed_.objectives.size(), problem.size.recorded_steps());
@@ -90,9 +90,7 @@ bool Minimizer::is_smooth() const {
 }
 
 double Minimizer::objective(const LossPoint& point) const {
-  const auto w = point.parameters.tail(weights_);
-  const double smooth_part = point.loss + l2_ / 2.0 * w.squaredNorm();
-  return problem_.l1 > 0.0 ? smooth_part + problem_.l1 * w.lpNorm<1>() : smooth_part;
+  return point.loss + l2_ / 2.0 * point.squared_norm + problem_.l1 * point.l1_norm;
 }
 
 double Minimizer::scale() const {
@@ -103,7 +101,7 @@ double Minimizer::scale() const {
 
 // Returns the gradient of the objective without its L1 term.
 Eigen::VectorXd Minimizer::gradient() const {
-  Eigen::VectorXd result = point_.gradient + l2_ * point_.parameters;
+  Eigen::VectorXd result = loss_.ranges().evaluate(point_.gradient + l2_ * point_.parameters);
   result.head(outputs_) = point_.gradient.head(outputs_);
   return result;
 }
@@ -111,15 +109,16 @@ Eigen::VectorXd Minimizer::gradient() const {
 // Returns the change of the objective by `step` if its smooth part were linear. If the weights keep
 // their signs, the L1 term counts as linear too.
 double Minimizer::linear_change(const Eigen::VectorXd& step) const {
-  const auto w = point_.parameters.tail(weights_);
-  const double change = point_.gradient.dot(step) + l2_ * w.dot(step.tail(weights_));
-  if (problem_.l1 == 0.0) return change;
-  if (keeps_signs()) {
-    const auto moves = step.tail(weights_).array();
-    return change +
-           problem_.l1 * (w.array() == 0.0).select(moves.abs(), w.array().sign() * moves).sum();
-  }
-  return change + problem_.l1 * ((w + step.tail(weights_)).lpNorm<1>() - w.lpNorm<1>());
+  return loss_.ranges().sum([&](ParameterRange range) {
+    const auto w = range.of(point_.parameters).array();
+    const auto moves = range.of(step).array();
+    const double l2 = range.has_weights() ? l2_ : 0.0;
+    const double change = ((range.of(point_.gradient).array() + l2 * w) * moves).sum();
+    if (problem_.l1 == 0.0 || !range.has_weights()) return change;
+    if (keeps_signs())
+      return change + problem_.l1 * (w == 0.0).select(moves.abs(), w.sign() * moves).sum();
+    return change + problem_.l1 * ((w + moves).abs() - w.abs()).sum();
+  });
 }
 
 // The loss lies above its tangent plane, so the minimum of that plane plus the regularization is a
@@ -127,15 +126,18 @@ double Minimizer::linear_change(const Eigen::VectorXd& step) const {
 double Minimizer::gap() const {
   const double l1 = problem_.l1;
   if (!is_smooth() || (l2_ == 0.0 && l1 == 0.0)) return kUnknown;
-  const auto slopes = point_.gradient.tail(weights_);
-  const auto reach = 1.0 + point_.parameters.head(outputs_).array().abs();
-  double bound = point_.loss - slopes.dot(point_.parameters.tail(weights_)) -
-                 (point_.gradient.head(outputs_).array().abs() * reach).sum();
-  if (l2_ > 0.0) {
-    bound -= (slopes.array().abs() - l1).max(0.0).square().sum() / (2.0 * l2_);
-  } else {  // The loss is never negative, so it also lies above a fraction of the plane.
-    bound *= l1 / std::max(l1, slopes.lpNorm<Eigen::Infinity>());
-  }
+  const auto measure_drop = [&](ParameterRange range) {
+    const auto slopes = range.of(point_.gradient).array();
+    const auto values = range.of(point_.parameters).array();
+    if (!range.has_weights()) return (slopes.abs() * (1.0 + values.abs())).sum();
+    const double to_zero = (slopes * values).sum();
+    return l2_ > 0.0 ? to_zero + (slopes.abs() - l1).max(0.0).square().sum() / (2.0 * l2_)
+                     : to_zero;
+  };
+  double bound = point_.loss - loss_.ranges().sum(measure_drop);
+  // The loss is never negative, so it also lies above a fraction of the plane.
+  if (l2_ == 0.0)
+    bound *= l1 / std::max(l1, point_.gradient.tail(weights_).lpNorm<Eigen::Infinity>());
   return std::max(objective(point_) - bound, 0.0);
 }
 
@@ -178,7 +180,7 @@ Eigen::VectorXd Minimizer::find_step(const QuadraticModel& model) const {
 }
 
 Eigen::VectorXd Minimizer::apply_step(const Eigen::VectorXd& step) const {
-  Eigen::VectorXd moved = point_.parameters + step;
+  Eigen::VectorXd moved = loss_.ranges().evaluate(point_.parameters + step);
   if (!keeps_signs()) return moved;
   for (Eigen::Index j = outputs_; j < moved.size(); ++j) {
     if (moved[j] * point_.parameters[j] < 0.0) moved[j] = 0.0;

@@ -9,6 +9,7 @@
 #include "sgd/base/parallel.hpp"
 #include "sgd/learn/kernels/row_products.hpp"
 #include "sgd/learn/solver/census.hpp"
+#include "sgd/learn/solver/parameter_ranges.hpp"
 #include "sgd/learn/solver/pass_layout.hpp"
 #include "sgd/learn/solver/row_loss.hpp"
 
@@ -330,7 +331,11 @@ struct ParallelPass {
       if (i == 0) {
         total.swap(sums);
       } else if (ticket.wait()) {
-        add_scaled(total.data(), 1.0, sums.data(), sums.size());
+        const auto add_stripe = [&](std::size_t first, std::size_t last) {
+          add_scaled(&total[first], 1.0, &sums[first], last - first);
+        };
+        parallel_for_ranges(sums.size(), ParameterRanges::kRangeSize, resources.threads,
+                            add_stripe);
       }
       return Result<void>();
     };
@@ -358,7 +363,7 @@ struct ParallelPass {
     constexpr double kMinRangeCost = 3e5;
     constexpr double kMaxRanges = 32;
     constexpr double kDenseSpeedup = 16;
-    const double range_cost = std::max(kMinRangeCost, 20.0 * static_cast<double>(sweep.sum_count)) *
+    const double range_cost = std::max(kMinRangeCost, 10.0 * static_cast<double>(sweep.sum_count)) *
                               (problem.size.is_dense() ? kDenseSpeedup : 1.0);
     const double affordable = sweep.cost_per_row * static_cast<double>(count) / range_cost;
     // Most machines have few threads, so each further range must be worth more.

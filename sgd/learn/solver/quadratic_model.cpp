@@ -16,20 +16,21 @@ constexpr double kDamping = 1e-11;
 
 // Eigen does not vectorize expressions that mix precisions.
 
-double dot_mixed(const Eigen::VectorXf& a, const Eigen::VectorXd& b) {
+double dot_mixed(ParameterRange range, const Eigen::VectorXf& a, const Eigen::VectorXd& b) {
   constexpr Eigen::Index kLanes = 8;
   double sums[kLanes] = {};
-  Eigen::Index i = 0;
-  for (; i + kLanes <= a.size(); i += kLanes) {
+  Eigen::Index i = range.first;
+  for (; i + kLanes <= range.last; i += kLanes) {
 #pragma GCC unroll 8
     for (Eigen::Index k = 0; k < kLanes; ++k) sums[k] += double{a.data()[i + k]} * b.data()[i + k];
   }
-  for (; i < a.size(); ++i) sums[0] += double{a[i]} * b[i];
+  for (; i < range.last; ++i) sums[0] += double{a[i]} * b[i];
   return std::accumulate(sums, sums + kLanes, 0.0);
 }
 
-void add_mixed(double factor, const Eigen::VectorXf& source, Eigen::VectorXd& target) {
-  for (Eigen::Index i = 0; i < source.size(); ++i)
+void add_mixed(ParameterRange range, double factor, const Eigen::VectorXf& source,
+               Eigen::VectorXd& target) {
+  for (Eigen::Index i = range.first; i < range.last; ++i)
     target.data()[i] += factor * double{source.data()[i]};
 }
 
@@ -134,36 +135,42 @@ void QuadraticModel::add_step(const LossPoint& before, const LossPoint& after) {
   if (steps_.size() == max_steps_) steps_.erase(steps_.begin());
   const Eigen::Index size = after.parameters.size();
   RecordedStep step{Eigen::VectorXf(size), Eigen::VectorXf(size)};
-  for (Eigen::Index i = 0; i < size; ++i) {
-    const double length = after.parameters.data()[i] - before.parameters.data()[i];
-    const double change = after.gradient.data()[i] - before.gradient.data()[i];
-    step.parameters.data()[i] = static_cast<float>(length);
-    step.gradient.data()[i] = static_cast<float>(change);
-    step.curvature += length * change;
-    if (i >= intercepts_) step.squared_length += length * length;
-  }
+  const auto record = [&](ParameterRange range) {
+    double curvature = 0.0;
+    double squares = 0.0;
+    for (Eigen::Index i = range.first; i < range.last; ++i) {
+      const double length = after.parameters.data()[i] - before.parameters.data()[i];
+      const double change = after.gradient.data()[i] - before.gradient.data()[i];
+      step.parameters.data()[i] = static_cast<float>(length);
+      step.gradient.data()[i] = static_cast<float>(change);
+      curvature += length * change;
+      squares += length * length;
+    }
+    return Eigen::Vector2d(curvature, range.has_weights() ? squares : 0.0);
+  };
+  const Eigen::Vector2d sums = ranges_.sum(record, Eigen::Vector2d(0.0, 0.0));
+  step.curvature = sums[0];
+  step.squared_length = sums[1];
   if (step.curvature > 0.0) steps_.push_back(std::make_shared<RecordedStep>(std::move(step)));
 }
 
 // Adds `factor` times the change of the regularized gradient in `step` to `vector`.
 void QuadraticModel::add_gradient_change(const RecordedStep& step, double factor,
                                          Eigen::VectorXd& vector) const {
-  const float* const gradient = step.gradient.data();
-  const float* const parameters = step.parameters.data();
-  const double l2 = l2_;
-  for (Eigen::Index i = 0; i < intercepts_; ++i) vector[i] += factor * double{gradient[i]};
-  for (Eigen::Index i = intercepts_; i < vector.size(); ++i) {
-    vector.data()[i] += factor * (double{gradient[i]} + l2 * double{parameters[i]});
-  }
+  ranges_.for_each([&](ParameterRange range) {
+    add_mixed(range, factor, step.gradient, vector);
+    if (range.has_weights()) add_mixed(range, factor * l2_, step.parameters, vector);
+  });
 }
 
 // Returns the dot product of `vector` with the change of the regularized gradient in `step`.
 double QuadraticModel::dot_gradient_change(const RecordedStep& step,
                                            const Eigen::VectorXd& vector) const {
-  double along_weights = dot_mixed(step.parameters, vector);
-  for (Eigen::Index i = 0; i < intercepts_; ++i)
-    along_weights -= double{step.parameters[i]} * vector[i];
-  return dot_mixed(step.gradient, vector) + l2_ * along_weights;
+  return ranges_.sum([&](ParameterRange range) {
+    const double along_weights =
+        range.has_weights() ? dot_mixed(range, step.parameters, vector) : 0.0;
+    return dot_mixed(range, step.gradient, vector) + l2_ * along_weights;
+  });
 }
 
 Eigen::MatrixXd QuadraticModel::regularized_head() const {
@@ -175,16 +182,27 @@ Eigen::MatrixXd QuadraticModel::regularized_head() const {
 
 Eigen::VectorXd QuadraticModel::precondition(Eigen::VectorXd vector) const {
   if (kronecker_) return kronecker_->solve(vector, l2_);
-  const Eigen::Index columns = hessian_.centres.size() / intercepts_;
-  const auto centres = Eigen::MatrixXd::Map(hessian_.centres.data(), intercepts_, columns);
-  auto tail =
-      Eigen::MatrixXd::Map(vector.data() + vector.size() - centres.size(), intercepts_, columns);
-  auto intercepts = vector.head(intercepts_);
-  tail -= intercepts.asDiagonal() * centres;
-  const Eigen::VectorXd head = vector.head(hessian_.head.rows());
-  vector.array() /= hessian_.diagonal.array() + (l2_ + kDamping);
-  if (head.size() > 0) vector.head(head.size()) = Eigen::VectorXd(factors_.solve(head));
-  for (Eigen::Index j = 0; j < columns; ++j) intercepts -= centres.col(j).cwiseProduct(tail.col(j));
+  const Eigen::Index tail = vector.size() - hessian_.centres.size();
+  const double ridge = l2_ + kDamping;
+  // Solves for the centred columns of a range, and returns how far they move the mean scores.
+  const auto solve_tail = [&](ParameterRange range) {
+    Eigen::VectorXd shifts = Eigen::VectorXd::Zero(intercepts_);
+    double* const values = vector.data();
+    for (Eigen::Index i = std::max(range.first, tail), c = 0; i < range.last; ++i) {
+      const double centre = hessian_.centres.data()[i - tail];
+      values[i] = (values[i] - values[c] * centre) / (hessian_.diagonal.data()[i] + ridge);
+      shifts.data()[c] += centre * values[i];
+      if (++c == intercepts_) c = 0;
+    }
+    return shifts;
+  };
+  const auto shifts = ranges_.sum<Eigen::VectorXd>(solve_tail, Eigen::VectorXd::Zero(intercepts_));
+  if (hessian_.head.size() > 0) {
+    vector.head(tail) = Eigen::VectorXd(factors_.solve(Eigen::VectorXd(vector.head(tail))));
+  } else {
+    vector.head(tail).array() /= hessian_.diagonal.head(tail).array() + ridge;
+  }
+  vector.head(intercepts_) -= shifts;
   return vector;
 }
 
@@ -195,21 +213,26 @@ Eigen::VectorXd QuadraticModel::find_step(Eigen::VectorXd gradient) const {
   Eigen::VectorXd direction = std::move(gradient);
   std::vector<double> amounts;
   for (const auto& step : std::views::reverse(steps_)) {
-    amounts.push_back(dot_mixed(step->parameters, direction) / curvature(*step));
+    const auto dot = [&](ParameterRange range) {
+      return dot_mixed(range, step->parameters, direction);
+    };
+    amounts.push_back(ranges_.sum(dot) / curvature(*step));
     add_gradient_change(*step, -amounts.back(), direction);
   }
   double scale = 1.0;
   if (!steps_.empty()) {
     const RecordedStep& last = *steps_.back();
-    Eigen::VectorXd change = Eigen::VectorXd::Zero(direction.size());
+    Eigen::VectorXd change = ranges_.evaluate(Eigen::VectorXd::Zero(direction.size()));
     add_gradient_change(last, 1.0, change);
     scale = curvature(last) / dot_gradient_change(last, precondition(std::move(change)));
   }
   direction = precondition(std::move(direction));
-  direction *= -scale;
+  ranges_.for_each([&](ParameterRange range) { range.of(direction) *= -scale; });
   for (const auto& step : steps_) {
     const double amount = dot_gradient_change(*step, direction) / curvature(*step);
-    add_mixed(-amounts.back() - amount, step->parameters, direction);
+    ranges_.for_each([&](ParameterRange range) {
+      add_mixed(range, -amounts.back() - amount, step->parameters, direction);
+    });
     amounts.pop_back();
   }
   return direction;

@@ -25,8 +25,10 @@ struct RecordedStep {
 class QuadraticModel {
  public:
   /// Creates a model without a Hessian. The intercepts are not regularized.
-  QuadraticModel(const ProblemSize& size, double l2, RecordedSteps steps = {})
-      : intercepts_(static_cast<Eigen::Index>(size.outputs)),
+  QuadraticModel(const ProblemSize& size, const ParameterRanges& ranges, double l2,
+                 RecordedSteps steps = {})
+      : ranges_(ranges),
+        intercepts_(static_cast<Eigen::Index>(size.outputs)),
         max_steps_(size.recorded_steps()),
         l2_(l2),
         steps_(std::move(steps)) {}
@@ -72,6 +74,7 @@ class QuadraticModel {
   [[nodiscard]] double dot_gradient_change(const RecordedStep& step,
                                            const Eigen::VectorXd& vector) const;
 
+  ParameterRanges ranges_;
   Eigen::Index intercepts_;
   std::size_t max_steps_;
   double l2_;

@@ -93,11 +93,11 @@ double estimate_zero_loss(const Problem& problem) {
 /// One call of solve(). The request holds enough of its state for another call to resume from it.
 class Solver {
  public:
-  Solver(const Problem& problem, const PassFunction& sum, PassRequest request)
+  Solver(const Problem& problem, const PassFunction& sum, PassRequest request, unsigned threads)
       : problem_(problem),
         size_(problem.size),
         request_(std::move(request)),
-        loss_(problem, sum, request_),
+        loss_(problem, sum, request_, threads),
         minimizer_(problem, loss_, progress_.l2) {
     request_.directions.clear();
   }
@@ -376,11 +376,11 @@ class Solver {
 }  // namespace
 
 Solution solve(const Problem& problem, const Weights& start, const PassFunction& sum,
-               const PassRequest* resume, RecordedSteps steps) {
+               const PassRequest* resume, RecordedSteps steps, unsigned threads) {
   assert(problem.l1 == 0.0 || !problem.chooses_l2);
   PassRequest request = resume != nullptr ? *resume : make_first_request(problem, start);
   request.steps = std::move(steps);
-  return Solver(problem, sum, std::move(request)).run();
+  return Solver(problem, sum, std::move(request), threads).run();
 }
 
 }  // namespace hogwild::sgd

@@ -32,8 +32,10 @@ inline constexpr double kGapTolerance = 1e-6;
 /// on another node, and from the `steps` that led there, if they are known.
 /// The width of a Huber loss is set to 1.345 standard deviations of the residuals
 /// (Huber 1964), and returned in Weights::unit. Memory: see estimate_solver_bytes().
+/// The work between passes uses up to `threads` threads, which do not affect the result.
 /// REQUIRES: `resume` passes is_valid().
 [[nodiscard]] Solution solve(const Problem& problem, const Weights& start, const PassFunction& sum,
-                             const PassRequest* resume = nullptr, RecordedSteps steps = {});
+                             const PassRequest* resume = nullptr, RecordedSteps steps = {},
+                             unsigned threads = 1);
 
 }  // namespace hogwild::sgd

@@ -107,7 +107,7 @@ struct LocalProblem {
   Solution solve_from_zero(const PassRequest* resume = nullptr) {
     const Weights zero{.w = std::vector<double>(problem.size.features * problem.size.outputs),
                        .bias = std::vector<double>(problem.size.outputs)};
-    return solve(problem, zero, sum, resume);
+    return solve(problem, zero, sum, resume, {}, resources.threads);
   }
 
   TrainingRows rows;

@@ -185,9 +185,38 @@ BOOST_AUTO_TEST_CASE(there_is_no_gap_for_the_hinge_loss_or_without_regularizatio
   }
 }
 
+BOOST_AUTO_TEST_CASE(parameter_ranges_cover_each_parameter_once_and_keep_features_whole) {
+  for (const std::uint32_t outputs : {1U, 3U}) {
+    for (const std::uint64_t features : {1UL, ParameterRanges::kRangeSize + 1, 300'000UL}) {
+      const ProblemSize size{.features = features, .outputs = outputs};
+      Eigen::VectorXd visits = Eigen::VectorXd::Zero(static_cast<Eigen::Index>(size.parameters()));
+      const double counted = ParameterRanges(size, /*threads=*/3).sum([&](ParameterRange range) {
+        range.of(visits).array() += 1.0;
+        return range.has_weights() ? std::floor(range.of(visits).sum() / outputs) : 0.0;
+      });
+      BOOST_TEST(visits.isOnes());
+      BOOST_TEST(counted == static_cast<double>(features));
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_model_of_several_parameter_ranges_reaches_the_minimum) {
+  const TrainingRows rows = toy_rows(500, 300'000, 0.1);
+  const UpdateRule rule = make_rule(Loss::kLogistic, 1e-3);
+  LocalProblem local(rows, rule);
+  Minimizer minimizer(local.problem, local.loss, rule.lambda);
+  minimizer.move_to(local.loss.evaluate(Eigen::VectorXd::Zero(300'001)));
+  BOOST_TEST_REQUIRE(minimizer.minimize(0.0, /*max_passes=*/30));
+  const LossPoint& point = minimizer.point();
+  BOOST_TEST((point.gradient + rule.lambda * point.parameters).tail(300'000).norm() < 1e-4);
+  const Weights weights{.w = {point.parameters.begin() + 1, point.parameters.end()},
+                        .bias = {point.parameters[0]}};
+  BOOST_TEST(std::abs(minimizer.objective(point) - compute_objective(weights, rows, rule)) < 1e-6);
+}
+
 // A pass is divided among threads only if it is as long as these are.
 BOOST_AUTO_TEST_CASE(the_solution_has_the_same_bits_for_any_number_of_threads) {
-  for (const std::uint32_t features : {64U, 800U}) {
+  for (const std::uint32_t features : {64U, 800U, 300'000U}) {
     const TrainingRows rows = toy_rows(24'000, features, 0.1);
     const UpdateRule rule = make_rule(Loss::kLogistic, 1e-4);
     const Solution one = solve_from_zero(rows, rule, {.max_passes = 4, .threads = 1});
