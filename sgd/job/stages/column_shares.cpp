@@ -238,7 +238,8 @@ ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& wei
   constexpr std::uint64_t kCheapProducts = 20'000'000;  // a few milliseconds
   const auto cheap_rows = std::clamp<std::uint64_t>(
       kCheapProducts / (names_.size() * names_.size() * outputs), 500, 10'000);
-  sample_rows_ = std::max(cheap_rows, count_needed_rows(spec.constants, *recipe, weights));
+  stride_ = spec.constants.rows /
+            std::max(cheap_rows, count_needed_rows(spec.constants, *recipe, weights));
 }
 
 std::size_t ColumnContributions::moment_count() const {
@@ -246,12 +247,12 @@ std::size_t ColumnContributions::moment_count() const {
 }
 
 void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
-                                      std::uint64_t total_rows, std::span<double> moments) const {
+                                      std::span<double> moments) const {
   if (names_.empty()) return;
   const std::size_t columns = names_.size();
   const std::size_t outputs = weights_.output_count();
   const auto count = static_cast<double>(span.count());
-  const auto stride = static_cast<double>(total_rows / sample_rows_);
+  const auto stride = static_cast<double>(stride_);
   double span_weight = 0.0;
   for (std::uint64_t i = 0; i < span.count(); ++i) span_weight += rows.weight(span.first + i);
   const ContributionMoments total(moments, columns);

@@ -32,10 +32,9 @@ class ColumnContributions {
   /// Returns the number of sums in the moments, or 0 unless the run has two or more named columns.
   [[nodiscard]] std::size_t moment_count() const;
   /// Estimates the moments of the shuffled rows in `span` from a sample, and adds them to
-  /// `moments`. The caller will add `total_rows` rows in all, which determines the size of the
-  /// sample. REQUIRES: `rows` are loaded, and `moments` has moment_count() elements.
-  void add_moments(const TrainingRows& rows, RowSpan span, std::uint64_t total_rows,
-                   std::span<double> moments) const;
+  /// `moments`. All rows of the run together give one sample, however they are divided.
+  /// REQUIRES: `rows` are loaded, and `moments` has moment_count() elements.
+  void add_moments(const TrainingRows& rows, RowSpan span, std::span<double> moments) const;
   /// Returns the largest shares in descending order, or none if `moments` do not fit this model.
   [[nodiscard]] std::vector<ColumnShare> compute_shares(std::span<const double> moments) const;
 
@@ -43,7 +42,7 @@ class ColumnContributions {
   const Weights& weights_;
   std::vector<std::string> names_;     ///< The measured columns. The last stands for all others.
   std::vector<std::uint32_t> column_;  ///< For each feature index, an index of names_.
-  std::uint64_t sample_rows_ = 0;
+  std::uint64_t stride_ = 0;           ///< The number of rows for which one sampled row stands.
 };
 
 }  // namespace hogwild::sgd

@@ -59,13 +59,11 @@ TrainingSums sum_training_metrics(const ReduceRequest& request, const RunSpec& s
   zero_rule.target.unit = weights.unit;  // The exact finish changes the Huber width.
   const ColumnContributions columns(spec, weights);
   TrainingSums sums{.column_moments = std::vector<double>(columns.moment_count())};
-  std::uint64_t total_rows = 0;
-  for (const RowSpan span : spans) total_rows += span.count();
   const auto add_part = [&](const TrainingRows& segment, RowSpan span) {
     if (is_abandoned && is_abandoned()) return;
     const MetricSums part = sum_metrics(
         weights, segment, span, {rule.loss, threads, rule.class_weight, spec.decision_rule()});
-    columns.add_moments(segment, span, total_rows, sums.column_moments);
+    columns.add_moments(segment, span, sums.column_moments);
     sums.metrics += part;
     sums.zero_loss += part.weight * zero_model_loss(segment, span, zero_rule);
   };
