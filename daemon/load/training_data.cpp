@@ -413,7 +413,8 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
     if (auto done = adopt_recipe(spec.recipe); !done) return done;
   }
   data_.train = data_.test = std::nullopt;
-  data_.encoding = std::make_shared<const sgd::Encoding>(sgd::make_encoding(constants));
+  data_.encoding =
+      std::make_shared<const sgd::Encoding>(sgd::make_encoding(constants, learn_.threads));
   trained_ = {.array_columns = constants.array_columns,
               .feature_count = data_.encoding->index.id_count()};
   if (segments_ || description_.summary) {

@@ -112,7 +112,7 @@ void code(Codec& codec, DataSummary& summary);
     const SharedRecipe& recipe = {}, LabelKind kind = LabelKind::kGuess);
 
 /// Returns the conversion of input rows to the rows of a run with these `constants`.
-[[nodiscard]] Encoding make_encoding(const RunConstants& constants);
+[[nodiscard]] Encoding make_encoding(const RunConstants& constants, unsigned threads = 1);
 
 /// Returns a nonzero hash of the training rows of a run and of their encoding. Rows that were
 /// encoded for one run serve any other with the same hash.

@@ -75,8 +75,9 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
   if (spec.settings.bias) model.intercept = unstandardize_intercepts(weights, constants);
 
   const std::size_t outputs = model.output_count();
-  const FeatureIndex computed =
-      order == nullptr ? FeatureIndex::from_features(constants.feature_ids) : FeatureIndex{};
+  const FeatureIndex computed = order == nullptr
+                                    ? FeatureIndex::from_features(constants.feature_ids, threads)
+                                    : FeatureIndex{};
   const FeatureIndex& features = order == nullptr ? computed : *order;
   model.feature_count = features.id_count();
   model.array_columns = constants.array_columns;

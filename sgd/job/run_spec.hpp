@@ -19,6 +19,7 @@
 // A feature id is a feature's 0-based number in the input data. A feature index is its position in
 // the run's own order, in which frequent features come first.
 
+#include <bit>
 #include <cmath>
 #include <cstdint>
 #include <expected>
@@ -90,7 +91,9 @@ struct RunConstants {
   /// Returns the factor by which the input values of feature `index` are multiplied for training.
   /// Multiplying a trained weight by this factor gives the weight for the unscaled input.
   [[nodiscard]] double total_scale(std::size_t index) const {
-    const double scale = std::ldexp(1.0, scale_exponent);
+    // This is 2^scale_exponent. A call of std::ldexp() would dominate the loops over all features.
+    const auto scale =
+        std::bit_cast<double>((static_cast<std::uint64_t>(scale_exponent) + 1023) << 52U);
     return is_standardized() ? scale * static_cast<double>(feature_scale[index]) : scale;
   }
   /// Returns the value that is subtracted from feature `index` before scaling, or 0 if the feature

@@ -274,7 +274,7 @@ std::expected<RunConstants, std::string> merge_summaries(
   return constants;
 }
 
-Encoding make_encoding(const RunConstants& constants) {
+Encoding make_encoding(const RunConstants& constants, unsigned threads) {
   const Encoding::Scale common{.factor = std::ldexp(1.0F, constants.scale_exponent)};
   std::vector<Encoding::Scale> scales;
   for (std::size_t j = 0; j < constants.feature_scale.size(); ++j) {
@@ -285,8 +285,8 @@ Encoding make_encoding(const RunConstants& constants) {
     scales.push_back(scale);
   }
   scales.push_back(common);
-  return {FeatureIndex::from_features(constants.feature_ids), constants.labels, std::move(scales),
-          constants.mean_weight, constants.mean_squared_weight};
+  return {FeatureIndex::from_features(constants.feature_ids, threads), constants.labels,
+          std::move(scales), constants.mean_weight, constants.mean_squared_weight};
 }
 
 std::uint64_t hash_encoding(const RunConstants& constants) {

@@ -1,6 +1,7 @@
 #include "sgd/data/training/column_summary.hpp"
 
 #include <algorithm>
+#include <boost/sort/spreadsort/integer_sort.hpp>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cmath>
 #include <functional>
@@ -41,30 +42,46 @@ EntryStats to_entry_stats(const Moments& moments, double total_weight) {
   }
 }
 
-/// Calls visit(index, value, weight) for the entries of `rows` whose index is below `limit`.
+/// Calls visit(index, value, weight) for the entries of `rows` whose index is below `limit`. The
+/// calls are in order, and never concurrent. Only the slower lookups use all `threads`.
 template <class Visit>
 void for_each_entry(std::span<const SampledRow> rows, const FeatureIndex& index, std::size_t limit,
-                    const Visit& visit) {
-  std::vector<std::pair<std::uint32_t, float>> entries;
-  for (std::size_t i = 0; i < rows.size(); ++i) {
-    if (i + 1 < rows.size()) prefetch_sampled_row(rows[i + 1]);
-    const auto [batch, row] = rows[i];
-    entries.resize(std::max(entries.size(), batch->rows.values(row).size()));
-    auto* end = entries.data();
-    batch->rows.for_each_nonzero(row, [&](std::uint32_t id, float value) {
-      *end = {index.to_index(id), value};
-      end += end->first < limit ? 1 : 0;  // A branch would be unpredictable.
-    });
-    const double weight = batch->row_weight(row);
-    for (const auto& [j, value] : std::span(entries.data(), end)) visit(j, double{value}, weight);
-  }
+                    unsigned threads, const Visit& visit) {
+  constexpr std::size_t kEntriesPerTask = 1U << 16U;
+  struct Entry {
+    std::uint32_t index;
+    float value;
+    float weight;
+  };
+  std::vector<std::size_t> starts{0};
+  for (const auto [batch, row] : rows)
+    starts.push_back(starts.back() + batch->rows.values(row).size());
+  const auto visit_rows = [&](std::size_t first, std::size_t last, OrderedTicket& ticket) {
+    Array<Entry> entries(starts[last] - starts[first]);
+    Entry* end = entries.data();
+    for (std::size_t i = first; i < last; ++i) {
+      if (i + 1 < last) prefetch_sampled_row(rows[i + 1]);
+      const auto [batch, row] = rows[i];
+      const float weight = batch->row_weight(row);
+      batch->rows.for_each_nonzero(row, [&](std::uint32_t id, float value) {
+        *end = {index.to_index(id), value, weight};
+        end += end->index < limit ? 1 : 0;  // A branch would be unpredictable.
+      });
+    }
+    if (!ticket.wait()) return Result<void>();
+    for (const auto [j, value, weight] : std::span(entries.data(), end))
+      visit(j, double{value}, double{weight});
+    return Result<void>();
+  };
+  const std::size_t step = 1 + kEntriesPerTask * rows.size() / (starts.back() + 1);
+  parallel_for_ranges_ordered(rows.size(), step, threads, visit_rows).value();
 }
 
 /// Returns a small rank for each slot of `sums`, of whose features `width` occur. Frequent features
 /// come first. The others follow in the order in which the shuffled rows first have them. Absent
 /// features come last, because their key exceeds all others.
 std::vector<std::uint32_t> rank_features(const RowSelection& rows, const FeatureTotals& sums,
-                                         std::size_t width) {
+                                         std::size_t width, unsigned threads) {
   constexpr std::uint64_t kCountedRows = 8192;
   std::vector<std::uint32_t> ranks(sums.totals.size());
   if (is_dense_enough(rows.nonzero_count(), rows.row_count(), width)) {
@@ -72,7 +89,7 @@ std::vector<std::uint32_t> rank_features(const RowSelection& rows, const Feature
     return ranks;
   }
   const std::vector<SampledRow> sample = sample_rows(rows, kCountedRows);
-  for_each_entry(sample, sums.slots, ranks.size(),
+  for_each_entry(sample, sums.slots, ranks.size(), threads,
                  [&](std::uint32_t slot, double, double) { ++ranks[slot]; });
   const std::uint64_t rare_ranks = std::min(rows.row_count(), width);
   for (std::size_t i = 0; i < ranks.size(); ++i) {
@@ -91,7 +108,7 @@ std::vector<FeatureSize> order_features(const RowSelection& rows, const FeatureT
   std::vector<FeatureSize> features(
       static_cast<std::size_t>(std::ranges::count_if(sums.totals, &FeatureTotal::occurs)));
   if (features.empty()) return {};
-  std::vector<std::uint32_t> ranks = rank_features(rows, sums, features.size());
+  std::vector<std::uint32_t> ranks = rank_features(rows, sums, features.size(), threads);
   std::vector<std::uint32_t> next(std::ranges::max(ranks) + 2);
   for (const std::uint32_t rank : ranks) ++next[rank + 1];
   std::partial_sum(next.begin(), next.end(), next.begin());
@@ -145,8 +162,10 @@ void add_extreme(std::uint32_t index, float sampled, ColumnSummary& summary) {
 /// Measures the distributions of the leading features on a sample of the rows.
 class SampleSurvey {
  public:
-  SampleSurvey(const RowSelection& rows, std::uint64_t count, std::span<const FeatureSize> features)
-      : sample_(sample_rows(rows, count)),
+  SampleSurvey(const RowSelection& rows, std::uint64_t count, std::span<const FeatureSize> features,
+               unsigned threads)
+      : threads_(threads),
+        sample_(sample_rows(rows, count)),
         pilot_(sample_rows(rows, kPilotRows)),
         extremes_(std::min<std::size_t>(features.size(), kMaxMeasuredFeatures)) {
     std::vector<std::uint32_t> ids;
@@ -167,7 +186,7 @@ class SampleSurvey {
  private:
   void measure_entries(ColumnSummary& summary) {
     std::vector<Moments> moments(extremes_.size());
-    for_each_entry(sample_, index_, moments.size(),
+    for_each_entry(sample_, index_, moments.size(), threads_,
                    [&](std::uint32_t j, double value, double weight) {
                      moments[j].add(value, weight);
                      keep_extreme(extremes_[j], static_cast<float>(value));
@@ -189,12 +208,13 @@ class SampleSurvey {
     }
     if (slots.empty()) return;
     std::vector<ValueSketch> pilots(summary.sketches.size());
-    for_each_entry(pilot_, index_, slots.size(), [&](std::uint32_t j, double value, double weight) {
-      if (slots[j] != kNone) pilots[slots[j]].push_back({value, weight});
-    });
+    for_each_entry(pilot_, index_, slots.size(), threads_,
+                   [&](std::uint32_t j, double value, double weight) {
+                     if (slots[j] != kNone) pilots[slots[j]].push_back({value, weight});
+                   });
     std::vector<SketchBuilder> builders;
     for (ValueSketch& pilot : pilots) builders.emplace_back(std::move(pilot), kColumnResolution);
-    for_each_entry(sample_, index_, slots.size(),
+    for_each_entry(sample_, index_, slots.size(), threads_,
                    [&](std::uint32_t j, double value, double weight) {
                      if (slots[j] != kNone) builders[slots[j]].add(value, weight);
                    });
@@ -206,6 +226,7 @@ class SampleSurvey {
     }
   }
 
+  unsigned threads_;
   std::vector<SampledRow> sample_;
   std::vector<SampledRow> pilot_;
   FeatureIndex index_;
@@ -213,38 +234,65 @@ class SampleSurvey {
   double weight_ = 0.0;
 };
 
+/// One feature of one of several summaries.
+struct FeatureOfPart {
+  FeatureSize size;
+  std::uint32_t part;
+  std::uint32_t index;  ///< The position in the part's features.
+
+  [[nodiscard]] std::uint64_t key() const { return std::uint64_t{size.id} << 32U | part; }
+  bool operator<(const FeatureOfPart& other) const { return key() < other.key(); }
+};
+
+/// Returns the features of all `parts` by id, then by part. With millions of features, sorting is
+/// much faster than the cache misses of a hash map.
+std::vector<FeatureOfPart> sort_by_id(std::span<const ColumnSummary* const> parts) {
+  std::size_t count = 0;
+  for (const ColumnSummary* part : parts) count += part->features.size();
+  std::vector<FeatureOfPart> sorted;
+  sorted.reserve(count);
+  for (std::uint32_t part = 0; part < parts.size(); ++part) {
+    for (std::uint32_t j = 0; const FeatureSize& size : parts[part]->features)
+      sorted.push_back({size, part, j++});
+  }
+  boost::sort::spreadsort::integer_sort(
+      sorted.begin(), sorted.end(),
+      [](const FeatureOfPart& each, unsigned bits) { return each.key() >> bits; });
+  return sorted;
+}
+
 /// Sets the features and entries of `all`, whose other fields must be set.
 void combine_features(std::span<const ColumnSummary* const> parts, ColumnSummary& all) {
-  struct Sums {
+  const std::vector<FeatureOfPart> sorted = sort_by_id(parts);
+  std::vector<std::pair<FeatureSize, EntryStats>> measured;
+  std::vector<FeatureSize> rare;
+  rare.reserve(sorted.size());
+  for (auto next = sorted.begin(); next != sorted.end();) {
+    FeatureSize size{next->size.id};
     double squares = 0.0;
-    Moments entries{};
-    float extreme = 0.0F;
-  };
-  boost::unordered_flat_map<std::uint32_t, Sums> by_id;
-  for (const ColumnSummary* part : parts) {
-    by_id.reserve(part->features.size());
-    for (std::uint32_t j = 0; j < part->features.size(); ++j) {
-      const auto [id, root, extreme] = part->features[j];
-      Sums& sums = by_id[id];
-      sums.squares += double{root} * double{root} * static_cast<double>(part->rows);
-      keep_extreme(sums.extreme, extreme);
-      if (const auto [share, mean, deviation] = part->entry_stats(j); share > 0.0F)
-        sums.entries.add_group(mean, deviation, double{share} * part->total_weight());
+    Moments entries;
+    for (; next != sorted.end() && next->size.id == size.id; ++next) {
+      const ColumnSummary& part = *parts[next->part];
+      const double root = next->size.root_mean_square;
+      squares += root * root * static_cast<double>(part.rows);
+      keep_extreme(size.extreme, next->size.extreme);
+      if (const auto [share, mean, deviation] = part.entry_stats(next->index); share > 0.0F)
+        entries.add_group(mean, deviation, double{share} * part.total_weight());
+    }
+    size.root_mean_square = static_cast<float>(std::sqrt(squares / static_cast<double>(all.rows)));
+    if (const EntryStats stats = to_entry_stats(entries, all.total_weight()); stats.share > 0.0F) {
+      measured.emplace_back(size, stats);
+    } else {
+      rare.push_back(size);
     }
   }
-  std::vector<std::pair<FeatureSize, EntryStats>> merged;
-  merged.reserve(by_id.size());
-  for (const auto& [id, sums] : by_id) {
-    const auto root = static_cast<float>(std::sqrt(sums.squares / static_cast<double>(all.rows)));
-    merged.emplace_back(FeatureSize{id, root, sums.extreme},
-                        to_entry_stats(sums.entries, all.total_weight()));
-  }
-  std::ranges::sort(merged, {},
+  std::ranges::sort(measured, {},
                     [](const auto& each) { return std::pair(-each.second.share, each.first.id); });
-  for (const auto& [size, stats] : merged) {
+  for (const auto& [size, stats] : measured) {
     all.features.push_back(size);
-    if (stats.share > 0.0F) all.entries.push_back(stats);
+    all.entries.push_back(stats);
   }
+  all.features.insert(all.features.end(), rare.begin(), rare.end());
 }
 
 /// Gives `all` a sketch of each feature that is frequent in one of the `parts`, unless its entries
@@ -335,7 +383,7 @@ ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads, doub
                                    : std::max<std::uint64_t>(1, summary.nonzeros / summary.rows);
   const auto wanted = static_cast<std::uint64_t>(share * kSampleValues) / length;
   summary.sampled_rows = std::min(summary.rows, std::max(kMinSampleRows, wanted));
-  SampleSurvey(rows, summary.sampled_rows, summary.features).add_to(summary);
+  SampleSurvey(rows, summary.sampled_rows, summary.features, threads).add_to(summary);
   return summary;
 }
 

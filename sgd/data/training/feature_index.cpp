@@ -5,6 +5,8 @@
 #include <boost/sort/spreadsort/integer_sort.hpp>
 #include <numeric>
 
+#include "sgd/base/parallel.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
@@ -13,14 +15,24 @@ constexpr std::size_t kSmallTable = std::size_t{1} << 22U;
 
 }  // namespace
 
-FeatureIndex FeatureIndex::from_features(std::span<const std::uint32_t> features) {
+FeatureIndex FeatureIndex::from_features(std::span<const std::uint32_t> features,
+                                         unsigned threads) {
   FeatureIndex result;
   result.features_.assign(features.begin(), features.end());
   const std::size_t table_size = features.empty() ? 0 : std::size_t{std::ranges::max(features)} + 1;
   if (table_size <= std::max(kSmallTable, 32 * features.size())) {
-    result.indices_.assign(table_size, kNoIndex);
-    for (std::uint32_t index = 0; index < result.size(); ++index)
-      result.indices_[features[index]] = index;
+    constexpr std::size_t kSlotsPerTask = 1U << 19U;  // one huge page
+    auto& table = result.indices_;
+    table.resize(table_size);
+    parallel_for_ranges(table_size, kSlotsPerTask, threads,
+                        [&](std::size_t first, std::size_t last) {
+                          std::fill_n(&table[first], last - first, kNoIndex);
+                        });
+    parallel_for_ranges(features.size(), kSlotsPerTask, threads,
+                        [&](std::size_t first, std::size_t last) {
+                          for (std::size_t i = first; i < last; ++i)
+                            table[features[i]] = static_cast<std::uint32_t>(i);
+                        });
     return result;
   }
   std::vector<std::uint64_t> keys;  // feature in the high half, index in the low half

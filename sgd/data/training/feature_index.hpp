@@ -29,7 +29,7 @@ class FeatureIndex {
   using Features = std::span<const std::uint32_t>;
 
   /// Returns the mapping in which features[i] has index i. REQUIRES: they are distinct.
-  [[nodiscard]] static FeatureIndex from_features(Features features);
+  [[nodiscard]] static FeatureIndex from_features(Features features, unsigned threads = 1);
 
   /// Returns the number of features that have an index.
   [[nodiscard]] std::uint32_t size() const { return static_cast<std::uint32_t>(features_.size()); }

@@ -98,7 +98,7 @@ FeatureTotals sum_features(const RowSelection& rows, unsigned threads) {
   const std::uint64_t affordable_slots = rows.nonzero_count() / kEntriesPerSlot;
   const bool is_compact = id_count > affordable_slots;
   FeatureIndex slots =
-      is_compact ? FeatureIndex::from_features(list_features(rows, id_count))
+      is_compact ? FeatureIndex::from_features(list_features(rows, id_count), threads)
                  : FeatureIndex::from_features(make_consecutive_features(id_count).span());
   const std::uint32_t slot_count = slots.size();
   const std::size_t tables = std::bit_floor(std::clamp<std::uint64_t>(

@@ -13,7 +13,12 @@ namespace hogwild::sgd {
 // 12 bits, doubling a value takes a row around the circle up to eight times.
 ValidationRows::ValidationRows(double share, std::size_t feature_count)
     : share_(share),
-      frequency_bits_(std::max(12, 22 - static_cast<int>(std::bit_width(feature_count)))) {}
+      frequency_bits_(std::max(12, 22 - static_cast<int>(std::bit_width(feature_count)))) {
+  scales_.reserve(feature_count);
+  offsets_.reserve(feature_count);
+  frequencies_.reserve(feature_count);
+  zero_hashes_.reserve(feature_count);
+}
 
 inline std::uint32_t ValidationRows::hash_value(std::size_t index, float value) const {
   constexpr float kRoundingError = 4e-6F;
