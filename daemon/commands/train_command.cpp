@@ -222,8 +222,10 @@ DataResult<TrainingOutcome> train(const TrainJob& job) {
                        job.initial_sums ? &*job.initial_sums : nullptr);
   EvaluationTable table(sgd::is_regression(job.spec.settings.loss));
   auto trained = run_epochs(job, trainer, table);
-  if (trained) conclude(job, trainer, *trained);
-  if (trained && trained->evaluation.solution) {
+  if (!trained) return trained;
+  conclude(job, trainer, *trained);
+  trained->rule = trainer.rule();
+  if (trained->evaluation.solution) {
     trained->history.push_back(sgd::make_history_point(trained->evaluation, trainer.elapsed_s(),
                                                        trained->progress.updates));
     print_evaluation(job, *trained, table);
@@ -305,7 +307,7 @@ ModelWriter::Failures write_outputs(ModelWriter& writer) {
 /// Writes the output files, prints the result, and returns the exit code.
 int save(TrainJob& job, const TrainResult& result) {
   const sgd::Outcome& outcome = result.outcome;
-  ModelWriter writer(result.model);
+  ModelWriter writer(result.bytes);
   const std::string model = job.model ? choose_path(job.model, outcome).string() : "";
   if (!model.empty()) writer.add_model(model, std::move(job.model));
   if (job.weights) {

@@ -59,11 +59,13 @@ struct TrainingOutcome {
   sgd::EvaluationReport evaluation{};        ///< The latest evaluation; in the end the final one.
   std::vector<sgd::HistoryPoint> history{};  ///< All evaluations, oldest first.
   std::optional<sgd::StopReason> stop_reason{};  ///< Empty while training goes on.
+  sgd::UpdateRule rule{};  ///< Set at the end. Deriving it again would visit every feature.
 };
 
 /// The exported model of `hogwild train`, with its feature names, the outcome and the report.
 struct TrainResult {
   sgd::LinearModel model;
+  sgd::SerializedModel bytes;
   sgd::FeatureInfo feature_info;
   sgd::Outcome outcome;
   NodeReport report;

@@ -136,8 +136,8 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   const sgd::StopReason reason = trained.stop_reason.value_or(sgd::StopReason::kEpochs);
   const bool is_interrupted = reason == sgd::StopReason::kInterrupted;
   TrainResult result;
-  auto& [model, feature_info, outcome, report] = result;
-  model = sgd::to_linear_model({trained.sums, evaluation.solution}, job.spec, job.spec.rule(),
+  auto& [model, bytes, feature_info, outcome, report] = result;
+  model = sgd::to_linear_model({trained.sums, evaluation.solution}, job.spec, trained.rule,
                                &job.data.encoding->index, job.learn.threads);
   if (job.initial && !model.recipe) model.class_names = job.initial->model.class_names;
   feature_info = sgd::make_feature_info(model, job.spec);
@@ -153,7 +153,8 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   report.train = describe_command(job, trained, *report.data);
   report.result.outcome = outcome.name();
   report.result.outcome_reason = outcome.reason();
-  report.result.digest = sgd::compute_model_digest(model);
+  bytes = sgd::serialize_model(model);
+  report.result.digest = sgd::compute_model_digest(bytes);
   report.result.nonzero_weights = model.nonzero_weights();
   report.result.reading_seconds = job.reading_s;
   return result;

@@ -168,7 +168,7 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, const ExplicitOptions
     if (!inputs.recipe) inputs.recipe = model->recipe;
   }
   if (learn.settings.labels.empty()) learn.settings.labels = model->ascending_labels();
-  std::string& id = learn.settings.init = sgd::compute_model_digest(*model);
+  std::string& id = learn.settings.init = sgd::compute_model_digest(sgd::serialize_model(*model));
   if (learn.forget)
     model->rows = std::min(*learn.forget, model->rows > 0 ? model->rows : *learn.forget);
   if (model->rows > 0 || learn.forget) id += fmt::format(":{}", model->rows);

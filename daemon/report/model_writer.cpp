@@ -13,21 +13,19 @@
 
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/output_file.hpp"
-#include "daemon/report/run_files.hpp"
 
 namespace hogwild::daemon {
 namespace {
 
-/// The time between attempts on a full disk. Each attempt formats the files again.
+/// The time between attempts on a full disk.
 constexpr std::chrono::seconds kFullDiskRetryInterval{2};
 /// The interval at which a waiting writer checks whether it should give up.
 constexpr std::chrono::milliseconds kStopPollInterval{50};
 
-/// Writes `model` to a private file called `name`, in the first temporary directory that takes it.
+/// Writes `bytes` to a private file called `name`, in the first temporary directory that takes it.
 /// Returns its path, or the first error.
-std::expected<std::filesystem::path, std::string> write_rescue_copy(const sgd::LinearModel& model,
-                                                                    const std::string& name) {
-  const auto bytes = sgd::serialize_model(model);
+std::expected<std::filesystem::path, std::string> write_rescue_copy(
+    const sgd::SerializedModel& bytes, const std::string& name) {
   if (!bytes) return std::unexpected(bytes.error());
   std::string first_error;
   // TMPDIR is often on the disk that is full.
@@ -57,9 +55,11 @@ void ModelWriter::attempt(File& file) const {
   errno = 0;
   const auto output = file.opened ? std::move(file.opened) : OutputFile::open(file.path);
   const bool is_stream = output && !(*output)->descriptor();  // It cannot start over.
-  const sgd::WriteResult written = !output     ? std::unexpected(output.error())
-                                   : file.text ? (*output)->commit(*file.text)
-                                               : write_model(**output, model_);
+  const sgd::WriteResult written =
+      !output     ? std::unexpected(output.error())
+      : file.text ? (*output)->commit(*file.text)
+      : model_    ? (*output)->commit(*model_)
+                  : std::unexpected(file.path.string() + ": " + model_.error());
   file.can_retry = !is_stream && (errno == ENOSPC || errno == EDQUOT);
   file.error = written ? "" : written.error();
 }

@@ -27,7 +27,7 @@ class ModelWriter {
   };
 
   /// Creates a writer without files. `model` must outlive it.
-  explicit ModelWriter(const sgd::LinearModel& model) : model_(model) {}
+  explicit ModelWriter(const sgd::SerializedModel& model) : model_(model) {}
 
   /// Adds a model file. `opened` is that file if it is already
   /// open, because a pipe can be opened only once.
@@ -55,7 +55,7 @@ class ModelWriter {
   void attempt(File& file) const;
   void write_remaining_files();
 
-  const sgd::LinearModel& model_;
+  const sgd::SerializedModel& model_;
   std::vector<File> files_;  ///< The files that have not been written yet.
 };
 

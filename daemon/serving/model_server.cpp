@@ -63,7 +63,7 @@ sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path) {
   const sgd::LinearModel& model = served->model();
   http::ModelSummary summary = describe_interface(model);
   summary.file = path.filename().string();
-  summary.digest = sgd::compute_model_digest(model);
+  summary.digest = sgd::compute_model_digest(sgd::serialize_model(model));
   summary.loaded_at = wall_now();
   if (model.rows > 0) summary.rows = model.rows;
   summary.features = model.feature.size();

@@ -62,10 +62,11 @@ void warn_of_kept_file(const std::filesystem::path& path, const sgd::Outcome& ou
 /// Writes the model, its weights and the statistics to the files that `options` name. While the
 /// disk is full, waits until there is room or `is_leaving` is set.
 ModelWriter::Failures write_result_files(const NodeOptions& options, const sgd::LinearModel& model,
+                                         const sgd::SerializedModel& bytes,
                                          const sgd::FeatureInfo& feature_info,
                                          std::span<const http::HistoryRow> history, Logging& log,
                                          const std::atomic<bool>& is_leaving) {
-  ModelWriter writer(model);
+  ModelWriter writer(bytes);
   writer.add_model(options.out / "model.bin");
   if (!options.model.empty()) writer.add_model(options.model);
   if (!options.weights.empty())
@@ -192,10 +193,12 @@ void RunResults::write_model(sgd::ModelState state) {
        result = context_.run().final_record()->result, earlier = earlier_files_,
        has_files = out_.has_value(), &log = context_.log,
        &is_leaving = context_.is_leaving]() mutable {
-        const sgd::LinearModel model = sgd::to_linear_model(std::move(state), *spec, *rule);
+        const sgd::LinearModel model = sgd::to_linear_model(
+            std::move(state), *spec, *rule, /*order=*/nullptr, options.learn.threads);
         const sgd::FeatureInfo feature_info = sgd::make_feature_info(model, *spec);
         DataNames names = explain_model(model, feature_info, result.column_shares, result.metrics);
         names.leak_warning = sgd::describe_leak(*spec, model, result);
+        const sgd::SerializedModel bytes = sgd::serialize_model(model);
         ResultPaths paths;
         ModelWriter::Failures failures;
         if (has_files) {
@@ -206,17 +209,16 @@ void RunResults::write_model(sgd::ModelState state) {
             if (!outcome.is_incomplete() && (!is_newer || read_file(path) == format())) return;
             warn_of_kept_file(std::exchange(path, {}), outcome, options.out, log);
           };
-          skip_if_protected(options.model,
-                            [&] { return sgd::serialize_model(model).value_or(""); });
+          skip_if_protected(options.model, [&] { return bytes.value_or(""); });
           skip_if_protected(options.weights,
                             [&] { return sgd::to_weights_csv(model, feature_info); });
-          failures = write_result_files(options, model, feature_info,
+          failures = write_result_files(options, model, bytes, feature_info,
                                         make_history_rows(*spec, history), log, is_leaving);
           paths = {options.model.empty() ? options.out / "model.bin" : options.model,
                    options.out / "report.html"};
           if (failures.lacks_model) paths.model = failures.rescue_copy.value_or("");
         }
-        return std::tuple(failures, sgd::compute_model_digest(model), model.nonzero_weights(),
+        return std::tuple(failures, sgd::compute_model_digest(bytes), model.nonzero_weights(),
                           names, paths);
       },
       [this](auto exported) {
