@@ -1,13 +1,21 @@
-"""Fits the cost model of docs/experiments.md to the runs on 1 to 8 nodes, and predicts other runs."""
+"""Fits the cost model of docs/experiments.md to the runs on 1 to 32 nodes, and predicts other runs."""
 
-import statistics
+import math
 from typing import NamedTuple
 
 import numpy as np
 from scipy.optimize import nnls
 
-from .plan import MACHINES, NODE_COUNTS, Run
-from .store import Store
+from .plan import MANY_MACHINES, NODE_COUNTS, Run
+from .store import Series
+
+FAN_OUT = 4  # of the tree in docs/protocol.md
+
+
+def count_serial_exchanges(machines: int) -> int:
+    """Return the exchanges on the longest path of a sum, if each node serves its children one after another."""
+    children = min(FAN_OUT, machines - 1)
+    return children + count_serial_exchanges(math.ceil((machines - 1) / children)) if children else 0
 
 
 class Job(NamedTuple):
@@ -28,19 +36,12 @@ class Job(NamedTuple):
 
     @property
     def summed_weights(self) -> int:
-        """The number of weights that the coordinator exchanges with all members in all passes."""
+        """The number of weights that are exchanged on all edges of the tree in all passes."""
         return self.passes * self.weights * (self.machines - 1)
 
     @property
-    def paired_weights(self) -> int:
-        """The number of weights times the number of pairs of a sender and a receiver."""
-        return self.weights * self.machines * (self.machines - 1)
-
-    def list_terms(self) -> np.ndarray:
-        """Return the divided term and the serial term (columns) of reading, SGD and the exact passes (rows)."""
-        divided = np.array([self.rows, self.updates, self.passes * self.rows]) / (self.machines * self.cores)
-        serial = np.array([1, self.machines - 1, self.passes * self.machines]) / min(self.cores, 1)
-        return np.column_stack([divided, serial])
+    def node_updates(self) -> float:
+        return self.updates / self.machines
 
 
 def count_sent_bytes(result: dict) -> float:
@@ -53,38 +54,53 @@ class CostModel:
     Attributes
     ----------
     cpu_seconds : ndarray of shape (3, 2)
-        The factors of `Job.list_terms`.
-    sum_bytes, delta_bytes : float
-        The factors of `Job.summed_weights` and `Job.paired_weights`.
+        The factors of `list_terms`.
+    delta_bytes, delta_exponent : float
+        A node with u updates sends each other node delta_bytes * u ** delta_exponent bytes. The exponent is at most
+        1, because the rows of a delta share features.
+    sum_bytes : float
+        The factor of `Job.summed_weights`.
     """
 
-    def __init__(self, store: Store, data: str) -> None:
-        results = [store[Run(data, machines=count)] for count in NODE_COUNTS]
-        terms = np.array([Job.from_result(result).list_terms() for result in results])
+    def __init__(self, series: Series, data: str) -> None:
+        few, many = series[Run(data)], series[Run(data, machines=MANY_MACHINES)]
+        updates = [Job.from_result(result).node_updates for result in (few, many)]
+        sizes = [result["delta_bytes"] / (result["run"].machines - 1) for result in (few, many)]
+        self.delta_exponent = np.clip(math.log(sizes[0] / sizes[1], updates[0] / updates[1]), 0, 1)
+        self.delta_bytes = sizes[0] / updates[0] ** self.delta_exponent
+        job = Job.from_result(few)
+        self.sum_bytes = (count_sent_bytes(few) - job.machines * few["delta_bytes"]) / job.summed_weights
+
+        results = [series[Run(data, machines=count)] for count in NODE_COUNTS]
+        terms = np.array([self.list_terms(Job.from_result(result)) for result in results])
         ends = np.array([[each["sgd_start_seconds"], each["sgd_end_seconds"], each["seconds"]] for each in results])
         durations, totals = np.diff(ends, prepend=0), ends[:, -1:]
         # Dividing by the totals minimizes relative errors, so that the slowest run does not dominate.
         fits = [nnls(terms[:, phase] / totals, (durations / totals)[:, phase]) for phase in range(3)]
         self.cpu_seconds = np.array([factors for factors, _ in fits])
 
-        # All links carry equally many deltas. The coordinator's link has the sums of N - 1 members, and the others of one.
-        largest = store[Run(data)]
-        job = Job.from_result(largest)
-        surplus = max(largest["link_bytes"]) - statistics.median(largest["link_bytes"])
-        self.sum_bytes = surplus / (job.passes * job.weights * (MACHINES - 2))
-        self.delta_bytes = max(0, count_sent_bytes(largest) - self.sum_bytes * job.summed_weights) / job.paired_weights
+    def predict_delta_bytes(self, job: Job) -> float:
+        """Return the bytes of the deltas that one node receives."""
+        return (job.machines - 1) * self.delta_bytes * job.node_updates**self.delta_exponent
+
+    def list_terms(self, job: Job) -> np.ndarray:
+        """Return the divided term and the serial term (columns) of reading, SGD and the exact passes (rows)."""
+        divided = np.array([job.rows, job.updates, job.passes * job.rows])
+        serial = np.array([1, self.predict_delta_bytes(job), job.passes * (1 + count_serial_exchanges(job.machines))])
+        return np.column_stack([divided / (job.machines * job.cores), serial / min(job.cores, 1)])
 
     def predict_bytes(self, job: Job) -> float:
-        return self.sum_bytes * job.summed_weights + self.delta_bytes * job.paired_weights
+        return self.sum_bytes * job.summed_weights + job.machines * self.predict_delta_bytes(job)
 
     def predict_seconds(self, job: Job) -> dict[str, float]:
         """Return the parts of a job's time by their names."""
-        (reading, start), (sgd, deltas), (passes, sums) = self.cpu_seconds * job.list_terms()
+        (reading, start), (sgd, deltas), (passes, sums) = self.cpu_seconds * self.list_terms(job)
         seconds_per_byte = 8e-6 / job.megabits if job.megabits else 0
+        path_bytes = self.sum_bytes * job.passes * job.weights * count_serial_exchanges(job.machines)
         return {
             "reading": start + reading,
             "SGD": sgd,
-            "deltas": deltas + seconds_per_byte * self.delta_bytes * job.paired_weights / job.machines,
+            "deltas": deltas + seconds_per_byte * self.predict_delta_bytes(job),
             "passes": passes,
-            "the coordinator's sums": sums + seconds_per_byte * self.sum_bytes * job.summed_weights,
+            "sums": sums + seconds_per_byte * path_bytes,
         }

@@ -1,5 +1,6 @@
-"""Provides the files of the three jobs: whole, in one part per machine, and in the formats of the peers."""
+"""Provides the files of the jobs: whole, in one part per machine, and in the formats of the peers."""
 
+import functools
 import itertools
 from collections.abc import Iterable
 from pathlib import Path
@@ -9,14 +10,20 @@ import numpy as np
 import polars as pl
 
 from bench.data.arrays import load_arrays, prepare_arrays
-from bench.data.tables import CATEGORIES, COUNTS, click_files
+from bench.data.paths import hash_contents, path_files
+from bench.data.tables import CATEGORIES, COUNTS, click_files, draw_labels, review_files
 from bench.harness import cached_file, synthetic_text
 from bench.peers.vowpal_wabbit import convert_svmlight
 
-from .plan import MACHINES
+from .plan import MACHINES, Run
 
 ARTICLE_ROWS = 400_000
 CLICK_ROWS = 1_000_000
+REVIEW_ROWS = 200_000
+WIDE_ROWS = 300_000
+WIDE_COLUMNS = 40
+WIDE_CATEGORIES = 400_000  # per column
+WORD = r"\w\w+"  # hogwild's rule, for the peers
 
 
 class Data(NamedTuple):
@@ -25,6 +32,7 @@ class Data(NamedTuple):
     train: Path
     test: Path
     rows: int
+    checksum: str | None = None  # of a source that changes over time
 
 
 def find_labels(array: Path) -> Path:
@@ -36,8 +44,31 @@ def format_source(path: Path) -> str:
     return f"{path},{find_labels(path)}" if path.suffix == ".npy" else str(path)
 
 
+def generate_wide(part: str, rows: int, seed: int) -> Path:
+    """Return a cached svmlight file of Zipf categories, which has about ten times as many features as rows."""
+
+    def write(path: Path) -> None:
+        random = np.random.default_rng(seed)
+        ranks = (WIDE_CATEGORIES ** random.random((rows, WIDE_COLUMNS))).astype(int)
+        ids = WIDE_CATEGORIES * np.arange(WIDE_COLUMNS) + ranks
+        labels = draw_labels(random, np.sin(7 * ids).sum(axis=1) / 2)
+        np.savetxt(path, np.column_stack([labels, ids]), "%d" + WIDE_COLUMNS * " %d:1")
+
+    return cached_file(f"categories-{rows}.{part}.svm", write)
+
+
+@functools.cache
 def prepare_data(hogwild: Path, name: str, scale: float) -> Data:
     """Return the cached files of a job. `scale` multiplies the number of rows."""
+    if name == "paths":
+        train, test = path_files(stride=max(1, round(1 / scale)))
+        return Data(train, test, pl.scan_csv(train).select(pl.len()).collect().item(), hash_contents())
+    if name == "wide":
+        rows = round(WIDE_ROWS * scale)
+        return Data(generate_wide("train", rows, seed=1), generate_wide("test", rows // 10, seed=2), rows)
+    if name == "reviews":
+        rows = round(REVIEW_ROWS * scale)
+        return Data(*review_files(rows), rows)
     if name == "articles":
         rows = round(ARTICLE_ROWS * scale)
         return Data(synthetic_text(hogwild, "train", rows), synthetic_text(hogwild, "test", min(rows, 20_000)), rows)
@@ -59,13 +90,6 @@ def divide(data: Data) -> list[Path]:
     names = [f"{data.train.stem}.{index}{data.train.suffix}" for index in range(MACHINES)]
     shares = np.array_split(np.arange(data.rows), MACHINES)
 
-    def write_arrays(directory: Path) -> None:
-        directory.mkdir()
-        X, y = np.load(data.train), np.load(find_labels(data.train))
-        for name, share in zip(names, shares):
-            np.save(directory / name, X[share])
-            np.save(find_labels(directory / name), y[share])
-
     def write_lines(directory: Path) -> None:
         directory.mkdir()
         with data.train.open("rb") as lines:
@@ -75,7 +99,7 @@ def divide(data: Data) -> list[Path]:
                     part.write(header)
                     part.writelines(itertools.islice(lines, len(share)))
 
-    directory = cached_file(f"{data.train.name}.parts", write_arrays if data.train.suffix == ".npy" else write_lines)
+    directory = cached_file(f"{data.train.name}.parts", write_lines)
     return [directory / name for name in names]
 
 
@@ -87,30 +111,34 @@ def write_clicks_for_vw(source: Path, target: Path) -> None:
     pl.scan_csv(source, schema=types).select(line).sink_csv(target, include_header=False, quote_style="never")
 
 
-def write_images_for_vw(source: Path, target: Path) -> None:
-    pixels = np.rint(255 * np.load(source)).astype(np.uint8)
-    values = np.array([f"{level / 255:.3f}" for level in range(256)], object)
-    features = np.array([f"{column}:" for column in range(pixels.shape[1])], object)[:, None] + values
-    with target.open("w") as file:
-        for label, row in zip(np.load(find_labels(source)), pixels):
-            columns = np.flatnonzero(row)
-            file.write(f"{label + 1} | {' '.join(features[columns, row[columns]])}\n")
+def write_texts_for_vw(source: Path, target: Path) -> None:
+    """Write the words of a table that has a label and a text. Rows get a length near 1, so that hogwild's λ fits."""
+    rows = pl.scan_csv(source).select("label", words=pl.nth(1).str.to_lowercase().str.extract_all(WORD))
+    scale = (pl.col("words").list.len().clip(1) ** -0.5).round(3)
+    lines = rows.select(pl.format("{} |w:{} {}", 2 * pl.col("label") - 1, scale, pl.col("words").list.join(" ")))
+    lines.sink_csv(target, include_header=False, quote_style="never")
 
 
-def convert_for_vw(source: Path) -> Path:
-    """Return a cached file in Vowpal Wabbit's text format."""
-    write = {".svm": convert_svmlight, ".csv": write_clicks_for_vw, ".npy": write_images_for_vw}[source.suffix]
-    return cached_file(f"{source.name}.vw", lambda path: write(source, path))
+def convert_for_vw(run: Run, data: Data) -> tuple[list[Path], Path]:
+    """Return the training file of each machine and the test file, cached in Vowpal Wabbit's text format."""
+    write = {"articles": convert_svmlight, "clicks": write_clicks_for_vw}.get(run.data, write_texts_for_vw)
+
+    def convert(source: Path) -> Path:
+        return cached_file(f"{source.name}.vw", lambda path: write(source, path))
+
+    return list(map(convert, divide(data) if run.machines > 1 else [data.train])), convert(data.test)
 
 
-def convert_for_spark(source: Path) -> Path:
-    """Return a file that Spark reads: a cached Parquet file for an array, or else `source`."""
-
-    def write(path: Path) -> None:
-        rows = pl.DataFrame({"label": np.load(find_labels(source)), "pixels": np.load(source)})
-        rows.write_parquet(path, compression="snappy", row_group_size=1250)
-
-    return cached_file(f"{source.name}.parquet", write) if source.suffix == ".npy" else source
+def prepare_inputs(run: Run, hogwild: Path, scale: float) -> None:
+    """Put all files that `run` reads into the cache."""
+    if run.route == "fit":
+        prepare_arrays(run.data, scale)
+        return
+    data = prepare_data(hogwild, run.data, scale)
+    if run.route == "vw":
+        convert_for_vw(run, data)
+    elif run.route == "mllib":
+        divide(data)
 
 
 def load_into_page_cache(paths: Iterable[Path]) -> None:

@@ -1,7 +1,7 @@
 """Draws the results. FIGURES has the plots by the names of their files."""
 
-import contextlib
-from collections.abc import Iterable, Sequence
+import textwrap
+from collections.abc import Sequence
 from pathlib import Path
 
 import matplotlib
@@ -9,8 +9,8 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import LogLocator
 
-from .plan import CURVE_NODES, DATA_NAMES, FAULTS, MACHINES, MODES, NODE_COUNTS, PEERS, Run, curve, train
-from .store import NotMeasuredError, Store
+from .plan import FAULTS, FORMAT_DATA, MACHINES, MAIN_DATA, MODES, NODE_COUNTS, PEERS, Run, curve, train
+from .store import Series, Store
 from .tables import describe_data
 
 # The background is transparent, so each colour has to show on both white and black.
@@ -28,38 +28,31 @@ STYLE = {
 }
 
 
-def describe_host(result: dict) -> str:
-    return "a host with {host_cores} cores ({processor})".format_map(result["setup"])
-
-
-def describe_machines(result: dict) -> str:
-    return f"A machine is one worker thread with a quota of {result['setup']['cores']:g} cores, on {describe_host(result)}."
-
-
-def make_panels(titles: Iterable[str], caption: str, **options) -> tuple[Figure, Sequence[Axes]]:
+def make_panels(titles: Sequence[str], **options) -> tuple[Figure, Sequence[Axes]]:
     figure = Figure(figsize=(9, 3.3), layout="constrained")
-    figure.supxlabel(caption, fontsize=9)
-    panels = figure.subplots(1, 3, **options)
+    (panels,) = figure.subplots(1, len(titles), squeeze=False, **options)
     for panel, title in zip(panels, titles):
         panel.set_title(title)
     return figure, panels
 
 
-def list_data_titles(store: Store) -> list[str]:
-    return [describe_data(store[train(data)]) for data in DATA_NAMES]
+def list_data_titles(series: Series, **settings) -> list[str]:
+    return [describe_data(series[train(data, **settings)]) for data in FORMAT_DATA]
 
 
-def draw_machines(store: Store) -> Figure:
-    caption = describe_machines(store[Run("articles")]) + "\nA hollow mark is a peer that had not reached the loss yet."
-    figure, panels = make_panels(list_data_titles(store), caption, sharey=True)
-    for panel, data in zip(panels, DATA_NAMES):
-        times = [store.seconds(Run(data, machines=count)) for count in NODE_COUNTS]
-        panel.loglog(NODE_COUNTS, times, "o-", color=BLUE, label="hogwild --split")
-        ceiling = [store.seconds(train(data)), store.seconds(Run(data, "ceiling"))]
-        panel.plot([1, MACHINES], ceiling, "s:", color=GREY, label="train, and the ceiling")
+def draw_machines(series: Series) -> Figure:
+    baselines = series.map_measured(lambda data: (series[train(data)], series[Run(data)]), MAIN_DATA)
+    figure, panels = make_panels([describe_data(one) for one, _ in baselines], sharey=True)
+    for panel, (one, _) in zip(panels, baselines):
+        data = one["run"].data
+        counts = [count for count in NODE_COUNTS if Run(data, machines=count) in series]
+        times = [series.seconds(Run(data, machines=count)) for count in counts]
+        panel.loglog(counts, times, "o-", color=BLUE, label="hogwild --split")
+        ideal = [one["seconds"], one["seconds"] / MACHINES]
+        panel.plot([1, MACHINES], ideal, "s:", markevery=[0], color=GREY, label="train, and a perfect speed-up")
         for (route, name), marker, colour in zip(PEERS.items(), "^D", [ORANGE, GREEN]):
-            with contextlib.suppress(NotMeasuredError):
-                peer = store[Run(data, route)]
+            if Run(data, route) in series:
+                peer = series[Run(data, route)]
                 fill = "full" if peer["reached"] else "none"
                 panel.plot(MACHINES, peer["seconds"], marker, color=colour, fillstyle=fill, markersize=7, label=name)
         panel.set_xticks(NODE_COUNTS, map(str, NODE_COUNTS))
@@ -71,12 +64,12 @@ def draw_machines(store: Store) -> Figure:
     return figure
 
 
-def draw_threads(store: Store) -> Figure:
-    host = describe_host(store[train("articles", solver="sgd", threads=1)])
-    figure, panels = make_panels(list_data_titles(store), f"train --solver sgd without a quota, on {host}.")
-    counts = sorted({result["run"].threads for result in store.results} - {None})
-    for panel, data in zip(panels, DATA_NAMES):
-        results = [store[train(data, solver="sgd", threads=count)] for count in counts]
+def draw_threads(series: Series) -> Figure:
+    cores = series.setup["host_cores"]
+    counts = [2**power for power in range(cores.bit_length())]
+    figure, panels = make_panels(list_data_titles(series, solver="sgd", threads=1))
+    for panel, data in zip(panels, FORMAT_DATA):
+        results = [series[train(data, solver="sgd", threads=count)] for count in counts]
         names = [f"{count}\n{result['test_loss']:.4f}" for count, result in zip(counts, results)]
         training = [result["training_seconds"] for result in results]
         rest = [result["seconds"] - result["training_seconds"] for result in results]
@@ -89,13 +82,12 @@ def draw_threads(store: Store) -> Figure:
     return figure
 
 
-def draw_solvers(store: Store) -> Figure:
-    caption = describe_machines(store[Run("articles")]) + "\nBeside each bar: the test loss (and the exact passes)."
-    figure, panels = make_panels(list_data_titles(store), caption, sharey=True)
+def draw_solvers(series: Series) -> Figure:
+    figure, panels = make_panels(list_data_titles(series), sharey=True)
     solvers = [("sgd", "Hogwild! alone", ORANGE), ("exact", "exact passes alone", GREEN), ("both", "both", BLUE)]
-    for panel, data in zip(panels, DATA_NAMES):
+    for panel, data in zip(panels, FORMAT_DATA):
         for index, (solver, name, colour) in enumerate(solvers):
-            results = [store[train(data, solver=solver)], store[Run(data, solver=solver)]]
+            results = [series[train(data, solver=solver)], series[Run(data, solver=solver)]]
             bars = panel.barh([index, index + 4], [each["seconds"] for each in results], color=colour, label=name)
             label = "{test_loss:.4f}" if solver == "sgd" else "{test_loss:.4f} ({passes})"
             panel.bar_label(bars, [label.format_map(result) for result in results], padding=3, fontsize=9)
@@ -106,21 +98,17 @@ def draw_solvers(store: Store) -> Figure:
     return figure
 
 
-def draw_curves(store: Store) -> Figure:
-    first = store[curve("async", None)]
-    caption = (
-        f"{CURVE_NODES} machines, --solver sgd, {first['rows']:,} images of Fashion-MNIST.\n{describe_machines(first)}"
-    )
+def draw_curves(series: Series) -> Figure:
     titles = ["no fault", "one node at a quarter of the speed", "coordinator killed at the dotted line"]
-    figure, panels = make_panels(titles, caption, sharex=True, sharey=True)
+    figure, panels = make_panels(titles, sharex=True, sharey=True)
     for panel, fault in zip(panels, FAULTS):
         for mode, line, colour in zip(MODES, [".-", ".--"], [BLUE, ORANGE]):
-            result = store[curve(mode, fault)]
+            result = series[curve(mode, fault)]
             panel.plot(*zip(*result["curve"]), line, color=colour, label=mode)
             if result["kill_seconds"]:
-                panel.axvline(result["kill_seconds"], color=colour, linestyle=":")
+                panel.axvline(result["kill_seconds"] - result["sgd_start_seconds"], color=colour, linestyle=":")
         panel.set_xlabel("seconds of training")
-    final_losses = [store[curve(mode, fault)]["test_loss"] for mode in MODES for fault in FAULTS]
+    final_losses = [series[curve(mode, fault)]["test_loss"] for mode in MODES for fault in FAULTS]
     panels[0].set_ylim(0.98 * min(final_losses), 1.2 * max(final_losses))  # the first losses would flatten the rest
     panels[0].set_ylabel("test loss")
     return figure
@@ -131,6 +119,8 @@ FIGURES = {"machines": draw_machines, "threads": draw_threads, "solvers": draw_s
 
 def save_figure(name: str, store: Store, path: Path) -> None:
     with matplotlib.rc_context(STYLE):
-        figure = FIGURES[name](store)
-        figure.legend(*figure.axes[0].get_legend_handles_labels(), loc="outside upper center", ncols=4)
+        figure, conditions = store.apply_to_latest(FIGURES[name])
+        figure.supxlabel(textwrap.fill(conditions, 130), fontsize=9)
+        legend = {label: handle for panel in figure.axes for handle, label in zip(*panel.get_legend_handles_labels())}
+        figure.legend(legend.values(), legend.keys(), loc="outside upper center", ncols=4)
         figure.savefig(path, transparent=True, metadata={"Date": None, "Creator": None})

@@ -1,4 +1,4 @@
-"""Measures the time that Spark MLlib needs to reach a test loss, with one executor per machine.
+"""Measures the time that Spark MLlib needs to reach a test loss, with one executor per machine or real core.
 
 The start of Spark and a warm-up do not count, and the driver has no quota. MLlib does not expose intermediate models,
 so it trains from the files again and again, with twice as many iterations each time.
@@ -13,9 +13,10 @@ from pathlib import Path
 
 import psutil
 from py4j.protocol import Py4JJavaError
+from pyspark.ml import PipelineModel
 from pyspark.ml.classification import LogisticRegression, LogisticRegressionModel
 from pyspark.ml.evaluation import MulticlassClassificationEvaluator
-from pyspark.ml.functions import array_to_vector
+from pyspark.ml.feature import HashingTF, Normalizer, RegexTokenizer
 from pyspark.sql import DataFrame, SparkSession
 
 from bench.data.tables import CATEGORIES, COUNTS
@@ -23,32 +24,34 @@ from bench.harness import RunError, scratch_directory
 from bench.harness.limits import limit_running_process
 from bench.peers.spark import make_click_features, start_spark
 
-from .data import Data, convert_for_spark, divide, load_into_page_cache, prepare_data
-from .plan import LOSS_TOLERANCE, MACHINES
+from .data import WORD, Data, divide, load_into_page_cache, prepare_data
+from .plan import LOSS_TOLERANCE, MACHINES, Run
+from .store import Series
 
-MAX_RATIO = 4  # to hogwild's time; the goal is 3
+MAX_RATIO = 4  # to hogwild's time
 ITERATIONS = 10, 20, 40, 80, 160
-EXECUTOR_MIB = 1536
-ARTICLE_FEATURES = 47_236  # Spark would otherwise read the files once more, to count them
+TOTAL_MIB = 12_288
+MIN_EXECUTOR_MIB = 512
 
 
-def read_rows(spark: SparkSession, paths: list[Path]) -> DataFrame:
-    """Return the columns `label` and `features` of files."""
-    names = list(map(str, paths))
-    if paths[0].suffix == ".svm":
-        rows = spark.read.load(names, "libsvm", numFeatures=ARTICLE_FEATURES)
-        return rows.withColumn("label", (rows.label > 0).cast("double"))
-    if paths[0].suffix == ".csv":
-        columns = [f"{name} int" for name in ["label", *COUNTS]] + [f"{name} string" for name in CATEGORIES]
-        rows = spark.read.csv(names, ", ".join(columns), header=True)
-        return make_click_features().transform(rows).select("label", "features")
-    return spark.read.parquet(*names).select("label", array_to_vector("pixels").alias("features"))
+def read_rows(spark: SparkSession, name: str, files: list[Path]) -> DataFrame:
+    """Return the columns `label` and `features` of files with the clicks or the paths."""
+    if name == "clicks":
+        columns = [f"{column} int" for column in COUNTS] + [f"{column} string" for column in CATEGORIES]
+        features = make_click_features()
+    else:
+        columns = ["path string"]
+        words = RegexTokenizer(inputCol="path", outputCol="words", pattern=WORD, gaps=False)
+        counts = HashingTF(inputCol="words", outputCol="counts")
+        features = PipelineModel([words, counts, Normalizer(inputCol="counts", outputCol="features")])
+    rows = spark.read.csv(list(map(str, files)), ", ".join(["label int", *columns]), header=True, escape='"')
+    return features.transform(rows).select("label", "features")
 
 
-def fit(spark: SparkSession, paths: list[Path], penalty: float, iterations: int) -> LogisticRegressionModel:
-    """Train on files. Like hogwild, it standardizes pixels, but not words or categories."""
-    learner = LogisticRegression(regParam=penalty, standardization=paths[0].suffix == ".parquet", maxIter=iterations)
-    rows = read_rows(spark, paths).cache()  # fit() reads the rows twice
+def fit(rows: DataFrame, penalty: float, iterations: int) -> LogisticRegressionModel:
+    """Read the rows and train. Like hogwild, it does not standardize words or categories."""
+    learner = LogisticRegression(regParam=penalty, standardization=False, maxIter=iterations)
+    rows.cache()  # fit() reads the rows twice
     try:
         return learner.fit(rows)
     finally:
@@ -92,34 +95,34 @@ def cancel_after(spark: SparkSession, seconds: float) -> Iterator[None]:
         canceller.join()
 
 
-def train_to_loss(spark: SparkSession, data: Data, reference: dict, cores: float) -> dict:
-    """Return the result of the first model that reaches the loss of `reference`, or else that of the last model."""
-    parts, test = [convert_for_spark(part) for part in divide(data)], [convert_for_spark(data.test)]
-    target, max_seconds = reference["test_loss"] * (1 + LOSS_TOLERANCE), MAX_RATIO * reference["seconds"]
-    fit(spark, test, reference["lambda"], iterations=1)  # the warm-up
+def train_to_loss(spark: SparkSession, data: Data, baseline: dict, cores: float) -> dict:
+    """Return the result of the first model that reaches the loss of `baseline`, or else that of the last model."""
+    run, parts = baseline["run"], divide(data)
+    test = read_rows(spark, run.data, [data.test])
+    target, max_seconds = baseline["test_loss"] * (1 + LOSS_TOLERANCE), MAX_RATIO * baseline["seconds"]
+    fit(test, baseline["lambda"], iterations=1)  # the warm-up
     load_into_page_cache(parts)
     result = {"reached": False, "passes": None, "test_loss": None}
     for iterations in ITERATIONS:
         try:
-            with limit_executors(cores), cancel_after(spark, max_seconds):
+            with contextlib.nullcontext() if run.threads else limit_executors(cores), cancel_after(spark, max_seconds):
                 begin = time.monotonic()
-                model = fit(spark, parts, reference["lambda"], iterations)
+                model = fit(read_rows(spark, run.data, parts), baseline["lambda"], iterations)
                 seconds = time.monotonic() - begin
         except TimeoutError:
             return result | {"seconds": max_seconds}
-        loss = MulticlassClassificationEvaluator(metricName="logLoss").evaluate(model.transform(read_rows(spark, test)))
+        loss = MulticlassClassificationEvaluator(metricName="logLoss").evaluate(model.transform(test))
         result = {"seconds": seconds, "reached": loss <= target, "passes": iterations, "test_loss": loss}
         if result["reached"]:
             break
     return result
 
 
-def measure(references: list[dict], options: Namespace) -> Iterator[dict]:
-    """Yield a result for each of hogwild's results."""
-    with scratch_directory(), start_spark(MACHINES, EXECUTOR_MIB) as spark:
+def measure(run: Run, series: Series, options: Namespace) -> dict:
+    """Return the result of `run`, whose baseline must be in `series`."""
+    data, baseline = prepare_data(options.hogwild, run.data, options.scale), series[run.baseline]
+    executors = run.threads or run.machines
+    with scratch_directory(), start_spark(executors, max(MIN_EXECUTOR_MIB, TOTAL_MIB // executors)) as spark:
         spark.sparkContext.setLogLevel("OFF")  # cancelled jobs log long traces
         spark.conf.set("spark.sql.files.openCostInBytes", 500_000)  # so that all executors share the warm-up
-        for reference in references:
-            run = reference["run"]._replace(route="mllib")
-            data = prepare_data(options.hogwild, run.data, options.scale)
-            yield {"run": run, "version": spark.version, **train_to_loss(spark, data, reference, options.cores)}
+        return {"run": run, "version": spark.version, **train_to_loss(spark, data, baseline, options.cores)}

@@ -45,6 +45,10 @@ class ProcessGroup(contextlib.ExitStack):
     def read_log(self, index: int) -> str:
         return self.logs[index].read_text(errors="replace")
 
+    def find_pid(self, index: int) -> int | None:
+        """Return the id of a process, or None if it has ended."""
+        return self._running[index].pid if index in self._running else None
+
     def kill(self, index: int) -> None:
         """Kill a process. That does not count as a failure."""
         self._running.pop(index).kill()

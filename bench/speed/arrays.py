@@ -130,10 +130,17 @@ def is_outclassed(program: str, results: dict[str, Measurement]) -> bool:
     return any(3 * peer.seconds < own.seconds and peer.accuracy >= own.accuracy - ACCURACY_MARGIN for peer in peers)
 
 
-def run_job(name: str, path: Path, runs: int, only: list[str] | None) -> None:
-    """Measure all programs on one job, and print a table row for each."""
-    X, y = load_arrays(path, "train")
-    turns = {program: [] for program in list_programs(X, y) if not only or program in only}
+def limit_library_threads() -> None:
+    """Give the numerical libraries of new processes THREADS threads."""
+    os.environ["OMP_NUM_THREADS"] = os.environ["OPENBLAS_NUM_THREADS"] = str(THREADS)
+    # NumPy and SciPy each bring an OpenBLAS. On two cores, their idle threads would spin and slow lbfgs down.
+    os.environ["OPENBLAS_THREAD_TIMEOUT"] = "4"
+
+
+def measure_programs(programs: list[str], path: Path, runs: int) -> dict[str, Measurement]:
+    """Return the median result of each program."""
+    limit_library_threads()
+    turns = {program: [] for program in programs}
     results = {}
     for turn in range(runs):
         for program, measurements in turns.items():
@@ -142,11 +149,24 @@ def run_job(name: str, path: Path, runs: int, only: list[str] | None) -> None:
             with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
                 measurements.append(process.submit(measure_fit, program, path).result())
             results[program] = median_by_field(measurements)
-    peers = [result for program, result in results.items() if program != "hogwild"]
-    needed = max((peer.accuracy for peer in peers), default=0) - ACCURACY_MARGIN
-    fastest = min((peer.seconds for peer in peers if peer.accuracy >= needed), default=None)
+    return results
+
+
+def find_best_peer(results: dict[str, Measurement]) -> str | None:
+    """Return the fastest peer that is about as accurate as any, or None if no peer ran."""
+    peers = {program: result for program, result in results.items() if program != "hogwild"}
+    needed = max((peer.accuracy for peer in peers.values()), default=0) - ACCURACY_MARGIN
+    accurate = [program for program, peer in peers.items() if peer.accuracy >= needed]
+    return min(accurate, key=lambda program: peers[program].seconds, default=None)
+
+
+def run_job(name: str, path: Path, runs: int, only: list[str] | None) -> None:
+    """Measure all programs on one job, and print a table row for each."""
+    X, y = load_arrays(path, "train")
+    results = measure_programs([program for program in list_programs(X, y) if not only or program in only], path, runs)
+    best = find_best_peer(results)
     for program, (seconds, accuracy, memory) in results.items():
-        ratio = f"**{seconds / fastest:.2f}**" if program == "hogwild" and fastest else ""
+        ratio = f"**{seconds / results[best].seconds:.2f}**" if program == "hogwild" and best else ""
         multiple = f"{memory:.2f}" if memory else ""
         job = f"{name}, {X.shape[0]:,} × {X.shape[1]:,}"
         print_row(job, program, f"{seconds:.3f}", f"{accuracy:.2f}", multiple, ratio)
@@ -158,9 +178,6 @@ def main() -> None:
     parser.add_argument("--scale", type=float, default=1.0, help="multiplies the number of training rows")
     parser.add_argument("--only", type=lambda names: names.split(","), help="the programs to run")
     options = parser.parse_args()
-    os.environ["OMP_NUM_THREADS"] = os.environ["OPENBLAS_NUM_THREADS"] = str(THREADS)
-    # NumPy and SciPy each bring an OpenBLAS. On two cores, their idle threads would spin and slow lbfgs down.
-    os.environ["OPENBLAS_THREAD_TIMEOUT"] = "4"
     print_header("job", "program", "fit s", "test accuracy %", "memory / array", "ratio")
     with use_python_package(options.hogwild):
         for name in options.jobs:

@@ -97,9 +97,10 @@ def test_objectives_are_compared_with_other_libraries(bench, tmp_path):
 def machines(bench):
     """Returns a function that runs `machines` on 2,000 articles. Skips the test if the host cannot imitate machines."""
     pytest.importorskip("polars")
+    pytest.importorskip("matplotlib", minversion="3.7")
     with cpu_limit(1), own_network():
         pass
-    small = "--data", "articles", "--scale", "0.005", "--cores", "0.125", "--runs", "1", "--results", "results.jsonl"
+    small = "--data", "articles", "--scale", "0.005", "--cores", "0.125", "--results", "results.jsonl"
     return lambda *arguments, **options: bench("machines", *arguments, *small, **options)
 
 
@@ -111,7 +112,6 @@ def test_imitated_machines_are_measured_once(machines, tmp_path):
     results = list(map(json.loads, stored.splitlines()))
     assert [(each["run"]["route"], len(each["peak_mib"])) for each in results] == [
         ("train", 1),
-        ("split", 1),
         ("split", 8),
     ]
     for result in results:
@@ -122,6 +122,11 @@ def test_imitated_machines_are_measured_once(machines, tmp_path):
     machines("speed", "--hogwild", HOGWILD)
     assert (tmp_path / "results.jsonl").read_text() == stored
 
+    machines("speed", "--hogwild", HOGWILD, "--runs", "2")
+    repeated = (tmp_path / "results.jsonl").read_text()
+    assert repeated.startswith(stored)
+    assert len(repeated.splitlines()) == 4
+
 
 @pytest.mark.slow
 @needs_root
@@ -130,7 +135,7 @@ def test_a_failed_node_fails_the_experiment(machines, tmp_path):
     broken.write_text(f'#!/bin/sh\n[ "$1" = node ] && exit 7\nexec "{HOGWILD}" "$@"\n')
     broken.chmod(0o755)
     assert "ended with exit code 7" in machines("speed", "--hogwild", broken, code=1).stderr
-    assert not (tmp_path / "results.jsonl").exists()
+    assert json.loads((tmp_path / "results.jsonl").read_text())["run"]["route"] == "train"
 
 
 @pytest.fixture
@@ -155,5 +160,17 @@ def test_the_documents_show_the_stored_results(plots, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_missing_result_is_named(plots):
-    assert "the table speed needs: articles, train on 1" in plots("--results", "none", code=1).stderr
+def test_a_table_shows_only_the_latest_build_that_has_its_results(plots, tmp_path):
+    def make_line(commit, seconds, **run):
+        setup = {"commit": commit, "processor": "Z80", "host_cores": 2, "cores": 0.2, "scale": 1}
+        return json.dumps({"run": {"data": "clicks", **run}, "seconds": seconds, "setup": setup}) + "\n"
+
+    lines = [make_line("old", 10), make_line("old", 30, fault="slow"), make_line("old", 40, megabits=100)]
+    lines += [make_line("new", 4), *(make_line("new", seconds, fault="slow") for seconds in (9, 5, 6))]
+    lines += [make_line("without-baseline", 1, fault="slow")]
+    (tmp_path / "results.jsonl").write_text("".join(lines))
+
+    assert "the table speed needs: paths, train on 1" in plots("--results", "results.jsonl").stdout
+    document = (tmp_path / "docs/experiments.md").read_text()
+    assert "| 6.0 (5.0–9.0) | **1.50** |\n\n*Commit new; medians of 1 to 3 runs;" in document
+    assert "<!-- table speed -->\n\n*Not measured yet.*" in document
