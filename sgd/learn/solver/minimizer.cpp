@@ -19,8 +19,10 @@ Minimizer::Minimizer(const Problem& problem, MeanLoss& loss, double l2)
       l2_(l2),
       model_(problem.size, loss.ranges(), l2, loss.request().steps),
       resumed_(loss.progress().descent) {
+  constexpr std::size_t kMaxMissingSteps = 6;  // A resume should cost at most ten passes.
   if (!problem.size.is_small() && model_.steps().empty())
-    missing_steps_ = std::min(resumed_.objectives.size(), problem.size.recorded_steps());
+    missing_steps_ =
+        std::min({resumed_.objectives.size(), problem.size.recorded_steps(), kMaxMissingSteps});
 }
 
 void Minimizer::restart(Eigen::VectorXd parameters) {

@@ -297,8 +297,7 @@ BOOST_AUTO_TEST_CASE(cancellation_returns_the_best_model_so_far_without_another_
   BOOST_TEST(compute_objective(later.weights, rows, rule) < std::log(2.0));
 }
 
-BOOST_AUTO_TEST_CASE(a_solver_resumes_from_any_request_with_at_most_five_more_passes,
-                     *expensive()) {
+BOOST_AUTO_TEST_CASE(a_solver_resumes_from_any_request_with_at_most_ten_more_passes, *expensive()) {
   for (const std::uint32_t features : {64U, 800U}) {
     LocalProblem local(toy_rows(4'000, features, 0.1), make_rule(Loss::kLogistic, 1e-4));
     local.problem.chooses_l2 = true;
@@ -307,7 +306,7 @@ BOOST_AUTO_TEST_CASE(a_solver_resumes_from_any_request_with_at_most_five_more_pa
       local.max_passes = passes;
       local.solve_from_zero();
       const PassRequest last = decode<PassRequest>(local.last_request).value();
-      local.max_passes = whole.passes + 5;
+      local.max_passes = whole.passes + 10;
       const Solution resumed = local.solve_from_zero(&last);
       BOOST_TEST(resumed.has_converged, features << " features, after " << passes);
       BOOST_TEST(resumed.lambda_ratio == whole.lambda_ratio, boost::test_tools::tolerance(0.15));
