@@ -84,7 +84,7 @@ sgd_control_sources = files(
   'cluster/member/local_member.cpp', 'cluster/member/peers.cpp', 'cluster/member/run_context.cpp',
   'cluster/member/timeouts.cpp', 'cluster/member/transfer.cpp',
   'cluster/messages/exchange.cpp', 'cluster/messages/heartbeat.cpp', 'cluster/messages/round_messages.cpp', 'cluster/messages/snapshot.cpp',
-  'cluster/reduce/collector.cpp', 'cluster/reduce/owners.cpp', 'cluster/reduce/server.cpp',
+  'cluster/reduce/collector.cpp', 'cluster/reduce/owners.cpp', 'cluster/reduce/server.cpp', 'cluster/reduce/tree_sum.cpp',
   'cluster/run.cpp', 'cluster/run_heartbeat.cpp', 'cluster/run_join.cpp', 'cluster/run_tick.cpp',
   'cluster/run_transfer.cpp',
   'cluster/start/bootstrap.cpp', 'cluster/start/compatibility.cpp', 'cluster/start/first_snapshot.cpp',

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <atomic>
-#include <chrono>
 #include <fstream>
 #include <numeric>
 #include <optional>
@@ -37,22 +35,6 @@ std::uint64_t hash_blocks(const std::string& path, std::uint64_t max_bytes) {
     hash = sgd::mix64(hash) + sgd::hash_chunk(block);
   }
   return hash;
-}
-
-/// Returns the amount of arithmetic that `threads` threads get done in a fixed time. It reflects
-/// the cores, a CPU quota and other processes, but not the speed of the storage.
-std::uint32_t measure_speed(unsigned threads) {
-  constexpr std::chrono::milliseconds kDuration{100};  // The usual period of a CPU quota.
-  constexpr int kStepsPerUnit = 10'000;
-  const auto end = std::chrono::steady_clock::now() + kDuration;
-  std::atomic<std::uint32_t> units{1};
-  sgd::parallel_for(threads, threads, [&](std::size_t thread) {
-    volatile std::uint64_t state = thread;  // The compiler must not drop the work.
-    for (; std::chrono::steady_clock::now() < end; ++units) {
-      for (int step = 0; step < kStepsPerUnit; ++step) state = sgd::mix64(state);
-    }
-  });
-  return units;
 }
 
 sgd::StorageLimits find_split_limits(const ReadHandlers& handlers) {
@@ -126,10 +108,8 @@ SplitSegments::SplitSegments(std::unique_ptr<sgd::Source> source, std::string na
       store_(find_split_limits(handlers_)),
       total_bytes_(std::reduce(source_->segment_bytes().begin(), source_->segment_bytes().end())) {}
 
-void SplitSegments::describe(bool measures_speed, sgd::LocalData& data) const {
+void SplitSegments::describe(sgd::LocalData& data) const {
   constexpr std::uint64_t kSampleBytes = 4 << 20;
-  // Smaller files take less time to read than the measurement could save.
-  constexpr std::uint64_t kMinBalancedBytes = std::uint64_t{64} << 20U;
   std::vector<std::string> files;
   for (const std::string& file : sgd::list_source_files(name_)) {
     files.push_back(file);
@@ -143,7 +123,8 @@ void SplitSegments::describe(bool measures_speed, sgd::LocalData& data) const {
   for (const std::uint64_t bytes : data.segment_bytes) hash = sgd::mix64(hash + bytes);
   data.text_id = hash % sgd::ByteReader::kMaxCounter + 1;
   data.text_changed_unix_ms = sgd::find_last_change_ms(files);
-  if (measures_speed && total_bytes_ >= kMinBalancedBytes) data.speed = measure_speed(threads_);
+  // The threads can share a segment of plain text, but only one can decompress a file.
+  if (std::ranges::any_of(files, sgd::is_compressed_file)) data.parallel_segments = threads_;
 }
 
 double SplitSegments::compute_share(std::span<const std::uint32_t> indices) const {
@@ -172,35 +153,57 @@ sgd::Result<sgd::Batches> SplitSegments::read_sample() {
   return sample;
 }
 
+sgd::Result<bool> SplitSegments::keep(std::span<const std::uint32_t> indices,
+                                      sgd::LoadProgress* progress) {
+  std::vector<std::uint32_t> missing(indices.begin(), indices.end());
+  std::erase_if(missing, [this](std::uint32_t index) { return kept_.contains(index); });
+  sgd::RowStore store = store_.share(compute_share(missing));
+  auto segments = sgd::read_segments(*source_, missing, store, {threads_, progress});
+  if (!segments) return std::unexpected(segments.error());
+  for (std::size_t i = 0; i < segments->size(); ++i)
+    kept_[missing[i]].batches = std::move((*segments)[i]);
+  sgd::parallel_for(segments->size(), threads_, [&](std::size_t i) {
+    auto& [summary, batches] = kept_.at(missing[i]);
+    summary = {sgd::RowSelection(batches).row_count(), sgd::compute_fingerprint(batches, 1),
+               missing[i]};
+  });
+  return !store.is_overfull();
+}
+
+sgd::Result<void> SplitSegments::read(std::span<const std::uint32_t> indices,
+                                      sgd::LoadProgress* progress) {
+  const std::lock_guard lock(mutex_);
+  const auto has_room = keep(indices, progress);
+  if (!has_room) return std::unexpected(has_room.error());
+  if (*has_room) return {};
+  for (const std::uint32_t index : indices) kept_.erase(index);
+  return {};
+}
+
 sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint32_t> indices,
                                                        sgd::LabelKind kind,
                                                        sgd::LoadProgress* progress) {
+  const std::lock_guard lock(mutex_);
   std::optional<sgd::DataSummary> all;
   std::vector<sgd::SegmentSummary> summaries;
   // This takes one round, unless the rows fit neither into memory nor on disk.
   for (auto rest = indices; !rest.empty(); rest = indices.subspan(summaries.size())) {
-    sgd::RowStore store = store_.share(compute_share(rest));
-    auto segments = sgd::read_segments(*source_, rest, store, {threads_, progress});
-    if (!segments) return std::unexpected(segments.error());
-    summaries.resize(summaries.size() + segments->size());
-    const std::span added = std::span(summaries).last(segments->size());
-    sgd::parallel_for(added.size(), threads_, [&](std::size_t i) {
-      added[i] = {sgd::RowSelection((*segments)[i]).row_count(),
-                  sgd::compute_fingerprint((*segments)[i], 1), rest[i]};
-    });
-
+    const auto has_room = keep(rest, progress);
+    if (!has_room) return std::unexpected(has_room.error());
+    const auto is_kept = [this](std::uint32_t index) { return kept_.contains(index); };
+    const std::span added(rest.begin(), std::ranges::find_if_not(rest, is_kept));
     sgd::Batches batches;
-    for (sgd::Batches& segment : *segments) std::ranges::move(segment, std::back_inserter(batches));
-    auto summary = sgd::summarize_rows(sgd::RowSelection(batches), kind, threads_,
-                                       compute_share(rest.first(added.size())));
+    for (const std::uint32_t index : added) {
+      summaries.push_back(kept_[index].summary);
+      std::ranges::move(kept_[index].batches, std::back_inserter(batches));
+    }
+    auto summary =
+        sgd::summarize_rows(sgd::RowSelection(batches), kind, threads_, compute_share(added));
     if (!summary) return summary;
     all = all ? sgd::combine_summaries(std::array{&*all, &*summary}) : std::move(*summary);
-    if (store.is_overfull()) continue;
-
-    const std::lock_guard lock(mutex_);
-    for (std::size_t i = 0, next = 0; i < added.size(); ++i) {
-      for (sgd::Dataset& batch : (*segments)[i]) batch = std::move(batches[next++]);
-      kept_[{added[i].index, added[i].fingerprint}] = std::move((*segments)[i]);
+    for (std::size_t next = 0; const std::uint32_t index : added) {
+      for (sgd::Dataset& batch : kept_[index].batches) batch = std::move(batches[next++]);
+      if (!*has_room) kept_.erase(index);
     }
   }
   if (const auto confirmed = source_->confirm(); !confirmed)
@@ -219,8 +222,9 @@ std::unexpected<sgd::DataError> SplitSegments::mismatch_error(const sgd::Batches
 sgd::Result<sgd::Batches> SplitSegments::take(const sgd::SegmentSummary& expected,
                                               const sgd::CancelCheck& is_cancelled) {
   std::unique_lock lock(mutex_);
-  if (auto kept = kept_.extract({expected.index, expected.fingerprint}))
-    return std::move(kept.mapped());
+  auto kept = kept_.extract(expected.index);
+  if (kept && kept.mapped().summary.fingerprint == expected.fingerprint)
+    return std::move(kept.mapped().batches);
   lock.unlock();
   sgd::RowStore store = store_.share(0.5 / threads_);
   auto segments =

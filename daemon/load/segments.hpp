@@ -27,12 +27,15 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
                 ReadHandlers handlers);
 
   [[nodiscard]] sgd::Source& source() { return *source_; }
-  /// Sets the fields of `data` that describe the files. If `measures_speed`, it takes 0.1 s.
-  void describe(bool measures_speed, sgd::LocalData& data) const;
+  /// Sets the fields of `data` that describe the files.
+  void describe(sgd::LocalData& data) const;
 
   /// Returns the first batch of a few evenly spaced segments.
   [[nodiscard]] sgd::Result<sgd::Batches> read_sample();
-  /// Reads the segments `indices`, and returns their summary. It includes the rows that will be
+  /// Reads the segments `indices` ahead of summarize(), and keeps them if there is room.
+  [[nodiscard]] sgd::Result<void> read(std::span<const std::uint32_t> indices,
+                                       sgd::LoadProgress* progress);
+  /// Returns the summary of the segments `indices`. It includes the rows that will be
   /// held out, because their numbers in the whole input are not known yet.
   [[nodiscard]] sgd::Result<sgd::DataSummary> summarize(std::span<const std::uint32_t> indices,
                                                         sgd::LabelKind kind,
@@ -43,7 +46,15 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
 
  private:
   class Encoder;
+  struct KeptSegment {
+    sgd::SegmentSummary summary;
+    sgd::Batches batches;
+  };
 
+  /// Reads those of the segments `indices` that `kept_` lacks into it. Returns false if it has run
+  /// out of room, so that the last ones may be missing. REQUIRES: `mutex_` is locked.
+  [[nodiscard]] sgd::Result<bool> keep(std::span<const std::uint32_t> indices,
+                                       sgd::LoadProgress* progress);
   /// Returns the fraction of all bytes that the segments `indices` have.
   [[nodiscard]] double compute_share(std::span<const std::uint32_t> indices) const;
   /// Removes and returns the kept batches of `expected`, or else reads them.
@@ -58,9 +69,8 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
   sgd::RowStore store_;
   std::uint64_t total_bytes_;
 
-  std::mutex mutex_;  ///< Guards `kept_`.
-  /// The batches of each summarized segment, by its index and its fingerprint.
-  std::map<std::pair<std::uint32_t, std::uint64_t>, sgd::Batches> kept_;
+  std::mutex mutex_;                           ///< Guards `kept_`.
+  std::map<std::uint32_t, KeptSegment> kept_;  ///< The segments that await encoding, by index.
 };
 
 }  // namespace hogwild::daemon

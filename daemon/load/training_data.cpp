@@ -217,7 +217,7 @@ DataResult<void> RowLoader::open_segments() {
   adopt_findings((*source)->findings(), sgd::DataSplit::kTrain);
   segments_ = std::make_shared<SplitSegments>(std::move(*source), learn_.train, learn_.threads,
                                               *context_.handlers);
-  segments_->describe(/*measures_speed=*/!learn_.settings.is_reproducible(), description_);
+  segments_->describe(description_);
   description_.has_test = learn_.settings.holdout > 0;
   if (inputs_.initial) {
     auto sample = segments_->read_sample();
@@ -370,6 +370,12 @@ std::unexpected<DataFailure> RowLoader::explain(const sgd::DataError& error,
 }
 
 // ── Summarizing and deciding ──
+
+DataResult<void> RowLoader::read_ahead(std::span<const std::uint32_t> segments) {
+  const auto done = segments_->read(segments, context_.progress);
+  if (!done) return explain(done.error(), sgd::DataSplit::kTrain);
+  return {};
+}
 
 DataResult<void> RowLoader::summarize(std::span<const std::uint32_t> segments) {
   auto summary = segments_->summarize(segments, label_kind(), context_.progress);

@@ -82,6 +82,8 @@ class RowLoader {
   /// summarizes other rows. If these are all rows, it also encodes them, and returns the result of
   /// sgd::derive_spec() for them.
   [[nodiscard]] DataResult<std::optional<sgd::RunSpec>> open();
+  /// Reads some segments ahead of summarize(). REQUIRES: open() has listed them.
+  [[nodiscard]] DataResult<void> read_ahead(std::span<const std::uint32_t> segments);
   /// Reads and summarizes some segments. REQUIRES: open() has listed them, and there is one.
   [[nodiscard]] DataResult<void> summarize(std::span<const std::uint32_t> segments);
   /// Reads and summarizes the shard again, by the `recipe` on which all shards agree.

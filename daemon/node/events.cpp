@@ -96,6 +96,7 @@ void Node::on_refusal(const RefusalEvent& refusal) {
 // ── Commands ──
 
 void Node::handle(const sgd::command::LoadRows& command) { loader_.load(command.rules); }
+void Node::handle(const sgd::command::ReadSegments& command) { loader_.read(command.segments); }
 void Node::handle(const sgd::command::ComputeStatistics& command) {
   loader_.run_statistics_pass(command);
 }

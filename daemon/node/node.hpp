@@ -99,6 +99,7 @@ class Node {
   void on_adoption(const AdoptionEvent& adoption);
   void on_refusal(const RefusalEvent& refusal);
   void handle(const sgd::command::LoadRows& command);
+  void handle(const sgd::command::ReadSegments& command);
   void handle(const sgd::command::ComputeStatistics& command);
   void handle(const sgd::command::EncodeRows&);
   void handle(const sgd::command::ObtainRows&);

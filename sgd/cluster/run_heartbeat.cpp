@@ -155,7 +155,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
                       .reading_key = reading_rules().key,
                       .rows = row_state(),
                       .shard = data ? data->shard : std::nullopt,
-                      .speed = data ? data->speed : 0,
+                      .is_summing = reduce_server_.is_computing(),
                       .has_test = run_ ? run_->can_evaluate() : data && data->has_test,
                       .is_leaving = !lifecycle().is_staying()};
   if (!run_) {

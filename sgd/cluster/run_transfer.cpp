@@ -52,10 +52,10 @@ void Run::report_corrupt_data(DataSplit split, Instant now) {
 std::optional<FetchTarget> Run::find_fetch_target() const {
   if (input_jobs_ > 0 || next_run_) return std::nullopt;
   if (const RunId target = lifecycle().target_run(); target != 0) {
-    return FetchTarget{{TransferKind::kSnapshot, target}, peers().filter([&](const Peer& peer) {
-                         return peer.heartbeat.run == target &&
-                                peer.heartbeat.phase >= Phase::kTraining;
-                       })};
+    auto donors = peers().filter([&](const Peer& peer) {
+      return peer.heartbeat.run == target && peer.heartbeat.phase >= Phase::kTraining;
+    });
+    return FetchTarget{{TransferKind::kSnapshot, target}, std::move(donors), /*is_for_all=*/true};
   }
   if (auto donors = bootstrap_.list_rule_donors(last_tick_at_); !donors.empty())
     return FetchTarget{{TransferKind::kReadingRules, 0}, std::move(donors)};
@@ -70,10 +70,11 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
       return peer.heartbeat.final_record_id() != 0 ||
              (running && running->history_size > history().size());
     });
-    if (!donors.empty()) return FetchTarget{{TransferKind::kReport, run}, std::move(donors)};
+    if (!donors.empty())
+      return FetchTarget{{TransferKind::kReport, run}, std::move(donors), /*is_for_all=*/true};
   }
   if (auto donors = run_->find_members_ahead_in_finish(); !donors.empty())
-    return FetchTarget{{TransferKind::kReport, run}, std::move(donors)};
+    return FetchTarget{{TransferKind::kReport, run}, std::move(donors), /*is_for_all=*/true};
   return std::nullopt;
 }
 

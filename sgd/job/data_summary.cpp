@@ -149,7 +149,10 @@ DataSummary combine_summaries(std::span<const DataSummary* const> parts) {
   for (const DataSummary* part : parts) {
     all.array_columns = std::max(all.array_columns, part->array_columns);
     if (part->rows() > 0) columns.push_back(&part->columns);
+    std::ranges::copy(part->segments, std::back_inserter(all.segments));
+    std::ranges::copy(part->ranges, std::back_inserter(all.ranges));
   }
+  std::ranges::sort(all.segments, {}, &SegmentSummary::index);
   all.columns = combine_columns(columns);
   return all;
 }

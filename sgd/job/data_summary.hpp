@@ -93,7 +93,7 @@ void code(Codec& codec, DataSummary& summary);
     const LabelSummary& labels, const std::vector<float>& declared);
 
 /// Returns the statistics of the rows of all `parts` together. Their order affects only rounding.
-/// The fingerprints, segments and ranges of the result are not set.
+/// The fingerprints of the result are not set.
 [[nodiscard]] DataSummary combine_summaries(std::span<const DataSummary* const> parts);
 
 /// Returns how labels are read for `loss`, or before it is known.

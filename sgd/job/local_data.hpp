@@ -38,8 +38,8 @@ struct LocalData {
   bool guesses_task = false;
   /// The memory that was free when the rows had been loaded.
   std::uint64_t memory_bytes = UINT64_MAX;
-  /// How fast this machine computes, which sets its share of the segments; 0 if it is unknown.
-  std::uint32_t speed = 0;
+  /// The number of segments that this process must read at once to keep its threads busy.
+  std::size_t parallel_segments = 1;
   std::string common_recipe{};  ///< hash_recipe() of the one that has replaced the proposed recipe.
 
   /// Returns true for a shard that must agree on a recipe with the other shards.

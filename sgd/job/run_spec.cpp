@@ -30,7 +30,8 @@ std::vector<Partition> RunSpec::partitions() const {
                                              .rows = segment.rows,
                                              .bytes = segment.bytes,
                                              .first_test_row = last.first_test_row + last.test_rows,
-                                             .test_rows = segment.test_rows});
+                                             .test_rows = segment.test_rows,
+                                             .parsed_by = segment.parsed_by});
   }
   if (!partitions.empty()) return partitions;
   // Rows that all members have are cut into a few hundred ranges of whole blocks.
@@ -192,7 +193,7 @@ void code(Codec& codec, SegmentSummary& segment) {
   codec.bounded(segment.index, kMaxTextSegments);
   codec.bounded(segment.test_rows, kMaxRunRows);
   codec.counter(segment.bytes);
-  codec.fixed(segment.fingerprint);
+  codec.fixed(segment.fingerprint, segment.parsed_by);
 }
 
 static void code(Codec& codec, OutlierFeature& outlier) {

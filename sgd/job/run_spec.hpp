@@ -50,6 +50,7 @@ struct SegmentSummary {
   std::uint32_t index = 0;        ///< the position among all segments
   std::uint64_t bytes = 0;        ///< see Partition::bytes; set only in RunConstants
   std::uint64_t test_rows = 0;    ///< held out, and not among `rows`; set only in RunConstants
+  std::uint64_t parsed_by = 0;    ///< see Partition::parsed_by; set only in RunConstants
 
   friend bool operator==(const SegmentSummary&, const SegmentSummary&) = default;
 };

@@ -35,6 +35,9 @@ struct Partition {
   // The rows that a segment holds out, among each reader's test rows.
   std::uint64_t first_test_row = 0;
   std::uint64_t test_rows = 0;
+  /// The key of the member that has read the segment for the statistics, or 0.
+  std::uint64_t parsed_by = 0;
+
   friend bool operator==(const Partition&, const Partition&) = default;
 };
 

@@ -25,24 +25,23 @@ struct MemberLoad {
   std::uint64_t load = 0;
 };
 
-/// Returns the `members` with their shares, and without any load.
-std::vector<MemberLoad> divide_by_speed(const MemberSpeeds& members) {
-  // A speed comes from a short measurement, so small ratios are noise, and huge ones an accident.
-  constexpr double kMinRatio = 2;
-  constexpr double kMaxRatio = 8;
-  std::vector<std::uint32_t> speeds;
-  for (const auto& [key, speed] : members) speeds.push_back(speed);
-  std::ranges::sort(speeds);
-  const double median = speeds[speeds.size() / 2];
-  std::vector<MemberLoad> loads;
+/// Returns the `members` with their shares, and without any load. The bytes that a member has
+/// parsed show its speed. A member that has parsed nothing counts as average.
+std::vector<MemberLoad> compute_shares(std::span<const Partition> partitions,
+                                       const MemberKeys& members) {
+  std::map<std::uint64_t, double> parsed;
   double total = 0.0;
-  for (const auto& [key, speed] : members) {
-    const double ratio =
-        speeds.front() == 0 ? 1.0 : std::clamp(speed / median, 1 / kMaxRatio, kMaxRatio);
-    loads.push_back({key, std::max(ratio, 1 / ratio) < kMinRatio ? 1.0 : ratio});
-    total += loads.back().share;
+  for (const Partition& partition : partitions) {
+    if (partition.bytes == 0 || !members.contains(partition.parsed_by)) continue;
+    parsed[partition.parsed_by] += static_cast<double>(partition.bytes);
+    total += static_cast<double>(partition.bytes);
   }
-  for (MemberLoad& member : loads) member.share /= total;
+  std::vector<MemberLoad> loads;
+  for (const std::uint64_t key : members) {
+    const double speed =
+        parsed.contains(key) ? parsed[key] / total * static_cast<double>(parsed.size()) : 1.0;
+    loads.push_back({key, speed / static_cast<double>(members.size())});
+  }
   return loads;
 }
 
@@ -113,7 +112,7 @@ bool PartitionSampler::has_due_block() const {
 }
 
 std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
-                                         const MemberSpeeds& members) {
+                                         const MemberKeys& members) {
   assert(!members.empty() || partitions.empty());
   std::vector<std::uint64_t> sizes;
   for (const Partition& partition : partitions)
@@ -123,9 +122,20 @@ std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
   std::ranges::sort(largest_first, std::ranges::greater{},
                     [&](std::size_t i) { return std::pair(sizes[i], mix64(i)); });
   const auto total = static_cast<double>(std::reduce(sizes.begin(), sizes.end()));
-  std::vector<MemberLoad> loads = divide_by_speed(members);
+  std::vector<MemberLoad> loads = compute_shares(partitions, members);
   std::vector<std::uint64_t> found(sizes.size());
+  std::vector<std::size_t> unowned;
   for (const std::size_t i : largest_first) {
+    const auto parser = std::ranges::find(loads, partitions[i].parsed_by, &MemberLoad::key);
+    if (partitions[i].parsed_by != 0 && parser != loads.end() &&
+        static_cast<double>(parser->load) < parser->share * total) {
+      parser->load += sizes[i];
+      found[i] = parser->key;
+    } else {
+      unowned.push_back(i);
+    }
+  }
+  for (const std::size_t i : unowned) {
     // The hash decides among the members that stay within the fair load. If there is no such
     // member, the least loaded member wins.
     const auto owner = std::ranges::min_element(loads, {}, [&](const MemberLoad& member) {
@@ -138,7 +148,7 @@ std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
   return found;
 }
 
-bool PartitionSampler::update(MemberSpeeds readers, const BlockCounts& counts, Instant now) {
+bool PartitionSampler::update(MemberKeys readers, const BlockCounts& counts, Instant now) {
   const auto before = std::exchange(progress_, counts.progress());
   if (before != progress_ || has_due_block() || !taken_.empty()) progress_at_ = now;
   const bool is_new_epoch = !before || before->epoch != progress_->epoch;
@@ -150,14 +160,14 @@ bool PartitionSampler::update(MemberSpeeds readers, const BlockCounts& counts, I
     return false;
   }
   members_ = std::move(readers);
-  schedule_blocks(is_stalled ? MemberSpeeds{{self_key_, 0}} : members_);
+  schedule_blocks(is_stalled ? MemberKeys{self_key_} : members_);
   return true;
 }
 
 // Disks are fastest when rows are read in order. If the rows are already shuffled, each epoch only
 // starts at a different partition. Text may be sorted, so its partitions are put into random
 // groups, and the blocks within a group are interleaved.
-void PartitionSampler::schedule_blocks(const MemberSpeeds& members) {
+void PartitionSampler::schedule_blocks(const MemberKeys& members) {
   const std::vector<std::uint64_t> owner = assign_owners(partitions_, members);
   const std::uint64_t order = members.size() == 1 ? 0 : self_key_;  // as in BlockSampler
   const std::uint64_t random = order ^ mix64(seed_ ^ mix64(progress_->epoch));

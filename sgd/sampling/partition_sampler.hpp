@@ -3,8 +3,8 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <vector>
 
@@ -16,19 +16,19 @@
 
 namespace hogwild::sgd {
 
-/// The speed of each member by its key, in any common unit. 0 means unknown.
-using MemberSpeeds = std::map<std::uint64_t, std::uint32_t>;
+/// The keys of some members, which are usually the hashes of their names.
+using MemberKeys = std::set<std::uint64_t>;
 
 /// Returns the key of the owner of each of the `partitions`, which all `members` can read.
 ///
-/// Members get about the same number of bytes, or else of rows, unless all speeds are known and one
-/// is clearly slower or faster than the median. Most partitions keep their owner when a member
-/// joins or leaves. The statistics, SGD and the finish all use this assignment, so a member reads
-/// only one share. Source: rendezvous hashing (Thaler and Ravishankar, 1998) with bounded loads
-/// (Mirrokni, Thorup and Zadimoghaddam, 2018).
+/// A member keeps the segments that it has parsed, except for the share of a joiner. The other
+/// partitions are divided in proportion to the parsed bytes, or else equally, and most keep their
+/// owner when a member joins or leaves. The statistics, SGD and the finish all use this assignment,
+/// so a member reads only one share. Source: rendezvous hashing (Thaler and Ravishankar, 1998) with
+/// bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2018).
 /// REQUIRES: `members` is not empty if there are partitions.
 [[nodiscard]] std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
-                                                       const MemberSpeeds& members);
+                                                       const MemberKeys& members);
 
 /// Chooses the rows that this member trains on if the rows are divided (--split or --shard), where
 /// it replaces BlockSampler.
@@ -67,7 +67,7 @@ class PartitionSampler {
   /// or training has stalled. `readers` are the members that can read these rows, including this
   /// one, and `counts` shows the cluster's progress. Returns true after a reassignment; the caller
   /// should then requeue() the rows that still wait for a worker.
-  bool update(MemberSpeeds readers, const BlockCounts& counts, Instant now);
+  bool update(MemberKeys readers, const BlockCounts& counts, Instant now);
   /// Returns the rows of this member's next block that `counts` does not show as trained, or
   /// nullopt if it must wait for other members.
   [[nodiscard]] std::optional<RowRange> next(const BlockCounts& counts);
@@ -105,7 +105,7 @@ class PartitionSampler {
   /// Returns true if a block is queued, and limit_lead() allows this member to take it.
   [[nodiscard]] bool has_due_block() const;
   /// Assigns the partitions to `members`, and fills queued_ with this member's blocks.
-  void schedule_blocks(const MemberSpeeds& members);
+  void schedule_blocks(const MemberKeys& members);
 
   // Fixed after construction.
   std::vector<Partition> partitions_;
@@ -116,7 +116,7 @@ class PartitionSampler {
   std::chrono::microseconds stall_timeout_ = kStallTimeout;
 
   std::vector<Slot> slots_;
-  MemberSpeeds members_;
+  MemberKeys members_;
   std::optional<double> max_lead_blocks_;
   std::size_t scheduled_blocks_ = 0;  ///< the size of queued_ after schedule_blocks()
   std::optional<BlockCounts::Progress> progress_;

@@ -157,16 +157,47 @@ BOOST_AUTO_TEST_CASE(every_seed_ends_with_one_model_and_all_rows) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(shares_follow_the_speeds_only_if_all_are_known_and_clearly_differ) {
-  const std::vector<sgd::Partition> partitions(260, {.rows = 100});
-  const auto count_share = [&](std::uint32_t own_speed, std::uint32_t last_speed) {
-    return std::ranges::count(
-        sgd::assign_owners(partitions, {{1, own_speed}, {2, 100}, {3, 100}, {4, last_speed}}), 1U);
+BOOST_AUTO_TEST_CASE(a_slow_member_reads_fewer_segments_and_trains_on_those) {
+  StartedCluster cluster({.rows = 340'000,
+                          .epochs = 1,
+                          .slow_nodes = 1,
+                          .expect = 4,
+                          .is_split = true,
+                          .text_segments = 130});
+  cluster.options().job_time = 1ms;
+  require_consistent_result(cluster, 30s);
+  for (const std::size_t node : cluster.up_nodes()) {
+    const sgd::DataSummary& summary = *cluster.node(node).data.description().summary;
+    BOOST_TEST(std::abs(std::ssize(summary.segments) - (node == 0 ? 10 : 40)) <= 5);
+    BOOST_TEST(rows_read(cluster, node) == summary.rows());
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_death_during_the_reading_loses_no_segment) {
+  for (const std::size_t victim : {0U, 1U, 2U}) {
+    StartedCluster cluster(
+        {.rows = 260'000, .epochs = 1, .expect = 3, .is_split = true, .text_segments = 60});
+    require_within(cluster, 10s,
+                   [&] { return cluster.events<command::ReadSegments>().size() > 8; });
+    cluster.crash(victim);
+    require_consistent_result(cluster, 60s);
+    BOOST_TEST(std::ranges::count(cluster.row_counts(), 1U) == 260'000);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(only_the_segments_of_a_dead_member_or_for_a_joiner_change_their_owner) {
+  std::vector<sgd::Partition> partitions;
+  for (const std::uint64_t key : {1U, 2U, 3U})
+    partitions.insert(partitions.end(), 40 * key, {.bytes = 100, .parsed_by = key});
+  const auto count_moves = [&](const sgd::MemberKeys& members) {
+    int moves = 0;
+    for (std::size_t i = 0; const std::uint64_t key : sgd::assign_owners(partitions, members))
+      moves += key != partitions[i++].parsed_by ? 1 : 0;
+    return moves;
   };
-  BOOST_TEST(count_share(25, 110) == 20);
-  BOOST_TEST(count_share(200, 90) == 104);
-  BOOST_TEST(count_share(70, 110) == 65);
-  BOOST_TEST(count_share(25, 0) == 65);
+  BOOST_TEST(count_moves({1, 2, 3}) == 0);
+  BOOST_TEST(count_moves({1, 3}) == 80);
+  BOOST_TEST(count_moves({1, 2, 3, 4}) == 60);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

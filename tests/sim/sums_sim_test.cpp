@@ -116,6 +116,48 @@ BOOST_AUTO_TEST_CASE(the_death_of_any_node_in_any_sum_costs_at_most_ten_sums) {
   }
 }
 
+// SimCluster checks the rows of each total.
+BOOST_AUTO_TEST_CASE(no_fault_at_any_place_in_the_tree_loses_a_partition_or_counts_it_twice) {
+  constexpr std::uint32_t kNodes = 19;  // Three levels below the leader.
+  SimOptions options = make_finished_job(Division::kSplit, kNodes);
+  options.configure = [configure = options.configure](sgd::RunSettings& settings) {
+    configure(settings);
+    settings.lambda = 1e-3;
+  };
+  StartedCluster undisturbed(options);
+  const sgd::RunResult expected = require_finish(undisturbed);
+  for (const std::uint64_t seed : seeds_to_run(2 * kNodes)) {
+    BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {
+      std::mt19937_64 random(seed);
+      StartedCluster cluster(options);
+      await_sum(cluster, 1 + random() % undisturbed.started_sums());
+      cluster.run_for(milliseconds(random() % 400));
+      const std::size_t victim = seed % kNodes;
+      const std::uint64_t fault = seed / kNodes % 3;
+      if (fault == 0) cluster.crash(victim);
+      if (fault == 1) cluster.stall(victim, 1s * (1 + random() % 10));
+      cluster.node(victim).hangs_in_sums = fault == 2;
+      BOOST_TEST(require_finish(cluster).objective == expected.objective,
+                 boost::test_tools::tolerance(1e-5));
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_busiest_link_does_not_grow_with_the_cluster) {
+  const auto find_max_bytes = [](std::uint32_t nodes) {
+    StartedCluster cluster(make_finished_job(Division::kSplit, nodes));
+    await_sum(cluster, 1);
+    std::vector<std::size_t> bytes(nodes);
+    cluster.intercept = [&](std::size_t to, Bytes& message) {
+      const bool has_envelope = message[0] == std::byte{'h'} && message[1] == std::byte{'w'};
+      if (!has_envelope) bytes[to] += message.size();
+    };
+    await_sum(cluster, 5);
+    return static_cast<double>(std::ranges::max(bytes));
+  };
+  BOOST_TEST(find_max_bytes(32) < 1.3 * find_max_bytes(8));
+}
+
 BOOST_AUTO_TEST_CASE(a_successor_continues_the_finish_of_a_hinge) {
   SimOptions options = make_finished_job(Division::kSplit);
   options.configure = [configure = options.configure](sgd::RunSettings& settings) {
@@ -267,23 +309,27 @@ BOOST_AUTO_TEST_CASE(an_answer_that_is_not_finite_is_asked_for_again) {
   StartedCluster undisturbed(options);
   const sgd::RunResult expected = require_finish(undisturbed);
   BOOST_TEST(undisturbed.events<notice::InvalidObject>().empty());
-  // The last sum has the metrics. A sender that declares an overflow is believed the third time.
-  for (const std::size_t number : {std::size_t{3}, undisturbed.started_sums()}) {
+  // The last sum has the metrics. A sender that declares an overflow is believed the third time,
+  // but only about the metrics or a gradient.
+  for (const std::size_t number : {std::size_t{2}, std::size_t{3}, undisturbed.started_sums()}) {
     for (const auto& [is_declared, faults] : {std::pair(false, 5U), {true, 2U}, {true, 3U}}) {
       StartedCluster cluster(options);
       await_sum(cluster, number);
       const std::size_t leader = *cluster.leader();
+      const auto pass = cluster.last_sum().pass;
+      const bool is_believed =
+          is_declared && faults == 3 && (!pass || pass->kind == sgd::PassKind::kGradient);
       unsigned left = faults;
       cluster.intercept = [&, declares = is_declared](std::size_t to, Bytes& message) {
         const bool has_envelope = message[0] == std::byte{'h'} && message[1] == std::byte{'w'};
         if (to != leader || has_envelope || left == 0) return;
         --left;
-        std::fill_n(message.begin() + 10, 16, std::byte{0xff});
+        std::fill_n(message.begin() + 15, 16, std::byte{0xff});
         if (declares) message.back() = std::byte{0};
       };
       require_consistent_result(cluster, 20s);
-      BOOST_TEST(cluster.events<notice::InvalidObject>().size() == (is_declared ? 2U : faults));
-      if (faults != 3) BOOST_TEST(require_finish(cluster).objective == expected.objective);
+      BOOST_TEST(cluster.events<notice::InvalidObject>().size() == (is_believed ? 2U : faults));
+      if (!is_believed) BOOST_TEST(require_finish(cluster).objective == expected.objective);
     }
   }
 }

@@ -162,6 +162,11 @@ void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& comm
   start_loading([segments](RowLoader& rows) { return rows.summarize(segments); });
 }
 
+void DataLoader::read(const std::vector<std::uint32_t>& segments) {
+  context_.log.event(LogLevel::kMembership, "segments_taken", {{"count", segments.size()}});
+  start_loading([segments](RowLoader& rows) { return rows.read_ahead(segments); });
+}
+
 void DataLoader::encode_rows() {
   const auto spec = context_.run().joined()->shared_spec();
   const auto members =

@@ -32,6 +32,8 @@ class DataLoader {
   void load(const sgd::ReadingRules& rules = {});
   /// Starts the statistics pass, which counts the rows and features of this node's share.
   void run_statistics_pass(const sgd::command::ComputeStatistics& command);
+  /// Starts to parse `segments` ahead of the statistics.
+  void read(const std::vector<std::uint32_t>& segments);
   /// Starts to encode the local rows for the run.
   void encode_rows();
   /// Starts to download the run's training and test rows, as far as this node names none.

@@ -52,12 +52,37 @@ void Donor::set_copy(Bytes bytes, Instant now) {
 
 // ── Fetcher ──
 
+// The members form a tree by age, so its root is usually the leader. Any neighbour will do as a
+// donor, so an object also spreads from any other member.
+std::vector<PeerId> Fetcher::select_donors(const FetchTarget& target, Instant now) {
+  const Peers& peers = local_.peers();
+  if (!target.is_for_all || peers.size() <= kTreeDegree) return target.donors;
+  std::vector members{std::pair(local_.start_time(), local_.id())};
+  for (const auto& [id, peer] : peers) members.emplace_back(peer.start_time, id);
+  std::ranges::sort(members);
+  std::vector<PeerId> neighbours;
+  for (std::size_t i = 1; i < members.size(); ++i) {
+    const PeerId parent = members[i <= kTreeDegree ? 0 : (i - 2) / (kTreeDegree - 1)].second;
+    if (parent == local_.id()) neighbours.push_back(members[i].second);
+    if (members[i].second == local_.id()) neighbours.push_back(parent);
+  }
+  std::erase_if(neighbours, [&](PeerId id) {
+    return std::ranges::count(target.donors, id) == 0 || peers.find(id)->failing_since;
+  });
+  if (target.donors.size() > known_donors_) spread_at_ = now;
+  known_donors_ = std::max(known_donors_, target.donors.size());
+  const bool should_wait = 2 * known_donors_ <= peers.size() &&
+                           now - spread_at_ < local_.timeouts().extended(kHeartbeatFreshness);
+  return should_wait || !neighbours.empty() ? neighbours : target.donors;
+}
+
 void Fetcher::start(const FetchTarget& target, Instant now, RunOutbox& out) {
-  if (target.donors.empty()) return;
+  const std::vector<PeerId> donors = select_donors(target, now);
+  if (donors.empty()) return;
   if (now < next_start_at_) return local_.ticks().wake_at(next_start_at_);
   next_start_at_ = now + kMinFetchInterval;
   request_ = target.request;
-  donor_ = local_.peers().choose_source(target.donors, local_.random());
+  donor_ = local_.peers().choose_source(donors, local_.random());
   exchange_ = start_request(local_, donor_, request_, now, out);
   exchange_->send(make_body({}));
 }
@@ -66,7 +91,7 @@ std::optional<FetchResult> Fetcher::fetch(const FetchTarget& target, Instant now
   constexpr std::uint64_t kMaxBufferedRowBytes = 4U << 20U;
   if (target.request.kind != request_.kind || target.request.run != request_.run ||
       !local_.peers().contains(donor_))
-    cancel();
+    exchange_.reset();
   if (!exchange_) start(target, now, out);
   if (!exchange_) return std::nullopt;
 

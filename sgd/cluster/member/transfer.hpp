@@ -11,6 +11,10 @@
 
 namespace hogwild::sgd {
 
+/// The most neighbours that a member has in a tree. The root has this many children and other
+/// members one fewer, so that the busiest link does not depend on the size of the cluster.
+inline constexpr std::size_t kTreeDegree = 4;
+
 /// The head of a TCP request. A member that lacks the object closes the connection.
 struct TransferRequest {
   TransferKind kind = TransferKind::kSnapshot;
@@ -64,6 +68,7 @@ class Donor {
 struct FetchTarget {
   TransferRequest request;
   std::vector<PeerId> donors;
+  bool is_for_all = false;  ///< True if all members may want the object at once, and pass it on.
 };
 
 /// The bytes that a donor has sent.
@@ -84,7 +89,10 @@ class Fetcher {
   /// a row file as they arrive, and those of other objects once the request has ended.
   [[nodiscard]] std::optional<FetchResult> fetch(const FetchTarget& target, Instant now,
                                                  RunOutbox& out);
-  void cancel() { exchange_.reset(); }
+  void cancel() {
+    exchange_.reset();
+    known_donors_ = 0;
+  }
   /// Prevents fetch() from sending a request before `time`.
   void wait_until(Instant time) { next_start_at_ = std::max(next_start_at_, time); }
   [[nodiscard]] bool is_fetching(TransferKind kind) const {
@@ -92,6 +100,8 @@ class Fetcher {
   }
 
  private:
+  /// Returns the donors that may be asked now.
+  [[nodiscard]] std::vector<PeerId> select_donors(const FetchTarget& target, Instant now);
   void start(const FetchTarget& target, Instant now, RunOutbox& out);
 
   LocalMember& local_;
@@ -99,6 +109,8 @@ class Fetcher {
   PeerId donor_ = 0;
   std::shared_ptr<Exchange> exchange_;
   Instant next_start_at_{};
+  std::size_t known_donors_ = 0;
+  Instant spread_at_{};  ///< When `known_donors_` last rose.
 };
 
 }  // namespace hogwild::sgd

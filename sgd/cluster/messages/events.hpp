@@ -40,6 +40,10 @@ namespace command {
 struct LoadRows {
   ReadingRules rules;
 };
+/// Parse these `segments` of the text and keep their rows, then call Run::on_data_loaded().
+struct ReadSegments {
+  std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
+};
 /// Compute the DataSummary of exactly these `segments` of the text, or of the local shard as
 /// `recipe` converts it. Then call Run::on_data_loaded().
 struct ComputeStatistics {
@@ -140,14 +144,13 @@ struct CoordinatorLost {
 }  // namespace notice
 
 /// A command or a notice from Run to its caller.
-using RunEvent =
-    std::variant<command::LoadRows, command::ComputeStatistics, command::EncodeRows,
-                 command::ObtainRows, command::StartWorkers, command::StopWorkers,
-                 command::Evaluate, command::ContinueEvaluation, command::ComputeReduction,
-                 command::ExportModel, command::LeaveRefused, command::LeaveOverflowed,
-                 command::LeaveTimedOut, notice::Warning, notice::RunEntered, notice::DataMissing,
-                 notice::HistoryChanged, notice::StopOrdered, notice::StateConfirmed,
-                 notice::FellBehind, notice::InvalidObject, notice::RoundCommitted,
-                 notice::CoordinatorChanged, notice::CoordinatorLost>;
+using RunEvent = std::variant<
+    command::LoadRows, command::ReadSegments, command::ComputeStatistics, command::EncodeRows,
+    command::ObtainRows, command::StartWorkers, command::StopWorkers, command::Evaluate,
+    command::ContinueEvaluation, command::ComputeReduction, command::ExportModel,
+    command::LeaveRefused, command::LeaveOverflowed, command::LeaveTimedOut, notice::Warning,
+    notice::RunEntered, notice::DataMissing, notice::HistoryChanged, notice::StopOrdered,
+    notice::StateConfirmed, notice::FellBehind, notice::InvalidObject, notice::RoundCommitted,
+    notice::CoordinatorChanged, notice::CoordinatorLost>;
 
 }  // namespace hogwild::sgd

@@ -87,7 +87,7 @@ void code(Codec& codec, Heartbeat& heartbeat) {
   codec.counter(heartbeat.number, heartbeat.sent_us, heartbeat.echo_us, heartbeat.progress);
   codec.bounded(heartbeat.phase, Phase::kDone);
   codec.bounded(heartbeat.rows, RowState::kReady);
-  codec.bounded(heartbeat.speed, UINT32_MAX);
+  codec.flags(heartbeat.is_summing);
   codec.fixed(heartbeat.run, heartbeat.job_key, heartbeat.reading_key);
   code_job(codec, heartbeat.job);
   codec.flags(heartbeat.has_test, heartbeat.has_leader_task, heartbeat.is_leaving,

@@ -140,7 +140,7 @@ struct Heartbeat {
   JobStatement job{};
   RowState rows = RowState::kNone;
   std::optional<ShardKey> shard{};  ///< The partition that only the sender can read, if any.
-  std::uint32_t speed = 0;          ///< See LocalData::speed.
+  bool is_summing = false;          ///< True while the sender computes its share of a reduction.
   bool has_test = false;            ///< True if the sender has test rows to evaluate the model on.
   /// True if the sender is creating, evaluating or finishing the run, or is waiting to take over
   /// the finishing. Members behind it in the ranking then do not take over

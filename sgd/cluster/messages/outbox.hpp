@@ -36,7 +36,7 @@ enum class TransferKind : std::uint8_t {
   kSnapshot,      ///< A Snapshot, for a member that joins or has fallen behind.
   kReport,        ///< A RunReport, with the history and the final record.
   kReadingRules,  ///< The ReadingRules of a job, for a joiner with rows of its own.
-  kReduction,     ///< The ReduceAnswer to the ReduceTask in the body of the request.
+  kReduction,     ///< The PartialSum for the ReduceTask in the body of the request.
   kTrain,         ///< The run's training rows, as a row file.
   kTest,          ///< The run's test rows, as a row file.
 };

@@ -52,6 +52,12 @@ double add_all(const MetricSums& sums) {
   return std::accumulate(sums.confusion.begin(), sums.confusion.end(), total);
 }
 
+/// Returns true if the large vectors of a pass travel in single precision. The leader's own part is
+/// not rounded, so the total then depends on which member leads.
+bool sends_floats(const RunSpec& spec) {
+  return measure_problem(spec).uses_floats() && !spec.settings.is_reproducible();
+}
+
 }  // namespace
 
 bool has_finite_sums(const ReduceAnswer& answer) {
@@ -244,7 +250,7 @@ void code(Codec& codec, RunReport& report, const RunSpec& spec) {
   code_finish(codec, report.finish, spec);
 }
 
-void code(Codec& codec, PartitionSet& partitions) {
+static void code(Codec& codec, PartitionSet& partitions) {
   std::vector<std::uint32_t>& indices = partitions.indices;
   codec.array(indices, Codec::kAnySize);
   codec.check([&] {
@@ -253,14 +259,24 @@ void code(Codec& codec, PartitionSet& partitions) {
   });
 }
 
+static void code(Codec& codec, Share& share) {
+  codec.fixed(share.member);
+  code(codec, share.partitions);
+}
+
+void code(Codec& codec, Subtree& shares) {
+  codec.list(shares, kMaxRunMembers);
+  codec.check([&] { return !shares.empty(); });
+}
+
 void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
   codec.bounded(request.kind, ReduceKind::kMetrics);
   codec.check(
-      [&] { return (request.kind == ReduceKind::kStatistics) == (format.spec == nullptr); });
+      [&] { return (request.kind <= ReduceKind::kStatistics) == (format.spec == nullptr); });
   if (format.spec == nullptr) return code(codec, request.recipe);
   const RunSpec& spec = *format.spec;
   if (request.kind == ReduceKind::kPass) {
-    code(codec, request.pass);
+    code(codec, request.pass, sends_floats(spec));
     codec.check([&] {
       return spec.settings.finish != Finish::kNone &&
              is_valid(*request.pass, make_problem(spec, *format.rule));
@@ -271,19 +287,21 @@ void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
 }
 
 void code(Codec& codec, ReduceTask& task, const ReduceFormat& format) {
-  code(codec, task.partitions);
+  code(codec, task.shares);
   code(codec, task.request, format);
 }
 
 void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
           const ReduceFormat& format) {
   switch (request.kind) {
+    case ReduceKind::kReading:
+      break;
     case ReduceKind::kStatistics:
-      if (codec.is_reading()) answer.summaries.emplace_back();
-      code(codec, answer.summaries.front());
+      codec.list(answer.summaries, kMaxInitialMembers);
       break;
     case ReduceKind::kPass:
-      codec.raw(answer.pass, count_sums(*request.pass, make_problem(*format.spec, *format.rule)));
+      code_sums(codec, answer.pass, *request.pass, make_problem(*format.spec, *format.rule),
+                sends_floats(*format.spec));
       break;
     case ReduceKind::kMetrics:
       TrainingSums& sums = answer.training;
@@ -295,6 +313,11 @@ void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
   }
   // The sender declares an overflow, so that damage on the way never passes for one.
   codec.tag(static_cast<std::uint8_t>(has_finite_sums(answer)));
+}
+
+void code(Codec& codec, PartialSum& sum, const ReduceRequest& request, const ReduceFormat& format) {
+  code(codec, sum.covered);
+  code(codec, sum.sums, request, format);
 }
 
 void code(Codec& codec, Snapshot& snapshot) {

@@ -67,7 +67,7 @@ struct PartitionSet {
 };
 
 /// The run whose model a sum concerns, which determines the shape of requests and answers. Both
-/// fields are null before a run, when the only kind of sum is ReduceKind::kStatistics.
+/// fields are null before a run, when the only kinds are kReading and kStatistics.
 struct ReduceFormat {
   std::shared_ptr<const RunSpec> spec{};
   std::shared_ptr<const UpdateRule> rule{};
@@ -75,10 +75,25 @@ struct ReduceFormat {
   [[nodiscard]] RunId run() const { return spec ? spec->id : 0; }
 };
 
-/// One member's part of a sum. The leader encodes the request only once for all members.
-struct ReduceTask {
+/// The partitions that one member is asked to sum.
+struct Share {
+  PeerId member = 0;
   PartitionSet partitions;
+};
+
+/// The shares of a member, which comes first, and of the members below it in the tree of a sum.
+using Subtree = std::vector<Share>;
+
+/// A subtree's part of a sum. The sender encodes the request only once for all its children.
+struct ReduceTask {
+  Subtree shares;
   ReduceRequest request;
+};
+
+/// The response to a ReduceTask, which lacks the shares of members that have failed.
+struct PartialSum {
+  PartitionSet covered;
+  ReduceAnswer sums;
 };
 
 /// A name that has entered a run, and the last known state of its process; see Attendance.
@@ -134,16 +149,18 @@ void code(Codec& codec, RunReport& report, const RunSpec& spec);
 /// Encodes or decodes all fields of `result` except its number, depending on the direction of
 /// `codec`. Decoding fails if it does not match the run that `spec` describes.
 void code(Codec& codec, EvaluationReport& result, const RunSpec& spec);
-/// Encodes or decodes `partitions`. The receiver must check that it reads them.
-void code(Codec& codec, PartitionSet& partitions);
+/// Encodes or decodes `shares`. The receiver must check that it reads the partitions of the first.
+void code(Codec& codec, Subtree& shares);
 /// Encodes or decodes `request`, which must suit `format`.
 void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format);
 /// Encodes or decodes `task`.
 void code(Codec& codec, ReduceTask& task, const ReduceFormat& format);
 /// Returns false if a sum in `answer` is infinite or NaN.
 [[nodiscard]] bool has_finite_sums(const ReduceAnswer& answer);
-/// Encodes or decodes one member's `answer`, which must have the shape that `request` asks for.
+/// Encodes or decodes `answer`, which must have the shape that `request` asks for.
 void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
           const ReduceFormat& format);
+/// Encodes or decodes `sum`. The receiver must check that it has asked for those partitions.
+void code(Codec& codec, PartialSum& sum, const ReduceRequest& request, const ReduceFormat& format);
 
 }  // namespace hogwild::sgd

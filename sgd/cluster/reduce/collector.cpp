@@ -2,66 +2,80 @@
 
 #include <algorithm>
 #include <cassert>
-#include <numeric>
 #include <set>
 #include <utility>
+#include <variant>
 
 namespace hogwild::sgd {
+namespace {
 
-/// The answer to a task, on its way into the total.
-struct ReduceCollector::Answer {
-  PeerId member;
-  PartitionSet partitions;
-  std::optional<ShardKey> shard;
-  std::vector<Bytes> chunks;        ///< The response of another member.
-  std::optional<ReduceAnswer> own;  ///< The answer of this member.
-  bool is_added = false;
-
-  /// Returns true if `summary` describes exactly the partitions of the task.
-  [[nodiscard]] bool is_covered_by(const DataSummary& summary) const {
-    if (shard)
-      return summary.segments.empty() && shard == ShardKey{summary.fingerprint, summary.rows()};
-    return std::ranges::equal(summary.segments, partitions.indices, {}, &SegmentSummary::index);
-  }
-};
-
-struct ReduceCollector::Reduction {
+/// Checks the answers that reach the leader in one reduction.
+struct AnswerValidator {
   std::shared_ptr<const ReduceRequest> request;
-  std::vector<std::uint32_t> unassigned;
-  Instant next_assignment_at{};
-  std::vector<Task> tasks{};  ///< In the order in which their answers will be added.
-  std::size_t started_tasks = 0;
-  /// The time in which half of the tasks were computed.
-  std::optional<std::chrono::nanoseconds> median_time{};
-  Instant next_bypass_at{};
-  std::map<PeerId, Instant> first_failure_at{};
-  std::chrono::nanoseconds failing_time{};
-  bool is_encoding_started = false;
-  std::shared_ptr<const Bytes> encoded_request{};
-  std::vector<PeerId> adding{};  ///< The members whose answers a job is adding.
-  // The remaining fields belong to that job.
-  ReduceAnswer total{};
+  std::vector<Partition> partitions;
   std::map<std::uint32_t, int> overflows{};  ///< By partition, the answers that were not finite.
 
-  /// Adds `answer` to the total, unless it is invalid.
-  void add(Answer& answer, const ReduceFormat& format) {
-    auto sums = std::move(answer.own);
-    if (!sums) {
-      sums = decode<ReduceAnswer>(concatenate(std::move(answer.chunks)), *request, format);
-      if (!sums || (!has_finite_sums(*sums) && !confirm_overflow(answer.partitions))) return;
-      if (!sums->summaries.empty() && !answer.is_covered_by(*sums->summaries.front())) return;
-    }
-    total.add(std::move(*sums));
-    answer.is_added = true;
+  bool operator()(const Subtree& shares, const ReduceAnswer& answer) {
+    // The members of a larger subtree are asked again, until the sender of the overflow is known.
+    if (!has_finite_sums(answer)) return shares.size() == 1 && confirm_overflow(shares.front());
+    return request->kind != ReduceKind::kStatistics || is_summary_of(shares, answer);
   }
 
   /// Counts an answer that is not finite, and returns true if the weights must be the cause. A line
   /// search has to learn of that. The third answer comes from another reader, if there is one.
-  bool confirm_overflow(const PartitionSet& partitions) {
+  bool confirm_overflow(const Share& share) {
+    const bool is_gradient = request->pass && request->pass->kind == PassKind::kGradient;
+    if (!is_gradient && request->kind != ReduceKind::kMetrics) return false;
     int attempts = 0;
-    for (const std::uint32_t index : partitions.indices)
+    for (const std::uint32_t index : share.partitions.indices)
       attempts = std::max(attempts, ++overflows[index]);
     return attempts >= 3;
+  }
+
+  /// Returns true if the summaries in `answer` describe exactly the partitions of `shares`.
+  [[nodiscard]] bool is_summary_of(const Subtree& shares, const ReduceAnswer& answer) const {
+    std::multiset<std::variant<ShardKey, std::uint32_t>> expected;
+    auto found = expected;
+    for (const Share& share : shares) {
+      for (const std::uint32_t index : share.partitions.indices)
+        partitions[index].shard ? expected.emplace(*partitions[index].shard)
+                                : expected.emplace(index);
+    }
+    for (const auto& summary : answer.summaries) {
+      if (summary->segments.empty()) found.emplace(ShardKey{summary->fingerprint, summary->rows()});
+      for (const SegmentSummary& segment : summary->segments) found.emplace(segment.index);
+    }
+    return found == expected;
+  }
+};
+
+}  // namespace
+
+struct ReduceCollector::Reduction {
+  /// What the leader knows of a member's work on its latest share.
+  struct Activity {
+    Instant active_at;                        ///< The last sign that the member works.
+    std::optional<std::uint64_t> progress{};  ///< The member's progress counter at `active_at`.
+  };
+
+  TreeSum sum;
+  std::set<std::uint32_t> unassigned{};
+  Instant next_assignment_at{};
+  Instant assigned_at{};
+  std::multiset<PeerId> asked{};  ///< The members of all branches that have not ended.
+  std::map<PeerId, Activity> activities{};
+  std::size_t started_branches = 0;
+  /// The time in which half of the branches were computed.
+  std::optional<std::chrono::nanoseconds> median_time{};
+  Instant next_bypass_at{};
+  std::map<PeerId, Instant> first_failure_at{};
+  std::chrono::nanoseconds failing_time{};
+
+  void unassign(const Subtree& shares) {
+    for (const auto& [member, partitions] : shares) {
+      unassigned.insert(partitions.indices.begin(), partitions.indices.end());
+      asked.extract(member);
+    }
   }
 };
 
@@ -69,17 +83,17 @@ void ReduceCollector::reset(ReduceFormat format, ReduceOwners owners) {
   cancel();
   format_ = std::move(format);
   owners_ = std::move(owners);
+  unreached_.clear();
 }
 
 void ReduceCollector::start(std::shared_ptr<const ReduceRequest> request) {
   assert(!reduction_);
-  std::vector<std::uint32_t> all(partitions().size());
-  std::iota(all.begin(), all.end(), 0U);
-  reduction_ = std::make_shared<Reduction>(Reduction{std::move(request), std::move(all)});
+  reduction_ = std::make_shared<Reduction>(
+      Reduction{TreeSum(local_, format_, request, AnswerValidator{request, partitions()})});
+  for (std::uint32_t i = 0; i < partitions().size(); ++i) reduction_->unassigned.insert(i);
 }
 
 void ReduceCollector::cancel() {
-  if (reduction_) reduction_->tasks.clear();  // A job may keep the rest alive on another thread.
   reduction_.reset();
   trials_.clear();
   server_.drop(local_.id());
@@ -89,18 +103,22 @@ std::optional<ReduceAnswer> ReduceCollector::on_tick(const std::vector<PeerId>& 
                                                      Instant now, RunOutbox& out) {
   assert(reduction_);
   owners_.set_readers(readers);
-  for (Task& task : reduction_->tasks) watch_progress(task, now);
-  // The total of a reproducible run must not depend on the speed of the members.
-  if (format_.spec && !format_.spec->settings.is_reproducible()) bypass_stragglers(now);
-  review_tasks(now);
-  if (reduction_->tasks.empty() && reduction_->unassigned.empty() && reduction_->adding.empty())
-    return std::move(std::exchange(reduction_, nullptr)->total);
-  assign_partitions(now, out);
-  for (const Task& task : reduction_->tasks) send_request(task, out);
-  for (const auto& [member, trial] : trials_) send_request(trial, out);
-  add_answers(out);
-  make_room_for_answers(now);
+  TreeSum& sum = reduction_->sum;
+  for (const Branch& branch : sum.branches()) watch_progress(branch, now);
+  if (format_.spec && !is_reproducible()) bypass_stragglers(now);
+  review_branches(now);
+  for (const BranchResult& result : sum.on_tick(now, out)) on_branch_ended(result, now);
+  if (sum.is_idle() && reduction_->unassigned.empty())
+    return std::exchange(reduction_, nullptr)->sum.take_total().sums;
+  assign_partitions(readers, now, out);
+  for (const Branch& branch : sum.branches()) sum.send_task(branch, out);
+  for (const auto& [member, trial] : trials_) sum.send_task(trial, out);
   return std::nullopt;
+}
+
+// The total of such a run must depend neither on the speed of the members, nor on which one leads.
+bool ReduceCollector::is_reproducible() const {
+  return (format_.spec ? format_.spec->settings : local_.settings()).is_reproducible();
 }
 
 bool ReduceCollector::lacks_reader() const {
@@ -111,11 +129,10 @@ bool ReduceCollector::lacks_reader() const {
 
 std::vector<PeerId> ReduceCollector::list_awaited_members() const {
   assert(reduction_);
-  std::set<PeerId> members(reduction_->adding.begin(), reduction_->adding.end());
+  std::set<PeerId> members(reduction_->asked.begin(), reduction_->asked.end());
   std::erase_if(members, [this](PeerId id) { return !reduction_->first_failure_at.contains(id); });
-  for (const Task& task : reduction_->tasks) {
-    if (!task.is_answered() || reduction_->first_failure_at.contains(task.member))
-      members.insert(task.member);
+  for (const Branch& branch : reduction_->sum.branches()) {
+    if (!branch.is_answered()) members.merge(find_working_members(branch));
   }
   for (const std::uint32_t index : reduction_->unassigned) members.insert(owners_.owner(index));
   members.erase(0);
@@ -135,88 +152,123 @@ std::chrono::nanoseconds ReduceCollector::failing_time() const {
 
 // ── Assigning partitions ──
 
-void ReduceCollector::assign_partitions(Instant now, RunOutbox& out) {
+void ReduceCollector::assign_partitions(const std::vector<PeerId>& readers, Instant now,
+                                        RunOutbox& out) {
   if (reduction_->unassigned.empty() || now < reduction_->next_assignment_at) return;
-  reduction_->next_assignment_at = now + kMinFetchInterval;
-  if (reduction_->started_tasks == 0) {
+  reduction_->assigned_at = now;
+  if (reduction_->started_branches == 0) {
     for (auto& [member, share] : owners_.find_lost_shares()) {
       if (!trials_.contains(member))
-        trials_.emplace(member, start_task(member, std::move(share), now, out));
+        trials_.emplace(member, start_branch({{member, std::move(share)}}, now, out));
     }
   }
-  std::set<PeerId> busy;  // A member works on one task at a time.
-  for (const Task& task : reduction_->tasks) {
-    if (!task.is_answered()) busy.insert(task.member);
+  TreeSum& sum = reduction_->sum;
+  std::set<PeerId> idle(readers.begin(), readers.end());  // A member has one share at a time.
+  for (const Branch& branch : sum.branches()) {
+    if (branch.is_answered()) continue;
+    for (const Share& share : branch.shares) idle.erase(share.member);
   }
-  std::map<PeerId, PartitionSet> shares;
-  std::vector<PeerId> members;  // In the order of their first partitions.
-  std::ranges::sort(reduction_->unassigned);
-  for (const std::uint32_t index : std::exchange(reduction_->unassigned, {})) {
+  const bool is_reading = sum.request()->kind == ReduceKind::kReading;
+  std::vector<Subtree> subtrees;
+  std::vector<Share> relayed;
+  for (Share& share : is_reading ? take_batches(idle, readers.size()) : take_shares(idle)) {
+    const PeerId id = share.member;
+    trials_.erase(id);
+    reduction_->asked.insert(id);
+    reduction_->activities[id] = {now};
+    // A doubtful member is a leaf below the leader, where it holds up no other member.
+    const bool is_doubtful = owners_.is_suspect(id) || unreached_.contains(id) ||
+                             reduction_->first_failure_at.contains(id);
+    const bool is_direct = id == local_.id() || is_doubtful || is_reading || is_reproducible();
+    (is_direct ? subtrees.emplace_back() : relayed).push_back(std::move(share));
+  }
+  std::ranges::move(split_into_subtrees(relayed, kTreeDegree), std::back_inserter(subtrees));
+  for (Subtree& subtree : subtrees) sum.add(start_branch(std::move(subtree), now, out));
+  reduction_->started_branches += subtrees.size();
+}
+
+// Returns the shares in the order of their first partitions.
+std::vector<Share> ReduceCollector::take_shares(const std::set<PeerId>& idle) {
+  std::vector<Share> shares;
+  std::map<PeerId, std::size_t> positions;
+  std::erase_if(reduction_->unassigned, [&](std::uint32_t index) {
     const PeerId owner = owners_.owner(index);
-    if (owner == 0 || busy.contains(owner)) {
-      reduction_->unassigned.push_back(index);
-      continue;
+    if (!idle.contains(owner)) return false;
+    if (positions.try_emplace(owner, shares.size()).second) shares.push_back({owner, {}});
+    shares[positions[owner]].partitions.indices.push_back(index);
+    return true;
+  });
+  return shares;
+}
+
+// A member reads its own segments first, and then those that others have not begun. The batches
+// shrink, so that all members end together. Source: guided self-scheduling (Polychronopoulos and
+// Kuck, 1987).
+std::vector<Share> ReduceCollector::take_batches(const std::set<PeerId>& idle,
+                                                 std::size_t readers) {
+  constexpr std::size_t kMaxSlowdown = 4;  // A member this slow still ends its batch in time.
+  // Each batch costs the other members a round trip, so tiny ones would favour this member.
+  constexpr std::size_t kMaxBatchesPerShare = 16;
+  std::set<std::uint32_t>& unassigned = reduction_->unassigned;
+  std::vector<Share> batches;
+  for (const PeerId member : idle) {
+    const std::size_t size =
+        std::max({local_.data()->parallel_segments, unassigned.size() / (kMaxSlowdown * readers),
+                  partitions().size() / (kMaxBatchesPerShare * readers)});
+    const auto is_own = [&](std::uint32_t index) { return owners_.owner(index) == member; };
+    const bool takes_any = !owners_.is_suspect(member) && std::ranges::none_of(unassigned, is_own);
+    PartitionSet batch;
+    for (const std::uint32_t index : unassigned) {
+      if (takes_any || is_own(index)) batch.indices.push_back(index);
+      if (batch.indices.size() == size) break;
     }
-    if (!shares.contains(owner)) members.push_back(owner);
-    shares[owner].indices.push_back(index);
+    for (const std::uint32_t index : batch.indices) unassigned.erase(index);
+    if (!batch.indices.empty()) batches.push_back({member, std::move(batch)});
   }
-  for (const PeerId member : members)
-    reduction_->tasks.push_back(start_task(member, std::move(shares[member]), now, out));
-  reduction_->started_tasks += members.size();
+  return batches;
 }
 
-ReduceCollector::Task ReduceCollector::start_task(PeerId member, PartitionSet partitions,
-                                                  Instant now, RunOutbox& out) {
-  trials_.erase(member);
-  Task task{member, std::move(partitions), now};
-  if (member == local_.id()) {
-    task.own = server_.start_own_task(task.partitions, reduction_->request);
-  } else {
-    task.exchange =
-        start_request(local_, member, {TransferKind::kReduction, format_.run()}, now, out);
-    task.exchange->set_capacity(kMaxChunkBytes, now);
-  }
-  return task;
-}
-
-// The first task of another member starts the job that encodes the request for all of them.
-void ReduceCollector::send_request(const Task& task, RunOutbox& out) {
-  if (task.own || task.exchange->has_body()) return;
-  if (reduction_->encoded_request)
-    return task.exchange->send(make_body(encode(task.partitions), reduction_->encoded_request));
-  if (std::exchange(reduction_->is_encoding_started, true)) return;
-  const auto write = [request = reduction_->request, format = format_] {
-    return encode(*request, format);
-  };
-  const auto keep = [reduction = reduction_](Bytes bytes, Instant, RunOutbox&) {
-    reduction->encoded_request = std::make_shared<const Bytes>(std::move(bytes));
-  };
-  local_.start_job(make_job(write, keep), out);
+Branch ReduceCollector::start_branch(Subtree shares, Instant now, RunOutbox& out) {
+  TreeSum& sum = reduction_->sum;
+  if (shares.front().member != local_.id()) return sum.connect(std::move(shares), now, out);
+  server_.drop(local_.id());
+  return {shares, now,
+          server_.start_computation(local_.id(), shares.front().partitions, sum.request())};
 }
 
 // ── Watching the members ──
 
-bool ReduceCollector::has_failed(const Task& task, Instant now) const {
-  if (task.is_answered()) return false;
-  if (task.own) return task.own->is_done;
-  if (!local_.peers().contains(task.member)) return true;
-  return task.is_computed() ? has_ended(*task.exchange, now) : task.exchange->is_closed();
+std::set<PeerId> ReduceCollector::find_working_members(const Branch& branch) const {
+  std::set<PeerId> members;
+  for (const Share& share : branch.shares) {
+    const Peer* peer = local_.peers().find(share.member);
+    if (peer != nullptr && peer->heartbeat.is_summing) members.insert(share.member);
+  }
+  return members.empty() ? std::set{branch.member()} : members;
 }
 
 // A member may compute for any time, as long as its heartbeats show progress.
-void ReduceCollector::watch_progress(Task& task, Instant now) {
-  if (task.is_answered() || has_failed(task, now)) return;
-  if (task.exchange) task.active_at = std::max(task.active_at, task.exchange->active_at());
-  if (task.is_computed() && task.exchange->has_room() &&
-      !reduction_->first_failure_at.contains(task.member))
+void ReduceCollector::watch_progress(const Branch& branch, Instant now) {
+  if (branch.is_answered() || branch.has_failed(local_.peers(), now)) return;
+  if (branch.is_computed() && branch.exchange->has_room() &&
+      !reduction_->first_failure_at.contains(branch.member()))
     local_.waits().note_progress(now);
-  const std::uint64_t progress =
-      task.own ? local_.progress() : local_.peers().find(task.member)->heartbeat.progress;
-  if (std::exchange(task.progress, progress).value_or(progress) != progress) {
-    task.active_at = now;
-    owners_.set_suspect(task.member, false);
-  } else if (now - task.active_at > local_.timeouts().extended(kStallDelay)) {
-    owners_.set_suspect(task.member, true);
+  const std::set<PeerId> working = find_working_members(branch);
+  for (const auto& [member, share] : branch.shares) {
+    auto& [active_at, last_progress] = reduction_->activities.at(member);
+    if (!working.contains(member)) {
+      active_at = now;
+      continue;
+    }
+    if (branch.exchange) active_at = std::max(active_at, branch.exchange->active_at());
+    const std::uint64_t progress =
+        branch.own ? local_.progress() : local_.peers().find(member)->heartbeat.progress;
+    if (std::exchange(last_progress, progress).value_or(progress) != progress) {
+      active_at = now;
+      owners_.set_suspect(member, false);
+    } else if (now - active_at > local_.timeouts().extended(kStallDelay)) {
+      owners_.set_suspect(member, true);
+    }
   }
 }
 
@@ -224,98 +276,58 @@ void ReduceCollector::watch_progress(Task& task, Instant now) {
 void ReduceCollector::bypass_stragglers(Instant now) {
   // Half of the members can do the work of all in twice the time.
   constexpr int kMaxSlowdown = 3;
-  std::vector<const Task*> computing;
-  for (const Task& task : reduction_->tasks) {
-    if (!task.is_computed()) computing.push_back(&task);
+  std::vector<const Branch*> computing;
+  for (const Branch& branch : reduction_->sum.branches()) {
+    if (!branch.is_computed()) computing.push_back(&branch);
   }
-  if (computing.empty() || 2 * computing.size() > reduction_->started_tasks) return;
+  if (computing.empty() || 2 * computing.size() > reduction_->started_branches) return;
   if (!reduction_->median_time) reduction_->median_time = now - computing.front()->started_at;
   const auto limit = std::max(local_.timeouts().extended(kMinReduceStragglerWait),
                               kMaxSlowdown * *reduction_->median_time);
   std::set<PeerId> slow;
-  for (const Task* task : computing) {
-    if (now - task->started_at > limit) slow.insert(task->member);
+  for (const Branch* branch : computing) {
+    if (now - branch->started_at > limit) slow.merge(find_working_members(*branch));
   }
   if (slow.empty() || now < reduction_->next_bypass_at) return;
   reduction_->next_bypass_at = now + limit;
   owners_.bypass_if_loaded(slow);
 }
 
-void ReduceCollector::review_tasks(Instant now) {
+void ReduceCollector::review_branches(Instant now) {
   std::erase_if(trials_, [&](const auto& entry) {
     const auto& [member, trial] = entry;
     if (trial.is_computed()) owners_.set_suspect(member, false);
-    return trial.is_computed() || has_failed(trial, now);
+    return trial.is_computed() || trial.has_failed(local_.peers(), now);
   });
-  for (Task& task : std::exchange(reduction_->tasks, {})) {
-    const PeerId member = task.member;
-    const PeerId owner = owners_.owner(task.partitions.indices.front());
-    if (has_failed(task, now)) {
-      local_.peers().record_response(member, false, now);
-      ask_again(member, task.partitions, now);
-    } else if (!task.is_computed() && owners_.is_suspect(member) && !owners_.is_suspect(owner)) {
-      std::ranges::copy(task.partitions.indices, std::back_inserter(reduction_->unassigned));
-      trials_.insert_or_assign(member, std::move(task));
-    } else {
-      reduction_->tasks.push_back(std::move(task));
-    }
+  const auto is_suspect = [this](const Share& share) { return owners_.is_suspect(share.member); };
+  const auto should_replace = [&](const Branch& branch) {
+    if (branch.is_computed() || std::ranges::none_of(branch.shares, is_suspect)) return false;
+    const PeerId next_owner = owners_.owner(branch.shares.front().partitions.indices.front());
+    return branch.shares.size() > 1 || !owners_.is_suspect(next_owner);
+  };
+  for (Branch& branch : reduction_->sum.remove_if(should_replace)) {
+    reduction_->unassign(branch.shares);
+    if (branch.shares.size() == 1) trials_.insert_or_assign(branch.member(), std::move(branch));
   }
 }
 
-// One failure may be a lost connection, which is no reason to read the rows elsewhere.
-void ReduceCollector::ask_again(PeerId member, const PartitionSet& partitions, Instant now) {
+void ReduceCollector::on_branch_ended(const BranchResult& result, Instant now) {
+  for (const auto& [member, share] : result.added) {
+    reduction_->asked.extract(member);
+    owners_.set_suspect(member, false);
+    owners_.note_loaded(member, share);
+    local_.note_progress(now);
+  }
+  if (result.missing.empty()) return;
+  reduction_->unassign(result.missing);
+  reduction_->next_assignment_at = reduction_->assigned_at + kMinFetchInterval;
+  // The later members may be missing only because they are below the first.
+  const PeerId member = result.missing.front().member;
+  if (!result.added.empty()) unreached_.insert(member);
+  // One failure may be a lost connection, which is no reason to read the rows elsewhere.
   const auto [first, is_first] = reduction_->first_failure_at.try_emplace(member, now);
   if (!is_first) owners_.set_suspect(member, true);
   reduction_->failing_time = std::max(reduction_->failing_time, now - first->second);
-  std::ranges::copy(partitions.indices, std::back_inserter(reduction_->unassigned));
-}
-
-// ── Adding answers ──
-
-// Only the answers that are next to be added are read in full, which limits the memory. The
-// statistics are all kept anyway.
-void ReduceCollector::make_room_for_answers(Instant now) {
-  for (std::size_t position = reduction_->adding.size(); const Task& task : reduction_->tasks) {
-    const bool is_next = position++ < kMaxHeldAnswers || !format_.spec;
-    if (task.exchange)
-      task.exchange->set_capacity(is_next ? Exchange::kMaxCapacity : kMaxChunkBytes, now);
-  }
-}
-
-void ReduceCollector::add_answers(RunOutbox& out) {
-  std::vector<Task>& tasks = reduction_->tasks;
-  const auto end = std::ranges::find_if_not(tasks, &Task::is_answered);
-  if (end == tasks.begin() || !reduction_->adding.empty()) return;
-  std::vector<Answer> answers;
-  for (const Task& task : std::span(tasks.begin(), end)) {
-    answers.push_back({task.member, task.partitions, partitions()[task.partitions.indices[0]].shard,
-                       task.own ? std::vector<Bytes>() : task.exchange->take_chunks(),
-                       task.own ? std::move(task.own->answer) : std::nullopt});
-    reduction_->adding.push_back(task.member);
-  }
-  tasks.erase(tasks.begin(), end);
-  auto add = [answers = std::move(answers), reduction = reduction_, format = format_]() mutable {
-    for (Answer& answer : answers) reduction->add(answer, format);
-    return std::move(answers);
-  };
-  const auto on_done = [this, reduction = reduction_](const auto& added, Instant now,
-                                                      RunOutbox& later) {
-    if (reduction != reduction_) return;
-    reduction_->adding.clear();
-    for (const Answer& answer : added) on_added(answer, now, later);
-  };
-  local_.start_job(make_job(std::move(add), on_done), out);
-}
-
-void ReduceCollector::on_added(const Answer& answer, Instant now, RunOutbox& out) {
-  local_.peers().record_response(answer.member, true, now);
-  if (!answer.is_added) {
-    out.events.push_back(notice::InvalidObject{answer.member, "sum"});
-    return ask_again(answer.member, answer.partitions, now);
-  }
-  owners_.set_suspect(answer.member, false);
-  owners_.note_loaded(answer.member, answer.partitions);
-  local_.note_progress(now);
 }
 
 }  // namespace hogwild::sgd

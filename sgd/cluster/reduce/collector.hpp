@@ -2,10 +2,12 @@
 
 // The sum over all partitions (sgd/job/stages/reduction.hpp) on the network.
 //
-// The leader gives each partition to one of its readers. A reader's partitions and the request make
-// up a *task*. A task is one TCP request, and its answer is the response. Only the leader knows
-// which partitions are missing. An all-reduce would spare its link, but every member would then
-// have state to recover.
+// The leader gives each partition to one of its readers, and arranges their *shares* in a tree. The
+// shares of a subtree and the request make up a *task*, which is one TCP request. Its receiver sums
+// its own share, passes the others on, and responds with the total and the partitions that it
+// covers. Only the leader reacts to failures, by asking again for what is missing. No tree outlives
+// its reduction, so unlike in an all-reduce, no member has state to recover.
+// Source: treeAggregate of Apache Spark.
 //
 // A member that fails or is slow loses its partitions to other readers. It still gets its task, but
 // as a *trial*, for which no reduction waits. Once it answers a trial, it has its partitions back.
@@ -16,6 +18,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "sgd/cluster/reduce/owners.hpp"
@@ -26,11 +29,8 @@ namespace hogwild::sgd {
 /// Collects one reduction at a time for this member: the statistics for a new run, or a reduction
 /// of its final evaluation. It never gives up; its caller decides how long to wait.
 ///
-/// Invariants:
-/// * Each partition is unassigned, in one task that is no trial, being added, or in the total. The
-/// total is
-///   returned only when it has all of them.
-/// * Answers are added in the order of their tasks, so equal assignments give equal bits.
+/// Invariant: each partition is unassigned, in one branch of the TreeSum, or in its total. The
+/// total is returned only when it has all of them.
 ///
 /// Thread safety: network thread only.
 class ReduceCollector {
@@ -63,47 +63,27 @@ class ReduceCollector {
   [[nodiscard]] std::chrono::nanoseconds failing_time() const;
 
  private:
-  /// The partitions that one member is asked to sum.
-  struct Task {
-    PeerId member;
-    PartitionSet partitions;
-    Instant started_at;
-    Instant active_at = started_at;           ///< The last sign that the member works on the task.
-    std::optional<std::uint64_t> progress{};  ///< The member's progress counter at `active_at`.
-    std::shared_ptr<Exchange> exchange{};     ///< Set for the task of another member.
-    std::shared_ptr<OwnAnswer> own{};         ///< Set for the task of this member.
-
-    [[nodiscard]] bool is_answered() const {
-      return own ? own->is_done && own->answer : exchange->has_arrived();
-    }
-    /// Returns true if the answer has at least begun to arrive.
-    [[nodiscard]] bool is_computed() const {
-      return is_answered() || (exchange && exchange->buffered_bytes() > 0);
-    }
-  };
-  struct Answer;
   struct Reduction;
 
-  void assign_partitions(Instant now, RunOutbox& out);
-  [[nodiscard]] Task start_task(PeerId member, PartitionSet partitions, Instant now,
-                                RunOutbox& out);
-  void send_request(const Task& task, RunOutbox& out);
-  [[nodiscard]] bool has_failed(const Task& task, Instant now) const;
-  void watch_progress(Task& task, Instant now);
+  [[nodiscard]] bool is_reproducible() const;
+  void assign_partitions(const std::vector<PeerId>& readers, Instant now, RunOutbox& out);
+  [[nodiscard]] std::vector<Share> take_shares(const std::set<PeerId>& idle);
+  [[nodiscard]] std::vector<Share> take_batches(const std::set<PeerId>& idle, std::size_t readers);
+  [[nodiscard]] Branch start_branch(Subtree shares, Instant now, RunOutbox& out);
+  /// Returns the members for which `branch` waits.
+  [[nodiscard]] std::set<PeerId> find_working_members(const Branch& branch) const;
+  void watch_progress(const Branch& branch, Instant now);
   void bypass_stragglers(Instant now);
-  void review_tasks(Instant now);
-  void ask_again(PeerId member, const PartitionSet& partitions, Instant now);
-  void make_room_for_answers(Instant now);
-  void add_answers(RunOutbox& out);
-  void on_added(const Answer& answer, Instant now, RunOutbox& out);
+  void review_branches(Instant now);
+  void on_branch_ended(const BranchResult& result, Instant now);
 
   LocalMember& local_;
   ReduceServer& server_;
   ReduceFormat format_;
   ReduceOwners owners_;
-  /// Shared with the jobs that work on it. Null between two reductions.
-  std::shared_ptr<Reduction> reduction_;
-  std::map<PeerId, Task> trials_;  ///< A trial may outlast its reduction.
+  std::shared_ptr<Reduction> reduction_;  ///< Null between two reductions.
+  std::map<PeerId, Branch> trials_;       ///< A trial may outlast its reduction.
+  std::set<PeerId> unreached_;  ///< The members from which another parent once got no answer.
 };
 
 }  // namespace hogwild::sgd

@@ -10,7 +10,7 @@ namespace hogwild::sgd {
 namespace {
 
 /// Returns how many members should share a pass over rows that all of them have. With k members, a
-/// pass takes computing/k + k·sending, because all messages go through the leader.
+/// pass takes at most computing/k + k·sending, which is the time in a tree of one level.
 std::size_t count_useful_members(const ProblemSize& size) {
   // The costs are in multiplications, each of which takes about a nanosecond.
   constexpr double kCostOfTask = 2e6;
@@ -26,6 +26,7 @@ std::size_t count_useful_members(const ProblemSize& size) {
 ReduceOwners::ReduceOwners(const LocalMember& local, const RunSpec& spec)
     : local_(&local),
       partitions_(spec.partitions()),
+      has_run_(true),
       must_parse_(spec.is_read_in_parts()),
       initial_members_(spec.initial_members) {
   if (spec.settings.divides_rows()) return;
@@ -56,6 +57,16 @@ void ReduceOwners::set_suspect(PeerId member, bool is_suspect) {
 
 void ReduceOwners::note_loaded(PeerId member, const PartitionSet& partitions) {
   for (const std::uint32_t index : partitions.indices) loaded_.insert({member, index});
+  if (has_run_ || std::ranges::count(readers_, member) == 0) return;
+  for (const std::uint32_t index : partitions.indices) {
+    partitions_[index].parsed_by = find_name_key(member);
+    owners_[index] = member;
+  }
+}
+
+std::uint64_t ReduceOwners::find_name_key(PeerId member) const {
+  const Peer* peer = local_->peers().find(member);
+  return peer != nullptr ? peer->name_key : local_->options().name_key;
 }
 
 void ReduceOwners::bypass_if_loaded(const std::set<PeerId>& slow) {
@@ -95,27 +106,19 @@ std::vector<PeerId> ReduceOwners::divide(const std::set<PeerId>& avoided) const 
   std::vector<PeerId> trusted = readers_;
   std::erase_if(trusted, [&](PeerId id) { return avoided.contains(id); });
   const auto members = choose_by_key(trusted.empty() ? readers_ : trusted);
-  MemberSpeeds speeds;
-  for (const auto& [key, id] : members) {
-    const Peer* peer = local_->peers().find(id);
-    speeds[key] = peer != nullptr ? peer->heartbeat.speed : local_->data()->speed;
-  }
-  std::ranges::transform(assign_owners(partitions_, speeds), owners.begin(),
-                         [&](std::uint64_t key) { return members.at(key); });
+  const auto keys = members | std::views::keys;
+  std::ranges::transform(assign_owners(partitions_, MemberKeys(keys.begin(), keys.end())),
+                         owners.begin(), [&](std::uint64_t key) { return members.at(key); });
   return owners;
 }
 
 // Divided rows go by name, as in training. Other rows go to this member and its successors by
 // position, so that the order of additions does not depend on who these members are.
 std::map<std::uint64_t, PeerId> ReduceOwners::choose_by_key(std::vector<PeerId> members) const {
-  const Peers& peers = local_->peers();
   if (max_owners_) members.resize(std::min({members.size(), *max_owners_, partitions_.size()}));
   std::map<std::uint64_t, PeerId> by_key;
-  for (std::uint64_t position = 0; const PeerId id : members) {
-    const Peer* peer = peers.find(id);
-    const std::uint64_t name_key = peer != nullptr ? peer->name_key : local_->options().name_key;
-    by_key[max_owners_ ? position++ : name_key] = id;
-  }
+  for (std::uint64_t position = 0; const PeerId id : members)
+    by_key[max_owners_ ? position++ : find_name_key(id)] = id;
   return by_key;
 }
 

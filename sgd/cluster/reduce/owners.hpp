@@ -25,7 +25,7 @@ class ReduceOwners {
   /// Sets the live members that have rows. Call it first on each tick.
   void set_readers(const std::vector<PeerId>& readers);
   void set_suspect(PeerId member, bool is_suspect);
-  /// Records that `member` has parsed `partitions`.
+  /// Records that `member` has parsed `partitions`. Before a run, it thereby becomes their owner.
   void note_loaded(PeerId member, const PartitionSet& partitions);
   /// Makes suspects of the `slow` members, if the next owners of their partitions have loaded them.
   void bypass_if_loaded(const std::set<PeerId>& slow);
@@ -38,12 +38,14 @@ class ReduceOwners {
   [[nodiscard]] std::map<PeerId, PartitionSet> find_lost_shares() const;
 
  private:
+  [[nodiscard]] std::uint64_t find_name_key(PeerId member) const;
   /// Returns the owner of each partition, which is none of `avoided` if possible.
   [[nodiscard]] std::vector<PeerId> divide(const std::set<PeerId>& avoided) const;
   [[nodiscard]] std::map<std::uint64_t, PeerId> choose_by_key(std::vector<PeerId> members) const;
 
   const LocalMember* local_;
   std::vector<Partition> partitions_;
+  bool has_run_ = false;
   bool must_parse_ = true;  ///< True if the first access to a partition is expensive.
   std::optional<std::size_t> max_owners_;  ///< Set if all members train on all rows.
   std::vector<PeerId> initial_members_;

@@ -8,8 +8,8 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Each task may be as large as the model. Further leaders are refused, and ask again.
-constexpr std::size_t kMaxServedLeaders = 3;
+/// Each task may be as large as the model. Further parents are refused.
+constexpr std::size_t kMaxServedParents = 3;
 
 /// Returns a generous limit for the size of a task, which holds a recipe, a model, or a part
 /// of the solver's state.
@@ -19,36 +19,35 @@ std::uint64_t find_max_task_bytes(const ReduceFormat& format) {
          estimate_finish_bytes(*format.spec);
 }
 
+/// Merges the `summaries` of segments. Shards, and members with different test rows, stay apart,
+/// because the creator of the run checks them against each other.
+void merge_statistics(std::vector<std::shared_ptr<const DataSummary>>& summaries) {
+  if (summaries.size() < 2 || summaries.front()->segments.empty()) return;
+  const auto inputs = std::exchange(summaries, {});
+  std::map<std::uint64_t, std::vector<const DataSummary*>> groups;
+  for (const auto& input : inputs) groups[input->test_fingerprint].push_back(input.get());
+  for (const auto& [test_fingerprint, parts] : groups) {
+    DataSummary merged = combine_summaries(parts);
+    merged.fingerprint = parts.front()->fingerprint;
+    merged.test_fingerprint = test_fingerprint;
+    summaries.push_back(std::make_shared<const DataSummary>(std::move(merged)));
+  }
+}
+
 }  // namespace
 
-struct ReduceServer::Task : OwnAnswer {
-  /// Decodes the task of another member. Returns false if the task is invalid.
-  bool decode_request(const ReduceFormat& format) {
-    if (request) return true;
-    auto decoded = decode<ReduceTask>(concatenate(std::move(chunks)), format);
-    if (!decoded) return false;
-    partitions = std::move(decoded->partitions);
-    request = std::make_shared<const ReduceRequest>(std::move(decoded->request));
-    return true;
-  }
-
-  void set_answer(ReduceAnswer computed, const ReduceFormat& format) {
-    if (is_own) {
-      answer = std::move(computed);
-    } else {
-      encoded_answer = encode(computed, *request, format);
-    }
-  }
-
-  bool is_own = false;
-  std::shared_ptr<Exchange> exchange;  ///< Null if the task is this member's own, or is dropped.
-  std::atomic<bool> is_dropped = false;
+struct ReduceServer::Task {
+  std::shared_ptr<Exchange> exchange;
   bool has_started = false;
-  // From `has_started` until `is_done`, the remaining fields belong to another thread.
-  std::vector<Bytes> chunks;
+  std::optional<TreeSum> sum;  ///< Set from the decoding of the task until its total is known.
+};
+
+struct ReduceServer::Computation : OwnAnswer {
+  PeerId parent = 0;
   PartitionSet partitions;
   std::shared_ptr<const ReduceRequest> request;
-  Bytes encoded_answer;  ///< Stays empty if the task fails.
+  std::atomic<bool> is_dropped = false;
+  bool has_started = false;  ///< From then until `is_done`, `answer` belongs to another thread.
 };
 
 void ReduceServer::enter_run(RunContext& run) {
@@ -63,110 +62,150 @@ bool ReduceServer::has_rows() const {
   return local_.options().is_trainer && local_.data() && local_.data()->has_train;
 }
 
-void ReduceServer::accept(PeerId leader, std::shared_ptr<Exchange> exchange, Instant now) {
-  if (!has_rows() || !local_.peers().contains(leader)) return;
-  drop(leader);
-  if (tasks_.size() >= kMaxServedLeaders) return;
+void ReduceServer::accept(PeerId parent, std::shared_ptr<Exchange> exchange, Instant now) {
+  if (!has_rows() || !local_.peers().contains(parent)) return;
+  drop(parent);
+  if (tasks_.size() >= kMaxServedParents) return;
   exchange->set_capacity(find_max_task_bytes(format_), now);
-  tasks_[leader] = std::make_shared<Task>();
-  tasks_[leader]->exchange = std::move(exchange);
+  tasks_[parent] = std::make_shared<Task>();
+  tasks_[parent]->exchange = std::move(exchange);
 }
 
-std::shared_ptr<OwnAnswer> ReduceServer::start_own_task(
-    PartitionSet partitions, std::shared_ptr<const ReduceRequest> request) {
-  drop(local_.id());
-  const auto& task = tasks_[local_.id()] = std::make_shared<Task>();
-  task->is_own = true;
-  task->partitions = std::move(partitions);
-  task->request = std::move(request);
-  return task;
-}
-
-void ReduceServer::drop(PeerId leader) {
-  const auto entry = tasks_.extract(leader);
-  if (!entry) return;
-  entry.mapped()->is_dropped = true;
-  entry.mapped()->exchange.reset();
+void ReduceServer::drop(PeerId parent) {
+  tasks_.erase(parent);
+  if (const auto entry = computations_.extract(parent)) entry.mapped()->is_dropped = true;
 }
 
 void ReduceServer::drop_all() {
-  while (!tasks_.empty()) drop(tasks_.begin()->first);
-}
-
-void ReduceServer::respond(Task& task) {
-  if (run_ != nullptr && !task.is_own && task.request)
-    run_->finish().note_request(std::move(task.request));
-  if (task.encoded_answer.empty()) task.exchange.reset();
-  if (task.exchange) task.exchange->send(make_body(std::move(task.encoded_answer)));
+  tasks_.clear();
+  while (!computations_.empty()) drop(computations_.begin()->first);
 }
 
 void ReduceServer::on_tick(Instant now, RunOutbox& out) {
-  if (computing_ && computing_->is_done) respond(*std::exchange(computing_, nullptr));
   for (auto next = tasks_.begin(); next != tasks_.end();) {
-    const auto& [leader, task] = *next++;
-    Exchange* const exchange = task->exchange.get();
-    const bool has_arrived = exchange == nullptr || exchange->has_arrived();
-    // Only the request can stall, because a leader may leave a large answer unread for long.
-    const bool is_over = exchange == nullptr
-                             ? task->is_done
-                             : exchange->is_closed() || !local_.peers().contains(leader);
-    if (is_over || (!has_arrived && has_ended(*exchange, now))) {
-      drop(leader);
-    } else if (has_arrived && !task->is_done && !computing_) {
-      if (exchange != nullptr) task->chunks = exchange->take_chunks();
-      computing_ = task;
+    const auto& [parent, task] = *next++;
+    const Exchange& exchange = *task->exchange;
+    // Only the request can stall, because a parent may leave a large answer unread for long.
+    const bool is_over = exchange.has_arrived() ? exchange.is_closed() : has_ended(exchange, now);
+    if (is_over || !local_.peers().contains(parent)) {
+      drop(parent);
+    } else if (exchange.has_arrived() && !std::exchange(task->has_started, true)) {
+      decode_task(parent, out);
+    } else if (task->sum) {
+      task->sum->on_tick(now, out);
+      if (task->sum->is_idle()) respond(parent, out);
     }
   }
-  if (!computing_ || computing_->has_started) return;
-  run_ != nullptr ? compute_reduction(computing_, out) : compute_statistics(computing_, out);
+  compute_next(now, out);
+}
+
+void ReduceServer::decode_task(PeerId parent, RunOutbox& out) {
+  const std::shared_ptr<Task>& task = tasks_.at(parent);
+  auto read = [chunks = task->exchange->take_chunks(), format = format_]() mutable {
+    return decode<ReduceTask>(concatenate(std::move(chunks)), format);
+  };
+  const auto start = [this, parent, weak = std::weak_ptr(task)](std::optional<ReduceTask> decoded,
+                                                                Instant now, RunOutbox& later) {
+    if (weak.expired()) return;
+    decoded ? start_task(parent, std::move(*decoded), now, later) : drop(parent);
+  };
+  local_.start_job(make_job(std::move(read), start), out);
+}
+
+void ReduceServer::start_task(PeerId parent, ReduceTask decoded, Instant now, RunOutbox& out) {
+  const auto request = std::make_shared<const ReduceRequest>(std::move(decoded.request));
+  TreeSum& sum = tasks_.at(parent)->sum.emplace(local_, format_, request);
+  Subtree& shares = decoded.shares;
+  sum.add({{shares.front()}, now, start_computation(parent, shares.front().partitions, request)});
+  shares.erase(shares.begin());
+  std::erase_if(shares,
+                [this](const Share& each) { return !local_.peers().contains(each.member); });
+  for (Subtree& subtree : split_into_subtrees(shares, kTreeDegree - 1))
+    sum.add(sum.connect(std::move(subtree), now, out));
+}
+
+void ReduceServer::respond(PeerId parent, RunOutbox& out) {
+  const std::shared_ptr<Task>& task = tasks_.at(parent);
+  auto write = [total = task->sum->take_total(), request = task->sum->request(),
+                format = format_]() mutable {
+    merge_statistics(total.sums.summaries);
+    return encode(total, *request, format);
+  };
+  task->sum.reset();
+  const auto send = [this, parent, weak = std::weak_ptr(task)](Bytes bytes, Instant, RunOutbox&) {
+    if (weak.expired()) return;
+    bytes.empty() ? drop(parent) : weak.lock()->exchange->send(make_body(std::move(bytes)));
+  };
+  local_.start_job(make_job(std::move(write), send), out);
+}
+
+// ── This member's share ──
+
+std::shared_ptr<OwnAnswer> ReduceServer::start_computation(
+    PeerId parent, PartitionSet partitions, std::shared_ptr<const ReduceRequest> request) {
+  const auto& work = computations_[parent] = std::make_shared<Computation>();
+  work->parent = parent;
+  work->partitions = std::move(partitions);
+  work->request = std::move(request);
+  return work;
+}
+
+void ReduceServer::compute_next(Instant now, RunOutbox& out) {
+  const bool was_computing = is_computing();
+  if (computing_ && computing_->is_done) {
+    const auto done = std::exchange(computing_, nullptr);
+    if (!done->is_dropped) computations_.erase(done->parent);
+    if (run_ != nullptr && done->parent != local_.id()) run_->finish().note_request(done->request);
+  }
+  if (!computing_ && !computations_.empty()) computing_ = computations_.begin()->second;
+  // Heartbeats are rare before a run.
+  if (run_ == nullptr && is_computing() != was_computing) local_.ticks().note_change();
+  if (!computing_) return;
+  run_ != nullptr ? compute_reduction(computing_, out) : compute_statistics(*computing_, out);
   if (computing_->is_done) local_.ticks().wake_at(now);
 }
 
-void ReduceServer::compute_reduction(const std::shared_ptr<Task>& task, RunOutbox& out) {
-  task->has_started = true;
-  const auto compute = [task, format = format_, shard = local_.data()->shard](
+void ReduceServer::compute_reduction(const std::shared_ptr<Computation>& work, RunOutbox& out) {
+  if (std::exchange(work->has_started, true)) return;
+  const auto compute = [work, format = format_, shard = local_.data()->shard](
                            const JobRows& rows, const FinishOptions& resources) {
-    if (!task->decode_request(format)) return;
     const std::vector<Partition> all = format.spec->partitions();
     std::vector<Partition> partitions;
-    for (const std::uint32_t index : task->partitions.indices) {
+    for (const std::uint32_t index : work->partitions.indices) {
       if (index >= all.size() || all[index].shard != shard) return;
       partitions.push_back(all[index]);
     }
-    auto answer = answer_reduction(*task->request, *format.spec, *format.rule, rows, partitions,
-                                   resources, [&] { return task->is_dropped.load(); });
-    if (answer) task->set_answer(std::move(*answer), format);
+    work->answer = answer_reduction(*work->request, *format.spec, *format.rule, rows, partitions,
+                                    resources, [&] { return work->is_dropped.load(); });
   };
-  const auto on_done = [task, &ticks = local_.ticks()](Instant now) {
-    task->is_done = true;
+  const auto on_done = [work, &ticks = local_.ticks()](Instant now) {
+    work->is_done = true;
     ticks.wake_at(now);
   };
   out.events.push_back(command::ComputeReduction{compute, on_done});
 }
 
-// The task does not start until the loader has the right summary.
-void ReduceServer::compute_statistics(const std::shared_ptr<Task>& task, RunOutbox& out) {
+// Runs on each tick, until the loader has done all that the request needs.
+void ReduceServer::compute_statistics(Computation& work, RunOutbox& out) {
   if (local_.awaits_data()) return;
   const LocalData& data = *local_.data();
-  const std::vector<std::uint32_t>& indices = task->partitions.indices;
-  if (!task->decode_request(format_) ||
-      (!data.shard && indices.back() >= data.segment_bytes.size())) {
-    task->is_done = true;
-    return;
+  const std::vector<std::uint32_t>& indices = work.partitions.indices;
+  const bool has_segments = indices.back() < data.segment_bytes.size();
+  if (work.request->kind == ReduceKind::kReading) {
+    if (has_segments && !std::exchange(work.has_started, true))
+      return local_.request_data(command::ReadSegments{indices}, out);
+    if (has_segments) work.answer = ReduceAnswer();
+  } else if (has_segments || data.shard) {
+    if (has_segments && !(data.summary && std::ranges::equal(data.summary->segments, indices, {},
+                                                             &SegmentSummary::index))) {
+      return local_.request_data(command::ComputeStatistics{indices}, out);
+    }
+    const SharedRecipe& recipe = work.request->recipe;
+    if (recipe && data.proposes_recipe() && hash_recipe(recipe) != data.common_recipe)
+      return local_.request_data(command::ComputeStatistics{{}, recipe}, out);
+    work.answer = ReduceAnswer{.summaries = {data.summary}};
   }
-  if (!data.shard && !(data.summary && std::ranges::equal(data.summary->segments, indices, {},
-                                                          &SegmentSummary::index))) {
-    return local_.request_data(command::ComputeStatistics{indices}, out);
-  }
-  const SharedRecipe& recipe = task->request->recipe;
-  if (recipe && data.proposes_recipe() && hash_recipe(recipe) != data.common_recipe)
-    return local_.request_data(command::ComputeStatistics{{}, recipe}, out);
-  task->has_started = true;
-  const auto answer = [task, summary = data.summary]() -> JobCompletion {
-    task->set_answer({.summaries = {summary}}, ReduceFormat());
-    return [task](Instant, RunOutbox&) { task->is_done = true; };
-  };
-  local_.start_job(answer, out);
+  work.is_done = true;
 }
 
 }  // namespace hogwild::sgd

@@ -7,20 +7,15 @@
 #include <vector>
 
 #include "sgd/cluster/member/run_context.hpp"
-#include "sgd/cluster/member/transfer.hpp"
+#include "sgd/cluster/reduce/tree_sum.hpp"
 
 namespace hogwild::sgd {
 
-/// The result of a task that a leader has given to itself.
-struct OwnAnswer {
-  bool is_done = false;
-  std::optional<ReduceAnswer> answer;  ///< Absent after a failure. Read it only if `is_done`.
-};
-
-/// Computes this member's part of the reductions that a leader collects; see collector.hpp.
+/// Answers the tasks of reductions: it computes this member's share, and passes the other shares on
+/// to its children; see collector.hpp.
 ///
 /// It keeps one task for each member that asks, so two members that both lead do not starve each
-/// other. Dropping a task interrupts its computation, and fails the leader's request.
+/// other. Dropping a task interrupts its computation, and closes its connections.
 ///
 /// Thread safety: network thread only.
 class ReduceServer {
@@ -30,13 +25,13 @@ class ReduceServer {
   /// Drops all tasks, and serves the reductions of `run`, which must live until the next call.
   void enter_run(RunContext& run);
 
-  /// Keeps `exchange`, which brings the next task of `leader`, unless this member cannot answer it.
-  void accept(PeerId leader, std::shared_ptr<Exchange> exchange, Instant now);
-  /// Starts a task of this member's own reduction, for which nothing is encoded.
-  [[nodiscard]] std::shared_ptr<OwnAnswer> start_own_task(
-      PartitionSet partitions, std::shared_ptr<const ReduceRequest> request);
-  /// Drops the task of `leader`, if it has one.
-  void drop(PeerId leader);
+  /// Keeps `exchange`, which brings the next task of `parent`, unless this member cannot answer it.
+  void accept(PeerId parent, std::shared_ptr<Exchange> exchange, Instant now);
+  /// Queues the sum over this member's `partitions` for `parent`, which may be this member.
+  [[nodiscard]] std::shared_ptr<OwnAnswer> start_computation(
+      PeerId parent, PartitionSet partitions, std::shared_ptr<const ReduceRequest> request);
+  /// Drops the task and the computation of `parent`, if it has any.
+  void drop(PeerId parent);
   void drop_all();
 
   /// Sends the answer that is ready, and adds the command that computes the next one to `out`.
@@ -45,17 +40,22 @@ class ReduceServer {
 
  private:
   struct Task;
+  struct Computation;
 
   [[nodiscard]] bool has_rows() const;
-  void respond(Task& task);
-  void compute_reduction(const std::shared_ptr<Task>& task, RunOutbox& out);
-  void compute_statistics(const std::shared_ptr<Task>& task, RunOutbox& out);
+  void decode_task(PeerId parent, RunOutbox& out);
+  void start_task(PeerId parent, ReduceTask decoded, Instant now, RunOutbox& out);
+  void respond(PeerId parent, RunOutbox& out);
+  void compute_next(Instant now, RunOutbox& out);
+  void compute_reduction(const std::shared_ptr<Computation>& work, RunOutbox& out);
+  void compute_statistics(Computation& work, RunOutbox& out);
 
   LocalMember& local_;
   RunContext* run_ = nullptr;
   ReduceFormat format_;
-  std::map<PeerId, std::shared_ptr<Task>> tasks_;  ///< By leader.
-  std::shared_ptr<Task> computing_;                ///< It may have been dropped since.
+  std::map<PeerId, std::shared_ptr<Task>> tasks_;                ///< By parent.
+  std::map<PeerId, std::shared_ptr<Computation>> computations_;  ///< By parent; not yet done.
+  std::shared_ptr<Computation> computing_;  ///< It may have been dropped since.
 };
 
 }  // namespace hogwild::sgd

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <numeric>
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
@@ -60,6 +61,15 @@ std::optional<Wait> find_wait_for_heartbeats(const Peers& peers) {
   if (silent.empty()) return std::nullopt;
   return Wait{Wait::Reason::kPeers, "a heartbeat from " + peers.format_names(silent) +
                                         ", which needs UDP on the gossip ports"};
+}
+
+/// Returns true if the `readers` should take segments as they finish others. A small share is read
+/// so quickly that the network's delays would decide, and not the speed of the members.
+bool should_balance_reading(const LocalMember& local, std::size_t readers) {
+  constexpr std::uint64_t kMinShareBytes = 8U << 20U;
+  const std::vector<std::uint64_t>& bytes = local.data()->segment_bytes;
+  return readers > 1 && !local.settings().is_reproducible() &&
+         std::reduce(bytes.begin(), bytes.end()) >= readers * kMinShareBytes;
 }
 
 }  // namespace
@@ -305,6 +315,7 @@ Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now, RunOut
   if (auto next = agree_on_recipe(now)) return std::move(*next);
   plan.id = RunId(local_.generate_id());
   plan.summaries = statistics_ ? statistics_->summaries : std::vector{data.summary};
+  plan.partitions = collector_.partitions();
   return plan;
 }
 
@@ -348,11 +359,16 @@ std::optional<Wait> Bootstrap::await_statistics(const std::vector<PeerId>& reade
   if (auto wait = await_creator(readers, now)) return wait;
   std::vector<Partition> partitions = list_partitions(readers);
   if (partitions.empty()) return std::nullopt;
-  if (partitions != collector_.partitions()) {
+  if (std::exchange(partitions_, partitions) != partitions) {
     collector_.reset(ReduceFormat(), ReduceOwners(local_, std::move(partitions)));
-    start_statistics(nullptr);
+    start_reduction(should_balance_reading(local_, readers.size()) ? ReduceKind::kReading
+                                                                   : ReduceKind::kStatistics);
   }
   if (!statistics_) statistics_ = collector_.on_tick(readers, now, out);
+  if (statistics_ && statistics_->summaries.empty()) {  // The reading has ended.
+    start_reduction(ReduceKind::kStatistics);
+    statistics_ = collector_.on_tick(readers, now, out);
+  }
   if (statistics_) return std::nullopt;
 
   const Peers& peers = local_.peers();
@@ -366,11 +382,11 @@ std::optional<Wait> Bootstrap::await_statistics(const std::vector<PeerId>& reade
   return with_timer(std::move(wait), now);
 }
 
-void Bootstrap::start_statistics(SharedRecipe common_recipe) {
+void Bootstrap::start_reduction(ReduceKind kind, SharedRecipe common_recipe) {
   statistics_.reset();
   common_recipe_ = hash_recipe(common_recipe);
   collector_.start(std::make_shared<const ReduceRequest>(
-      ReduceRequest{.kind = ReduceKind::kStatistics, .recipe = std::move(common_recipe)}));
+      ReduceRequest{.kind = kind, .recipe = std::move(common_recipe)}));
   local_.ticks().note_change();
 }
 
@@ -388,7 +404,7 @@ std::optional<Bootstrap::Step> Bootstrap::agree_on_recipe(Instant now) {
   const auto recipes = proposals | std::views::values;
   auto merged = merge_recipes({recipes.begin(), recipes.end()});
   if (!merged) return Refusal{std::move(merged.error())};
-  start_statistics(std::make_shared<const Recipe>(std::move(*merged)));
+  start_reduction(ReduceKind::kStatistics, std::make_shared<const Recipe>(std::move(*merged)));
   return with_timer(wait_for_own_data(), now);
 }
 

@@ -124,7 +124,7 @@ class Bootstrap {
   /// Returns nothing once this member must create the run, and has the statistics for it.
   [[nodiscard]] std::optional<Wait> await_statistics(const std::vector<PeerId>& readers,
                                                      Instant now, RunOutbox& out);
-  void start_statistics(SharedRecipe common_recipe);
+  void start_reduction(ReduceKind kind, SharedRecipe common_recipe = nullptr);
   /// Merges the recipes that shards have proposed, if that is due, and asks for new statistics.
   [[nodiscard]] std::optional<Step> agree_on_recipe(Instant now);
   void drop_checkpoint_of_other_shards();
@@ -137,7 +137,8 @@ class Bootstrap {
   std::optional<JobStatement> met_job_;  ///< The stated job, once its --expect has been met.
   std::map<RunId, std::string> rejected_runs_;
   TakeoverTimer takeover_timer_;
-  std::optional<ReduceAnswer> statistics_;  ///< The total over the partitions of `collector_`.
+  std::vector<Partition> partitions_;       ///< The last result of list_partitions().
+  std::optional<ReduceAnswer> statistics_;  ///< The total over `partitions_`.
   std::string
       common_recipe_;  ///< hash_recipe() of the recipe of those statistics, if they have one.
   std::set<ShardKey> unfit_shards_;

@@ -23,6 +23,8 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   if (!spec) return std::unexpected(spec.error());
   const auto initial = plan.data->warm_start ? plan.data->warm_start(*spec) : nullptr;
   if (!initial) return std::unexpected(initial.error());
+  for (SegmentSummary& segment : spec->constants.segments)
+    segment.parsed_by = plan.partitions.at(segment.index).parsed_by;
   spec->id = plan.id;
   spec->initial_members = plan.initial_members;
   spec->creator_start_time = plan.creator_start_time;

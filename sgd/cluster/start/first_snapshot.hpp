@@ -21,7 +21,8 @@ struct RunPlan {
   std::uint64_t creator_start_time = 0;  ///< See RunSpec::creator_start_time.
   JobStatement job{};
   ReadingRules reading{};
-  std::vector<RunMember> members{};  ///< All members that have accepted the job.
+  std::vector<RunMember> members{};     ///< All members that have accepted the job.
+  std::vector<Partition> partitions{};  ///< Those of the statistics, which say who has parsed them.
 };
 
 /// Builds the snapshot with which a new run begins. It merges the summaries, applies the defaults,

@@ -109,17 +109,16 @@ std::optional<double> RowFeeder::max_lead() const {
 // Returns all readers of this member's partitions, including itself. Their keys come from names,
 // so a restarted node owns the same partitions. A member that is still preparing its text counts,
 // because the others would otherwise read its segments in the meantime.
-MemberSpeeds RowFeeder::list_readers(Instant now) const {
+MemberKeys RowFeeder::list_readers(Instant now) const {
   const std::optional<ShardKey> shard = run_.local().data()->shard;
-  MemberSpeeds readers{{run_.local().options().name_key, run_.local().data()->speed}};
+  MemberKeys readers{run_.local().options().name_key};
   for (const auto& [id, peer] : run_.peers()) {
     if (peer.heartbeat.shard != shard) continue;
     const bool has_text = run_.peers().is_in_run(peer) && run_.spec().is_read_in_parts() &&
                           peer.heartbeat.rows >= RowState::kEncoding &&
                           (peer.heartbeat.phase == Phase::kTraining ||
                            run_.peers().is_missing_initial_member(id, peer));
-    if (has_text || run_.is_trainer(id, peer, now))
-      readers.emplace(peer.name_key, peer.heartbeat.speed);
+    if (has_text || run_.is_trainer(id, peer, now)) readers.insert(peer.name_key);
   }
   return readers;
 }

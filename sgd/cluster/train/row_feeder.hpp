@@ -115,7 +115,7 @@ class RowFeeder {
 
  private:
   [[nodiscard]] std::optional<double> highest_peer_limit() const;
-  [[nodiscard]] MemberSpeeds list_readers(Instant now) const;
+  [[nodiscard]] MemberKeys list_readers(Instant now) const;
   [[nodiscard]] std::uint64_t sampling_key(PeerId peer) const;
   [[nodiscard]] std::vector<PeerId> other_trainers(Instant now) const;
   [[nodiscard]] BlockSampler::Participants participants(Instant now) const;

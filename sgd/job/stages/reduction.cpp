@@ -105,6 +105,7 @@ std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const
     return std::nullopt;
   ReduceAnswer answer;
   switch (request.kind) {
+    case ReduceKind::kReading:
     case ReduceKind::kStatistics:
       return std::nullopt;
     case ReduceKind::kPass:

@@ -20,6 +20,7 @@ namespace hogwild::sgd {
 
 /// Selects what a ReduceRequest asks for.
 enum class ReduceKind : std::uint8_t {
+  kReading,     ///< Nothing: the members only parse segments, and keep their rows.
   kStatistics,  ///< The DataSummary, from which the job is planned. The loader computes it.
   kPass,        ///< One pass of the exact finish.
   kMetrics,     ///< The TrainingSums, and the results on private test rows.
@@ -53,7 +54,7 @@ struct ReduceAnswer {
   std::vector<double> pass{};
   TrainingSums training{};
   MetricSums private_test{};
-  std::vector<std::shared_ptr<const DataSummary>> summaries{};  ///< One for each answer.
+  std::vector<std::shared_ptr<const DataSummary>> summaries{};  ///< They cover disjoint partitions.
 
   /// Adds `other`, which answers the same request for other partitions.
   void add(ReduceAnswer other);

@@ -89,7 +89,12 @@ struct PassRequest {
 };
 
 /// Encodes or decodes `request`. A decoded request must also pass is_valid().
-void code(Codec& codec, PassRequest& request);
+/// If `uses_floats`, its vectors are written in single precision.
+void code(Codec& codec, PassRequest& request, bool uses_floats = false);
+/// Encodes or decodes the `sums` that answer `request`. If `uses_floats`, the sums per weight are
+/// written in single precision. Losses and the head of the Hessian never are.
+void code_sums(Codec& codec, std::vector<double>& sums, const PassRequest& request,
+               const Problem& problem, bool uses_floats);
 /// Returns true if `request` is safe to pass to the functions below, and to solve().
 [[nodiscard]] bool is_valid(const PassRequest& request, const Problem& problem);
 

@@ -21,7 +21,34 @@ static void code(Codec& codec, Descent& descent) {
   codec.array(descent.objectives, Codec::kAnySize);
 }
 
-void code(Codec& codec, PassRequest& request) {
+/// Codes `values`, of which up to `max_floats` leading ones are rounded to single precision.
+/// The rounding ends at a value that would overflow.
+static void code_vector(Codec& codec, std::vector<double>& values, std::size_t max_floats) {
+  const std::span leading = std::span(values).first(std::min(max_floats, values.size()));
+  const auto end = std::ranges::find_if(leading, [](double value) {
+    return std::abs(value) > double{std::numeric_limits<float>::max()};
+  });
+  std::vector<float> floats(leading.begin(), end);
+  codec.array(floats, Codec::kAnySize);
+  if (floats.empty()) return codec.array(values, Codec::kAnySize);
+  std::vector<double> rest(values.begin() + (end - leading.begin()), values.end());
+  codec.array(rest, Codec::kAnySize);
+  if (!codec.is_reading()) return;
+  values.reserve(floats.size() + rest.size());
+  values.assign(floats.begin(), floats.end());
+  values.insert(values.end(), rest.begin(), rest.end());
+}
+
+void code_sums(Codec& codec, std::vector<double>& sums, const PassRequest& request,
+               const Problem& problem, bool uses_floats) {
+  std::size_t floats = request.directions.size();
+  if (request.kind == PassKind::kGradient) floats = problem.size.parameters();
+  if (request.kind == PassKind::kCurvature) floats = CurvatureLayout{problem.size}.weight;
+  code_vector(codec, sums, uses_floats ? floats : 0);
+  codec.check([&] { return sums.size() == count_sums(request, problem); });
+}
+
+void code(Codec& codec, PassRequest& request, bool uses_floats) {
   SolverProgress& progress = request.progress;
   codec.bounded(request.kind, PassKind::kCensus);
   codec.bounded(request.validation, Validation::kByPosition);
@@ -37,8 +64,8 @@ void code(Codec& codec, PassRequest& request) {
     return std::ranges::all_of(
         progress.best_steps, [](double step) { return std::abs(step) <= LambdaSearch::kMaxStep; });
   });
-  codec.array(request.parameters, Codec::kAnySize);
-  codec.array(request.directions, Codec::kAnySize);
+  code_vector(codec, request.parameters, uses_floats ? request.parameters.size() : 0);
+  code_vector(codec, request.directions, uses_floats ? request.directions.size() : 0);
 }
 
 bool is_valid(const PassRequest& request, const Problem& problem) {

@@ -249,8 +249,9 @@ BOOST_AUTO_TEST_CASE(no_run_starts_without_a_shard_whose_summary_is_unavailable_
     DataSummary forged = local;
     forged.fingerprint = 4;
     forged.columns.rows = (std::uint64_t{1} << 40U) - 1;
-    node.object = encode(ReduceAnswer{.summaries = {std::make_shared<const DataSummary>(forged)}},
-                         ReduceRequest{.kind = ReduceKind::kStatistics}, ReduceFormat());
+    node.object =
+        encode(PartialSum{{{1}}, {.summaries = {std::make_shared<const DataSummary>(forged)}}},
+               ReduceRequest{.kind = ReduceKind::kStatistics}, ReduceFormat());
     node.response = is_served ? SingleNode::Response::kObject : SingleNode::Response::kTimeout;
     LocalData data = local_data();
     data.shard = ShardKey{local.fingerprint, local.rows()};

@@ -141,14 +141,15 @@ BOOST_AUTO_TEST_CASE(the_messages_of_a_sum_must_fit_the_run_and_the_request) {
                          .parameters = std::vector(problem.size.parameters(), 0.5),
                          .progress = {.l2 = problem.l2, .is_l2_final = true}};
   const ReduceRequest request{.pass = std::make_shared<PassRequest>(pass)};
-  const Bytes task = encode(ReduceTask{{{0, 2}}, request}, format);
+  const Bytes task = encode(ReduceTask{{Share{1, {{0, 2}}}}, request}, format);
   BOOST_TEST(checked_decode<ReduceTask>(task, format).request.pass->parameters == pass.parameters);
-  BOOST_TEST(encode(ReduceTask{{{2, 2}}, request}, format).empty());
+  BOOST_TEST(encode(ReduceTask{{Share{1, {{2, 2}}}}, request}, format).empty());
   const ReduceAnswer sent{.pass = std::vector(count_sums(pass, problem), 0.25)};
   const Bytes answer = encode(sent, request, format);
   BOOST_TEST(checked_decode<ReduceAnswer>(answer, request, format).pass == sent.pass);
   BOOST_TEST(!decode<ReduceTask>(task, ReduceFormat()));
-  const Bytes statistics = encode(ReduceTask{{{0}}, {ReduceKind::kStatistics}}, ReduceFormat());
+  const Bytes statistics =
+      encode(ReduceTask{{Share{1, {{0}}}}, {ReduceKind::kStatistics}}, ReduceFormat());
   BOOST_TEST(
       (decode<ReduceTask>(statistics, ReduceFormat()) && !decode<ReduceTask>(statistics, format)));
   spec.constants.feature_ids.push_back(99);
@@ -156,6 +157,15 @@ BOOST_AUTO_TEST_CASE(the_messages_of_a_sum_must_fit_the_run_and_the_request) {
   const ReduceFormat wider{std::make_shared<RunSpec>(spec), format.rule};
   BOOST_TEST(!decode<ReduceTask>(task, wider));
   BOOST_TEST(!decode<ReduceAnswer>(answer, request, wider));
+}
+
+BOOST_AUTO_TEST_CASE(single_precision_halves_a_request_and_never_overflows) {
+  PassRequest pass{.parameters = std::vector(1000, 0.1)};
+  BOOST_TEST(encode(pass, true).size() == encode(pass, false).size() - 4000);
+  pass.parameters[500] = 1e300;
+  const std::vector<double> got = decode<PassRequest>(encode(pass, true)).value().parameters;
+  std::fill_n(pass.parameters.begin(), 500, double{0.1F});
+  BOOST_TEST(got == pass.parameters);
 }
 
 BOOST_AUTO_TEST_CASE(metric_sums_arrive_unchanged_unless_they_do_not_fit_the_run) {

@@ -1,0 +1,158 @@
+#include "sgd/cluster/reduce/tree_sum.hpp"
+
+#include <algorithm>
+#include <cassert>
+#include <iterator>
+#include <utility>
+
+namespace hogwild::sgd {
+namespace {
+
+/// The answer of a branch, on its way into the total.
+struct BranchAnswer {
+  Subtree shares;
+  std::vector<Bytes> chunks;        ///< The response of a child.
+  std::optional<ReduceAnswer> own;  ///< The answer of this member.
+};
+
+}  // namespace
+
+bool Branch::has_failed(const Peers& peers, Instant now) const {
+  if (is_answered()) return false;
+  if (own) return own->is_done;
+  if (!peers.contains(member())) return true;
+  return is_computed() ? has_ended(*exchange, now) : exchange->is_closed();
+}
+
+std::vector<Subtree> split_into_subtrees(std::span<const Share> shares, std::size_t count) {
+  std::vector<Subtree> subtrees;
+  for (; !shares.empty(); --count) {
+    const std::span first = shares.first((shares.size() + count - 1) / count);
+    subtrees.emplace_back(first.begin(), first.end());
+    shares = shares.subspan(first.size());
+  }
+  return subtrees;
+}
+
+struct TreeSum::State {
+  ReduceFormat format;
+  std::shared_ptr<const ReduceRequest> request;
+  Validator is_valid;
+  std::shared_ptr<const Bytes> encoded_request{};
+  std::vector<BranchResult> results{};  ///< Set when a job has added its answers.
+  PartialSum total{};                   ///< Belongs to that job while it runs.
+
+  /// Adds `answer` to the total if it is valid, and covers only whole shares of its branch.
+  BranchResult add(BranchAnswer answer) {
+    auto sum = answer.own
+                   ? PartialSum{answer.shares.front().partitions, std::move(*answer.own)}
+                   : decode<PartialSum>(concatenate(std::move(answer.chunks)), *request, format);
+    if (!sum) return {{}, answer.shares};
+    BranchResult result;
+    std::vector<std::uint32_t> covered;
+    for (const Share& share : answer.shares) {
+      const std::vector<std::uint32_t>& indices = share.partitions.indices;
+      const bool is_covered = std::ranges::binary_search(sum->covered.indices, indices.front());
+      (is_covered ? result.added : result.missing).push_back(share);
+      if (is_covered) std::ranges::copy(indices, std::back_inserter(covered));
+    }
+    std::ranges::sort(covered);
+    if (covered != sum->covered.indices ||
+        (!answer.own && is_valid && !is_valid(result.added, sum->sums)))
+      return {{}, answer.shares};
+    total.sums.add(std::move(sum->sums));
+    std::ranges::copy(covered, std::back_inserter(total.covered.indices));
+    return result;
+  }
+};
+
+TreeSum::TreeSum(LocalMember& local, ReduceFormat format,
+                 std::shared_ptr<const ReduceRequest> request, Validator is_valid)
+    : local_(local),
+      state_(std::make_shared<State>(
+          State{std::move(format), std::move(request), std::move(is_valid)})) {}
+
+const std::shared_ptr<const ReduceRequest>& TreeSum::request() const { return state_->request; }
+
+Branch TreeSum::connect(Subtree shares, Instant now, RunOutbox& out) {
+  Branch branch{std::move(shares), now};
+  branch.exchange = start_request(local_, branch.member(),
+                                  {TransferKind::kReduction, state_->format.run()}, now, out);
+  branch.exchange->set_capacity(kMaxChunkBytes, now);
+  return branch;
+}
+
+// The first child starts the job that encodes the request for all of them.
+void TreeSum::send_task(const Branch& branch, RunOutbox& out) {
+  if (branch.own || branch.exchange->has_body()) return;
+  if (state_->encoded_request)
+    return branch.exchange->send(make_body(encode(branch.shares), state_->encoded_request));
+  if (std::exchange(is_encoding_started_, true)) return;
+  const auto write = [state = state_] { return encode(*state->request, state->format); };
+  const auto keep = [state = state_](Bytes bytes, Instant, RunOutbox&) {
+    state->encoded_request = std::make_shared<const Bytes>(std::move(bytes));
+  };
+  local_.start_job(make_job(write, keep), out);
+}
+
+std::vector<Branch> TreeSum::remove_if(const std::function<bool(const Branch&)>& predicate) {
+  std::vector<Branch> removed;
+  for (Branch& branch : std::exchange(branches_, {}))
+    (predicate(branch) ? removed : branches_).push_back(std::move(branch));
+  return removed;
+}
+
+std::vector<BranchResult> TreeSum::on_tick(Instant now, RunOutbox& out) {
+  std::vector<BranchResult> results = std::exchange(state_->results, {});
+  adding_ -= results.size();
+  for (const auto& [added, missing] : results) {
+    if (added.empty()) out.events.push_back(notice::InvalidObject{missing.front().member, "sum"});
+  }
+  Peers& peers = local_.peers();
+  for (Branch& failed :
+       remove_if([&](const Branch& each) { return each.has_failed(peers, now); })) {
+    peers.record_response(failed.member(), false, now);
+    results.push_back({{}, std::move(failed.shares)});
+  }
+  // Only the answers that are next to be added are read in full, which limits the memory. The
+  // statistics are all kept anyway.
+  for (std::size_t position = adding_; const Branch& branch : branches_) {
+    if (branch.own) continue;
+    send_task(branch, out);
+    const bool is_next = position++ < kMaxHeldAnswers || !state_->format.spec;
+    branch.exchange->set_capacity(is_next ? Exchange::kMaxCapacity : kMaxChunkBytes, now);
+    if (branch.is_answered()) peers.record_response(branch.member(), true, now);
+  }
+  add_answers(out);
+  return results;
+}
+
+void TreeSum::add_answers(RunOutbox& out) {
+  const auto end = std::ranges::find_if_not(branches_, &Branch::is_answered);
+  if (end == branches_.begin() || adding_ > 0) return;
+  std::vector<BranchAnswer> answers;
+  for (Branch& branch : std::span(branches_.begin(), end)) {
+    answers.push_back({std::move(branch.shares),
+                       branch.own ? std::vector<Bytes>() : branch.exchange->take_chunks(),
+                       branch.own ? std::move(branch.own->answer) : std::nullopt});
+  }
+  branches_.erase(branches_.begin(), end);
+  adding_ = answers.size();
+  auto work = [answers = std::move(answers), state = state_]() mutable {
+    std::vector<BranchResult> results;
+    for (BranchAnswer& answer : answers) results.push_back(state->add(std::move(answer)));
+    return results;
+  };
+  const auto keep = [state = state_](std::vector<BranchResult> results, Instant, RunOutbox&) {
+    state->results = std::move(results);
+  };
+  local_.start_job(make_job(std::move(work), keep), out);
+}
+
+PartialSum TreeSum::take_total() {
+  assert(is_idle());
+  std::ranges::sort(state_->total.covered.indices);
+  return std::move(state_->total);
+}
+
+}  // namespace hogwild::sgd
