@@ -67,8 +67,8 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
   if (run_->needs_report && phase() != Phase::kDone) {
     auto donors = peers().filter_in_run([&](const Peer& peer) {
       const auto& running = peer.heartbeat.running;
-      return peer.heartbeat.final_record_id() != 0 ||
-             (running && running->history_size > history().size());
+      return run_->termination.needs_report_from(peer.heartbeat) ||
+             (!final_record() && running && running->history_size > history().size());
     });
     if (!donors.empty())
       return FetchTarget{{TransferKind::kReport, run}, std::move(donors), /*is_for_all=*/true};

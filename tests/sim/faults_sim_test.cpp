@@ -233,8 +233,9 @@ BOOST_AUTO_TEST_CASE(every_sync_seed_ends_with_identical_states) {
 
 // This run is long enough to outlast all faults, and ends by request.
 // Seed 509: a coordinator handed over to a member that lacked deltas, and the rounds stalled.
+// Seed 195: members asked only neighbours with their own record for a better one.
 BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_keep_training_and_their_updates_are_applied) {
-  for_each_seed(seeds_to_run(100, {509}), [](FaultInjector& faults) {
+  for_each_seed(seeds_to_run(100, {509, 195}), [](FaultInjector& faults) {
     const double drop = static_cast<double>(faults.random_below(4)) * 0.1;
     StartedCluster cluster({.seed = faults.seed,
                             .drop = drop,

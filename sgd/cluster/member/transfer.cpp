@@ -56,9 +56,13 @@ void Donor::set_copy(Bytes bytes, Instant now) {
 // donor, so an object also spreads from any other member.
 std::vector<PeerId> Fetcher::select_donors(const FetchTarget& target, Instant now) {
   const Peers& peers = local_.peers();
-  if (!target.is_for_all || peers.size() <= kTreeDegree) return target.donors;
+  if (!target.is_for_all) return target.donors;
   std::vector members{std::pair(local_.start_time(), local_.id())};
-  for (const auto& [id, peer] : peers) members.emplace_back(peer.start_time, id);
+  for (const auto& [id, peer] : peers) {
+    const RunId run = peer.heartbeat.run;
+    if (run == 0 || run == target.request.run) members.emplace_back(peer.start_time, id);
+  }
+  if (members.size() <= 1 + kTreeDegree) return target.donors;
   std::ranges::sort(members);
   std::vector<PeerId> neighbours;
   for (std::size_t i = 1; i < members.size(); ++i) {
@@ -71,7 +75,7 @@ std::vector<PeerId> Fetcher::select_donors(const FetchTarget& target, Instant no
   });
   if (target.donors.size() > known_donors_) spread_at_ = now;
   known_donors_ = std::max(known_donors_, target.donors.size());
-  const bool should_wait = 2 * known_donors_ <= peers.size() &&
+  const bool should_wait = 2 * known_donors_ < members.size() &&
                            now - spread_at_ < local_.timeouts().extended(kHeartbeatFreshness);
   return should_wait || !neighbours.empty() ? neighbours : target.donors;
 }
