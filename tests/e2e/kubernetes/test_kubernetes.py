@@ -247,7 +247,7 @@ def test_volumes_outlive_their_pods(namespace):
         kubectl scale statefulset hogwild --replicas=1
         {STATUS}
         {STOP}""")
-    assert "model on 1 node" in namespace.shell(WATCH)
+    assert "/out/model.bin" in namespace.shell(WATCH)
     assert "event=run_resumed" in namespace.shell("kubectl logs hogwild-0")
 
 
