@@ -166,7 +166,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
     heartbeat.has_leader_task = bootstrap_.has_leader_task();
     heartbeat.waiting = {.has_checkpoint = bootstrap_.will_resume(),
                          .has_seeds = options().must_meet_peer,
-                         .has_met_expect = bootstrap_.has_met_expect()};
+                         .has_lost_members = bootstrap_.has_lost_members()};
     return heartbeat;
   }
   heartbeat.run = run_->spec().id;

@@ -54,7 +54,7 @@ void code(Codec& codec, StopOrder& stop) {
 }
 
 static void code(Codec& codec, WaitingSection& waiting) {
-  codec.flags(waiting.has_checkpoint, waiting.has_seeds, waiting.has_met_expect);
+  codec.flags(waiting.has_checkpoint, waiting.has_seeds, waiting.has_lost_members);
 }
 
 static void code(Codec& codec, RunningSection& running) {

@@ -81,9 +81,9 @@ enum class RowState : std::uint8_t {
 
 /// The section of a Heartbeat from a member that holds no run yet.
 struct WaitingSection {
-  bool has_checkpoint = false;  ///< True if the sender is about to resume a checkpoint.
-  bool has_seeds = false;       ///< True if the sender has --join.
-  bool has_met_expect = false;  ///< True if the sender has seen all expected members at once.
+  bool has_checkpoint = false;    ///< True if the sender is about to resume a checkpoint.
+  bool has_seeds = false;         ///< True if the sender has --join.
+  bool has_lost_members = false;  ///< See Bootstrap::has_lost_members().
 };
 
 /// The section of a Heartbeat from a member that holds the state of a run.

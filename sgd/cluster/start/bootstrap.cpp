@@ -199,6 +199,12 @@ std::vector<PeerId> Bootstrap::list_candidates(const RunSettings& settings) cons
   });
 }
 
+bool Bootstrap::has_expected_members(const JobStatement& job) const {
+  const RunSettings settings = adopt_settings({}, job);
+  const bool counts_self = !settings.divides_rows() || local_.options().brings_rows();
+  return list_candidates(settings).size() + (counts_self ? 1 : 0) >= settings.expect;
+}
+
 void Bootstrap::track_expected_members(RunOutbox& out) {
   const Peers& peers = local_.peers();
   const auto states_other_job = [&](const Peer& peer) {
@@ -220,17 +226,16 @@ void Bootstrap::track_expected_members(RunOutbox& out) {
     }
     return;
   }
-  const RunSettings settings = adopt_settings({}, *job);
   // A restarted member takes the word of a survivor, unless that may have counted a refused member.
   const auto has_met = [key = hash_job(*job)](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
-    return heartbeat.job_key == key && heartbeat.waiting && heartbeat.waiting->has_met_expect;
+    return heartbeat.job_key == key && heartbeat.waiting && heartbeat.waiting->has_lost_members;
   };
   const bool is_vouched =
       !peers.filter(has_met).empty() && std::ranges::none_of(peers.gone(), &MemberView::has_failed);
-  const bool is_met = is_vouched || (met_job_ && !find_conflict(*met_job_, *job)) ||
-                      list_candidates(settings).size() + 1 >= settings.expect;
-  met_job_ = is_met && !settings.is_sharded ? std::optional(*job) : std::nullopt;
+  const bool is_met =
+      is_vouched || (met_job_ && !find_conflict(*met_job_, *job)) || has_expected_members(*job);
+  met_job_ = is_met && !adopt_settings({}, *job).is_sharded ? std::optional(*job) : std::nullopt;
 }
 
 // A member that is refused, or whose input is unusable, was never one of the expected members.

@@ -54,7 +54,10 @@ class Bootstrap {
 
   /// Returns the hash of the job that this member accepts, or 0.
   [[nodiscard]] std::uint64_t accepted_job() const { return accepted_job_; }
-  [[nodiscard]] bool has_met_expect() const { return met_job_.has_value(); }
+  /// Returns true if --expect has been met, and fewer members are there now.
+  [[nodiscard]] bool has_lost_members() const {
+    return met_job_ && !has_expected_members(*met_job_);
+  }
   /// Returns true if this member collects the statistics for a new run from responsive members.
   [[nodiscard]] bool has_leader_task() const { return is_collecting_; }
   /// Handles the departure of `peer`, which was the member `id`.
@@ -110,6 +113,7 @@ class Bootstrap {
   [[nodiscard]] std::optional<Wait> find_wait_for_newcomers(Instant now) const;
   /// Returns the peers that may count for --expect, whether or not they are ready.
   [[nodiscard]] std::vector<PeerId> list_candidates(const RunSettings& settings) const;
+  [[nodiscard]] bool has_expected_members(const JobStatement& job) const;
   /// Notes whether --expect has been met, and inherits the job if no member states it any more.
   void track_expected_members(RunOutbox& out);
   /// Returns the members that count for the --expect of `settings`, including this member if it
