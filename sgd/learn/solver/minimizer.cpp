@@ -61,9 +61,9 @@ bool Minimizer::minimize(double min_gain, std::uint64_t max_passes) {
         size.is_dense() &&
         gain > std::max(ProblemSize::kInvisibleGain, kMisleadingRatio * descent.least_gain);
     const double recent_gain = (objectives[2 * objectives.size() / 3] - objectives.back()) / unit;
-    const bool is_near = size.is_small() || relative_gap <= kNearGap || recent_gain <= kNearGap;
-    if (is_near && missing_steps_ == 0 && gain <= choose_tolerance(min_gain, relative_gap))
-      return true;
+    const bool is_near = size.is_small() || relative_gap <= kNearGap ||
+                         (missing_steps_ == 0 && recent_gain <= kNearGap);
+    if (is_near && gain <= choose_tolerance(min_gain, relative_gap)) return true;
     if (passes() >= last_pass) return is_near && gain <= ProblemSize::kInvisibleGain;
     if (is_stale) {
       hessian_age_.reset();
