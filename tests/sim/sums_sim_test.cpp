@@ -69,10 +69,13 @@ void check_crash(const SimOptions& options, const sgd::RunResult& expected, std:
       cluster.start(cluster.up_nodes());
     }
     const bool is_small = sgd::is_small_model(options.features, 1);
-    check_same_quality(require_finish(cluster), expected, is_small ? 1e-3 : 2e-2);
+    const sgd::RunResult result = require_finish(cluster);
+    check_same_quality(result, expected, is_small ? 1e-3 : 2e-2);
     // The last sum has the metrics.
-    const std::size_t undisturbed_sums = expected.solution->passes + 1;
-    BOOST_TEST(cluster.started_sums() <= undisturbed_sums + 10);
+    const std::size_t lost_sums = cluster.started_sums() - (result.solution->passes + 1);
+    BOOST_TEST(lost_sums <= 5U);
+    // A new leader also learns the curvature again.
+    BOOST_TEST(result.solution->passes <= expected.solution->passes + 10);
   }
 }
 
@@ -107,7 +110,7 @@ BOOST_AUTO_TEST_CASE(several_members_reach_the_objective_of_one) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_death_of_any_node_in_any_sum_costs_at_most_ten_sums) {
+BOOST_AUTO_TEST_CASE(the_death_of_any_node_in_any_sum_loses_at_most_five_sums) {
   const SimOptions options = make_finished_job(Division::kSplit);
   const sgd::RunResult expected = finish_undisturbed(options);
   for (std::size_t number = 1; number <= expected.solution->passes + 1; ++number) {
