@@ -30,8 +30,8 @@ class LogFile {
 
   /// Creates or replaces `path`, and writes the buffered lines to it. REQUIRES: no file is open.
   [[nodiscard]] std::expected<void, std::string> open(const std::filesystem::path& path);
-  /// Syncs the file. Later lines are still appended,
-  /// and another call syncs them. Fails if a write failed, or if the file was never opened.
+  /// Syncs the file. Later lines are still appended, and another call syncs them.
+  /// Fails if a write failed, or if the file was never opened.
   [[nodiscard]] std::expected<void, std::string> finish();
 
   /// Buffers `line` and a newline, or drops the line if the size limit for `level` is reached.
