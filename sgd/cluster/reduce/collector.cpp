@@ -52,7 +52,7 @@ struct AnswerValidator {
 }  // namespace
 
 struct ReduceCollector::Reduction {
-  /// What the leader knows of a member's work on its latest share.
+  /// Tracks the progress of one member on its latest share.
   struct Activity {
     Instant active_at;                        ///< The last sign that the member works.
     std::optional<std::uint64_t> progress{};  ///< The member's progress counter at `active_at`.
