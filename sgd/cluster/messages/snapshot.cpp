@@ -63,7 +63,7 @@ bool sends_floats(const RunSpec& spec) {
 bool has_finite_sums(const ReduceAnswer& answer) {
   const TrainingSums& training = answer.training;
   double total = add_all(training.metrics) + training.zero_loss + add_all(answer.private_test);
-  for (const double sum : answer.pass) total += sum;
+  total += std::reduce(answer.pass.begin(), answer.pass.end());
   for (const double sum : training.column_moments) total += sum;
   for (const auto& summary : answer.summaries) {  // Its code() checks the other numbers.
     total += summary->columns.mean_squared_weight + static_cast<double>(summary->columns.max_norm) +

@@ -42,6 +42,8 @@ std::optional<std::string> find_framing_error(std::string_view file) {
 }
 
 std::string escape_invalid_utf8(std::string_view bytes) {
+  const auto is_plain = [](unsigned char byte) { return byte < 0x80 && byte != '%'; };
+  if (std::ranges::all_of(bytes, is_plain)) return std::string(bytes);
   std::string text;
   while (!bytes.empty()) {
     utf8proc_int32_t code = 0;

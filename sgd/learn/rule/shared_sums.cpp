@@ -26,6 +26,11 @@ SharedSums::SharedSums(SumsLayout layout)
       version_(layout.tile_count()) {}
 
 void SharedSums::add(std::span<const CellDelta> deltas) {
+  // The cells of a wide model are far apart. Loading them first lets the cache misses overlap.
+  for (const CellDelta& delta : deltas) {
+    if (delta.cell >= layout_.scalar_count())
+      __builtin_prefetch(&sums_[delta.cell - layout_.scalar_count()], 1);
+  }
   std::uint64_t digest = 0;
   std::optional<std::uint32_t> tile;  // a changed tile whose version is not yet incremented
   for (const CellDelta& delta : deltas) {
