@@ -35,6 +35,8 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
     }
     if (best != &last || last.test_loss > (1 - kLossTolerance) * previous.test_loss) return {};
   }
+  // Only a cluster evaluates within the first epoch, where the loss falls in every run.
+  if (previous.updates < spec.constants.rows) return {};
   const double min_fall = std::max(kLossTolerance * previous.train_loss, kMinTrainingLossFall);
   if (has_reached_limit && previous.train_loss - last.train_loss > min_fall)
     return "the training loss still falls: more --epochs may give a better model";

@@ -213,6 +213,11 @@ BOOST_AUTO_TEST_CASE(more_epochs_are_advised_unless_the_test_loss_has_settled) {
   BOOST_TEST(find_advice({{0.5, 0.4}, {0.4, 0.401}}) == "");
 }
 
+BOOST_AUTO_TEST_CASE(evaluations_within_the_first_epoch_do_not_ask_for_more_epochs) {
+  spec.constants.rows = 200;
+  BOOST_TEST(find_advice({{0.5, kUnknown}, {0.4, kUnknown}}) == "");
+}
+
 BOOST_AUTO_TEST_CASE(the_advice_on_overfitting_names_the_best_epoch) {
   BOOST_TEST(find_advice({{0.6, 0.5}, {0.5, 0.4}, {0.4, 0.5}}).contains("lowest after epoch 2 "));
 }
