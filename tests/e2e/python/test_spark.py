@@ -3,7 +3,7 @@
 import warnings
 
 import pytest
-from customers import np
+from customers import np, pd
 from engines import (
     NEW_SCORE,
     NEW_X,
@@ -84,6 +84,7 @@ def fit(api, table, **parameters):
     return api.SparkHogwildClassifier(featuresCols=list(X), labelCol="status", **SETTINGS | parameters).fit(table)
 
 
+@pytest.mark.oldest_spark
 def test_a_mixed_table_sorted_by_label_trains_and_predicts_on_the_executors(api, nodes, distribute):
     frame = X.assign(status=Y).sort_values("status")
     model = fit(api, distribute(frame[:3000], frame[3000:]))
@@ -98,6 +99,7 @@ def test_a_mixed_table_sorted_by_label_trains_and_predicts_on_the_executors(api,
     np.testing.assert_allclose([row.rawPrediction[1] for row in rows], local.decision_function(new))
 
 
+@pytest.mark.oldest_spark
 def test_a_pipeline_with_vectors_is_saved_loaded_and_evaluated(api, nodes, distribute, tmp_path):
     from pyspark.ml import Pipeline, PipelineModel
     from pyspark.ml.evaluation import MulticlassClassificationEvaluator
@@ -144,12 +146,34 @@ def calls(cluster):
     return frame, pytest.importorskip("hogwild.spark").SparkHogwildClassifier(featuresCols=["called"]).fit(frame)
 
 
+@pytest.mark.oldest_spark
 def test_timestamps_have_the_hours_of_the_session(calls):
     frame, model = calls
-    rows = model.transform(frame).select("called", "label", "prediction").toArrow()
-    assert rows["prediction"].to_pylist() == rows["label"].to_pylist() == model.to_sklearn().predict(rows).tolist()
+    rows = model.transform(frame).selectExpr("unix_seconds(called) as called", "label", "prediction").toPandas()
+    rows["called"] = pd.to_datetime(rows["called"], unit="s", utc=True)
+    assert rows["prediction"].tolist() == rows["label"].tolist() == model.to_sklearn().predict(rows).tolist()
     with pytest.raises(ValueError, match="without a time zone; expected .*America/Denver"):
         model.to_sklearn().predict(frame.toPandas())
+
+
+@pytest.mark.oldest_spark
+def test_transform_keeps_the_values_of_each_type_beside_nulls(api, spark):
+    pairs = {
+        "long": ("9007199254740992", "9007199254740993"),
+        "int": ("1", "2"),
+        "decimal": ("1.25", "2.50"),
+        "boolean": ("false", "true"),
+        "string": ("'a'", "'b'"),
+        "date": ("date'2024-01-01'", "date'2500-01-01'"),
+        "instant": ("timestamp'2024-11-03 01:30:00-07:00'", "timestamp'2500-01-01'"),
+        "local_time": ("timestamp_ntz'2024-03-10 02:30:00.5'", "timestamp_ntz'2500-01-01'"),
+        "duration": ("interval 1 hour", "interval 2 hours"),
+    }
+    columns = [f"case id % 3 when 0 then {a} when 1 then {b} end as {name}" for name, (a, b) in pairs.items()]
+    frame = spark.range(300).selectExpr(*columns, "id % 3 as label")
+    regressor = api.SparkHogwildRegressor(featuresCols=list(pairs), column_kinds={"long": "categorical"}, alpha=1e-4)
+    rows = regressor.fit(frame).transform(frame).select("label", "prediction").toPandas()
+    np.testing.assert_allclose(rows["prediction"], rows["label"], atol=1e-3)
 
 
 def test_transform_leaves_the_other_columns_alone(spark, calls, capsys):
@@ -200,6 +224,7 @@ def test_an_interrupt_stops_all_nodes(api, nodes, table):
     assert nodes.list_running() == []
 
 
+@pytest.mark.oldest_spark
 def test_a_killed_executor_does_not_harm_the_model(api, nodes, table, caplog):
     with nodes.while_training(EXECUTORS, lambda pids: kill_executor(pids[0]), rate=10_000):
         model = fit(api, table)
