@@ -7,7 +7,8 @@
 import os
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import KW_ONLY, dataclass, replace
+from dataclasses import KW_ONLY, dataclass
+from functools import partial
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
@@ -20,13 +21,14 @@ from sklearn.utils.validation import check_is_fitted
 from . import _options, _validation
 from ._cluster.dispatch import reject_distributed
 from ._data import Rows, canonicalize_rows, open_rows
-from ._frames import make_unique_name
+from ._frames import make_unique_name, name_positions
 from ._messages import warn
 from ._model import Model
-from ._model_files import load_model, save_model
+from ._model_files import export_feature_names, load_model, read_feature_names, save_model
+from ._number_tables import is_large_and_numeric, train_on_numbers
 from ._prediction import score_matrix, score_table
-from ._training import TrainingResult, read_feature_names, train
-from ._validation import Features, NumberColumns
+from ._training import TrainingResult, train
+from ._validation import Features
 
 if TYPE_CHECKING:
     from dataclasses import dataclass as generate_init
@@ -42,6 +44,15 @@ def warn_if_unconverged(result: TrainingResult) -> None:
     """Issue the program's advice on the final model, if any, as a ConvergenceWarning."""
     if result.advice:
         warn(result.advice, ConvergenceWarning)
+
+
+def _add_weight_column(model: Model) -> Model:
+    """Return the `model` of a table with a recipe that reads sample weights."""
+    recipe = model.recipe
+    if recipe.is_for_text or recipe.weight_column:
+        return model
+    name = make_unique_name("sample_weight", [recipe.label or "", *(column.name for column in recipe.columns)])
+    return model.with_fields(recipe=recipe.with_weight_column(name).fields)
 
 
 @generate_init
@@ -93,37 +104,29 @@ class LinearModel(BaseEstimator):
         reject_distributed(X)
         if reset:
             self.__dict__.pop("_model", None)
-            self._number_columns: NumberColumns | None = None
         return _validation.validate_rows(self, X, y, sample_weight, reset)
 
     def _train(self, rows: Rows, options: Sequence[str], initial_model: Model | None = None) -> TrainingResult:
         """Train on labelled `rows` with the flags `options`, and set the fitted attributes."""
         threads = _options.resolve_threads(self)
         options = [*options, f"--threads={threads}"]
-        if rows.is_table and initial_model is not None:
-            initial_model = self._adapt_to_table(initial_model, has_weights=rows.weights is not None)
-        elif rows.is_table:
-            options += _options.make_recipe_options(self)
-        recipe = initial_model.recipe if initial_model else None
-        rows = canonicalize_rows(rows)
+        if rows.is_table and rows.weights is not None and initial_model is not None:
+            initial_model = _add_weight_column(initial_model)
         columns = list(getattr(self, "feature_names_in_", ()))
-        with open_rows([rows], recipe, _options.resolve_column_kinds(self), threads) as data:
-            result = train(data, options, initial_model, self.join, self.key_file, bool(self.verbose), columns)
+        run = partial(train, join=self.join, key_file=self.key_file, verbose=bool(self.verbose), columns=columns)
+        needs_recipe = rows.is_table and initial_model is None
+        if needs_recipe and not _options.changes_columns(self) and is_large_and_numeric(rows.X):
+            result = train_on_numbers(rows, self.fit_intercept, partial(run, options=options))
+        else:
+            options += _options.make_recipe_options(self) if needs_recipe else []
+            recipe = initial_model.recipe if initial_model else None
+            with open_rows([canonicalize_rows(rows)], recipe, _options.resolve_column_kinds(self), threads) as data:
+                result = run(data, options, initial_model)
         if not rows.is_table:
             self.n_features_in_ = rows.X.shape[1]  # a loaded model of sparse rows did not know it
         known_names = self._feature_names if initial_model else {}
         self._set_result(result._replace(feature_names=known_names | result.feature_names))
         return result
-
-    def _adapt_to_table(self, model: Model, has_weights: bool = False) -> Model:
-        """Return `model` with a recipe that reads the columns of X, and sample weights if `has_weights`."""
-        if model.recipe is None and self._number_columns is not None:
-            model = model.with_columns(self._number_columns.means, self._number_columns.label_name or "label")
-        recipe = model.recipe
-        if recipe is None or recipe.is_for_text or recipe.weight_column or not has_weights:
-            return model
-        name = make_unique_name("sample_weight", [recipe.label or "", *(column.name for column in recipe.columns)])
-        return replace(model, recipe=recipe.with_weight_column(name))
 
     # ── The fitted state ──
 
@@ -166,9 +169,9 @@ class LinearModel(BaseEstimator):
         check_is_fitted(self)
         features = self._model.list_coefficient_features(np.shape(self.coef_)[-1]).tolist()
         if self._model.recipe is None:
-            names = list(self._number_columns.means) if self._number_columns else [f"x{i}" for i in features]
-            return np.array(names, dtype=object)
-        known = self._feature_names | dict(enumerate(self._model.recipe.list_feature_names()))
+            return np.array(getattr(self, "feature_names_in_", name_positions(len(features))), dtype=object)
+        numbers = dict(enumerate(column.name for column in self._model.recipe.number_columns))  # also without a weight
+        known = self._feature_names | export_feature_names(self._model) | numbers
         counts = Counter(known.values())  # the program truncates long names, so they may repeat
         names = [known[i] if counts[known.get(i, "")] == 1 else f"{known.get(i, '')}#{i + 1}" for i in features]
         return np.array(names, dtype=object)
@@ -183,9 +186,7 @@ class LinearModel(BaseEstimator):
     def label_name_(self) -> str | None:
         """The name of the predicted column. None for a model of a matrix."""
         check_is_fitted(self)
-        if self._model.recipe:
-            return self._model.recipe.label
-        return self._number_columns.label_name if self._number_columns else None
+        return self._model.recipe.label if self._model.recipe else None
 
     def _name_weights(self, weights: np.ndarray) -> dict[str, float]:
         return dict(zip(self.coef_names_.tolist(), weights.tolist()))
@@ -209,8 +210,6 @@ class LinearModel(BaseEstimator):
             If the name has the ending of another format, such as ``.onnx``, or if a class is the empty string.
         """
         model, names = self._get_model(), self._get_label_names()
-        if self._list_used_columns() is not None:
-            model = self._adapt_to_table(model)
         if "" in names:
             raise ValueError("a model file cannot store the class ''; rename that class, or use pickle")
         save_model(model.with_label_names(names), path)
@@ -219,25 +218,21 @@ class LinearModel(BaseEstimator):
 
     def _list_used_columns(self) -> list[str] | None:
         """Return the names of the columns that prediction reads from a table, or None if it goes by position."""
-        recipe, numbers = self._model.recipe, self._number_columns
+        recipe = self._model.recipe
         if recipe and not recipe.is_for_text:
             return [column.name for column in recipe.input_columns if column.kind != "ignored"]
-        return list(numbers.means) if numbers and numbers.label_name else None
+        return None
 
     def _compute_scores(self, X: Features) -> np.ndarray:
         """Return the linear scores of X, with shape (n_samples, n_outputs) and the outputs in the order of `coef_`."""
         check_is_fitted(self)
         rows = Rows(_validation.validate_features(self, X))
         if rows.is_table:
-            model = self._adapt_to_table(self._get_model())
-            return self._order_outputs(score_table(model, rows.X, _options.resolve_threads(self)))
+            return self._order_outputs(score_table(self._get_model(), rows.X, _options.resolve_threads(self)))
         coef = np.atleast_2d(self.coef_)
         # A loaded model has no weights beyond the last feature seen in training.
         matrix = rows.X[:, : coef.shape[1]] if rows.X.shape[1] > coef.shape[1] else rows.X
-        means = self._number_columns.means.values() if self._number_columns else None
-        if self._model.intercept is None:
-            means = [0.0]  # as in Model.with_columns()
-        return score_matrix(matrix, coef, means) + self.intercept_
+        return score_matrix(matrix, coef) + self.intercept_
 
     def _order_outputs(self, scores: np.ndarray) -> np.ndarray:
         """Rearrange `scores`, which have a column per output of the model, to match the rows of `coef_`."""
@@ -287,7 +282,6 @@ class LinearModel(BaseEstimator):
             kind, other = ("classes", "Classifier") if len(model.labels) else ("numbers", "Regressor")
             raise ValueError(f"{path}: the model predicts {kind}; use Hogwild{other}.load")
         estimator = cls(loss, fit_intercept=model.intercept is not None)
-        estimator._number_columns = None
         if model.recipe and not model.recipe.is_for_text:
             _validation.record_columns(estimator, [column.name for column in model.recipe.input_columns])
         elif model.array_columns >= max(1, model.n_features):

@@ -158,7 +158,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
                 "a multi-label model can be trained further only by the program; see `hogwild train --init`"
             )
         if initial_model is not None and initial_model.threshold:  # the parameter replaces it, even if it is None
-            initial_model = replace(initial_model, threshold=None)
+            initial_model = initial_model.with_fields(threshold=None)
         labels, totals = self._encoding.encode_and_count(y, rows.weights)
         options = [*options, *make_class_options(self, self._encoding, totals, initial_model)]
         return self._train(replace(rows, labels=labels), options, initial_model)

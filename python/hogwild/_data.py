@@ -114,7 +114,15 @@ def open_rows(
 
 # ── Matrices ──
 
-_ENTRIES_PER_BLOCK = 1 << 17
+ENTRIES_PER_BLOCK = 1 << 17
+
+
+class SparseBlock(NamedTuple):
+    """Consecutive rows of a row file."""
+
+    lengths: np.ndarray  # the number of entries in each row
+    features: np.ndarray
+    values: np.ndarray
 
 
 def _are_dense(parts: list[Rows]) -> bool:
@@ -165,24 +173,37 @@ def write_row_file(file: BinaryIO, rows: Rows) -> None:
     X = sparse.csr_matrix(rows.X.astype(np.float32, copy=False))
     if X.nnz == 0 and X.shape[0] > 0:  # the program needs at least one entry, even to fit only the intercept
         X = sparse.csr_matrix(([0.0], ([0], [0])), shape=X.shape)
+    cuts = np.searchsorted(X.indptr, np.arange(0, X.nnz, ENTRIES_PER_BLOCK))
+
+    def get_block(first: int, last: int) -> SparseBlock:
+        entries = slice(X.indptr[first], X.indptr[last])
+        return SparseBlock(np.diff(X.indptr[first : last + 1]), X.indices[entries], X.data[entries])
+
+    write_blocks(file, rows, np.union1d(cuts, [0, X.shape[0]]).tolist(), get_block)
+
+
+def write_blocks(file: BinaryIO, rows: Rows, bounds: list[int], get_block: Callable[[int, int], SparseBlock]) -> None:
+    """Write a row file with the labels and weights of `rows`. `get_block` gives the features between two `bounds`."""
     has_weights = rows.weights is not None and bool(np.any(rows.weights != 1))
-    cuts = np.searchsorted(X.indptr, np.arange(0, X.nnz, _ENTRIES_PER_BLOCK))
-    bounds = np.union1d(cuts, [0, X.shape[0]])
-    sizes = np.column_stack([np.diff(bounds), np.diff(X.indptr[bounds]), np.zeros_like(bounds[1:])])
+    sizes = np.zeros((len(bounds) - 1, 3), "<u4")
     header = struct.pack("<8sI2HQ4I", b"\x89HWD\r\n\x1a\n", 12, False, has_weights, 0, 0, len(sizes), 0, 0)
     no_checksum = bytes(8)
-    file.write(header + sizes.astype("<u4").tobytes() + no_checksum)
-    for first, last in pairwise(bounds):
-        entries = slice(X.indptr[first], X.indptr[last])
+    file.write(header + sizes.tobytes() + no_checksum)
+    for index, (first, last) in enumerate(pairwise(bounds)):
+        block = get_block(first, last)
+        sizes[index, :2] = last - first, len(block.values)
         for array, dtype in (
-            (np.diff(X.indptr[first : last + 1]), "<u4"),
-            (X.indices[entries], "<u4"),
-            (X.data[entries], "<f4"),
+            (block.lengths, "<u4"),
+            (block.features, "<u4"),
+            (block.values, "<f4"),
             (rows.labels[first:last], "<f8"),
             (rows.weights[first:last] if has_weights else [], "<f4"),
         ):
             file.write(np.ascontiguousarray(array, dtype).data)
         file.write(no_checksum)
+    file.seek(len(header))
+    file.write(sizes.tobytes())
+    file.flush()
 
 
 def _hash_uint64(bits: np.ndarray) -> np.ndarray:

@@ -1,7 +1,7 @@
 """Gives pandas, Polars and Arrow tables one interface.
 
-A frame is a pandas DataFrame or an Arrow table; other tables are converted to Arrow. Only pandas frames of plain numbers
-work without pyarrow, so this module imports it on demand.
+A frame is a pandas DataFrame or an Arrow table; other tables are converted to Arrow. Matrices work without pyarrow,
+so this module imports it on demand.
 """
 
 import re
@@ -22,8 +22,6 @@ Frame: TypeAlias = Any
 _PADDING = " \t\u00a0\u202f"
 _MAX_SAMPLE_ROWS = 10_000
 _MAX_DENSIFIED_VALUES = 10**8
-# The largest acceptable error of rounding a column to float32, relative to its standard deviation.
-_MAX_ROUNDING_ERROR = 1e-4
 _ID_NAME_PATTERN = re.compile(r"(^|[-_. ])(?i:id)$|[a-z]I[dD]$")
 # A smaller table says too little about its columns to warn of them.
 MIN_ROWS_FOR_ADVICE = 100
@@ -31,7 +29,7 @@ MIN_ROWS_FOR_ADVICE = 100
 
 def import_pyarrow() -> Any:
     """Import pyarrow, or raise an ImportError that names the extra."""
-    return import_optional("pyarrow", "dataframe", "an X with missing values or more than numbers")
+    return import_optional("pyarrow", "dataframe", "an X that is a table or has missing values")
 
 
 def _is_pandas(X: object) -> bool:
@@ -109,13 +107,6 @@ def sample_rows(frame: Frame) -> Frame:
     return frame if len(frame) <= _MAX_SAMPLE_ROWS else frame.take(_choose_sample(len(frame)))
 
 
-def estimate_means(X: np.ndarray) -> np.ndarray:
-    """Return the mean of each column over the rows of sample_rows(). It copies only a few rows at a time."""
-    blocks = [slice(None)] if len(X) <= _MAX_SAMPLE_ROWS else np.split(_choose_sample(len(X)), 20)
-    with np.errstate(over="ignore", invalid="ignore"):  # the program reports infinity
-        return np.mean([X[rows].mean(axis=0, dtype=np.float64) for rows in blocks], axis=0)
-
-
 def name_positions(n_columns: int) -> list[str]:
     """Return the names of the columns of a matrix."""
     return [f"x{position}" for position in range(n_columns)]
@@ -127,45 +118,18 @@ def has_missing_values(X: Any) -> bool:
     return values.dtype.kind == "f" and bool(np.isnan(values.min(initial=0)))
 
 
-def to_matrix(frame: Frame, dtype: type = np.float32) -> Any:
-    """Return the values of `frame` as an array or a CSR matrix, or None unless all are finite numbers or booleans."""
-    with np.errstate(over="ignore"):
-        matrix = _pandas_to_matrix(frame, dtype) if _is_pandas(frame) else _arrow_to_matrix(frame, dtype)
-    if matrix is None or not np.isfinite(matrix.data if sparse.issparse(matrix) else matrix).all():
-        return None
-    return matrix
+def reject_missing_values(X: Any) -> None:
+    """Raise ValueError if X, which is for a model of a matrix, has a NaN."""
+    if has_missing_values(X):
+        raise ValueError(
+            "X contains NaN, but the model was trained on a matrix without missing values; "
+            "fill them in, or train on a DataFrame"
+        )
 
 
-def _pandas_to_matrix(frame: Frame, dtype: type) -> Any:
-    types = set(frame.dtypes)
-    if not all(type_.kind in "biuf" for type_ in types):
-        return None
-    if types and all(getattr(type_, "fill_value", None) == 0 for type_ in types):
-        return frame.sparse.to_coo().tocsr().astype(dtype)
-    if all(isinstance(type_, np.dtype) for type_ in types):
-        return frame.to_numpy(dtype)
-    return frame.to_numpy(dtype, na_value=np.nan)
-
-
-def _arrow_to_matrix(frame: Frame, dtype: type) -> np.ndarray | None:
-    types = import_pyarrow().types
-    for column in frame.columns:
-        is_number = types.is_integer(column.type) or types.is_floating(column.type) or types.is_boolean(column.type)
-        if column.null_count or not is_number:
-            return None
-    matrix: np.ndarray = np.empty(frame.shape, dtype, order="F")
-    for position, column in enumerate(frame.columns):
-        matrix[:, position] = column.to_numpy()
-    return matrix
-
-
-def is_blurred_by_float32(values: "np.ndarray | sparse.csr_matrix") -> bool:
-    """Return True if a column of `values` varies too little for float32, as Unix times within an hour do."""
-    if sparse.issparse(values):  # its columns include 0
-        return False
-    deviations = values.std(axis=0)
-    errors = np.abs(values - values.astype(np.float32)).max(axis=0)
-    return bool(np.any((errors > _MAX_ROUNDING_ERROR * deviations) & (np.ptp(values, axis=0) > 0)))
+def is_sparse_frame(X: object) -> bool:
+    """Return True for a pandas DataFrame that only wraps a sparse matrix."""
+    return _is_pandas(X) and {getattr(type_, "fill_value", None) for type_ in X.dtypes} == {0}
 
 
 def to_arrow(table: Any) -> Any:

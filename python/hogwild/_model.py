@@ -1,9 +1,7 @@
-"""Holds the contents of a model file (docs/formats.md), and converts them to and from coefficients."""
+"""Holds the bytes of a model file (docs/formats.md), and shows its weights as coefficients."""
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
-from functools import cached_property
 from typing import Any, NamedTuple
 from urllib.parse import unquote
 
@@ -19,18 +17,12 @@ class Settings(NamedTuple):
     l2: float
     l1: float
     class_weights: str  # as for --class-weight
-    is_l2_automatic: bool
 
     @classmethod
     def from_fields(cls, fields: dict[str, Any]) -> "Settings":
         """Read the field ``objective`` of a model file."""
         l2, l1 = float(fields["lambda"]), float(fields["l1"])
-        return cls(l2, l1, unquote(fields["class_weight"]), fields["is_lambda_automatic"])
-
-    def to_fields(self) -> dict[str, Any]:
-        """Return the field ``objective`` of a model file."""
-        strengths = {"lambda": str(self.l2), "l1": str(self.l1), "is_lambda_automatic": self.is_l2_automatic}
-        return strengths | {"class_weight": escape(self.class_weights)}
+        return cls(l2, l1, unquote(fields["class_weight"]))
 
     @property
     def shifts_probabilities(self) -> bool:
@@ -39,12 +31,13 @@ class Settings(NamedTuple):
         return self.class_weights == "balanced" or any(weight != "1" for weight in weights)
 
 
-@dataclass(frozen=True, eq=False)
 class Model:
-    """The contents of a model file.
+    """A model file that the program has written or validated, with read-only views of the fields that Python needs.
 
     Attributes
     ----------
+    content : bytes
+        The file.
     loss : str
         The program's name of the loss.
     labels : ndarray of shape (n_labels,)
@@ -71,32 +64,32 @@ class Model:
         Names of the labels 1, 2, … of a model without a recipe. Empty if the labels are numbers.
     array_columns : int
         Width of the training data if it was a dense array, and otherwise 0.
-    state : dict or None
-        Arrays of the optimizer. None unless the model was trained with ``--keep-state``.
     """
 
-    loss: str
-    labels: np.ndarray
-    is_multilabel: bool
-    n_features: int
-    features: np.ndarray
-    weights: np.ndarray
-    intercept: np.ndarray | None
-    threshold: float | None
-    recipe: Recipe | None
-    n_rows: int
-    settings: Settings | None
-    class_names: tuple[str, ...]
-    array_columns: int
-    state: dict[str, np.ndarray] | None
+    def __init__(self, content: bytes) -> None:
+        fields = read_archive(content)
+        self.content = content
+        self.loss = fields["loss"]
+        self.labels = fields["labels"]
+        self.is_multilabel = fields["is_multilabel"]
+        self.n_features = fields["feature_count"]
+        self.features = fields["features"].astype(np.int64)
+        n_outputs = len(self.labels) if self.is_multilabel or len(self.labels) > 2 else 1
+        self.weights = fields["weights"].reshape(-1, n_outputs)
+        self.intercept = fields["intercepts"] if len(fields["intercepts"]) else None
+        self.threshold = fields["threshold"] and float(fields["threshold"])
+        self.recipe = fields["recipe"] and Recipe(fields["recipe"])
+        self.n_rows = fields["rows"]
+        self.settings = fields["objective"] and Settings.from_fields(fields["objective"])
+        self.class_names = tuple(map(unquote, fields["class_names"]))
+        self.array_columns = fields["array_columns"]
 
     def __reduce__(self):
-        return parse_model, (self.content,)
+        return Model, (self.content,)
 
-    @cached_property
-    def content(self) -> bytes:
-        """The bytes of the model file."""
-        return _serialize(self)
+    def with_fields(self, **fields: Any) -> "Model":
+        """Return the model with new values for `fields` of its file. The other fields stay, known or not."""
+        return Model(write_archive(read_archive(self.content) | fields))
 
     @property
     def alpha(self) -> float | None:
@@ -113,24 +106,13 @@ class Model:
         if tuple(names) == self.label_names:
             return self
         if self.recipe is None:
-            return replace(self, class_names=tuple(names))
+            return self.with_fields(class_names=list(map(escape, names)))
         # The program reads the class weights of a table model by name.
         numbers = [str(number + 1) for number in range(len(names or self.label_names))]
         renamed = dict(zip(self.label_names or numbers, names or numbers))
-        settings = self.settings and self.settings._replace(
-            class_weights=_rename_classes(self.settings.class_weights, renamed)
-        )
-        return replace(self, recipe=self.recipe.with_class_names(names), settings=settings)
-
-    def with_columns(self, means: Mapping[str, float], label: str) -> "Model":
-        """Return an equivalent model for tables. Feature i becomes the column i of `means`.
-
-        The model then takes a missing value for the mean of its column, or for 0 if it has no intercept.
-        """
-        if self.intercept is None:
-            return replace(self, recipe=Recipe.for_numbers(dict.fromkeys(means, 0.0), label), array_columns=0)
-        shift = np.array(list(means.values()))[self.features] @ self.weights
-        return replace(self, recipe=Recipe.for_numbers(means, label), intercept=self.intercept + shift, array_columns=0)
+        if objective := read_archive(self.content)["objective"]:
+            objective["class_weight"] = escape(_rename_classes(self.settings.class_weights, renamed))
+        return self.with_fields(recipe=self.recipe.with_class_names(names).fields, objective=objective)
 
     def list_coefficient_features(self, n_columns: int) -> np.ndarray:
         """Return the feature of each coefficient, for an X with `n_columns` columns.
@@ -164,66 +146,18 @@ class Model:
         intercept = intercept + means @ weights[: len(means)]
         weights[: len(means)] *= deviations[:, np.newaxis]
         is_used = weights.any(axis=1)
-        return replace(
-            self,
-            n_features=max(self.n_features, int(features[is_used].max(initial=-1)) + 1),
-            features=features[is_used],
-            weights=weights[is_used],
-            intercept=intercept if self.intercept is not None or intercept.any() else None,
+        return self.with_fields(
+            feature_count=max(self.n_features, int(features[is_used].max(initial=-1)) + 1),
+            features=features[is_used].astype("<u4"),
+            weights=weights[is_used].astype("<f8"),
+            intercepts=np.asarray(intercept if self.intercept is not None or intercept.any() else [], "<f8"),
         )
 
     def _get_scales(self) -> tuple[np.ndarray, np.ndarray]:
         """Return the means and the deviations that the recipe standardizes the first features with."""
-        columns = self.recipe.number_columns if self.recipe else []
-        return np.array([column.mean for column in columns]), np.array([column.deviation or 1.0 for column in columns])
+        return self.recipe.scales if self.recipe else (np.zeros(0), np.ones(0))
 
 
 def _rename_classes(class_weights: str, renamed: Mapping[str, str]) -> str:
     """Replace the classes in a list such as ``no=1,yes=5``."""
     return re.sub(r"(?s)(.+?)(=[-+.e\d]+(?:,|$))", lambda item: renamed.get(item[1], item[1]) + item[2], class_weights)
-
-
-def parse_model(content: bytes) -> Model:
-    """Parse a model file that the program has written or validated."""
-    fields = read_archive(content)
-    labels, objective = fields["labels"], fields["objective"]
-    n_outputs = len(labels) if fields["is_multilabel"] or len(labels) > 2 else 1
-    model = Model(
-        loss=fields["loss"],
-        labels=labels,
-        is_multilabel=fields["is_multilabel"],
-        n_features=fields["feature_count"],
-        features=fields["features"].astype(np.int64),
-        weights=fields["weights"].reshape(-1, n_outputs),
-        intercept=fields["intercepts"] if len(fields["intercepts"]) else None,
-        threshold=fields["threshold"] and float(fields["threshold"]),
-        recipe=fields["recipe"] and Recipe(fields["recipe"]),
-        n_rows=fields["rows"],
-        settings=objective and Settings.from_fields(objective),
-        class_names=tuple(map(unquote, fields["class_names"])),
-        array_columns=fields["array_columns"],
-        state=fields.get("state"),
-    )
-    vars(model)["content"] = content  # fills the cache
-    return model
-
-
-def _serialize(model: Model) -> bytes:
-    """Return the file from which `parse_model` reads `model`."""
-    fields = {
-        "loss": model.loss,
-        "labels": np.asarray(model.labels, "<f4"),
-        "is_multilabel": model.is_multilabel,
-        "feature_count": model.n_features,
-        "features": np.asarray(model.features, "<u4"),
-        "weights": np.asarray(model.weights, "<f8"),
-        "intercepts": np.asarray([] if model.intercept is None else model.intercept, "<f8"),
-        "threshold": model.threshold and str(model.threshold),
-        "recipe": model.recipe and model.recipe.fields,
-        "rows": model.n_rows,
-        "objective": model.settings and model.settings.to_fields(),
-        "class_names": [escape(name) for name in model.class_names],
-        "array_columns": model.array_columns,
-        "state": model.state,
-    }
-    return write_archive(fields)

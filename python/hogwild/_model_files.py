@@ -1,10 +1,14 @@
 """Loads and saves model files. The program validates them, decompresses them, and replaces them atomically."""
 
+import csv
 import os
+import re
 import tempfile
+from functools import lru_cache
 from pathlib import Path
 
-from ._model import Model, parse_model
+from ._messages import collect_warnings
+from ._model import Model
 from ._program import create_memory_file, get_path, run_program
 
 
@@ -14,7 +18,7 @@ def load_model(path: str | os.PathLike) -> Model:
     with tempfile.TemporaryDirectory(prefix="hogwild-") as directory:
         binary = Path(directory, "model.bin")
         run_program(["export", os.path.abspath(path), str(binary)])
-        return parse_model(binary.read_bytes())
+        return Model(binary.read_bytes())
 
 
 def save_model(model: Model, path: str | os.PathLike) -> None:
@@ -29,3 +33,24 @@ def save_model(model: Model, path: str | os.PathLike) -> None:
             run_program(["export", get_path(binary), os.path.abspath(path)], [binary.fileno()])
         except RuntimeError as error:
             raise OSError(str(error)) from None
+
+
+def read_feature_names(path: str | os.PathLike) -> dict[int, str]:
+    """Return the names in a weight table (docs/formats.md), by zero-based feature."""
+    escape = re.compile(r"^'(?=[' \t\r\n]*[=+\-@])")  # keeps a spreadsheet from taking a name for a formula
+    csv.field_size_limit(max(csv.field_size_limit(), os.path.getsize(path)))  # a category may have any length
+    with open(path, newline="", encoding="utf-8", errors="replace") as file:
+        lines = csv.reader(file)
+        if next(lines, [])[:3] != ["id", "weight", "name"]:
+            return {}
+        return {int(line[0]) - 1: escape.sub("", line[2]) for line in lines if line[2] and line[0] not in ("", "0")}
+
+
+@lru_cache(maxsize=1)  # callers read `coef_names_` in loops
+def export_feature_names(model: Model) -> dict[int, str]:
+    """Return the names that the program derives from the recipe of `model`, by zero-based feature."""
+    with tempfile.TemporaryDirectory(prefix="hogwild-") as directory, create_memory_file(model.content) as binary:
+        table = Path(directory, "weights.csv")
+        with collect_warnings():  # they are about a file that the user never sees
+            run_program(["export", get_path(binary), str(table)], [binary.fileno()])
+        return read_feature_names(table)

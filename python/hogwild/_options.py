@@ -163,6 +163,11 @@ def resolve_column_kinds(estimator: Any) -> dict[str, str]:
     return {to_name(label): kind for label, kind in (estimator.column_kinds or {}).items()}
 
 
+def changes_columns(estimator: Any) -> bool:
+    """Return True if a column of numbers may give other features than its values."""
+    return bool(estimator.column_kinds or estimator.crosses or estimator.splines)
+
+
 def make_recipe_options(estimator: Any) -> list[str]:
     """Return the flags for fitting a new recipe on a table."""
     cross_options = ["--cross=" + escape_commas(":".join(map(to_name, pair))) for pair in estimator.crosses or ()]

@@ -1,6 +1,5 @@
 """Computes the scores of a table with ``hogwild predict``, because only the program builds features."""
 
-from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
@@ -9,17 +8,16 @@ from scipy import sparse
 from sklearn.utils import assert_all_finite
 
 from ._data import Rows, open_rows
-from ._frames import import_pyarrow
+from ._frames import import_pyarrow, reject_missing_values
 from ._model import Model
 from ._npy import iterate_blocks
 from ._program import create_memory_file, get_path, run_program
 
 
-def score_matrix(X: Any, coef: np.ndarray, means: Iterable[float] | None) -> np.ndarray:
+def score_matrix(X: Any, coef: np.ndarray) -> np.ndarray:
     """Return ``X @ coef.T`` for the values of X as float32, as the program reads them.
 
-    An array is converted and checked block by block. A missing value counts as its element of `means`. Raises
-    ValueError for infinity, and for a missing value without `means`.
+    An array is converted and checked block by block. Raises ValueError for infinity and for a missing value.
     """
     if sparse.issparse(X):
         return X @ coef.T
@@ -28,8 +26,8 @@ def score_matrix(X: Any, coef: np.ndarray, means: Iterable[float] | None) -> np.
         with np.errstate(over="ignore"):
             rounded = block.astype(np.float32, copy=False)
         if not np.isfinite(rounded).all():
-            assert_all_finite(rounded, allow_nan=means is not None, input_name="X")
-            rounded = np.where(np.isnan(rounded), list(means or ()), rounded)
+            reject_missing_values(rounded)
+            assert_all_finite(rounded, input_name="X")
         scores.append(rounded @ coef.T)
     return np.concatenate(scores)
 

@@ -3,21 +3,17 @@
 The program fits and applies recipes. Python only needs to know the columns, and to add names.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, NamedTuple
 from urllib.parse import unquote
 
+import numpy as np
+
 from ._archive import escape
 
 NUMBER_KINDS = ("numeric", "date")
-_CALENDAR_VALUES = (
-    *(f"hour {hour}" for hour in range(24)),
-    *("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"),
-    *("January", "February", "March", "April", "May", "June"),
-    *("July", "August", "September", "October", "November", "December"),
-)
 
 
 class Column(NamedTuple):
@@ -41,16 +37,6 @@ class Recipe:
     """The field ``recipe`` of a model file. Its strings stay escaped, because they need not be valid UTF-8."""
 
     fields: dict[str, Any]
-
-    @classmethod
-    def for_numbers(cls, means: Mapping[str, float], label: str) -> "Recipe":
-        """Create a recipe whose feature i is column i minus its mean. `means` is keyed by column name."""
-        columns = [
-            {"name": escape(name), "kind": "numeric", "mean": str(float(mean)), "deviation": "1"}
-            for name, mean in means.items()
-        ]
-        label_fields = {"label_column": escape(label), "label_position": len(means), "classes": []}
-        return cls({"format": "csv", "columns": columns, "document_count": 1, **label_fields})
 
     @property
     def is_for_text(self) -> bool:
@@ -87,6 +73,12 @@ class Recipe:
         """The numeric and date columns, whose values are the first features."""
         return [column for column in self.columns if column.kind in NUMBER_KINDS]
 
+    @cached_property
+    def scales(self) -> tuple[np.ndarray, np.ndarray]:
+        """The means and the deviations of `number_columns`. A constant column has the deviation 1."""
+        columns = self.number_columns
+        return np.array([column.mean for column in columns]), np.array([column.deviation or 1.0 for column in columns])
+
     @property
     def weight_column(self) -> str | None:
         """The name of the column with the sample weights."""
@@ -95,17 +87,8 @@ class Recipe:
     @property
     def categories(self) -> dict[str, list[str]]:
         """The listed values of each categorical column, in the order of their features."""
-        return {name: list(map(unquote, values)) for name, values in self._find_lists("categories").items()}
-
-    def list_feature_names(self) -> list[str]:
-        """Return the names of the features before the hashed ones, in order."""
-        numbers, categories, knots = self.number_columns, self.categories, self._find_lists("knots")
-        names = [column.name for column in numbers] + [f"{column.name}=" for column in numbers]
-        names += [f"{column.name}={value}" for column in numbers if column.kind == "date" for value in _CALENDAR_VALUES]
-        for column in self.columns:
-            names += [f"{column.name}={value}" for value in categories.get(column.name, [])]
-            names += [f"{column.name}~{index}" for index in range(len(knots.get(column.name, [])) - 1)]
-        return names
+        listed = [column for column in self.fields["columns"] if "categories" in column]
+        return {unquote(column["name"]): list(map(unquote, column["categories"])) for column in listed}
 
     def with_class_names(self, names: Iterable[str]) -> "Recipe":
         """Return a copy in which the labels 1, 2, … have the ascending `names`, or are numbers if there are none."""
@@ -114,7 +97,3 @@ class Recipe:
     def with_weight_column(self, name: str) -> "Recipe":
         """Return a copy that reads the sample weights from a further column."""
         return Recipe(self.fields | {"columns": [*self.fields["columns"], {"name": escape(name), "kind": "weight"}]})
-
-    def _find_lists(self, key: str) -> dict[str, Any]:
-        """Return the field `key` of the columns that have it, by the name of the column."""
-        return {unquote(column["name"]): column[key] for column in self.fields["columns"] if key in column}

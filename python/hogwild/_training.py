@@ -1,19 +1,21 @@
 """Trains a model with ``hogwild train``, or with ``hogwild node`` in a cluster, and collects the results."""
 
-import csv
 import json
 import os
-import re
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ._data import ProgramInput
-from ._messages import warn
-from ._model import Model, parse_model
+import numpy as np
+
+from ._data import ProgramInput, Rows, open_rows
+from ._messages import collect_warnings, warn
+from ._model import Model
+from ._model_files import read_feature_names
 from ._program import ProgramLog, create_memory_file, get_path, run_program
 
 JOIN_TIMEOUT_S = 30
@@ -30,7 +32,7 @@ class TrainingResult(NamedTuple):
     @classmethod
     def read(cls, directory: str | os.PathLike, advice: str | None) -> "TrainingResult":
         """Read ``model.bin``, ``report.json`` and any ``weights.csv`` from `directory`."""
-        model = parse_model(Path(directory, "model.bin").read_bytes())
+        model = Model(Path(directory, "model.bin").read_bytes())
         weights = Path(directory, "weights.csv")
         names = read_feature_names(weights) if model.recipe and weights.exists() else {}
         return cls(model, json.loads(Path(directory, "report.json").read_bytes()), names, advice)
@@ -41,17 +43,6 @@ class TrainingResult(NamedTuple):
         return self.report["result"]["epochs"]
 
 
-def read_feature_names(path: str | os.PathLike) -> dict[int, str]:
-    """Return the names in a weight table (docs/formats.md), by zero-based feature."""
-    escape = re.compile(r"^'(?=[' \t\r\n]*[=+\-@])")  # keeps a spreadsheet from taking a name for a formula
-    csv.field_size_limit(max(csv.field_size_limit(), os.path.getsize(path)))  # a category may have any length
-    with open(path, newline="", encoding="utf-8", errors="replace") as file:
-        lines = csv.reader(file)
-        if next(lines, [])[:3] != ["id", "weight", "name"]:
-            return {}
-        return {int(line[0]) - 1: escape.sub("", line[2]) for line in lines if line[2] and line[0] not in ("", "0")}
-
-
 def train(
     data: ProgramInput,
     options: Sequence[str],
@@ -60,6 +51,7 @@ def train(
     key_file: str | os.PathLike | None = None,
     verbose: bool = False,
     columns: Sequence[str] = (),
+    recipe_from: Model | None = None,
 ) -> TrainingResult:
     """Train a model, and issue the program's warnings.
 
@@ -79,6 +71,8 @@ def train(
         Whether to print the progress.
     columns : sequence of str, default=()
         Names of the columns of a matrix, for messages.
+    recipe_from : Model, default=None
+        Model whose recipe converts the rows, or has converted them.
 
     Raises
     ------
@@ -111,8 +105,24 @@ def train(
                 command.append(f"--weights-csv={directory}/weights.csv")
         if initial_model is not None:
             command.append(f"--init={share_file(initial_model.content)}")
+        if recipe_from is not None:
+            command.append(f"--recipe={share_file(recipe_from.content)}")
         run_program([*command, *options, f"--train={data.path}", *data.options, "--exit-with-parent"], fds, log)
         return TrainingResult.read(directory, log.advice)
+
+
+def probe_table(
+    rows: Rows,
+    options: Sequence[str] = (),
+    column_kinds: Mapping[str, str] | None = None,
+    recipe_from: Model | None = None,
+) -> TrainingResult:
+    """Return the program's recipe and feature names for a table, in a result whose weights mean nothing."""
+    # Only features with a weight get a name. Random targets give each a weight, and the penalty rules out divergence.
+    rows = replace(rows, labels=np.random.default_rng(0).normal(size=len(rows.X)))
+    learning = ["--loss=squared", "--solver=sgd", "--lambda=1000", "--epochs=1", "--threads=1", "--seed=1"]
+    with open_rows([rows], recipe_from and recipe_from.recipe, column_kinds) as data, collect_warnings():
+        return train(data, [*learning, *options], recipe_from=recipe_from)
 
 
 class _TrainingLog(ProgramLog):

@@ -1,12 +1,11 @@
 """Validates X, y and the sample weights, and decides whether X goes to the program as a matrix or as a table.
 
-A table of finite numbers is a matrix with named columns, as in scikit-learn, and takes the faster way of a matrix. Its
-names and means are kept (NumberColumns), so that the model can still get a recipe: for a model file, and for a later
-table with missing values. In turn, a matrix with missing values is a table whose columns are named x0, x1, ….
+The model of a table has a recipe, which only the program applies. A matrix with missing values needs a recipe too, so it
+becomes a table whose columns are named x0, x1, ….
 """
 
 from collections.abc import Sequence
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, TypeAlias
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -18,6 +17,7 @@ from sklearn.utils import assert_all_finite, check_array, column_or_1d
 from . import _frames
 from ._data import Rows
 from ._messages import warn
+from ._options import changes_columns
 from ._recipe import Recipe
 
 try:
@@ -27,18 +27,6 @@ except ImportError:  # scikit-learn before 1.6
 
 # An array-like, a sparse matrix, or a pandas, Polars or Arrow table. These libraries are optional.
 Features: TypeAlias = Any
-
-
-class NumberColumns(NamedTuple):
-    """The columns of a table that was trained on as a matrix, or of an array."""
-
-    means: dict[str, float]  # by name, in the order of the columns
-    label_name: str | None = None  # None for an array
-
-    @classmethod
-    def for_array(cls, means: Sequence[float]) -> "NumberColumns":
-        """Name the columns by their positions."""
-        return cls(dict(zip(_frames.name_positions(len(means)), means)))
 
 
 def record_columns(estimator: Any, labels: Sequence) -> None:
@@ -58,10 +46,10 @@ def validate_rows(
     targets, label_name = validate_targets(y, is_regressor(estimator)), get_label_name(y)
     if not reset:
         X = validate_features(estimator, X)
-        if estimator._number_columns and isinstance(X, np.ndarray) and _frames.has_missing_values(X):
-            X = _frames.array_to_arrow(X, list(estimator._number_columns.means))
+        if isinstance(X, np.ndarray):
+            _frames.reject_missing_values(X)
     elif _frames.is_table(X):
-        X = _validate_new_table(estimator, _frames.as_frame(X), label_name)
+        X = _validate_new_table(estimator, _frames.as_frame(X))
     else:
         X = _validate_new_matrix(estimator, X)
     if X.shape[0] != len(targets):
@@ -158,39 +146,28 @@ def _validate_new_matrix(estimator: Any, X: Features) -> Any:
         raise ValueError(f"{error}; for categories or text, pass X as a DataFrame") from None
     if estimator.splines or _frames.has_missing_values(X):
         return _frames.array_to_arrow(X, _frames.name_positions(X.shape[1]))
-    if not sparse.issparse(X):
-        estimator._number_columns = NumberColumns.for_array(_frames.estimate_means(X).tolist())
     return X
 
 
-def _validate_new_table(estimator: Any, frame: _frames.Frame, label_name: str) -> Any:
-    """Record the columns of `frame`, and return it as a matrix or as a ``pyarrow.Table``."""
+def _validate_new_table(estimator: Any, frame: _frames.Frame) -> Any:
+    """Record the columns of `frame`, and return it as a ``pyarrow.Table``, or as the sparse matrix that it wraps."""
     names = _frames.get_names(frame)
     if 0 in frame.shape:
         raise ValueError(f"X has the shape {frame.shape}; expected at least one row and one column")
     validate_column_parameters(estimator, names)
     record_columns(estimator, _frames.get_labels(frame))
-    matrix = None if estimator.column_kinds or estimator.crosses or estimator.splines else _frames.to_matrix(frame)
-    if matrix is None:
-        return _frames.to_arrow(frame)
-    sample = _frames.to_matrix(_frames.sample_rows(frame), np.float64)
-    if _frames.is_blurred_by_float32(sample):
-        return _frames.to_arrow(frame)  # a recipe subtracts the means before it rounds
-    if not sparse.issparse(sample):
-        for position in np.flatnonzero(np.all(sample % 1 == 0, axis=0)):
-            _frames.warn_of_integer_ids(names[position], len(frame))
-    means = np.asarray(sample.mean(axis=0)).ravel().tolist()
-    estimator._number_columns = NumberColumns(dict(zip(names, means)), _frames.make_unique_name(label_name, names))
-    return matrix
+    if _frames.is_sparse_frame(frame) and not changes_columns(estimator):
+        matrix = _validate_matrix(estimator, frame, reset=True)
+        if not _frames.has_missing_values(matrix):
+            return matrix
+    return _frames.to_arrow(frame)
 
 
 def validate_features(estimator: Any, X: Features) -> Any:
     """Check X against the columns of a fitted estimator, and return it as a matrix or as a ``pyarrow.Table``."""
     model = estimator._model
     if _frames.is_table(X) and (names := estimator._list_used_columns()) is not None:
-        frame = _frames.select_columns(_frames.as_frame(X), names)
-        matrix = None if model.recipe else _frames.to_matrix(frame)
-        return _frames.to_arrow(frame) if matrix is None else matrix
+        return _frames.to_arrow(_frames.select_columns(_frames.as_frame(X), names))
     if model.recipe:
         return _to_table(estimator, X, model.recipe)
     X = _validate_matrix(estimator, X, reset=False)

@@ -46,7 +46,7 @@ from ._classifier import HogwildClassifier
 from ._cluster import driver, spark_engine
 from ._cluster.spark_engine import FeatureColumns
 from ._frames import to_name
-from ._model import parse_model
+from ._model import Model as ModelFile
 from ._regressor import HogwildRegressor
 from ._training import TrainingResult
 
@@ -271,7 +271,6 @@ class _ModelWriter(MLWriter):
             "is_table": features.is_table,
             "n_features": estimator.n_features_in_,
             "classes": estimator.classes_.tolist() if hasattr(estimator, "classes_") else None,
-            "means": estimator._number_columns and list(estimator._number_columns.means.values()),
             "epochs": estimator.n_iter_,
             "feature_names": list(estimator._feature_names.items()),
         }
@@ -295,7 +294,7 @@ class _ModelReader(MLReader):
         row = self.sparkSession.read.parquet(os.path.join(path, "data")).first()
         state = json.loads(row.state)
         result = TrainingResult(
-            parse_model(bytes(row.model)), {"result": {"epochs": state["epochs"]}}, dict(state["feature_names"])
+            ModelFile(bytes(row.model)), {"result": {"epochs": state["epochs"]}}, dict(state["feature_names"])
         )
         encoding = None
         if classes := state["classes"]:
@@ -303,7 +302,7 @@ class _ModelReader(MLReader):
         model._estimator = model._make_sklearn_estimator()
         model._features = FeatureColumns(tuple(state["columns"]), state["is_table"])
         columns = state["columns" if state["is_table"] else "n_features"]
-        driver.set_fitted_state(model._estimator, result, encoding, columns, state["means"])
+        driver.set_fitted_state(model._estimator, result, encoding, columns)
         return model
 
 

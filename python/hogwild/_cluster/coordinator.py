@@ -73,6 +73,8 @@ class Coordinator:
     ----------
     plan : Plan or None
         Set when all shards have been summarized.
+    summaries : list of ShardSummary
+        The summaries that the plan was made from.
     model : messages.Model or None
         Set when the fit is complete.
     """
@@ -85,6 +87,7 @@ class Coordinator:
         timeout: float,
     ) -> None:
         self.plan: Plan | None = None
+        self.summaries: list[ShardSummary] = []
         self.model: messages.Model | None = None
         self._shard_count = shard_count
         self._make_plan = make_plan
@@ -242,7 +245,8 @@ class Coordinator:
         self._empty_shards = {shard for shard, task in self._tasks.items() if task.summary.n_rows == 0}
         for shard in self._empty_shards:
             self._dismiss(self._tasks.pop(shard).id)
-        self.plan = self._make_plan([task.summary for _, task in sorted(self._tasks.items())])
+        self.summaries = [task.summary for _, task in sorted(self._tasks.items())]
+        self.plan = self._make_plan(self.summaries)
         for task in self._tasks.values():
             self._send(task.id, messages.Prepare(self.plan))
 

@@ -14,7 +14,7 @@ from .._messages import warn
 from .._training import TrainingResult
 from . import messages
 from .coordinator import Coordinator, logger
-from .plan import make_plan
+from .plan import make_plan, name_features
 from .summary import MissingValuesError
 from .task import TaskSettings
 
@@ -99,22 +99,18 @@ def fit_shards(
                 coordinator.check_timeout(checked_at)
     finally:
         _close_tasks(link, last_seen)
-    plan, model = coordinator.plan, coordinator.model
-    recipe = model.result.model.recipe
-    first_hashed = len(recipe.list_feature_names()) if recipe else 0
-    names = {first_hashed + bucket: name for bucket, name in plan.bucket_names.items()}
-    result = model.result._replace(feature_names=names)
-    set_fitted_state(estimator, result, plan.encoding, plan.n_features if columns is None else columns, plan.means)
+    plan, result = coordinator.plan, coordinator.model.result
+    result = result._replace(feature_names=name_features(result.model, plan, coordinator.summaries))
+    set_fitted_state(estimator, result, plan.encoding, plan.n_features if columns is None else columns)
     for message, workers in workers_by_warning.items():
         warn(f"{message} (on the worker {' and '.join(sorted(workers))})")
     warn_if_unconverged(result)
 
 
 def set_fitted_state(
-    estimator: Any, result: TrainingResult, encoding: ClassEncoding | None, columns: Sequence | int, means: list | None
+    estimator: Any, result: TrainingResult, encoding: ClassEncoding | None, columns: Sequence | int
 ) -> None:
     """Make `estimator` fitted. `columns` has the column labels of a table, or is the width of a matrix."""
-    estimator._number_columns = means and _validation.NumberColumns.for_array(means)
     _validation.record_columns(estimator, range(columns) if isinstance(columns, int) else columns)
     if encoding is not None:
         estimator._set_classes(encoding)

@@ -14,7 +14,8 @@ from .. import _options, _validation
 from .._classes import ClassEncoding, find_classes
 from .._data import Rows, open_rows
 from .._messages import collect_warnings
-from .._training import TrainingResult, train
+from .._model import Model
+from .._training import probe_table, train
 from .summary import ShardSummary, concatenate_samples
 
 # The driver reports a missing shard first, because it knows the reason.
@@ -39,12 +40,8 @@ class Plan:
         Name of the label column of a table.
     column_kinds : dict
         Kind of each column of a table. One shard may not show it. The nodes agree on the rest of the recipe.
-    bucket_names : dict
-        Names of the hashed features that occur in the sample, by bucket. Nodes with --shard keep no names.
     n_features : int
         Number of columns of X.
-    means : list of float or None
-        Means of the columns of a dense array.
     """
 
     options: list[str]
@@ -52,9 +49,7 @@ class Plan:
     encoding: ClassEncoding | None
     label_name: str
     column_kinds: dict[str, str]
-    bucket_names: dict[int, str] = field(repr=False)
     n_features: int
-    means: list[float] | None = field(repr=False)
 
 
 def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) -> Plan:
@@ -77,27 +72,26 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
     epochs = _options.resolve_epochs(estimator)
     options = [*_options.make_learning_options(estimator, _options.resolve_alpha(estimator), epochs), *label_options]
     if summaries[0].sample is not None:
-        trial = _train_on_sample(estimator, _pool_samples(summaries, encoding, label_name), encoding)
-        recipe = trial.model.recipe
-        kinds = {column.name: column.kind for column in recipe.input_columns} | _options.resolve_column_kinds(estimator)
-        first_hashed = len(recipe.list_feature_names())
-        names = {index - first_hashed: name for index, name in trial.feature_names.items() if index >= first_hashed}
+        kinds = _examine_sample(estimator, _pool_samples(summaries, encoding, label_name), encoding)
         options += _options.make_recipe_options(estimator)
     elif estimator.column_kinds or estimator.crosses:
         raise ValueError("column_kinds and crosses need a table as X, not an array or a column of vectors")
     else:
-        kinds, names = {}, {}
+        kinds = {}
 
     options += [
         f"--expect={len(summaries)}",
         f"--join-timeout={math.ceil(estimator.timeout) + _NODE_TIMEOUT_MARGIN_S}s",
     ]
     key = base64.b64encode(secrets.token_bytes(32)) + b"\n"
-    dense = [part for summary in summaries for part in summary.means]
-    n_rows = sum(summary.n_rows for summary in summaries)
-    is_dense = sum(count for _, count in dense) == n_rows
-    means = (sum(mean * count for mean, count in dense) / n_rows).tolist() if is_dense else None
-    return Plan(options, key, encoding, label_name, kinds, names, widths[0], means)
+    return Plan(options, key, encoding, label_name, kinds, widths[0])
+
+
+def name_features(model: Model, plan: Plan, summaries: list[ShardSummary]) -> dict[int, str]:
+    """Return the names of the features of `model` that occur in the sample. Nodes with --shard keep no names."""
+    if model.recipe is None:
+        return {}
+    return probe_table(_pool_samples(summaries, plan.encoding, plan.label_name), recipe_from=model).feature_names
 
 
 def _pool_samples(summaries: list[ShardSummary], encoding: ClassEncoding | None, label_name: str) -> Rows:
@@ -111,16 +105,16 @@ def _pool_samples(summaries: list[ShardSummary], encoding: ClassEncoding | None,
     return Rows(table, encoding.encode(y) if encoding else y, weights if has_weights else None, label_name)
 
 
-def _train_on_sample(estimator: Any, sample: Rows, encoding: ClassEncoding | None) -> TrainingResult:
-    """Train briefly on `sample`, for the kinds, the names of the features, and the warnings that need these names."""
+def _examine_sample(estimator: Any, sample: Rows, encoding: ClassEncoding | None) -> dict[str, str]:
+    """Return the kinds of the columns. Also train briefly, for the warnings that need the names of features."""
     _validation.validate_column_parameters(estimator, sample.X.column_names)
     options = [f"--loss={estimator._losses[estimator.loss]}", "--solver=sgd", "--threads=1", "--seed=1"]
     options += [f"--bias={int(estimator.fit_intercept)}", *_options.make_recipe_options(estimator)]
     if encoding:
         options.append(_options.make_labels_option(encoding))
-    with open_rows([sample], column_kinds=_options.resolve_column_kinds(estimator)) as data:
-        with suppress(RuntimeError):  # SGD alone may diverge
-            train(data, [*options, f"--updates={_TRIAL_UPDATES}"])
-        # Only features with a weight get a name. The strong penalty gives all of them one, and rules out divergence.
-        with collect_warnings():
-            return train(data, [*options, "--lambda=1000", "--epochs=1"])
+    declared = _options.resolve_column_kinds(estimator)
+    with open_rows([sample], column_kinds=declared) as data, suppress(RuntimeError):  # SGD alone may diverge
+        train(data, [*options, f"--updates={_TRIAL_UPDATES}"])
+    with collect_warnings():  # they have just been issued
+        recipe = probe_table(sample, _options.make_recipe_options(estimator), declared).model.recipe
+    return {column.name: column.kind for column in recipe.input_columns} | declared

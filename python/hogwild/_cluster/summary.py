@@ -174,8 +174,6 @@ class ShardSummary:
         Random rows of a table, in random order.
     witnesses : list of Sample
         Rows of a table that show which columns vary.
-    means : list of tuple
-        Column means and number of rows of each partition of an array.
     """
 
     n_rows: int = 0
@@ -185,7 +183,6 @@ class ShardSummary:
     class_totals: Counter = field(default_factory=Counter)
     sample: Sample | None = None
     witnesses: list[Sample] = field(default_factory=list)
-    means: list[tuple[np.ndarray, int]] = field(default_factory=list)
 
 
 def summarize_shard(
@@ -207,8 +204,6 @@ def summarize_shard(
             table = Sample(rows.X, y, np.ones(len(y), np.float32) if rows.weights is None else rows.weights)
             sampler.add(table)
             witnesses.add(table)
-        elif isinstance(rows.X, np.ndarray):
-            summary.means.append((_frames.estimate_means(rows.X), len(y)))
     if sample := sampler.sample:
         fitting_rows = len(sample.y) * _SAMPLE_BYTES // (shard_count * max(1, sample.table.nbytes))
         summary.sample = sample.take(np.arange(min(len(sample.y), max(_MIN_SHARD_SAMPLE_ROWS, fitting_rows))))

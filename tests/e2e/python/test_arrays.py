@@ -80,12 +80,9 @@ def test_missing_values_give_the_model_of_a_table(convert):
     np.testing.assert_array_equal(*scores)
 
 
-@pytest.mark.parametrize("fit_intercept", [True, False])
-def test_a_later_missing_value_counts_as_in_a_table(fit_intercept):
-    pandas = pytest.importorskip("pandas")
-    gaps, scores = np.where(X[:500, 3:6] == 0, np.nan, X[:500, :3]), []
-    for convert in np.asarray, pandas.DataFrame:
-        model = hogwild.HogwildClassifier(random_state=0, fit_intercept=fit_intercept).fit(convert(X[:, :3]), Y)
-        before = model.decision_function(convert(gaps))
-        scores.append([before, model.partial_fit(convert(gaps), Y[:500]).decision_function(convert(gaps))])
-    np.testing.assert_allclose(*scores, atol=1e-4)
+def test_a_later_missing_value_is_refused_before_and_after_saving(model, tmp_path):
+    model.save(tmp_path / "m.bin")
+    loaded = hogwild.HogwildClassifier.load(tmp_path / "m.bin")
+    for method in model.score, loaded.score, loaded.partial_fit:
+        with pytest.raises(ValueError, match="X contains NaN.*train on a DataFrame"):
+            method(np.where(X[:9] == 0, np.nan, X[:9]), Y[:9])

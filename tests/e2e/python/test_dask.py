@@ -282,12 +282,11 @@ def test_warnings_reach_the_client(nodes, table, recwarn):
 
 
 @engines
-def test_an_array_may_have_missing_values_in_one_block_or_only_later(nodes, da):
+def test_an_array_may_have_missing_values_in_one_block(nodes, da):
     matrix = X[["age", "member"]].to_numpy(float)
-    filled = np.nan_to_num(matrix, nan=40)
-    for rows in np.vstack([filled[:8000], matrix[8000:]]), filled:
-        model = HogwildClassifier(**SETTINGS).fit(da.from_array(rows, chunks=4000), (SCORE > 0).to_numpy())
-        assert_as_good_as_one_machine(model, rows, SCORE > 0, matrix, SCORE > 0)
+    rows = np.vstack([np.nan_to_num(matrix[:8000], nan=40), matrix[8000:]])
+    model = HogwildClassifier(**SETTINGS).fit(da.from_array(rows, chunks=4000), (SCORE > 0).to_numpy())
+    assert_as_good_as_one_machine(model, rows, SCORE > 0, matrix, SCORE > 0)
 
 
 @engines

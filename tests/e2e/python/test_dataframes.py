@@ -249,7 +249,7 @@ class TestTableOfNumbers:
     def test_gives_the_model_of_the_array(self):
         from_table = HogwildRegressor(random_state=0).fit(self.table, self.price)
         from_array = HogwildRegressor(random_state=0).fit(self.table.to_numpy(float), self.price)
-        np.testing.assert_array_equal(from_table.coef_, from_array.coef_)
+        np.testing.assert_allclose(from_table.coef_, from_array.coef_, rtol=1e-3)
         assert from_table.get_weights() == pytest.approx({"size": 3, "rooms": -2, "lift": 1}, abs=0.01)
         np.testing.assert_allclose(from_table.predict(self.table.iloc[:, ::-1]), self.price, atol=0.01)
 
@@ -259,6 +259,25 @@ class TestTableOfNumbers:
         expected = model.predict(gaps.fillna(self.table.mean()))
         np.testing.assert_allclose(model.predict(gaps), expected, atol=1e-3)
         assert model.partial_fit(gaps, self.price).score(self.table, self.price) > 0.99
+
+    def test_stays_sparse(self):
+        table = self.table.astype(pd.SparseDtype(float, 0))
+        model = HogwildRegressor().fit(table, self.price)
+        assert model.label_name_ is None
+        assert model.get_weights() == pytest.approx({"size": 3, "rooms": -2, "lift": 1}, abs=0.01)
+        np.testing.assert_allclose(model.predict(table), self.price, atol=0.01)
+
+    @pytest.mark.parametrize("fit_intercept", [True, False])
+    def test_gives_the_same_model_in_binary_form_as_in_text(self, fit_intercept):
+        rng, rows = np.random.default_rng(0), np.arange(30_000)
+        table = pd.DataFrame({"x": rng.normal(5, 1, len(rows)), "rare": rows == 7, "same": 0.1, "none": 0, "n": rows})
+        y, weights = table.x + 9 * table.rare + rng.normal(size=len(rows)), rng.uniform(1, 9, len(rows))
+        binary, text = (
+            HogwildRegressor(alpha=0.01, fit_intercept=fit_intercept, column_kinds=kinds).fit(table, y, weights)
+            for kinds in (None, {"x": "numeric"})
+        )
+        np.testing.assert_allclose(binary.predict(table), text.predict(table), atol=0.01)
+        assert binary.coef_names_.tolist() == list(table)
 
     def test_keeps_digits_that_float32_would_lose(self):
         far = self.table.assign(size=self.table["size"] + 1.7e9)

@@ -6,7 +6,8 @@ import json
 import pytest
 from customers import make_customers, np, pd, to_classes
 
-from hogwild import HogwildClassifier, HogwildRegressor
+from hogwild import HogwildClassifier, HogwildRegressor, HogwildWarning
+from hogwild._archive import read_archive
 from support import REPOSITORY, hogwild
 from support.model_file import make_model_file
 
@@ -113,6 +114,26 @@ def test_a_model_of_a_table_of_numbers_reads_files_of_that_table():
         table.iloc[:, ::-1].to_csv("table.csv", index=False)
         assert_predicts_as_the_program(estimator, "m.bin", table)
         np.testing.assert_allclose(HogwildClassifier.load("m.bin").coef_, estimator.coef_)
+
+
+@pytest.mark.parametrize("n_rows", [2000, 30_000], ids=["text", "binary"])
+def test_a_table_of_numbers_has_the_same_predictions_and_ranges_everywhere(n_rows):
+    rng = np.random.default_rng(0)
+    table = pd.DataFrame({"time": 1.7e9 + rng.uniform(0, 3e7, n_rows), "price": rng.normal(50, 1, n_rows)})
+    fitted = HogwildRegressor().fit(table, (table.time - 1.7e9) / 1000 + table.price)
+    fitted.save("m.bin")
+    loaded = HogwildRegressor.load("m.bin")
+    table.to_csv("table.csv", index=False)
+    for estimator in fitted, loaded:
+        assert estimator.predict(table).tolist() == list(map(float, predict_lines("m.bin", "table.csv")))
+        with pytest.warns(HogwildWarning, match='"price".*range'):
+            estimator.predict(table[:1].assign(price=5000))
+
+
+def test_a_changed_model_keeps_the_fields_that_python_does_not_know():
+    model = HogwildClassifier().fit(X, TARGETS["two classes"])._model.with_fields(later={"values": np.arange(3.0)})
+    changed = model.with_label_names(["a", "b"]).with_coefficients(*model.to_coefficients(X.shape[1]))
+    assert read_archive(changed.content)["later"]["values"].tolist() == [0, 1, 2]
 
 
 def test_both_sides_continue_the_other_ones_model_with_its_class_weights():

@@ -28,17 +28,17 @@ def test_the_package_needs_no_dependencies_and_names_the_extra_for_the_estimator
 
 
 @pytest.mark.slow
-def test_only_tables_with_more_than_numbers_need_pyarrow():
+def test_only_tables_need_pyarrow():
     pytest.importorskip("pandas")
     code = """
 import sys
 sys.modules["pyarrow"] = None
 import pandas, hogwild
-print(hogwild.HogwildClassifier().fit(pandas.DataFrame({"x": [1, 2] * 9}), [1, 2] * 9).coef_names_)
+print(hogwild.HogwildClassifier().fit([[1], [2]] * 9, [1, 2] * 9).coef_names_)
 hogwild.HogwildClassifier().fit(pandas.DataFrame({"x": ["a", "b"]}), [1, 2])
 """
     completed = run_python("-c", code)
-    assert completed.stdout == "['x']\n", completed.stderr
+    assert completed.stdout == "['x0']\n", completed.stderr
     assert completed.stderr.endswith("pip install 'hogwild[dataframe]'\n")
 
 
