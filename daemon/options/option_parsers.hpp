@@ -8,6 +8,7 @@
 #include <expected>
 #include <filesystem>
 #include <numeric>
+#include <set>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -301,20 +302,18 @@ inline ParseResult<void> add_class_weight(const OptionSpec&, std::string_view te
 inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Options& values) {
   std::vector<float>& labels = values.learn.settings.labels;
   if (auto numbers = sgd::parse_label_list(text); numbers && !numbers->empty()) {
-    if (std::max(-numbers->front(), numbers->back()) > sgd::kMaxClassLabel)
-      return std::unexpected("expected classes from -16777215 to 16777215");
     labels = std::move(*numbers);
     return {};
   }
   std::vector<std::string> names;
   while (!text.empty()) names.emplace_back(http::take_until(text, ','));
   std::ranges::sort(names);
-  const bool are_names = !names.empty() && !names.front().empty() &&
-                         std::ranges::any_of(names, [](const std::string& name) {
-                           return !parse_finite_double(name);
-                         });
-  if (!are_names || names.size() < 2 || names.size() > sgd::kMaxOutputs ||
-      std::ranges::adjacent_find(names) != names.end()) {
+  const std::set<std::string_view, sgd::KeyLess> distinct(names.begin(), names.end());
+  const auto is_number = [](const std::string& name) {
+    return sgd::parse_numeric_class(name).has_value();
+  };
+  if (names.size() < 2 || names.size() > sgd::kMaxOutputs || distinct.size() < names.size() ||
+      names.front().empty() || std::ranges::all_of(names, is_number)) {
     return std::unexpected("expected two or more different classes such as -1,1 or no,yes");
   }
   labels.resize(names.size());

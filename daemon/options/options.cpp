@@ -283,8 +283,9 @@ void validate_learning(const Options& options, UsageErrors& errors) {
                   "one of them",
                   name, sgd::to_string(learn.settings.loss));
   }
-  errors.add_if(!learn.recipe_options.classes.empty() && !is_csv_or_text(learn.train, learn),
-                "--labels: class names need CSV or text input; use numbers such as -1,1");
+  errors.add_if(
+      !learn.recipe_options.classes.empty() && !is_csv_or_text(learn.train, learn),
+      "--labels: class names need CSV or text input; use numbers from -16777215 to 16777215");
   errors.add_if(learn.holdout_fraction() && learn.train.empty(),
                 "--test {}: a percentage needs training data; add --train, or use --test DATA",
                 learn.test);

@@ -69,14 +69,14 @@ class KeyAudit {
 class JsonTable {
  public:
   explicit JsonTable(const sgd::RowConverter& converter) : converter_(converter) {
-    if (is_text()) add_column(kTextKey, nullptr);
+    if (is_text()) add_column(kTextKey);
     for (const sgd::RecipeColumn& column : recipe_.columns) {
       const bool is_unused =
           column.kind == sgd::ColumnKind::kIgnored || column.kind == sgd::ColumnKind::kWeight;
       if (is_unused) {
         field_of_key_.emplace(column.name, sgd::kNoField);
       } else {
-        add_column(column.name, &column);
+        add_column(column.name);
       }
     }
     if (!recipe_.label_column.empty()) field_of_key_.emplace(recipe_.label_column, sgd::kNoField);
@@ -103,10 +103,9 @@ class JsonTable {
  private:
   [[nodiscard]] bool is_text() const { return recipe_.format == sgd::InputFormat::kText; }
 
-  void add_column(std::string_view name, const sgd::RecipeColumn* column) {
+  void add_column(std::string_view name) {
     field_of_key_.emplace(name, names_.size());
     names_.emplace_back(name);
-    columns_.push_back(column);
     is_present_.push_back(false);
   }
 
@@ -126,37 +125,13 @@ class JsonTable {
             sgd::quote_value(field.key)));
       }
       is_present_[known->second] = true;
-      values_[known->second] = is_text() ? field.text : spell(field, *columns_[known->second]);
+      values_[known->second] = field.text;
+      if (field.type == JsonType::kNumber)
+        std::ranges::replace(values_[known->second], '.', recipe_.decimal_separator);
     }
     first_lines_.push_back(next_line_++);
     is_text() ? write_text_line() : write_csv_record();
     return {};
-  }
-
-  /// Returns `field` as the training data would have written it in `column`.
-  [[nodiscard]] std::string spell(const JsonField& field, const sgd::RecipeColumn& column) const {
-    if (field.type == JsonType::kString || field.type == JsonType::kNull) return field.text;
-    std::string localized = field.text;
-    std::ranges::replace(localized, '.', recipe_.decimal_separator);
-    if (column.kind == sgd::ColumnKind::kNumeric) return localized;
-    if (column.kind != sgd::ColumnKind::kCategorical) return field.text;
-    // Categories are compared as text, but a JSON writer cannot choose between true and True, and
-    // often not between 3 and 3.0.
-    std::vector<std::string> spellings{field.text};
-    if (field.type == JsonType::kBoolean) {
-      const bool is_true = field.text == "true";
-      spellings.insert(spellings.end(), {is_true ? "True" : "False", is_true ? "TRUE" : "FALSE"});
-    } else {
-      const std::string fraction{recipe_.decimal_separator, '0'};
-      spellings.push_back(localized);
-      spellings.push_back(localized.ends_with(fraction)
-                              ? localized.substr(0, localized.size() - fraction.size())
-                              : localized + fraction);
-    }
-    const auto known = std::ranges::find_if(spellings, [&](const std::string& spelling) {
-      return converter_.is_known_category(column, spelling);
-    });
-    return known == spellings.end() ? field.text : *known;
   }
 
   // The tokenizer separates words at line breaks as it does at spaces.
@@ -220,9 +195,8 @@ class JsonTable {
   std::unordered_map<std::string_view, std::size_t> field_of_key_;
   // One element per field.
   std::vector<std::string> names_;
-  std::vector<const sgd::RecipeColumn*> columns_;  ///< Null for a line of text.
-  std::vector<bool> is_present_;                   ///< True if any row has the key.
-  std::vector<std::string> values_;                ///< The current row.
+  std::vector<bool> is_present_;     ///< True if any row has the key.
+  std::vector<std::string> values_;  ///< The current row.
   // The rows so far.
   KeyAudit keys_;
   std::string table_;

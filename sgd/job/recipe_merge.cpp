@@ -164,6 +164,8 @@ std::expected<Recipe, std::string> merge_recipes(const std::vector<SharedRecipe>
   }
   if (!all.classes.empty()) add_distinct(all.numeric_classes, all.classes);
   all.numeric_classes.clear();
+  std::set<std::string, KeyLess> seen;
+  std::erase_if(all.classes, [&](const std::string& name) { return !seen.insert(name).second; });
   if (all.classes.size() > kMaxOutputs)
     return std::unexpected(fmt::format("the shards have more than {} classes", kMaxOutputs));
   for (RecipeColumn& column : all.columns) {

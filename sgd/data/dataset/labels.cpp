@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
 
 namespace hogwild::sgd {
@@ -285,6 +286,29 @@ std::string describe_unfit_class(float label) {
                      format_label(label), kMaxOutputs, kRegressionHint);
 }
 
+std::string_view to_key(std::string_view value, char decimal_separator) {
+  for (const std::string_view word : {"true", "false"}) {
+    if (value.size() == word.size() && !is_digit(value[0]) && to_lower(value) == word) return word;
+  }
+  const std::size_t point = value.find_last_not_of('0');
+  if (point == value.npos || value[point] != decimal_separator || !value.ends_with('0'))
+    return value;
+  const std::string_view integer = value.substr(0, point);
+  const std::string_view digits = integer.substr(integer.starts_with('-') ? 1 : 0);
+  if (digits.empty() || !std::ranges::all_of(digits, is_digit)) return value;
+  return digits == "0" ? digits : integer;
+}
+
+bool has_leading_zero(std::string_view text) {
+  return text.size() > 1 && text[0] == '0' && is_digit(text[1]);
+}
+
+std::optional<float> parse_numeric_class(std::string_view text) {
+  if (has_leading_zero(text)) return std::nullopt;
+  const auto number = parse_number<float>(text.substr(text.starts_with('+') ? 1 : 0));
+  return number && std::abs(*number) <= kMaxClassLabel ? number : std::nullopt;
+}
+
 std::string format_label(float label, std::span<const std::string> names) {
   if (label >= 1.0F && label <= static_cast<float>(names.size())) {
     return names[static_cast<std::size_t>(label) - 1];
@@ -315,9 +339,8 @@ std::optional<std::vector<float>> parse_label_list(std::string_view text) {
   if (text.empty()) return labels;
   for (bool has_more = true; has_more;) {
     has_more = text.contains(',');
-    const std::string_view token = take_until(text, ',');
-    const auto label = parse_number<float>(token.substr(token.starts_with('+') ? 1 : 0));
-    if (!label || !std::isfinite(*label)) return std::nullopt;
+    const auto label = parse_numeric_class(take_until(text, ','));
+    if (!label) return std::nullopt;
     labels.push_back(*label);
   }
   std::ranges::sort(labels);

@@ -195,6 +195,23 @@ inline constexpr std::uint64_t kManyClasses = 20;
 /// float would blur their differences, as with Unix times, and otherwise 0.
 [[nodiscard]] double choose_label_offset(double min, double max);
 
+/// Returns the key by which a category or a class is compared, whichever program has written it:
+/// "true" for "True" or "TRUE", likewise "false", and "17" for "17.0" or "17.00". Any other value
+/// is its own key, since "017", "1.10" and "12e3" may be codes. The result lives as long as
+/// `value`.
+[[nodiscard]] std::string_view to_key(std::string_view value, char decimal_separator = '.');
+
+/// Orders class names by to_key(), so that a set or a map keeps the first spelling of each class.
+struct KeyLess {
+  bool operator()(std::string_view a, std::string_view b) const { return to_key(a) < to_key(b); }
+};
+
+/// Returns true for a code such as "017", which would lose its first digit as a number.
+[[nodiscard]] bool has_leading_zero(std::string_view text);
+/// Returns the number of the class `text` in an option, or nullopt if it is a name. That includes
+/// "017" and long ids, which a float cannot tell from others.
+[[nodiscard]] std::optional<float> parse_numeric_class(std::string_view text);
+
 /// Formats a label for display. Integers are printed without a decimal point or exponent. A label
 /// k with 1 <= k <= names.size() is printed as the class name names[k − 1]. If there are names, any
 /// other label is printed as "(unknown)".
@@ -208,7 +225,7 @@ inline constexpr std::uint64_t kManyClasses = 20;
 /// Returns `labels` as a comma-separated list, such as "-1,1".
 [[nodiscard]] std::string format_label_list(std::span<const float> labels);
 
-/// Parses a comma-separated list of 2 to kMaxOutputs distinct finite numbers, and sorts it.
+/// Parses a comma-separated list of 2 to kMaxOutputs distinct numeric classes, and sorts it.
 /// Returns an empty list for empty text, and nullopt for invalid text.
 [[nodiscard]] std::optional<std::vector<float>> parse_label_list(std::string_view text);
 

@@ -124,13 +124,6 @@ bool is_missing(std::string_view field) {
   return std::ranges::find(kMissing, to_lower(field)) != kMissing.end();
 }
 
-std::optional<double> parse_boolean(std::string_view text) {
-  if (text.size() != 4 && text.size() != 5) return std::nullopt;
-  const std::string lower = to_lower(text);
-  if (lower != "true" && lower != "false") return std::nullopt;
-  return lower == "true" ? 1.0 : 0.0;
-}
-
 /// The slow path of parse_formatted_number(), which understands every format.
 [[gnu::noinline]] static std::optional<double> parse_any_number(std::string_view text,
                                                                 char decimal_separator) {

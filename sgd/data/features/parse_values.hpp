@@ -24,9 +24,6 @@ namespace hogwild::sgd {
 [[nodiscard]] std::optional<double> parse_formatted_number(std::string_view text,
                                                            char decimal_separator = '.');
 
-/// Returns 1 for "true" and 0 for "false", in upper or lower case, and nullopt for any other text.
-[[nodiscard]] std::optional<double> parse_boolean(std::string_view text);
-
 /// Returns the unit that follows the number in `text`, without a plural "s": "m²" for "194 m²", and
 /// "month" for "12 months". Returns an empty view unless `text` is a number followed by a unit.
 [[nodiscard]] std::string_view find_unit(std::string_view text);

@@ -80,7 +80,7 @@ struct RecipeColumn {
   ColumnKind kind = ColumnKind::kIgnored;
   /// True if the column is ignored only because it had no values when the recipe was fitted.
   bool is_empty = false;
-  /// The values of a categorical column that have features of their own, in ascending order.
+  /// The ascending keys (see to_key()) of the categories that have features of their own.
   std::vector<std::string> categories{};
   /// True if training is known to have had no other values, which then need not be hashed.
   bool has_all_categories = false;
@@ -111,8 +111,8 @@ struct RecipeColumn {
   }
   /// Parses `value` as a number, a boolean or seconds, or for a date column as days since 1970.
   /// Returns nullopt if it is missing, invalid or not of `type`. `decimal_separator` is '.' or ','.
-  [[nodiscard]] std::optional<double> parse_value(std::string_view value,
-                                                  char decimal_separator) const {
+  [[nodiscard, gnu::always_inline]] std::optional<double> parse_value(
+      std::string_view value, char decimal_separator) const {
     if (kind == ColumnKind::kDate) {
       const auto time = parse_time(value, date_order, first_year);
       return time ? type.convert(*time) : std::nullopt;
@@ -120,7 +120,10 @@ struct RecipeColumn {
     if (type.is_duration) return parse_seconds(value);
     const auto number =
         parse_formatted_number(unit.empty() ? value : strip_unit(value, unit), decimal_separator);
-    return number ? number : parse_boolean(value);
+    if (number) return number;
+    const std::string_view key = to_key(value);
+    if (key != "true" && key != "false") return std::nullopt;
+    return key == "true" ? 1.0 : 0.0;
   }
 
   friend bool operator==(const RecipeColumn&, const RecipeColumn&) = default;

@@ -35,7 +35,7 @@ constexpr double kMaxScaleError = 16.0;
 /// is "02134", which would lose its leading zero as a number.
 bool is_plain_number(std::string_view text, char decimal_separator) {
   if (text.find_first_not_of("+-0123456789.,eE") != std::string_view::npos) return false;
-  if (text.size() > 1 && text[0] == '0' && text[1] >= '0' && text[1] <= '9') return false;
+  if (has_leading_zero(text)) return false;
   return std::abs(parse_formatted_number(text, decimal_separator).value_or(1e39)) < 1e38;
 }
 
@@ -103,7 +103,9 @@ std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& st
 std::vector<std::string> hash_ids(std::span<const SampledValue> values) {
   std::vector<std::string> hashes;
   for (const SampledValue& value : values) {
-    if (!is_missing(value.text)) hashes.push_back(fmt::format("{:016x}", hash_chunk(value.text)));
+    if (!is_missing(value.text))
+      hashes.push_back(
+          fmt::format("{:016x}", hash_chunk(to_key(value.text, value.decimal_separator))));
   }
   std::ranges::sort(hashes);
   hashes.resize(std::min(hashes.size(), kMaxIdHashes));
@@ -464,7 +466,9 @@ bool RecipeFitter::reinfer_columns(const TableStats& stats) {
     }
     if (inferred.column.kind == ColumnKind::kCategorical) {
       // The sample may lack these values.
-      const std::set<std::string> seen(unexpected.examples.begin(), unexpected.examples.end());
+      std::set<std::string_view> seen;
+      for (const SampledValue& value : values)
+        seen.insert(to_key(value.text, value.decimal_separator));
       inferred.column.categories.assign(seen.begin(), seen.end());
     }
     column = std::move(inferred.column);
@@ -519,10 +523,9 @@ bool RecipeFitter::has_numbers_to_predict(const TableStats& stats) const {
   std::map<double, std::uint64_t> numbers;
   std::uint64_t other_rows = 0;
   for (const auto& [label, occurrences] : stats.labels) {
-    const bool is_code = label.size() > 1 && label[0] == '0' && is_digit(label[1]);
     const auto number =
         parse_formatted_number(strip_unit(label, label_unit_), recipe_.decimal_separator);
-    if (is_code) return false;
+    if (has_leading_zero(label)) return false;
     if (number) {
       numbers[*number] += occurrences.count;
     } else if (!is_missing(label)) {
@@ -546,24 +549,25 @@ Result<bool> RecipeFitter::update_labels(const TableStats& stats, bool is_comple
   }
   if (is_regression()) return false;
   const std::vector<std::string>& allowed = options_.classes;
+  const std::set<std::string_view, KeyLess> allowed_keys(allowed.begin(), allowed.end());
   std::vector<std::string> names;
   std::size_t numbers = 0;
   bool has_name = false;
   for (const auto& [label, occurrences] : stats.labels) {
-    if (!allowed.empty() && !std::ranges::binary_search(allowed, label)) {
+    if (!allowed.empty() && !allowed_keys.contains(label)) {
       return occurrences.error(fmt::format("found the label {}; expected one of --labels: {}",
                                            quote_value(label), format_name_list(allowed)));
     }
     // For training, a class must be exact as a float. A conversion keeps all numbers as numbers.
-    const auto is_number = [&](char separator) {
-      return is_plain_number(label, separator) &&
-             (!options_.needs_labels ||
-              std::abs(*parse_formatted_number(label, separator)) < 0x1p24);
-    };
-    numbers += is_number(recipe_.decimal_separator) ? 1U : 0U;
-    has_name |= !is_number(recipe_.decimal_separator) && !is_missing(label);
+    const char separator = recipe_.decimal_separator;
+    const bool is_number =
+        is_plain_number(label, separator) &&
+        (!options_.needs_labels || std::abs(*parse_formatted_number(label, separator)) < 0x1p24);
+    numbers += is_number ? 1U : 0U;
+    has_name |= !is_number && !is_missing(label);
     names.push_back(label);
   }
+  std::ranges::sort(names);
   const bool are_numbers = numbers > 0 && !has_name;
   const bool is_too_many = names.size() > kMaxOutputs
                                ? options_.needs_labels || !are_numbers

@@ -362,9 +362,9 @@ class RowConverter::ChunkConversion {
 
   KnownLabel look_up_label(std::string_view text) {
     const std::vector<std::string>& classes = recipe_.classes;
-    const auto found = std::ranges::equal_range(classes, text, std::less());
+    const auto found = converter_.class_indices_.find(text);
     KnownLabel known;
-    const bool is_unknown_class = !classes.empty() && found.empty();
+    const bool is_unknown_class = !classes.empty() && found == converter_.class_indices_.end();
     if (is_fitting() ? !options_.is_regression : is_unknown_class) {
       known.occurrences = &out_.stats.labels[std::string(text)];
     }
@@ -375,8 +375,7 @@ class RowConverter::ChunkConversion {
                                      quote_value(text), format_name_list(classes)));
     }
     if (!classes.empty()) {
-      known.label =
-          static_cast<double>((found ? found.begin() : classes.end()) - classes.begin() + 1);
+      known.label = static_cast<double>((is_unknown_class ? classes.size() : found->second) + 1);
       return known;
     }
     known.number =
@@ -582,6 +581,13 @@ class RowConverter::ChunkConversion {
   }
 
   void add_category(const BoundColumn& bound, std::string_view value) {
+    const CategoryTable& table = converter_.categories_[bound.index];
+    auto listed = table.find(bound.value_hash);
+    if (!listed) [[unlikely]] {  // The table has only keys, so a value in it needs no conversion.
+      const std::string_view key = to_key(value, recipe_.decimal_separator);
+      if (key != value) listed = table.find(hash_chunk(key));
+      value = key;
+    }
     factors_[bound.index] = {1.0F, value};
     if (options_.lists_categories) {
       if (is_row_trained_on()) out_.values[bound.index].add_category(value);
@@ -589,7 +595,7 @@ class RowConverter::ChunkConversion {
     }
     const std::vector<bool>& known = converter_.is_known_;
     bool is_novel = !known.empty();
-    if (const auto listed = converter_.categories_[bound.index].find(bound.value_hash)) {
+    if (listed) {
       const std::uint32_t feature = layout_.columns[bound.index].listed + *listed;
       listed_.emplace_back(feature, 1.0F);
       is_novel = is_novel && !known[feature];
@@ -748,6 +754,8 @@ std::vector<std::string> choose_categories(const ColumnValues& values) {
 RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& options)
     : recipe_(recipe), options_(options), layout_(recipe), idf_(tabulate_idf(recipe)) {
   for (const RecipeColumn& column : recipe.columns) categories_.emplace_back(column.categories);
+  for (std::size_t i = 0; i < recipe.classes.size(); ++i)
+    class_indices_.emplace(recipe.classes[i], i);
   if (!options.model_features || !has_column(recipe, ColumnKind::kCategorical)) return;
   is_known_.resize(layout_.first_hashed + (std::size_t{1} << recipe.hash_bits));
   for (const auto features : {*options.model_features, std::span(recipe.unweighted_features)}) {
@@ -758,16 +766,6 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
 }
 
 RowConverter::~RowConverter() = default;
-
-bool RowConverter::is_known_category(const RecipeColumn& column, std::string_view value) const {
-  if (is_known_.empty()) return false;
-  const auto index = static_cast<std::size_t>(&column - recipe_.columns.data());
-  if (const auto listed = categories_[index].find(hash_chunk(value)))
-    return is_known_[layout_.columns[index].listed + *listed];
-  return !column.has_all_categories &&
-         is_known_[layout_.first_hashed +
-                   hash_to_bucket(value, recipe_.hash_bits, murmur3(column.name))];
-}
 
 Result<ConvertedChunk> RowConverter::convert(const TableChunk& chunk,
                                              const FeatureNames* names) const {

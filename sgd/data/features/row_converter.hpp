@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -91,10 +92,6 @@ class RowConverter {
   [[nodiscard]] Result<ConvertedChunk> convert(const TableChunk& chunk,
                                                const FeatureNames* names = nullptr) const;
 
-  /// Returns true if `value` occurred in the categorical `column` of recipe() in training, or is
-  /// hashed to a feature that did. Always false without ConversionOptions::model_features.
-  [[nodiscard]] bool is_known_category(const RecipeColumn& column, std::string_view value) const;
-
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }
 
  private:
@@ -107,6 +104,7 @@ class RowConverter {
   std::vector<float> idf_;                 ///< Per hash bucket. Empty if the recipe has no text.
   std::vector<bool> is_known_;             ///< Per feature. Empty unless categories are checked.
   std::vector<CategoryTable> categories_;  ///< Parallel to Recipe::columns.
+  std::map<std::string_view, std::size_t, KeyLess> class_indices_;  ///< Into Recipe::classes.
 };
 
 }  // namespace hogwild::sgd

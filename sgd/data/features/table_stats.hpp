@@ -85,7 +85,7 @@ struct TableStats {
   Occurrences unlabeled{};  ///< Records without a label.
   /// While fitting classes, the distinct labels; otherwise the labels that the recipe lacks. It is
   /// cut off at a size that is too large for classes.
-  std::map<std::string, Occurrences> labels{};
+  std::map<std::string, Occurrences, KeyLess> labels{};
   NumberStats targets{};         ///< The labels that are numbers.
   Occurrences extreme_target{};  ///< The one with the largest magnitude.
 

@@ -2,20 +2,15 @@
 
 #include <algorithm>
 #include <cassert>
-#include <charconv>
-#include <cmath>
 #include <set>
+
+#include "sgd/base/decimal.hpp"
+#include "sgd/base/text_buffer.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
 constexpr std::string_view kBalanced = "balanced";
-
-bool parse_finite_float(std::string_view text, float& value) {
-  if (text.starts_with('+')) text.remove_prefix(1);
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  return error == std::errc() && end == text.data() + text.size() && std::isfinite(value);
-}
 
 float balanced_weight(std::uint64_t rows, std::uint64_t classes, double share) {
   if (share <= 0.0) share = 1.0 / static_cast<double>(rows);
@@ -44,17 +39,12 @@ std::expected<void, std::string> ClassWeightSetting::add(std::string_view text) 
     is_balanced = true;
     return {};
   }
-  for (bool is_last = false; !is_last;) {
-    const std::size_t comma = std::min(text.find(','), text.size());
-    is_last = comma == text.size();
-    const std::string_view item = text.substr(0, comma);
-    text.remove_prefix(is_last ? comma : comma + 1);
+  for (bool has_more = true; has_more;) {
+    has_more = text.contains(',');
+    const std::string_view item = take_until(text, ',');
     const std::size_t equals = item.rfind('=');
-    float number = 0;
-    float weight = 0;
-    if (equals == std::string_view::npos || equals == 0 ||
-        !parse_finite_float(item.substr(equals + 1), weight) || weight <= 0 ||
-        weight > kMaxWeight) {
+    const float weight = parse_number<float>(item.substr(equals + 1)).value_or(0);
+    if (equals == std::string_view::npos || equals == 0 || !(weight > 0 && weight <= kMaxWeight)) {
       return std::unexpected(
           "expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5 with weights above 0, at "
           "most 1e6");
@@ -62,7 +52,7 @@ std::expected<void, std::string> ClassWeightSetting::add(std::string_view text) 
     if (is_balanced)
       return std::unexpected("balanced cannot be combined with LABEL=WEIGHT; use only one of them");
     std::string label(item.substr(0, equals));
-    if (parse_finite_float(label, number)) label = format_label(number);
+    if (const auto number = parse_numeric_class(label)) label = format_label(*number);
     if (by_label.contains(label) || !added.emplace(label, weight).second) {
       return std::unexpected("label " + label + " has more than one weight; list each label once");
     }
@@ -80,12 +70,11 @@ std::expected<ClassWeightSetting, std::string> ClassWeightSetting::parse(std::st
 
 ClassWeightSetting ClassWeightSetting::with_numeric_labels(
     std::span<const std::string> names) const {
-  ClassWeightSetting numbered = *this;
+  if (names.empty()) return *this;
+  ClassWeightSetting numbered{.is_balanced = is_balanced};
   for (std::size_t i = 0; i < names.size(); ++i) {
-    auto label = numbered.by_label.extract(names[i]);
-    if (label.empty()) continue;
-    label.key() = std::to_string(i + 1);
-    numbered.by_label.insert(std::move(label));
+    if (by_label.contains(names[i]))
+      numbered.by_label[std::to_string(i + 1)] = by_label.at(names[i]);
   }
   return numbered;
 }
@@ -94,7 +83,7 @@ std::expected<void, std::string> validate_class_weights(const ClassWeightSetting
                                                         const LabelEncoding& labels,
                                                         std::span<const std::string> names) {
   if (setting.by_label.empty()) return {};
-  std::set<std::string, std::less<>> known;
+  std::set<std::string, KeyLess> known;
   for (const float label : labels.labels) known.insert(format_label(label, names));
   for (const auto& [label, weight] : setting.by_label) {
     if (known.contains(label)) continue;

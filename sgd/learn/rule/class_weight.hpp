@@ -29,7 +29,7 @@ struct ClassWeightSetting {
 
   bool is_balanced = false;  ///< True if weights are inversely proportional to class sizes.
   /// The weights by label name or formatted number. Labels that are not listed have the weight 1.
-  std::map<std::string, float, std::less<>> by_label{};
+  std::map<std::string, float, KeyLess> by_label{};
 
   /// Returns true if no class weights were given.
   [[nodiscard]] bool empty() const { return !is_balanced && by_label.empty(); }
