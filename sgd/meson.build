@@ -40,7 +40,7 @@ sgd_learn_sources = files(
   'model/feature_importance.cpp')
 
 sgd_loops_lib = static_library('hogwild_sgd_loops', sgd_rows_sources, sgd_learn_sources,
-  include_directories: root_include, dependencies: [sgd_deps, eigen],
+  include_directories: root_include, dependencies: [sgd_deps, absl_time, eigen],
   # The bits of the weights must not depend on whether the compiler uses fused multiply-add.
   cpp_args: loop_args + vectorize_args + ['-ffp-contract=off', '-DHOGWILD_DENSE_KERNELS=kPortableDenseKernels'])
 

@@ -381,17 +381,20 @@ inline ParseResult<std::string> parse_upload_url(const OptionSpec&, std::string_
   return std::string(text.substr(0, text.find_last_not_of('/') + 1));
 }
 
-/// Parses `NAME=KIND` or `NAME=date:ORDER[:YEAR]` for --columns. NAME may itself contain `=`.
+/// Parses `NAME=KIND` or `NAME=date[:ORDER[:YEAR]][@ZONE]` for --columns. NAME may contain `=`.
 inline ParseResult<sgd::DeclaredColumn> parse_column_kind(const OptionSpec& option,
                                                           std::string_view text) {
   const std::size_t equals = text.rfind('=');
-  std::string_view rest = text.substr(equals + 1);
+  std::string_view zone = text.substr(equals + 1);
+  const bool has_zone = zone.starts_with("date") && zone.contains('@');
+  std::string_view rest = has_zone ? sgd::take_until(zone, '@') : zone;
   const auto kind = parse_value<sgd::ColumnKind>(option, sgd::take_until(rest, ':'));
   if (equals == std::string_view::npos || !kind) {
     return std::unexpected(
         "expected NAME=KIND, where KIND is numeric, date, categorical, text, ignored or weight");
   }
   sgd::DeclaredColumn column{.name = std::string(text.substr(0, equals)), .kind = *kind};
+  if (has_zone) column.zone = zone;
   if (rest.empty()) return column;
   const auto order = parse_value<sgd::DateOrder>(option, sgd::take_until(rest, ':'));
   column.first_year = sgd::parse_number<unsigned>(rest);
@@ -412,9 +415,9 @@ constexpr OptionTarget columns_target() {
       hidden_target<parse_column_kind, &Options::learn, &LearnOptions::recipe_options,
                     &sgd::RecipeOptions::columns>();
   target.is_whole_value = [](std::string_view text) {
-    std::string_view kind = text.substr(text.rfind('=') + 1);
+    const std::string_view kind = text.substr(text.rfind('=') + 1);
     return text.contains('=') &&
-           std::ranges::count(sgd::kColumnKindNames, sgd::take_until(kind, ':')) > 0;
+           std::ranges::count(sgd::kColumnKindNames, kind.substr(0, kind.find_first_of(":@"))) > 0;
   };
   return target;
 }

@@ -56,7 +56,8 @@ constexpr OptionSpec kOptions[] = {
     {"columns", "NAME=KIND,...", kRecipeFitting, {}, "inferred from the values",
      "Set the type of CSV columns: numeric, date, categorical, text, ignored, or weight (the "
      "sample weight of each row). date:dmy:1930 also sets the order of a date (mdy, dmy or ymd) "
-     "and, optionally, the earliest two-digit year. A name may contain commas.",
+     "and, optionally, the earliest two-digit year. date@Europe/Rome sets the time zone of its "
+     "hours and weekdays. A name may contain commas.",
      columns_target()},
     {"cross", "A:B", kRecipeFitting, {}, "none",
      "Add the product of two CSV columns as features. Each may hold numbers, dates or categories.",

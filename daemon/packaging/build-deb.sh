@@ -45,7 +45,7 @@ Architecture: $(dpkg --print-architecture)
 Maintainer: The hogwild authors <hogwild@localhost>
 Installed-Size: $(du -sk "$root" | cut -f 1)
 Depends: adduser
-Recommends: ca-certificates
+Recommends: ca-certificates, tzdata
 Section: science
 Priority: optional
 Description: distributed trainer for linear models on sparse data

@@ -17,8 +17,8 @@ release=$(CDPATH='' cd -- "${1:-release}" && pwd)
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$repository" log -1 --format=%ct 2>/dev/null || date +%s)}
 export SOURCE_DATE_EPOCH
 
-install_packages buildah ca-certificates python3-venv ||
-  die 1 "a release needs Debian's packages buildah, ca-certificates and python3-venv"
+install_packages buildah ca-certificates python3-venv tzdata ||
+  die 1 "a release needs Debian's packages buildah, ca-certificates, python3-venv and tzdata"
 prepare_toolchain
 can_link_statically || die 1 "a release needs Debian's static libraries; the conda-forge environment in build/conda has none"
 [ -f "$chart_js" ] || die 1 "a release needs Debian's package libjs-chart.js"
@@ -54,6 +54,7 @@ mkdir -p "$work/files/empty"
 cp "$program" "$work/files/hogwild"
 cp "$work/copyright" "$work/files/"
 cat /usr/share/ca-certificates/mozilla/*.crt >"$work/files/ca-certificates.crt"
+cp -R /usr/share/zoneinfo "$work/files/"
 printf '[storage]\ndriver = "vfs"\ngraphroot = "%s"\nrunroot = "%s"\n' "$work/images" "$work/run" >"$work/storage.conf"
 CONTAINERS_STORAGE_CONF="$work/storage.conf" buildah build --quiet --format docker --timestamp "$SOURCE_DATE_EPOCH" \
   --build-context "files=$work/files" --file "$repository/manifests/Containerfile" \

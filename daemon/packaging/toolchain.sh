@@ -113,8 +113,9 @@ list_missing_packages() {
   has_command pkg-config || say pkg-config
   compiles bzlib.h || say libbz2-dev
   compiles fast_float/fast_float.h || say libfast-float-dev
-  for pair in eigen3:libeigen3-dev fmt:libfmt-dev liblzma:liblzma-dev libutf8proc:libutf8proc-dev libzstd:libzstd-dev \
-    libxxhash:libxxhash-dev openssl:libssl-dev spdlog:libspdlog-dev tomlplusplus:libtomlplusplus-dev zlib:zlib1g-dev; do
+  for pair in absl_time:libabsl-dev eigen3:libeigen3-dev fmt:libfmt-dev liblzma:liblzma-dev libutf8proc:libutf8proc-dev \
+    libzstd:libzstd-dev libxxhash:libxxhash-dev openssl:libssl-dev spdlog:libspdlog-dev \
+    tomlplusplus:libtomlplusplus-dev zlib:zlib1g-dev; do
     pkg-config --exists "${pair%:*}" 2>/dev/null || say "${pair#*:}"
   done
 }
@@ -192,7 +193,7 @@ hogwild needs g++ 12, Meson 1.0 and Boost 1.81, or newer ones. Do one of these, 
 can_link_statically() {
   [ "$toolchain" = system ] && echo 'int main() {}' |
     ${CXX:-c++} -x c++ - -o /dev/null -static-pie \
-      $(pkg-config --static --libs openssl liblzma libutf8proc libzstd zlib) -lbz2 2>/dev/null
+      $(pkg-config --static --libs absl_time openssl liblzma libutf8proc libzstd zlib) -lbz2 2>/dev/null
 }
 
 # Prints how many compilers fit into the available memory. The largest unit needs 2.8 GB.

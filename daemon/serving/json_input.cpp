@@ -180,7 +180,8 @@ class JsonTable {
 
   void warn_of_values(sgd::TableStats& stats, std::vector<std::string>& warnings) const {
     for (auto& [column, values] : stats.unexpected) {
-      for (sgd::Occurrences* const first : {&values.invalid, &values.other_type, &values.novel}) {
+      for (sgd::Occurrences* const first :
+           {&values.invalid, &values.other_type, &values.novel, &values.other_offset}) {
         // The client knows rows and not lines. Without a line, a message names only the file.
         first->file = fmt::format("row {}", find_row(std::exchange(first->position.line, 0)) + 1);
       }

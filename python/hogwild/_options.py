@@ -42,7 +42,7 @@ def _are_class_weights(value: Any) -> bool:
 
 def _are_column_kinds(value: Any) -> bool:
     return isinstance(value, Mapping) and all(
-        kind in _COLUMN_KINDS or str(kind).startswith("date:") for kind in value.values()
+        kind in _COLUMN_KINDS or str(kind).startswith(("date:", "date@")) for kind in value.values()
     )
 
 

@@ -57,6 +57,7 @@ class HogwildRegressor(RegressorMixin, LinearModel):
     column_kinds : dict, default=None
         Kinds of columns of a table that override those of their types, as ``{column: kind}``. A kind is "numeric",
         "date", "categorical", "text" or "ignored". "date:dmy:1930" also sets the order and the earliest two-digit year.
+        "date@Europe/Rome" sets the time zone.
     crosses : list of pairs of columns, default=None
         Pairs of numeric, date or categorical columns of a table whose products are added as features.
     splines : bool, default=False

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <chrono>
 #include <cmath>
 #include <vector>
 
@@ -18,12 +17,8 @@ std::string format_source_value(const RecipeColumn& column, float value) {
   constexpr double kMaxDays = 1e7;
   constexpr double kRoundingError = 1e-6;
   const double source = column.mean + column.deviation * static_cast<double>(value);
-  if (column.kind == ColumnKind::kDate && std::abs(source) < kMaxDays) {
-    const std::chrono::year_month_day date{
-        std::chrono::sys_days(std::chrono::days(std::lround(source)))};
-    return fmt::format("{:04}-{:02}-{:02}", int{date.year()}, unsigned{date.month()},
-                       unsigned{date.day()});
-  }
+  if (column.kind == ColumnKind::kDate && std::abs(source) < kMaxDays)
+    return format_date(std::round(source));
   if (std::abs(source) >= 1e6) return fmt::format("{:.7g}", source);
   return fmt::format("{:.6g}",
                      std::abs(source) < kRoundingError * std::abs(column.mean) ? 0.0 : source);

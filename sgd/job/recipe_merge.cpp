@@ -50,7 +50,6 @@ struct PooledColumn {
   RecipeColumn column{.is_empty = true};
   double rows = 0;
   bool has_misread_dates = false;  ///< True if the statistics lack a shard for that reason.
-  bool has_several_zones = false;
   std::vector<std::string> id_hashes{};
 
   /// Adds a shard with `part_rows` rows. Returns false if it reads the column in another way.
@@ -73,7 +72,8 @@ struct PooledColumn {
     if (part.is_number() && !part.range) return true;  // No row with a weight has a value.
     rows += part_rows;
     if (!part.range) return true;
-    if (part.type.zone && column.type.zone) add_zone(*part.type.zone);
+    if (auto& zone = column.type.zone; zone && part.type.zone && zone->name != part.type.zone->name)
+      zone = TimeZone();
     add_numbers(part, part_rows / rows);
     return part.first_year == column.first_year || centre_century();
   }
@@ -86,15 +86,6 @@ struct PooledColumn {
     const std::size_t distinct = std::set(id_hashes.begin(), id_hashes.end()).size();
     if (column.kind == ColumnKind::kNumeric) return 2 * distinct <= id_hashes.size();
     return column.kind == ColumnKind::kIgnored && distinct < id_hashes.size();
-  }
-
-  /// Offsets within an hour are one zone with summer time. Several zones are read in UTC.
-  void add_zone(const TimeZone& part) {
-    auto& [min, max, name] = *column.type.zone;
-    min = std::min(min, part.min_offset_minutes);
-    max = std::max(max, part.max_offset_minutes);
-    has_several_zones |= name != part.name || (name.empty() && max - min > 60);
-    if (has_several_zones) column.type.zone = TimeZone();
   }
 
   /// Makes two-digit years stand for those around the range. Returns false if it is too wide.

@@ -16,6 +16,7 @@ from support import REPOSITORY
 from support.markdown import parse_sections
 
 BUNDLED_PACKAGES = [
+    "libabsl-dev",
     "libc6-dev",
     "libssl-dev",
     "libeigen3-dev",
@@ -50,6 +51,10 @@ def test_the_image_trains(release, tmp_path):
     config = json.loads(check_output(*buildah, "--log-level=error", "inspect", "test"))["OCIv1"]["config"]
     assert config["User"] == "65532:65532"
     assert_trains(*buildah, "run", "--isolation=chroot", "test", "--", *config["Entrypoint"])
+    (tmp_path / "t.csv").write_text("t,label\n" + "2026-01-01T08:00Z,0\n2026-07-01T08:00Z,1\n" * 10)
+    check_output(*buildah, "copy", "test", tmp_path / "t.csv", "/")
+    train = ["/hogwild", "train", "/t.csv", "--columns=t=date@Europe/Rome"]
+    check_output(*buildah, "run", "--isolation=chroot", "test", "--", *train)
 
 
 def test_the_debian_package_installs_upgrades_and_purges(release):

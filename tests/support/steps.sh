@@ -93,7 +93,7 @@ try_pip_install() {
 
 # prepare_pytest [REQUIREMENTS_FILE]: provides pytest, and the packages in the file if PyPI can be reached.
 prepare_pytest() {
-  try_install_packages python3-pytest python3-pytest-timeout python3-pytest-xdist python3-venv ca-certificates
+  try_install_packages python3-pytest python3-pytest-timeout python3-pytest-xdist python3-venv ca-certificates tzdata
   prepare_python
   python -c 'import pytest_timeout, xdist' 2>/dev/null || python -m pip install --quiet pytest pytest-timeout pytest-xdist ||
     die 1 'the tests need pytest, pytest-timeout and pytest-xdist'

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <boost/unordered/unordered_flat_map.hpp>
-#include <boost/unordered/unordered_flat_set.hpp>
 #include <chrono>
 #include <cmath>
 #include <ranges>
@@ -139,7 +138,6 @@ class ColumnInference {
   }
 
  private:
-  using TextSet = boost::unordered_flat_set<std::string_view, std::hash<std::string_view>>;
   using TextCounts =
       boost::unordered_flat_map<std::string_view, std::size_t, std::hash<std::string_view>>;
 
@@ -231,33 +229,29 @@ class ColumnInference {
     return durations.invalid < numbers_.invalid && is_mostly_valid(durations);
   }
 
-  /// Sets the type that most of the dates have. Returns a note if their zone is a guess.
-  std::string infer_time_type() {
-    constexpr int kSummerTimeMinutes = 60;
+  /// Sets the type that most of the dates have, and the `declared` zone or else the one that all of
+  /// them state. Returns a note if that zone is unknown.
+  std::string infer_time_type(const std::optional<std::string>& declared) {
     std::size_t times = 0;
     std::size_t dated = 0;
-    std::vector<int> offsets;
-    TextSet names;
+    std::vector<std::string> zones;
     for (const SampledValue& value : values_) {
       const auto time = parse_time(value.text, column_.date_order);
       if (!time) continue;
       ++times;
       dated += time->has_date ? 1U : 0U;
-      if (!time->offset_minutes) continue;
-      offsets.push_back(*time->offset_minutes);
-      names.insert(time->zone_name);
+      if (time->offset_seconds) zones.push_back(time->format_zone());
     }
     column_.type.is_time_of_day = 2 * dated < times;
-    if (2 * offsets.size() <= times) return {};
-    const auto [min, max] = std::ranges::minmax(offsets);
-    const std::string name(*names.begin());
-    if (names.size() == 1 && (!name.empty() || max - min <= kSummerTimeMinutes)) {
-      column_.type.zone = TimeZone{min, max, name};
-      return {};
-    }
-    column_.type.zone.emplace();
-    return "has several time zones, so its hours and weekdays are those of UTC; for local hours, "
-           "remove the zones";
+    if (!declared && 2 * zones.size() <= times) return {};
+    if (declared) zones = {*declared};
+    const bool is_one_zone = std::ranges::count(zones, zones[0]) == std::ssize(zones);
+    const auto zone = is_one_zone ? TimeZone::load(zones[0]) : TimeZone();
+    column_.type.zone = zone.value_or(TimeZone());
+    if (zone) return {};
+    return fmt::format(
+        "has the unknown time zone {}, so it is read in UTC; install tzdata, or use {}",
+        quote_value(zones[0]), option("date@ZONE"));
   }
 
   /// Returns true if all values have the same number of digits, and some have a leading zero. Two
@@ -348,7 +342,7 @@ class ColumnInference {
     }
     column_.first_year = declared.first_year.value_or(
         short_years.empty() ? kDefaultFirstYear : infer_first_year(short_years));
-    InferredColumn inferred = finish(ColumnKind::kDate, infer_time_type());
+    InferredColumn inferred = finish(ColumnKind::kDate, infer_time_type(declared.zone));
     const std::string guess = declared.first_year ? "" : describe_date_guess(column_, example);
     inferred.note += (inferred.note.empty() || guess.empty() ? "" : "; ") + guess;
     return inferred;
@@ -416,12 +410,11 @@ std::string describe_date_guess(const RecipeColumn& column, std::string_view exa
   const auto days = parse_date(example, column.date_order, column.first_year);
   const bool has_short_year = find_short_year(example, column.date_order).has_value();
   if (!days || (!has_short_year && !column.is_date_order_guessed)) return {};
-  const auto date = to_calendar_date(*days);
   return fmt::format(
-      "column \"{0}\" has dates such as {1}, read as {2}-{3:02}-{4:02}; --columns "
-      "'{0}=date:ORDER{5}' sets the order (mdy, dmy or ymd){6}",
-      column.name, quote_value(example), int{date.year()}, unsigned{date.month()},
-      unsigned{date.day()}, has_short_year ? ":YEAR" : "",
+      "column \"{0}\" has dates such as {1}, read as {2}; --columns "
+      "'{0}=date:ORDER{3}' sets the order (mdy, dmy or ymd){4}",
+      column.name, quote_value(example), format_date(std::floor(*days)),
+      has_short_year ? ":YEAR" : "",
       has_short_year ? fmt::format(" and the earliest year (now {})", column.first_year) : "");
 }
 

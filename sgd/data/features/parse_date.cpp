@@ -1,4 +1,8 @@
 // Parses dates, times and durations; see parse_time() and parse_seconds().
+#include <absl/strings/match.h>
+#include <absl/time/time.h>
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -15,9 +19,10 @@
 namespace hogwild::sgd {
 namespace {
 
-constexpr std::array<std::string_view, 12> kMonths{"january",   "february", "march",    "april",
-                                                   "may",       "june",     "july",     "august",
-                                                   "september", "october",  "november", "december"};
+constexpr int kHourSeconds = 3600;
+constexpr double kDaySeconds = 24 * kHourSeconds;
+constexpr std::array kMonths{"January", "February", "March",     "April",   "May",      "June",
+                             "July",    "August",   "September", "October", "November", "December"};
 
 /// One component of a date or time: a number, or a month name.
 struct DateField {
@@ -42,10 +47,10 @@ std::optional<DateField> take_number(std::string_view& text, std::size_t max_dig
 /// Consumes a full or abbreviated English month name, such as `Aug`, `August` or `Sept`.
 std::optional<DateField> take_month(std::string_view& text) {
   const std::size_t length = std::min(text.find_first_of(" -/.,"), text.size());
-  if (length < 3 || length > kMonths[8].size()) return std::nullopt;
-  const std::string word = to_lower(text.substr(0, length));
+  if (length < 3) return std::nullopt;
+  const absl::string_view word(text.data(), length);
   const auto found = std::ranges::find_if(
-      kMonths, [&](std::string_view month) { return month.starts_with(word); });
+      kMonths, [&](const char* month) { return absl::StartsWithIgnoreCase(month, word); });
   if (found == kMonths.end()) return std::nullopt;
   text.remove_prefix(length);
   return DateField{.value = static_cast<int>(found - kMonths.begin()) + 1};
@@ -125,53 +130,55 @@ std::optional<double> take_date(std::string_view& text, DateOrder order, int fir
   return std::chrono::sys_days(date).time_since_epoch().count();
 }
 
-/// Consumes a time such as `14:30` or `14:30:15.250`, and returns it in hours.
+/// Consumes a time such as `14:30` or `14:30:15.250`, and returns it in seconds.
 std::optional<double> take_clock(std::string_view& text) {
   const auto hour = take_number(text, 2);
   if (!hour || !take(text, ":")) return std::nullopt;
   const auto minute = take_number(text, 2);
   if (!minute || minute->digits != 2 || minute->value > 59) return std::nullopt;
-  double hours = hour->value + minute->value / 60.0;
-  if (!take(text, ":")) return hours;
+  double seconds = kHourSeconds * hour->value + 60 * minute->value;
+  if (!take(text, ":")) return seconds;
   const auto second = take_number(text, 2);
   if (!second || second->digits != 2 || second->value > 60) return std::nullopt;
-  hours += second->value / 3600.0;
-  if (!take(text, ".,")) return hours;
-  for (double unit = 360.0 * 100.0; !text.empty() && is_digit(text.front()); unit *= 10.0) {
-    hours += (text.front() - '0') / unit;
-    text.remove_prefix(1);
-  }
-  return hours;
+  seconds += second->value;
+  if (!take(text, ".,")) return seconds;
+  for (double unit = 10.0; const auto digit = take_number(text, 1); unit *= 10.0)
+    seconds += digit->value / unit;
+  return seconds;
+}
+
+/// Parses all of `text` as an offset such as `-05`, `+0530` or `+05:30`, and returns its seconds.
+std::optional<int> parse_utc_offset(std::string_view text) {
+  const int sign = text.starts_with('-') ? -1 : 1;
+  if (!take(text, "+-")) return std::nullopt;
+  const auto hours = take_number(text, 2);
+  take(text, ":");
+  const int minutes = take_number(text, 2).value_or(DateField{}).value;
+  if (!hours || hours->value > 23 || minutes > 59 || !text.empty()) return std::nullopt;
+  return sign * (kHourSeconds * hours->value + 60 * minutes);
 }
 
 /// Parses all of `text` as a time of day, with an optional zone.
 std::optional<WrittenTime> parse_time_of_day(std::string_view text) {
-  auto hours = take_clock(text);
-  if (!hours) return std::nullopt;
+  constexpr double kNoon = kDaySeconds / 2;
+  const auto clock = take_clock(text);
+  if (!clock || *clock >= kDaySeconds) return std::nullopt;
+  WrittenTime time{.seconds = *clock};
   take(text, " ");
-  if (const std::string half = to_lower(text.substr(0, 3)); half == "am" || half == "pm") {
-    if (*hours < 1.0 || *hours >= 13.0) return std::nullopt;
-    if (*hours >= 12.0) *hours -= 12.0;
-    if (half == "pm") *hours += 12.0;
-    text = {};
+  if (const std::string half = to_lower(text.substr(0, 2)); half == "am" || half == "pm") {
+    if (*clock < kHourSeconds || *clock >= kNoon + kHourSeconds) return std::nullopt;
+    time.seconds = std::fmod(*clock, kNoon) + (half == "pm" ? kNoon : 0.0);
+    text = trim(text.substr(2));
   }
-  if (*hours >= 24.0) return std::nullopt;
-  WrittenTime time{.days = *hours / 24.0};
   if (text.empty()) return time;
-  if (const std::size_t open = text.find('['); open != text.npos && text.ends_with(']')) {
-    time.zone_name = text.substr(open + 1, text.size() - open - 2);
-    text = text.substr(0, open);
-  }
-  if (text == "Z" || text == "UTC" || text == "GMT") {
-    return WrittenTime{.days = time.days, .offset_minutes = 0};  // Even a name leaves it in UTC.
-  }
-  const int sign = text.starts_with('-') ? -1 : 1;
-  if (!take(text, "+-")) return std::nullopt;
-  const auto zone_hour = take_number(text, 2);
-  take(text, ":");
-  const auto zone_minute = take_number(text, 2);
-  if (!zone_hour || !text.empty()) return std::nullopt;
-  time.offset_minutes = sign * (60 * zone_hour->value + zone_minute.value_or(DateField{}).value);
+  const std::string_view offset = text.ends_with(']') ? text.substr(0, text.find('[')) : text;
+  const bool is_utc = offset == "Z" || offset == "z" || offset == "UTC" || offset == "GMT";
+  time.offset_seconds = is_utc ? 0 : parse_utc_offset(offset);
+  if (!time.offset_seconds) return std::nullopt;
+  time.seconds -= *time.offset_seconds;
+  if (is_utc) time.zone_name = "UTC";
+  if (offset != text)
+    time.zone_name = text.substr(offset.size() + 1, text.size() - offset.size() - 2);
   return time;
 }
 
@@ -190,64 +197,82 @@ std::optional<WrittenTime> parse_time(std::string_view text, DateOrder order, un
   if (text.empty()) return std::nullopt;
   if (text.find(':') <= 2) return parse_time_of_day(text);
   const auto days = take_date(text, order, static_cast<int>(first_year));
-  if (!days || !(text.empty() || take(text, " T"))) return std::nullopt;
+  if (!days || !(text.empty() || take(text, " Tt"))) return std::nullopt;
   auto time = text.empty() ? WrittenTime() : parse_time_of_day(text);
   if (!time) return std::nullopt;
-  time->days += *days;
+  time->seconds += *days * kDaySeconds;
   time->has_date = true;
   return time;
 }
 
 std::optional<double> parse_date(std::string_view text, DateOrder order, unsigned first_year) {
   const auto time = parse_time(text, order, first_year);
-  return time ? std::optional(time->to_offset(0)) : std::nullopt;
+  return time ? std::optional(time->to_days(0)) : std::nullopt;
 }
 
 std::optional<double> parse_seconds(std::string_view text) {
-  constexpr double kHour = 3600.0;
   const bool is_negated = text.starts_with("-P") && take(text, "-");
   double seconds = 0.0;
   if (text.size() > 2 && take(text, "P")) {
-    seconds = 24 * kHour * take_amount(text, "D");
+    seconds = kDaySeconds * take_amount(text, "D");
     if (take(text, "T")) {
-      seconds += kHour * take_amount(text, "H");
+      seconds += kHourSeconds * take_amount(text, "H");
       seconds += 60 * take_amount(text, "M");
       seconds += take_amount(text, "S");
     }
   } else {
     if (!text.contains(" day")) return std::nullopt;
-    seconds = 24 * kHour * take_amount(text, text.contains(" days") ? " days" : " day");
+    seconds = kDaySeconds * take_amount(text, text.contains(" days") ? " days" : " day");
     if (take(text, " ")) {
       take(text, "+");
-      seconds += kHour * take_clock(text).value_or(std::nan(""));
+      seconds += take_clock(text).value_or(std::nan(""));
     }
   }
   if (!text.empty() || !std::isfinite(seconds)) return std::nullopt;
   return is_negated ? -seconds : seconds;
 }
 
-double WrittenTime::to_offset(int minutes) const {
-  const double shifted = days + (minutes - offset_minutes.value_or(minutes)) / (24.0 * 60.0);
-  return has_date ? shifted : shifted - std::floor(shifted);
+double WrittenTime::to_days(double offset) const {
+  const double local = seconds + offset;
+  return (has_date ? local : local - kDaySeconds * std::floor(local / kDaySeconds)) / kDaySeconds;
 }
 
-ValueType ValueType::from_time(const WrittenTime& time) {
-  ValueType type{.is_time_of_day = !time.has_date};
-  if (const auto offset = time.offset_minutes)
-    type.zone = TimeZone{*offset, *offset, std::string(time.zone_name)};
-  return type;
+std::string WrittenTime::format_zone() const {
+  if (has_date && !zone_name.empty()) return std::string(zone_name);
+  const int minutes = std::abs(*offset_seconds) / 60;
+  return fmt::format("{}{:02}:{:02}", offset_seconds < 0 ? '-' : '+', minutes / 60, minutes % 60);
+}
+
+std::optional<TimeZone> TimeZone::load(const std::string& name) {
+  if (const auto offset = parse_utc_offset(name))
+    return TimeZone{name, {}, {static_cast<double>(*offset)}};
+  // The name may come from the data, and Abseil would open any path.
+  const bool is_path = name.starts_with('/') || name.find_first_of(".:") != name.npos;
+  absl::TimeZone rules;
+  if (is_path || name == "localtime" || !absl::LoadTimeZone(name, &rules)) return std::nullopt;
+  absl::Time time = absl::FromCivil(absl::CivilYear(1900), rules);
+  TimeZone zone{name, {}, {static_cast<double>(rules.At(time).offset)}};
+  for (absl::TimeZone::CivilTransition next;
+       rules.NextTransition(time, &next) && next.to.year() <= 2100;) {
+    time += absl::Seconds(next.from - rules.At(time).cs);
+    zone.transitions.push_back(static_cast<double>(absl::ToUnixSeconds(time)));
+    zone.offsets.push_back(rules.At(time).offset);
+  }
+  return zone;
 }
 
 std::optional<double> ValueType::convert(const WrittenTime& time) const {
-  if (time.has_date == is_time_of_day || time.offset_minutes.has_value() != zone.has_value())
+  if (time.has_date == is_time_of_day || time.offset_seconds.has_value() != zone.has_value())
     return std::nullopt;
-  if (!zone) return time.days;
-  const auto& [min_offset, max_offset, name] = *zone;
-  if (name.empty() && min_offset == max_offset) return time.to_offset(min_offset);
-  const bool is_local = name.empty() || time.zone_name.empty()
-                            ? time.offset_minutes >= min_offset && time.offset_minutes <= max_offset
-                            : time.zone_name == name;
-  return is_local ? std::optional(time.days) : std::nullopt;
+  if (!zone) return time.to_days(0);
+  const auto next = std::ranges::upper_bound(zone->transitions, time.seconds);
+  return time.to_days(zone->offsets[static_cast<std::size_t>(next - zone->transitions.begin())]);
+}
+
+std::string format_date(double days) {
+  const absl::Time time = absl::FromUnixSeconds(std::llround(days * kDaySeconds));
+  return absl::FormatTime(days == std::floor(days) ? "%E4Y-%m-%d" : "%E4Y-%m-%d %T", time,
+                          absl::UTCTimeZone());
 }
 
 std::array<unsigned, kCalendarParts.size()> find_calendar_values(double days) {
@@ -266,11 +291,9 @@ const std::string& format_calendar_value(unsigned value) {
     std::vector<std::string> names;
     while (names.size() < kCalendarParts[0].count)
       names.push_back("hour " + std::to_string(names.size()));
-    for (const char* name : {"Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday",
-                             "Sunday", "January", "February", "March", "April", "May", "June",
-                             "July", "August", "September", "October", "November", "December"}) {
-      names.emplace_back(name);
-    }
+    names.insert(names.end(),
+                 {"Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"});
+    names.insert(names.end(), kMonths.begin(), kMonths.end());
     return names;
   }();
   return kNames.at(value);

@@ -46,14 +46,15 @@ inline constexpr unsigned kMaxFirstYear = 9900;
 
 /// A date, a time of day, or both, as it is written.
 struct WrittenTime {
-  double days = 0.0;  ///< Since 1970-01-01 on the local clock, with the time of day as a fraction.
+  double seconds = 0.0;  ///< Since 1970-01-01: in UTC if there is an offset, else as written.
   bool has_date = false;
-  std::optional<int> offset_minutes{};  ///< How far the local clock is ahead of UTC.
+  std::optional<int> offset_seconds{};  ///< How far the written clock is ahead of UTC.
   std::string_view zone_name{};         ///< Such as America/Denver. It is a view of the text.
 
-  /// Returns `days` on a clock that is `minutes` ahead of UTC. A time without a zone stays as it
-  /// is.
-  [[nodiscard]] double to_offset(int minutes) const;
+  /// Returns the days since 1970-01-01 on a clock that is `offset` seconds ahead of UTC.
+  [[nodiscard]] double to_days(double offset) const;
+  /// Returns the name of the zone, or else the offset as "-05:00". REQUIRES: there is an offset.
+  [[nodiscard]] std::string format_zone() const;
 };
 
 /// Parses a date or a time, or returns nullopt. These formats are accepted:
@@ -75,12 +76,17 @@ struct WrittenTime {
 /// returns its seconds, or nullopt. Months and years have no fixed length, and are invalid.
 [[nodiscard]] std::optional<double> parse_seconds(std::string_view text);
 
-/// The time zone of a column, as far as its values show it. The program has no database of zones,
-/// because a model must predict the same on every machine.
+/// A time zone with its rules. A model stores them, so that it predicts the same on every machine,
+/// with or without a database of zones. The default is the zone of a column that has several.
 struct TimeZone {
-  int min_offset_minutes = 0;
-  int max_offset_minutes = 0;  ///< Above the minimum if the zone has summer time.
-  std::string name{};          ///< Empty unless the values name their zone.
+  std::string name = "+00:00";        ///< An offset, or a name such as Europe/Rome or UTC.
+  std::vector<double> transitions{};  ///< The ascending Unix times at which the offset changes.
+  std::vector<double> offsets{0.0};  ///< Seconds ahead of UTC: at first, and after each transition.
+
+  /// Returns the zone `name` with the system's rules up to 2100, or nullopt if it is unknown.
+  [[nodiscard]] static std::optional<TimeZone> load(const std::string& name);
+  /// Returns true if the name is a mere offset, which says nothing about summer time.
+  [[nodiscard]] bool is_offset() const { return name.starts_with('+') || name.starts_with('-'); }
 
   friend bool operator==(const TimeZone&, const TimeZone&) = default;
 };
@@ -91,10 +97,7 @@ struct ValueType {
   bool is_time_of_day = false;
   std::optional<TimeZone> zone{};
 
-  /// Returns the type of the single value `time`.
-  [[nodiscard]] static ValueType from_time(const WrittenTime& time);
-  /// Returns `time` in days on the clock of `zone`. Returns nullopt if it has another type, or if
-  /// its conversion would need the rules of the zone's summer time.
+  /// Returns `time` in days on the clock of `zone`. Returns nullopt if it has another type.
   [[nodiscard]] std::optional<double> convert(const WrittenTime& time) const;
 
   friend bool operator==(const ValueType&, const ValueType&) = default;
@@ -114,5 +117,7 @@ inline constexpr unsigned kCalendarValues = 43;
 [[nodiscard]] std::array<unsigned, kCalendarParts.size()> find_calendar_values(double days);
 /// Returns the name of a calendar value, such as "hour 14", "Monday" or "March".
 [[nodiscard]] const std::string& format_calendar_value(unsigned value);
+/// Formats `days`, a result of parse_date(), as "2026-08-21" or "2026-08-21 14:30:00".
+[[nodiscard]] std::string format_date(double days);
 
 }  // namespace hogwild::sgd

@@ -135,6 +135,7 @@ struct DeclaredColumn {
   ColumnKind kind = ColumnKind::kIgnored;
   std::optional<DateOrder> date_order{};
   std::optional<unsigned> first_year{};
+  std::optional<std::string> zone{};  ///< A name for TimeZone::load().
 
   /// Returns true if `column` is read as this statement says.
   [[nodiscard]] bool matches(const RecipeColumn& column) const {
@@ -142,7 +143,8 @@ struct DeclaredColumn {
     const DateOrder order =
         column.date_order == DateOrder::kBySeparator ? DateOrder::kMonthFirst : column.date_order;
     return kind == column.kind && (!date_order || date_order == order) &&
-           (!first_year || first_year == column.first_year);
+           (!first_year || first_year == column.first_year) &&
+           (!zone || (column.type.zone && zone == column.type.zone->name));
   }
 
   friend bool operator==(const DeclaredColumn&, const DeclaredColumn&) = default;

@@ -24,12 +24,14 @@ namespace hogwild::sgd {
 namespace {
 
 void archive_zone(Archive& archive, TimeZone& zone) {
-  constexpr int kMaxMinutes = 101 * 60;  // beyond +99:99
-  auto& [min, max, name] = zone;
-  archive.field("name", name);
-  archive.field("min_offset_minutes", min);
-  archive.field("max_offset_minutes", max);
-  archive.check(-kMaxMinutes < min && min <= max && max < kMaxMinutes);
+  constexpr double kMaxOffsetSeconds = 24 * 3600;
+  archive.field("name", zone.name);
+  archive.field("transitions", zone.transitions);
+  archive.check(is_sorted_and_unique(zone.transitions));
+  if (archive.is_reading()) zone.offsets.clear();  // The field has no default.
+  archive.field("offsets", zone.offsets);
+  archive.check(zone.offsets.size() == zone.transitions.size() + 1);
+  for (const double offset : zone.offsets) archive.check(std::abs(offset) <= kMaxOffsetSeconds);
 }
 
 void archive_range(Archive& archive, NumberRange& range) {
@@ -248,6 +250,10 @@ std::string hash_recipe(const SharedRecipe& recipe) {
   Recipe definition = *recipe;
   forget_ranges(definition);
   definition.unweighted_features.clear();
+  for (RecipeColumn& column : definition.columns) {
+    // Nodes may have different versions of the rules.
+    if (auto& zone = column.type.zone) zone = TimeZone{zone->name};
+  }
   return fmt::format("{:016x}", hash_chunk(format_recipe(definition)));
 }
 

@@ -318,6 +318,12 @@ Result<void> RecipeFitter::infer_columns(const TableSample& sample, unsigned thr
   if (!read) return read;
   for (const DeclaredColumn& declared : options_.columns) {
     const std::string& name = declared.name;
+    if (declared.zone && !TimeZone::load(*declared.zone)) {
+      return file_error(name_,
+                        fmt::format("--columns: unknown time zone {}; expected UTC, an offset, or "
+                                    "a name such as Europe/Rome, which needs the package tzdata",
+                                    quote_value(*declared.zone)));
+    }
     if (file.find_field(name) != kNoField) continue;
     return error_at(file.name, {},
                     fmt::format(R"(no column "{}"; the header has {})", name,
@@ -615,7 +621,7 @@ Result<bool> RecipeFitter::confirm(const TableStats& stats) {
     RecipeColumn& column = recipe_.columns[i];
     column.has_all_categories = column.kind == ColumnKind::kCategorical && stats.unlisted[i] == 0;
     if (!column.is_number()) continue;
-    column.is_lenient |= stats.unexpected.contains(i);
+    column.is_lenient |= stats.has_unparsed(i);
     if (stats.numbers[i].count > 0) column.range = stats.numbers[i].range;
     column.calendar = stats.numbers[i].calendar;
   }
@@ -630,7 +636,7 @@ Recipe RecipeFitter::make_provisional_recipe() const {
     RecipeColumn& column = recipe.columns[i];
     column.has_all_categories = column.kind == ColumnKind::kCategorical;
     if (!column.is_number()) continue;
-    column.is_lenient |= !is_sample_complete_ || stats_.unexpected.contains(i);
+    column.is_lenient |= !is_sample_complete_ || stats_.has_unparsed(i);
     if (stats_.numbers[i].count > 0) column.range = stats_.numbers[i].range;
     column.calendar = stats_.numbers[i].calendar;
     if (is_sample_complete_) continue;

@@ -499,7 +499,7 @@ class RowConverter::ChunkConversion {
       const auto time = parse_time(value, column.date_order, column.first_year);
       if (time && column.kind == ColumnKind::kDate) {
         record_unexpected(bound, value, &UnexpectedValues::other_type);
-        return time->days;
+        return time->to_days(time->offset_seconds.value_or(0));
       }
       count(out_.stats.unexpected[bound.index].other_type, bound.field);
     }
@@ -517,10 +517,26 @@ class RowConverter::ChunkConversion {
            !std::ranges::binary_search(*options_.model_features, indicator);
   }
 
+  /// Parses a date as RecipeColumn::parse_value() does, and counts signs of summer time in a column
+  /// without its rules. A time in UTC says nothing about the local clock.
+  [[gnu::noinline]] std::optional<double> parse_instant(const BoundColumn& bound,
+                                                        std::string_view value) {
+    const RecipeColumn& column = *bound.column;
+    const auto time = parse_time(value, column.date_order, column.first_year);
+    if (!time) return std::nullopt;
+    const TimeZone& zone = *column.type.zone;
+    const int offset = time->offset_seconds.value_or(0);
+    if (time->has_date && offset != 0 && zone.is_offset() && offset != zone.offsets[0])
+      count(out_.stats.unexpected[bound.index].other_offset, bound.field);
+    return column.type.convert(*time);
+  }
+
   void add_number(const BoundColumn& bound, std::string_view value) {
     const RecipeColumn& column = *bound.column;
     const FeatureLayout::ColumnFeatures features = layout_.columns[bound.index];
-    auto number = value.empty() ? std::nullopt : column.parse_value(value, file_.decimal_separator);
+    auto number = value.empty()      ? std::nullopt
+                  : column.type.zone ? parse_instant(bound, value)
+                                     : column.parse_value(value, file_.decimal_separator);
     factors_[bound.index].number = 0.0F;
     if (!number && !value.empty() && !is_missing(value)) number = handle_unparsed(bound, value);
     if (!column.knots.empty()) add_curve(bound, number.value_or(column.mean));

@@ -18,19 +18,10 @@ std::string format_example(const Occurrences& values) {
   return fmt::format("such as {} in {}", quote_value(values.value), values.format_place());
 }
 
-std::string format_utc_offset(int minutes) {
-  return fmt::format("{}{:02}:{:02}", minutes < 0 ? '-' : '+', std::abs(minutes) / 60,
-                     std::abs(minutes) % 60);
-}
-
 std::string describe_type(ColumnKind kind, const ValueType& type) {
   if (kind != ColumnKind::kDate) return type.is_duration ? "a duration" : "a number";
   const std::string noun = type.is_time_of_day ? "a time of day" : "a date";
-  if (!type.zone) return noun + " without a time zone";
-  const auto& [min, max, name] = *type.zone;
-  return fmt::format("{} in the time zone {}{}{}", noun, format_utc_offset(min),
-                     min == max ? "" : " or " + format_utc_offset(max),
-                     name.empty() ? "" : '[' + name + ']');
+  return noun + (type.zone ? " in the time zone " + type.zone->name : " without a time zone");
 }
 
 }  // namespace
@@ -77,6 +68,7 @@ void TableStats::merge(TableStats later) {
     all.invalid.merge(values.invalid);
     all.other_type.merge(values.other_type);
     all.novel.merge(values.novel);
+    all.other_offset.merge(values.other_offset);
     for (std::string& example : values.examples) {
       if (all.examples.size() < UnexpectedValues::kMaxExamples) {
         all.examples.push_back(std::move(example));
@@ -107,6 +99,13 @@ std::vector<std::string> describe_invalid_values(const Recipe& recipe, const Tab
           R"(column "{}": {} of {} values are not {}, and count as they are written, {})",
           column.name, other.count, stats.rows, describe_type(column.kind, column.type),
           format_example(other)));
+    }
+    if (const Occurrences& other = values.other_offset; other.count > 0) {
+      notes.push_back(fmt::format(
+          "column \"{0}\": {1} of {2} times are converted to the offset {3}, {4}; for local hours "
+          "all year, train a new model with --columns '{0}=date@ZONE' and a zone such as "
+          "Europe/Rome",
+          column.name, other.count, stats.rows, column.type.zone->name, format_example(other)));
     }
     if (invalid.count == 0) continue;
     const std::string problem =
@@ -170,8 +169,7 @@ std::vector<std::string> describe_novel_values(const Recipe& recipe, const Table
 std::string format_example_time(const RecipeColumn& column) {
   const ValueType& type = column.type;
   if (column.kind != ColumnKind::kDate) return type.is_duration ? "PT90S" : "";
-  const std::string clock =
-      "14:30" + (type.zone ? format_utc_offset(type.zone->max_offset_minutes) : "");
+  const std::string clock = type.zone ? "14:30Z" : "14:30";
   return type.is_time_of_day ? clock : "2026-08-21" + (type.zone ? 'T' + clock : "");
 }
 
@@ -186,7 +184,9 @@ std::string format_invalid_value(std::string_view value, const RecipeColumn& col
 std::optional<std::string> contrast_types(std::string_view value, const RecipeColumn& column) {
   std::string found;
   if (const auto time = parse_time(value, column.date_order, column.first_year)) {
-    found = describe_type(ColumnKind::kDate, ValueType::from_time(*time));
+    ValueType type{.is_time_of_day = !time->has_date};
+    if (time->offset_seconds) type.zone = TimeZone{time->format_zone()};
+    found = describe_type(ColumnKind::kDate, type);
   } else if (parse_seconds(value) || parse_formatted_number(value)) {
     found = describe_type(ColumnKind::kNumeric, {.is_duration = parse_seconds(value).has_value()});
   }

@@ -72,6 +72,8 @@ struct UnexpectedValues {
   std::vector<std::string> examples{};  ///< The first of both, from which to infer a new kind.
   /// In prediction: numbers far outside the training range, and categories that training lacked.
   Occurrences novel{};
+  /// Local times whose offset is not the one that their column has in place of a named zone.
+  Occurrences other_offset{};
 };
 
 /// What a RowConverter has observed in some or all records of a table.
@@ -92,6 +94,10 @@ struct TableStats {
   /// Adds the statistics of a later part of the input. The order fixes the rounding, so merge in
   /// input order to get the same result with any number of threads.
   void merge(TableStats later);
+  /// Returns true if fitting has found invalid values in `column`, or values of another type.
+  [[nodiscard]] bool has_unparsed(std::size_t column) const {
+    return unexpected.contains(column) && !unexpected.at(column).examples.empty();
+  }
 };
 
 /// Returns one line for each column of which some values did not parse, one line if stray quotes

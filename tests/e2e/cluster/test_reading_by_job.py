@@ -122,7 +122,6 @@ def test_sorted_shards_of_a_table_give_the_model_of_one_machine(swarm, order, al
 
 # For a shard and a row number, these return a value and its effect on the label.
 VALUES_BY_SHARD = {
-    "summer time": lambda k, i: (f"2026-0{1 + 3 * k}-1{i % 7}T{i % 24:02}:00+0{1 + (k > 0)}:00", 3 * (i % 24 == 9)),
     "two-digit years": lambda k, i: (f"{13 + i % 9}/03/{(40 + k % 2 * 50 + i % 25) % 100:02}", k % 2 * 5 + i % 25 / 10),
     "constant": lambda k, _: (k, 3 * (k % 2)),
     "unit": lambda k, i: (f"{i % 50}{' kg' * (k == 1)}", i % 50 / 10),

@@ -143,7 +143,8 @@ def test_hours_are_local_and_an_instant_is_the_same_in_each_time_zone(zone):
 def test_times_mean_the_same_in_a_frame_and_in_its_csv_file(column, tmp_path):
     table = column.to_frame().assign(label=CALLED.dt.hour + WAITED.dt.total_seconds() / 3600)
     table.to_csv(tmp_path / "t.csv", index=False)
-    trained(tmp_path / "t.csv", "--loss", "squared", "--lambda", 0.01, "--model", tmp_path / "t.bin")
+    zone = ["--columns", "t=date@America/Denver"] if column is CALLED else []  # pandas writes only offsets
+    trained(tmp_path / "t.csv", *zone, "--loss", "squared", "--lambda", 0.01, "--model", tmp_path / "t.bin")
     model = HogwildRegressor(alpha=0.01).fit(table[["t"]], table["label"])
     np.testing.assert_allclose(
         HogwildRegressor.load(tmp_path / "t.bin").predict(table), model.predict(table), atol=0.01

@@ -1,0 +1,81 @@
+"""An instant has the local hour of its column, in any notation and all year."""
+
+from datetime import datetime, timedelta, timezone
+from zoneinfo import ZoneInfo
+
+import pytest
+
+from support import clean_environment, hogwild
+from support.model_file import read_model
+
+NEW_YORK = ZoneInfo("America/New_York")
+
+
+def list_times(zone, year, month, days):
+    start = datetime(year, month, 1, tzinfo=timezone.utc)
+    return [(start + timedelta(minutes=30 * i)).astimezone(zone) for i in range(48 * days)]
+
+
+def write_times(swarm, name, times, spell=datetime.isoformat):
+    return swarm.write(name, ["t,label\n", *(f"{spell(time)},{time.hour}\n" for time in times)])
+
+
+def spell_in_utc(time):
+    return f"{time.astimezone(timezone.utc):%F %T}Z"
+
+
+def train(swarm, table, *options, **keywords):
+    return hogwild("train", table, "--loss", "squared", "--model", swarm.directory / "m.bin", *options, **keywords)
+
+
+@pytest.mark.parametrize(
+    ("name", "spell", "options"),
+    [
+        ("America/New_York", lambda time: f"{time.isoformat()}[{time.tzinfo}]", []),
+        ("Australia/Lord_Howe", lambda time: f"{spell_in_utc(time)}[{time.tzinfo}]", []),
+        ("Europe/Dublin", spell_in_utc, ["--columns", "t=date@Europe/Dublin"]),
+        ("Africa/Casablanca", lambda time: f"{time:%d/%m/%Y %R}", ["--columns", "t=date:dmy@Africa/Casablanca"]),
+    ],
+)
+def test_a_model_of_january_knows_the_hours_of_later_years_without_a_database(swarm, name, spell, options):
+    train(swarm, write_times(swarm, "january.csv", list_times(ZoneInfo(name), 2026, 1, 28), spell), *options)
+    times, outputs = list_times(ZoneInfo(name), 2049, 1, 365), set()
+    environment = clean_environment(TZDIR=str(swarm.directory))
+    for notation in datetime.isoformat, spell_in_utc, lambda time: f"{time.astimezone(NEW_YORK):%F %I:%M %p %z}":
+        later = write_times(swarm, "later.csv", times, notation)
+        outputs.add(hogwild("predict", swarm.directory / "m.bin", later, env=environment).stdout)
+    (output,) = outputs
+    assert [round(float(line)) for line in output.split()] == [time.hour for time in times]
+
+
+def test_a_new_offset_asks_for_the_zone(swarm):
+    train(swarm, write_times(swarm, "january.csv", list_times(NEW_YORK, 2026, 1, 28)))
+    local, utc = (
+        hogwild(
+            "predict", swarm.directory / "m.bin", write_times(swarm, "a.csv", list_times(NEW_YORK, 2026, 7, 1), spell)
+        )
+        for spell in (datetime.isoformat, spell_in_utc)
+    )
+    assert local.stdout == utc.stdout
+    assert 'converted to the offset -05:00, such as "2026-06-30T20:00:00-04:00"' in local.stderr
+    assert "--columns 't=date@ZONE'" in local.stderr
+    assert "offset" not in utc.stderr
+
+
+@pytest.mark.parametrize(("kind", "zone"), [("date", "+00:00"), (f"date@{NEW_YORK}", str(NEW_YORK))])
+def test_shards_of_winter_and_summer_get_the_zone_that_train_gets(swarm, kind, zone):
+    files = [write_times(swarm, f"{month}.csv", list_times(NEW_YORK, 2026, month, 9)) for month in (1, 7)]
+    job = ["--columns", f"t={kind}"]
+    alone = train(swarm, swarm.directory / "*.csv", *job)
+    for node in swarm.start_together(*(["--shard", "--train", file, "--loss", "squared", *job] for file in files)):
+        node.assert_ends()
+    for model, log in (swarm.directory / "m.bin", alone.stdout + alone.stderr), (node.out / "model.bin", node.log):
+        assert read_model(model)["recipe"]["columns"][0]["zone"]["name"] == zone
+        assert ("date@ZONE" in log) == (kind == "date")
+
+
+@pytest.mark.parametrize("name", ["Mars/Olympus", "/usr/share/zoneinfo/UTC", "../zoneinfo/UTC", "Europe"])
+def test_an_unknown_zone_is_reported(swarm, name):
+    table = write_times(swarm, "a.csv", list_times(NEW_YORK, 2026, 1, 2), lambda time: f"{spell_in_utc(time)}[{name}]")
+    for completed in train(swarm, table), train(swarm, table, "--columns", f"t=date@{name}", code=3):
+        assert f'unknown time zone "{name}"' in completed.stdout + completed.stderr
