@@ -1,3 +1,5 @@
+#include <fmt/core.h>
+
 #include "daemon/commands/commands.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -12,8 +14,15 @@ namespace {
 
 /// Writes `model` in the format that the name of `file` selects, and commits the file.
 sgd::WriteResult export_to(OutputFile& file, const sgd::LinearModel& model) {
-  if (file.path().extension() == ".csv")
+  if (file.path().extension() == ".csv") {
+    if (const std::size_t unnamed = sgd::count_unnamed_features(model); unnamed > 0) {
+      report_data_warning(fmt::format(
+          "{} of {} features have no name, so the table does not give the predictions; a model has "
+          "only hashes of words, of unlisted categories and of very large crosses",
+          unnamed, model.feature.size()));
+    }
     return file.commit(sgd::to_weights_csv(model, sgd::make_feature_info(model)));
+  }
   if (file.path().extension() != ".liblinear") return write_model(file, model);
   const auto written =
       sgd::write_liblinear(model, [&](std::string_view text) { return file.write(text); });

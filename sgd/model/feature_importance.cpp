@@ -136,17 +136,46 @@ class EffectMatrix {
   std::vector<const RecipeColumn*> column_;  ///< The CSV column of each feature, or null.
 };
 
+/// Adds `value` times the weights of `feature` to `scores`, which has one element per output.
+void add_scores(const LinearModel& model, std::uint32_t feature, double value, double* scores) {
+  const auto found = std::ranges::equal_range(model.feature, feature);
+  if (found.empty()) return;
+  const std::size_t outputs = model.output_count();
+  const auto row = static_cast<std::size_t>(found.begin() - model.feature.begin());
+  for (std::size_t c = 0; c < outputs; ++c) scores[c] += value * model.weight[row * outputs + c];
+}
+
+/// Calls `visit(name, scores)` for the lines that describe dates outside the training range: the
+/// trend at each end of the range, and the calendar values that count as those of that end.
+void for_each_date_limit(const LinearModel& model, const auto& visit) {
+  const FeatureLayout layout(*model.recipe);
+  for (std::size_t i = 0; i < layout.columns.size(); ++i) {
+    const RecipeColumn& column = model.recipe->columns[i];
+    if (column.kind != ColumnKind::kDate || !column.range) continue;
+    const auto add_line = [&](const std::string& suffix, std::uint32_t feature, double value) {
+      std::vector<double> scores(model.output_count());
+      add_scores(model, feature, value, scores.data());
+      visit(column.name + suffix, scores.data());
+    };
+    for (const auto& [side, days] : {std::pair('<', column.range->min), {'>', column.range->max}}) {
+      const double trend = column.deviation > 0.0 ? (days - column.mean) / column.deviation : 0.0;
+      add_line('@' + format_number(days), layout.columns[i].value, trend);
+      const auto nearest = find_calendar_values(days);
+      for (unsigned value = 0; value < kCalendarValues; ++value) {
+        const std::size_t part = find_calendar_part(value);
+        if (column.calendar_parts[part] && (column.calendar >> value & 1U) == 0)
+          add_line(side + format_calendar_value(value), layout.columns[i].calendar + nearest[part],
+                   1);
+      }
+    }
+  }
+}
+
 }  // namespace
 
 std::vector<Curve> compute_curves(const LinearModel& model, const Recipe& recipe) {
   const FeatureLayout layout(recipe);
   const std::size_t outputs = model.output_count();
-  const auto add_scores = [&](std::uint32_t feature, double value, double* scores) {
-    const auto found = std::ranges::equal_range(model.feature, feature);
-    if (found.empty()) return;
-    const auto row = static_cast<std::size_t>(found.begin() - model.feature.begin());
-    for (std::size_t c = 0; c < outputs; ++c) scores[c] += value * model.weight[row * outputs + c];
-  };
   std::vector<Curve> curves;
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
     const RecipeColumn& column = recipe.columns[i];
@@ -156,9 +185,9 @@ std::vector<Curve> compute_curves(const LinearModel& model, const Recipe& recipe
     double* scores = curves.back().scores.data();
     for (const double knot : column.knots) {
       if (column.deviation > 0.0)
-        add_scores(layout.columns[i].value, (knot - column.mean) / column.deviation, scores);
+        add_scores(model, layout.columns[i].value, (knot - column.mean) / column.deviation, scores);
       for (const auto [index, value] : evaluate_spline_basis(column.knots, knot))
-        add_scores(layout.columns[i].listed + index, static_cast<double>(value), scores);
+        add_scores(model, layout.columns[i].listed + index, static_cast<double>(value), scores);
       scores += outputs;
     }
   }
@@ -168,21 +197,14 @@ std::vector<Curve> compute_curves(const LinearModel& model, const Recipe& recipe
 FeatureInfo make_feature_info(const LinearModel& model) {
   const SharedRecipe& recipe = model.recipe;
   if (!recipe) return {.classes = model.class_names};
-  FeatureInfo info{.columns = recipe->columns,
-                   .classes = recipe->classes,
-                   .curves = compute_curves(model, *recipe)};
+  FeatureInfo info{.columns = recipe->columns, .classes = recipe->classes};
   for (std::size_t i = 0; i < recipe->crosses.size(); ++i)
     info.columns.push_back({recipe->cross_name(i)});
   std::vector<UnhashedFeature> unhashed = list_unhashed_features(*recipe);
   info.name.resize(model.feature.size());
-  if (!info.curves.empty()) info.is_basis_function.resize(model.feature.size());
   for (std::size_t i = 0; i < model.feature.size() && model.feature[i] < unhashed.size(); ++i) {
     UnhashedFeature& feature = unhashed[model.feature[i]];
-    if (feature.is_curve) {
-      info.is_basis_function[i] = true;
-    } else {
-      info.name[i] = std::move(feature.name);
-    }
+    if (!feature.is_curve) info.name[i] = std::move(feature.name);
   }
   return info;
 }
@@ -230,19 +252,41 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   for (std::size_t i = 0; i < model.feature.size(); ++i)
     order.emplace_back(-effects.row(i).abs().maxCoeff(), i);
   std::stable_sort(order.begin(), order.end());
+  const std::uint32_t first_hashed = model.recipe ? FeatureLayout(*model.recipe).first_hashed : 0;
+  std::multimap<std::uint32_t, std::string> products;
+  if (model.recipe) products = list_products(*model.recipe, model.feature);
   for (const auto& [negated_effect, i] : order) {
-    if (!info.curves.empty() && info.is_basis_function[i]) continue;
-    append_lines(model.feature[i] + 1, &model.weight[i * outputs], info.name[i],
-                 effects.has_effect(i) ? effects.row(i).data() : nullptr,
-                 effects.find_number_column(i));
-  }
-  for (const Curve& curve : info.curves) {
-    for (std::size_t k = 0; k < curve.knots.size(); ++k) {
-      append_lines(std::nullopt, &curve.scores[k * outputs],
-                   curve.column + '@' + format_number(curve.knots[k]), nullptr, nullptr);
+    if (model.feature[i] < first_hashed && info.name[i].empty()) continue;  // a part of a curve
+    const auto append_feature = [&, i = i](std::string_view name) {
+      append_lines(model.feature[i] + 1, &model.weight[i * outputs], name,
+                   effects.has_effect(i) ? effects.row(i).data() : nullptr,
+                   effects.find_number_column(i));
+    };
+    const auto [first, last] = products.equal_range(model.feature[i]);
+    if (first == last || !info.name[i].empty()) append_feature(info.name[i]);
+    for (auto product = first; product != last; ++product) {
+      if (product->second != info.name[i]) append_feature(product->second);
     }
   }
+  if (!model.recipe) return out;
+  const auto append_scores = [&](std::string_view name, const double* scores) {
+    append_lines(std::nullopt, scores, name, nullptr, nullptr);
+  };
+  for_each_date_limit(model, append_scores);
+  for (const Curve& curve : compute_curves(model, *model.recipe)) {
+    for (std::size_t k = 0; k < curve.knots.size(); ++k)
+      append_scores(curve.column + '@' + format_number(curve.knots[k]), &curve.scores[k * outputs]);
+  }
   return out;
+}
+
+std::size_t count_unnamed_features(const LinearModel& model) {
+  if (!model.recipe) return 0;
+  const std::uint32_t first_hashed = FeatureLayout(*model.recipe).first_hashed;
+  const auto products = list_products(*model.recipe, model.feature);
+  return static_cast<std::size_t>(std::ranges::count_if(model.feature, [&](std::uint32_t feature) {
+    return feature >= first_hashed && !products.contains(feature);
+  }));
 }
 
 std::vector<FeatureImportance> rank_features(const LinearModel& model, const FeatureInfo& info,

@@ -32,8 +32,6 @@ struct FeatureInfo {
   std::vector<double> frequency{};      ///< For a category, the fraction of rows that have it.
   std::vector<RecipeColumn> columns{};  ///< The columns and crosses of CSV input.
   std::vector<std::string> classes{};   ///< The class names of the labels 1, 2, …
-  std::vector<Curve> curves{};
-  std::vector<bool> is_basis_function{};  ///< Parallel to `name`, or empty if there are no curves.
 };
 
 /// Returns all that `model` alone tells about its features. That excludes the spreads, the
@@ -47,7 +45,11 @@ struct FeatureInfo {
 /// effects first. A positive weight favours the label; see FeatureImportance::effect. For a numeric
 /// or date column, the weight applies to (value − mean)/deviation. Without spreads, the effects
 /// are empty. Curves come last, with a line `COLUMN@KNOT` per knot in place of their basis.
+/// docs/formats.md, "Weight tables", also describes the lines of dates and crosses.
 [[nodiscard]] std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info = {});
+/// Returns the number of hashed features of `model` that to_weights_csv() cannot name from it
+/// alone.
+[[nodiscard]] std::size_t count_unnamed_features(const LinearModel& model);
 
 /// The influence of one feature on one class, or of one whole CSV column on the predictions.
 struct FeatureImportance {

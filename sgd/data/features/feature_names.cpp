@@ -1,5 +1,7 @@
 #include "sgd/data/features/feature_names.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "sgd/base/text_buffer.hpp"
@@ -19,6 +21,17 @@ std::string_view truncate_name(std::string_view name) {
   std::size_t end = kMaxNameBytes;
   while (end > 0 && (static_cast<unsigned char>(name[end]) & 0xc0U) == 0x80U) --end;
   return name.substr(0, end);
+}
+
+/// Returns the values that `column` can contribute to a cross, as far as the recipe lists them.
+std::vector<std::string> list_factors(const RecipeColumn& column) {
+  if (!column.is_number()) return column.categories;
+  std::vector<std::string> factors{""};
+  for (unsigned value = 0; column.kind == ColumnKind::kDate && value < kCalendarValues; ++value) {
+    if (column.calendar_parts[find_calendar_part(value)])
+      factors.push_back(format_calendar_value(value));
+  }
+  return factors;
 }
 
 }  // namespace
@@ -42,6 +55,38 @@ std::vector<UnhashedFeature> list_unhashed_features(const Recipe& recipe) {
     }
   }
   return features;
+}
+
+std::string name_product(const Recipe& recipe, std::size_t cross, std::string_view a,
+                         std::string_view b) {
+  const RecipeColumn& first = recipe.columns[recipe.crosses[cross].first];
+  const RecipeColumn& second = recipe.columns[recipe.crosses[cross].second];
+  const int values = int{!first.is_number() || !a.empty()} + int{!second.is_number() || !b.empty()};
+  if (values == 0) return recipe.cross_name(cross);
+  // Between two dates, the star shows to which of them a single value belongs.
+  const bool has_star = values == 2 || first.kind == second.kind;
+  return fmt::format("{}={}{}{}", recipe.cross_name(cross), a, has_star ? "*" : "", b);
+}
+
+std::multimap<std::uint32_t, std::string> list_products(const Recipe& recipe,
+                                                        std::span<const std::uint32_t> features) {
+  constexpr std::size_t kMaxProducts = std::size_t{1} << 18U;
+  const std::uint32_t first_hashed = FeatureLayout(recipe).first_hashed;
+  std::multimap<std::uint32_t, std::string> names;
+  for (std::size_t cross = 0; cross < recipe.crosses.size(); ++cross) {
+    const auto firsts = list_factors(recipe.columns[recipe.crosses[cross].first]);
+    const auto seconds = list_factors(recipe.columns[recipe.crosses[cross].second]);
+    if (firsts.size() * seconds.size() > kMaxProducts) continue;
+    const std::uint32_t seed = murmur3(recipe.cross_name(cross));
+    for (const std::string& a : firsts) {
+      for (const std::string& b : seconds) {
+        const std::uint32_t feature = first_hashed + hash_product(a, b, recipe.hash_bits, seed);
+        if (std::ranges::binary_search(features, feature))
+          names.emplace(feature, name_product(recipe, cross, a, b));
+      }
+    }
+  }
+  return names;
 }
 
 FeatureNames::FeatureNames(const Recipe& recipe)

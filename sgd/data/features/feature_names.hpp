@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <initializer_list>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -14,6 +15,7 @@
 
 #include "sgd/data/dataset/source.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/data/features/tokenizer.hpp"
 #include "sgd/data/training/feature_index.hpp"
 
 namespace hogwild::sgd {
@@ -27,6 +29,20 @@ struct UnhashedFeature {
 
 /// Describes the features below FeatureLayout::first_hashed, in order.
 [[nodiscard]] std::vector<UnhashedFeature> list_unhashed_features(const Recipe& recipe);
+
+/// Returns the hash bucket of a cross for the categories or calendar values `a` and `b`, which are
+/// empty for a number. `seed` is murmur3() of Recipe::cross_name().
+[[nodiscard]] inline std::uint32_t hash_product(std::string_view a, std::string_view b,
+                                                unsigned hash_bits, std::uint32_t seed) {
+  return hash_to_bucket(b, hash_bits, murmur3(a, seed));
+}
+/// Returns the name of the product of `a` and `b`, as in hash_product(), in recipe.crosses[cross].
+[[nodiscard]] std::string name_product(const Recipe& recipe, std::size_t cross, std::string_view a,
+                                       std::string_view b);
+/// Returns, by feature, the names of all products of listed values that hash to one of the
+/// ascending `features`. Skips crosses with more than 2^18 products.
+[[nodiscard]] std::multimap<std::uint32_t, std::string> list_products(
+    const Recipe& recipe, std::span<const std::uint32_t> features);
 
 /// The names that one chunk proposes for hashed features, in the order of its records.
 struct NameVotes {

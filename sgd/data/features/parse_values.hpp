@@ -113,6 +113,10 @@ inline constexpr std::array<CalendarPart, 3> kCalendarParts{{{0, 24}, {24, 7}, {
 /// The total number of calendar values.
 inline constexpr unsigned kCalendarValues = 43;
 
+/// Returns the index in kCalendarParts of the part that has the calendar `value`.
+[[nodiscard]] constexpr std::size_t find_calendar_part(unsigned value) {
+  return value < kCalendarParts[1].first ? 0 : value < kCalendarParts[2].first ? 1 : 2;
+}
 /// Returns the calendar value of each of kCalendarParts for `days`, a result of parse_date().
 [[nodiscard]] std::array<unsigned, kCalendarParts.size()> find_calendar_values(double days);
 /// Returns the name of a calendar value, such as "hour 14", "Monday" or "March".

@@ -276,10 +276,8 @@ class RowConverter::ChunkConversion {
     if (is_fitting() && !recipe_.label_column.empty() && label_field_ == kNoField) {
       return missing_column_error(recipe_.label_column);
     }
-    for (std::size_t i = 0; i < recipe_.crosses.size(); ++i) {
-      cross_names_.push_back(recipe_.cross_name(i));
-      cross_seeds_.push_back(murmur3(cross_names_.back()));
-    }
+    for (std::size_t i = 0; i < recipe_.crosses.size(); ++i)
+      cross_seeds_.push_back(murmur3(recipe_.cross_name(i)));
     for (BoundColumn& bound : columns_) {
       if (bound.column->kind == ColumnKind::kCategorical) categorical_.push_back(&bound);
     }
@@ -578,6 +576,8 @@ class RowConverter::ChunkConversion {
     const bool widens = options_.use == TableUse::kFit || options_.use == TableUse::kTrain;
     const double clamped =
         widens || !column.range ? days : std::clamp(days, column.range->min, column.range->max);
+    if (clamped != days && options_.use == TableUse::kPredict && !column.type.is_time_of_day)
+      count(out_.stats.unexpected[bound.index].novel, bound.field);
     auto values = find_calendar_values(days);
     for (std::size_t part = 0; part < values.size(); ++part) {
       out_.stats.numbers[bound.index].calendar |= std::uint64_t{1} << values[part];
@@ -622,6 +622,8 @@ class RowConverter::ChunkConversion {
       if (is_row_trained_on()) ++out_.stats.unlisted[bound.index];
       if (needs_name(bucket)) out_.names.add(bucket, {bound.column->name, "=", value});
       is_novel = is_novel && !known[layout_.first_hashed + bucket];
+    } else {
+      factors_[bound.index] = {};  // Its crosses could only meet the weights of other features.
     }
     if (is_novel) count(out_.stats.unexpected[bound.index].novel, bound.field);
   }
@@ -677,15 +679,11 @@ class RowConverter::ChunkConversion {
   void add_product(std::size_t index, const CrossFactor& a, const CrossFactor& b) {
     if (a.number == 0.0F || b.number == 0.0F) return;
     const std::uint32_t bucket =
-        hash_to_bucket(b.category, recipe_.hash_bits, murmur3(a.category, cross_seeds_[index]));
+        hash_product(a.category, b.category, recipe_.hash_bits, cross_seeds_[index]);
     hashed_.push_back({bucket, a.number * b.number});
     is_sorted_ = false;
-    if (!needs_name(bucket)) return;
-    const auto [first, second] = recipe_.crosses[index];
-    const int categories = int{!recipe_.columns[first].is_number() || !a.category.empty()} +
-                           int{!recipe_.columns[second].is_number() || !b.category.empty()};
-    out_.names.add(bucket, {cross_names_[index], categories > 0 ? "=" : "", a.category,
-                            categories > 1 ? "*" : "", b.category});
+    if (needs_name(bucket))
+      out_.names.add(bucket, {name_product(recipe_, index, a.category, b.category)});
   }
 
   // Fixed after construction.
@@ -702,7 +700,6 @@ class RowConverter::ChunkConversion {
   std::vector<BoundColumn*> categorical_;
   std::size_t label_field_ = kNoField;
   bool has_weight_ = false;
-  std::vector<std::string> cross_names_;
   std::vector<std::uint32_t> cross_seeds_;
   // The current row.
   RecordCursor records_{chunk_};

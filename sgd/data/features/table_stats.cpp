@@ -141,13 +141,15 @@ std::vector<std::string> describe_novel_values(const Recipe& recipe, const Table
   for (const auto& [index, values] : stats.unexpected) {
     const RecipeColumn& column = recipe.columns[index];
     if (values.novel.count == 0) continue;
-    const std::string problem =
-        column.kind == ColumnKind::kNumeric
-            ? fmt::format("are far outside the training range of {:.7g} to {:.7g}",
-                          column.range->min, column.range->max)
-            : "did not occur in training";
+    std::string problem = "did not occur in training";
     std::string_view advice;
-    if (column.kind == ColumnKind::kNumeric) {
+    if (column.kind == ColumnKind::kDate) {
+      problem = fmt::format("are outside the training range of {} to {}",
+                            format_date(column.range->min), format_date(column.range->max));
+      advice = "; they are clamped, so a trend does not continue";
+    } else if (column.kind == ColumnKind::kNumeric) {
+      problem = fmt::format("are far outside the training range of {:.7g} to {:.7g}",
+                            column.range->min, column.range->max);
       if (values.novel.value.empty() || is_missing(values.novel.value))
         advice = "; a missing value counts as 0 here, so fill it in";
     } else if (values.novel.value.empty()) {

@@ -70,7 +70,7 @@ struct UnexpectedValues {
   /// Values of another ValueType. Times count as they are written; all others are also `invalid`.
   Occurrences other_type{};
   std::vector<std::string> examples{};  ///< The first of both, from which to infer a new kind.
-  /// In prediction: numbers far outside the training range, and categories that training lacked.
+  /// In prediction: numbers far outside the training range, clamped dates, and new categories.
   Occurrences novel{};
   /// Local times whose offset is not the one that their column has in place of a named zone.
   Occurrences other_offset{};

@@ -30,7 +30,9 @@ from scipy import sparse
 from hogwild import HogwildClassifier, HogwildRegressor, HogwildWarning
 from support import LIMIT_SECONDS, wait_until
 
-pytestmark = pytest.mark.filterwarnings("error::hogwild.HogwildWarning", "ignore:the labels are predicted almost")
+pytestmark = pytest.mark.filterwarnings(
+    "error::hogwild.HogwildWarning", "ignore:the labels are predicted almost", "ignore:.* they are clamped"
+)
 engines = pytest.mark.engines
 
 WORKERS = 3

@@ -14,7 +14,9 @@ from support import trained
 pa = pytest.importorskip("pyarrow")
 pl = pytest.importorskip("polars")
 
-pytestmark = pytest.mark.filterwarnings("error::hogwild.HogwildWarning", "ignore:the labels are predicted almost")
+pytestmark = pytest.mark.filterwarnings(
+    "error::hogwild.HogwildWarning", "ignore:the labels are predicted almost", "ignore:.* they are clamped"
+)
 
 X, SCORE = make_customers()
 Y = to_classes(SCORE)

@@ -25,7 +25,9 @@ from support.spark import start_spark
 
 pytestmark = [
     pytest.mark.engines,
-    pytest.mark.filterwarnings("error::hogwild.HogwildWarning", "ignore:the labels are predicted almost"),
+    pytest.mark.filterwarnings(
+        "error::hogwild.HogwildWarning", "ignore:the labels are predicted almost", "ignore:.* they are clamped"
+    ),
     pytest.mark.filterwarnings("ignore:PySpark does not yet fully support pandas"),
 ]
 
