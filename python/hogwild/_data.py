@@ -15,7 +15,15 @@ import numpy as np
 from scipy import sparse
 from sklearn.utils import assert_all_finite
 
-from ._frames import escape_commas, import_pyarrow, make_unique_name, select_columns
+from ._frames import (
+    MIN_ROWS_FOR_ADVICE,
+    escape_commas,
+    import_pyarrow,
+    make_unique_name,
+    select_columns,
+    warn_of_integer_ids,
+)
+from ._messages import warn
 from ._npy import stream_npy, write_npy
 from ._program import create_memory_file, get_path
 from ._recipe import Recipe
@@ -257,7 +265,6 @@ class _Layout(NamedTuple):
     label: str
     has_decimal_comma: bool
     options: list[str]
-    zones: dict[str, str | None]  # by column
 
 
 def _import_csv() -> Any:
@@ -267,14 +274,30 @@ def _import_csv() -> Any:
     return _csv
 
 
+def _choose_kind(name: str, column: Any) -> str | None:
+    """Return the kind that the type of an Arrow column implies, and warn if that type may be a mistake."""
+    csv, types = _import_csv(), import_pyarrow().types
+    kind = csv.choose_kind(name, column)
+    if types.is_integer(column.type):
+        warn_of_integer_ids(name, len(column))
+    elif kind == "categorical" and not types.is_dictionary(column.type):
+        sample = csv.sample_strings(column)
+        if len(sample) >= MIN_ROWS_FOR_ADVICE and 2 * len(sample.unique()) > len(sample):
+            warn(
+                f'column "{name}" has strings such as "{sample[0]}", which are read as categories, but rarely repeat; '
+                "if they are numbers, convert the column to a numeric type"
+            )
+    return kind
+
+
 def _plan_recipe(rows: Rows, column_kinds: Mapping[str, str]) -> _Layout:
     """Return the layout from which the program fits a new recipe."""
-    kinds = _import_csv().choose_kinds(rows.X, column_kinds)
+    kinds = {name: column_kinds.get(name) or _choose_kind(name, rows.X[name]) for name in rows.X.column_names}
     label = make_unique_name(rows.label_name, list(kinds))
     weight = None if rows.weights is None else make_unique_name("sample_weight", [*kinds, label])
     declared = kinds | ({weight: "weight"} if weight else {})
     options = [f"--columns={escape_commas(name)}={kind}" for name, kind in declared.items() if kind]
-    return _Layout(kinds, weight, label, False, [f"--label={label}", *options], {})
+    return _Layout(kinds, weight, label, False, [f"--label={label}", *options])
 
 
 def _follow_recipe(rows: Rows, recipe: Recipe) -> _Layout:
@@ -283,7 +306,7 @@ def _follow_recipe(rows: Rows, recipe: Recipe) -> _Layout:
     kinds: dict[str, str | None] = {c.name: c.kind for c in recipe.input_columns if c.kind != "ignored"}
     weight = None if rows.weights is None else recipe.weight_column
     label = recipe.label or make_unique_name("label", [column.name for column in recipe.columns])
-    return _Layout(kinds, weight, label, recipe.has_decimal_comma, [], {c.name: c.zone for c in recipe.columns})
+    return _Layout(kinds, weight, label, recipe.has_decimal_comma, [])
 
 
 def _write_tables(file: BinaryIO, parts: Iterable[Rows], layout: _Layout, threads: int) -> list[str]:
@@ -292,10 +315,9 @@ def _write_tables(file: BinaryIO, parts: Iterable[Rows], layout: _Layout, thread
     # Rows to predict have a label column too, which is empty. Otherwise the program would skip a row that equals the
     # header, and could guess another delimiter for a single column.
     kinds = layout.kinds | ({layout.weight: "weight"} if layout.weight else {}) | {layout.label: "numeric"}
-    csv.write_header(file, list(kinds))
+    file.write(csv.format_header(kinds))
     for rows in parts:
         columns = select_columns(rows.X, list(layout.kinds)).columns
-        columns = [csv.convert_zone(column, layout.zones.get(name)) for name, column in zip(layout.kinds, columns)]
         if layout.weight:
             columns.append(pyarrow.array(rows.weights))
         columns.append(pyarrow.nulls(len(rows.X)) if rows.labels is None else pyarrow.array(rows.labels))

@@ -23,13 +23,11 @@ class Column(NamedTuple):
     kind: str
     mean: float = 0.0
     deviation: float = 0.0
-    zone: str | None = None  # the name of the time zone of a date
 
 
 def _read_column(fields: dict[str, Any]) -> Column:
-    zone = unquote(fields["zone"]["name"]) if fields.get("zone") else ""
     mean, deviation = float(fields.get("mean", 0)), float(fields.get("deviation", 0))
-    return Column(unquote(fields["name"]), fields["kind"], mean, deviation, zone or None)
+    return Column(unquote(fields["name"]), fields["kind"], mean, deviation)
 
 
 @dataclass(frozen=True, eq=False)

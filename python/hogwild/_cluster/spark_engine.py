@@ -26,7 +26,6 @@ from pyspark.sql.pandas.types import to_arrow_type
 from scipy import sparse
 
 from .. import _validation
-from .._csv import convert_zone
 from . import driver
 from .socket_link import Endpoint, SocketDriverLink, SocketTaskLink
 from .summary import Partition
@@ -83,8 +82,13 @@ class FeatureColumns:
     def convert(self, columns: list[pa.ChunkedArray]) -> Any:
         """Return X for the values of the selected expressions, which have at least one row."""
         if self.is_table:
-            return pa.table([convert_zone(column, self.zone) for column in columns], names=self.names)
+            return pa.table([_set_zone(column, self.zone) for column in columns], names=self.names)
         return _to_matrix(columns[0], self.names[0])
+
+
+def _set_zone(column: pa.ChunkedArray, zone: str | None) -> pa.ChunkedArray:
+    """Label instants with `zone`, whose hours and weekdays the model then learns. Keep any other column."""
+    return column.cast(pa.timestamp(column.type.unit, zone)) if zone and getattr(column.type, "tz", None) else column
 
 
 def _to_matrix(column: pa.ChunkedArray, name: str) -> np.ndarray | sparse.csr_matrix:

@@ -4,6 +4,7 @@ import datetime
 import decimal
 import pickle
 import re
+import uuid
 
 import pytest
 from customers import make_customers, np, pd, to_classes
@@ -368,7 +369,7 @@ def test_training_warns_of_columns_that_may_be_misread(column, expected):
     ("parameters", "table", "y", "expected"),
     [
         ({}, X.assign(age=np.inf), Y, "column 'age' of X contains infinity"),
-        ({}, X.assign(age=[[1]] * 1500), Y, "column 'age' of X has the type list"),
+        ({}, X.assign(age=[[1]] * 1500), Y, "column 'age' has the type list"),
         ({}, X.rename(columns={"zip": "age "}), Y, "X has several columns named 'age'"),
         ({}, X, Y.where(SCORE > -2), "y has missing values"),
         ({}, X, Y[:5], "inconsistent numbers of samples: 1500 and 5"),
@@ -387,3 +388,12 @@ def test_errors_speak_of_parameters_and_columns(parameters, table, y, expected):
     with pytest.raises((ValueError, TypeError), match=expected) as caught:
         HogwildClassifier(**parameters).fit(table, y)
     assert not re.search("--|/dev/fd", str(caught.value))
+
+
+@pytest.mark.parametrize(
+    "make_id", [lambda i: decimal.Decimal(2**60 + i), lambda i: uuid.UUID(int=i)], ids=["decimal", "uuid"]
+)
+def test_long_ids_stay_apart(make_id):
+    shops = pd.Series(range(400)) % 20
+    X, y = shops.map(make_id).to_frame("shop"), shops % 2
+    assert HogwildClassifier(column_kinds={"shop": "categorical"}).fit(X, y).score(X, y) == 1
