@@ -48,7 +48,13 @@ sgd_loops_lib = static_library('hogwild_sgd_loops', sgd_rows_sources, sgd_learn_
 sgd_kernels_lib = static_library('hogwild_sgd_kernels', 'learn/kernels/avx2.cpp', 'learn/kernels/portable.cpp',
   include_directories: root_include, cpp_args: loop_args + ['-O3'], override_options: ['unity=off'])
 
-sgd_libs = [sgd_loops_lib, sgd_kernels_lib]
+# The source code of the child process that reads Parquet.
+parquet_program = configure_file(input: 'data/parquet/parquet_program.cpp.in', output: 'parquet_program.cpp',
+  configuration: {
+    'csv': import('fs').read('../python/hogwild/_csv.py'),
+    'parquet': import('fs').read('../python/hogwild/_parquet.py')})
+
+sgd_libs = [sgd_loops_lib, sgd_kernels_lib, static_library('hogwild_parquet_program', parquet_program)]
 if host_machine.cpu_family() == 'x86_64'
   # Eigen's products once more, for AVX2. The file says why Eigen is renamed.
   sgd_libs += static_library('hogwild_sgd_dense_avx2', 'learn/kernels/dense_products.cpp',
@@ -60,13 +66,14 @@ endif
 # The code that plans and steers a run. daemon/meson.build compiles it together with the rest of the logic of a node.
 sgd_control_sources = files(
   'base/array.cpp', 'base/parallel.cpp', 'base/strings.cpp',
-  'data/data_source.cpp',
+  'data/data_source.cpp', 'data/table_source.cpp',
   'data/dataset/row_store.cpp', 'data/dataset/source.cpp',
   'data/features/column_inference.cpp', 'data/features/recipe_file.cpp', 'data/features/recipe_fitter.cpp',
   'data/features/input_schema.cpp',
-  'data/features/table_file.cpp', 'data/features/table_source.cpp', 'data/features/table_stream.cpp',
+  'data/features/table_file.cpp', 'data/features/table_stream.cpp',
   'data/formats/rcv1.cpp', 'data/formats/svmlight_source.cpp',
   'data/io/archive.cpp', 'data/io/input_file.cpp', 'data/io/line_reader.cpp',
+  'data/parquet/parquet_table.cpp', 'data/parquet/python_process.cpp',
   'job/data_summary.cpp', 'job/defaults.cpp', 'job/exact_finish.cpp', 'job/hyperparameters.cpp',
   'job/stages/outcome.cpp', 'job/outlier_warning.cpp',
   'job/recipe_merge.cpp', 'job/repeated_work.cpp', 'job/run_spec.cpp', 'job/settings.cpp', 'job/statement.cpp',

@@ -30,6 +30,9 @@ ISOLATED = [
     ("membership/ uses only the standard library", ("membership/",), ("boost/", "fmt/", "Eigen/", "zlib")),
 ]
 
+# This file reads its input from a child process through a socket pair. The simulator links it, but never calls it.
+NOT_SIMULATED = "sgd/data/parquet/python_process.cpp"
+
 # (rule, files that start with these prefixes, except these, must not contain code that matches this pattern)
 FORBIDDEN = [
     (
@@ -102,7 +105,7 @@ def check_layers(sources: Sources) -> Iterator[str]:
 
 def check_isolation(sources: Sources) -> Iterator[str]:
     for rule, prefixes, banned in ISOLATED:
-        reached = [path for path in sources if path.startswith(prefixes)]
+        reached = [path for path in sources if path.startswith(prefixes) and path != NOT_SIMULATED]
         for path in reached:  # grows during the loop
             for include in find_includes(sources[path]):
                 if include.startswith(banned):

@@ -121,6 +121,7 @@ sgd::PredictionResult predict_input(const Options& options, const sgd::DataSourc
   const auto source = sgd::open_source(input, {.recipe = recipe,
                                                .fitting = {.csv = options.learn.recipe_options.csv},
                                                .use = sgd::TableUse::kPredict,
+                                               .keeps_records = table.has_value(),
                                                .model_features = model.feature});
   if (!source) return sgd::to_prediction_failure(source.error());
 

@@ -37,6 +37,14 @@ std::uint64_t hash_blocks(const std::string& path, std::uint64_t max_bytes) {
   return hash;
 }
 
+sgd::InputVersion identify_files(const std::vector<std::string>& files) {
+  constexpr std::uint64_t kSampleBytes = 4 << 20;
+  std::uint64_t hash = 0;
+  for (const std::string& file : files)
+    hash = sgd::mix64(hash) + hash_blocks(file, kSampleBytes / files.size());
+  return {hash, sgd::find_last_change_ms(files)};
+}
+
 sgd::StorageLimits find_split_limits(const ReadHandlers& handlers) {
   sgd::StorageLimits limits = find_storage_limits();
   // The rest is for the solver, and for the segments that are being read.
@@ -109,22 +117,21 @@ SplitSegments::SplitSegments(std::unique_ptr<sgd::Source> source, std::string na
       total_bytes_(std::reduce(source_->segment_bytes().begin(), source_->segment_bytes().end())) {}
 
 void SplitSegments::describe(sgd::LocalData& data) const {
-  constexpr std::uint64_t kSampleBytes = 4 << 20;
   std::vector<std::string> files;
   for (const std::string& file : sgd::list_source_files(name_)) {
     files.push_back(file);
     if (sgd::has_weight_file(file)) files.push_back(file + std::string(sgd::kWeightSuffix));
   }
+  const std::optional<sgd::InputVersion>& parquet = source_->findings().version;
   // Usually only one node reads a segment, so sizes alone would let other files pass.
-  std::uint64_t hash = 0;
-  for (const std::string& file : files)
-    hash = sgd::mix64(hash) + hash_blocks(file, kSampleBytes / files.size());
+  auto [hash, changed_unix_ms] = parquet ? *parquet : identify_files(files);
   data.segment_bytes = source_->segment_bytes();
   for (const std::uint64_t bytes : data.segment_bytes) hash = sgd::mix64(hash + bytes);
   data.text_id = hash % sgd::ByteReader::kMaxCounter + 1;
-  data.text_changed_unix_ms = sgd::find_last_change_ms(files);
+  data.text_changed_unix_ms = changed_unix_ms;
   // The threads can share a segment of plain text, but only one can decompress a file.
-  if (std::ranges::any_of(files, sgd::is_compressed_file)) data.parallel_segments = threads_;
+  if (parquet || std::ranges::any_of(files, sgd::is_compressed_file))
+    data.parallel_segments = threads_;
 }
 
 double SplitSegments::compute_share(std::span<const std::uint32_t> indices) const {

@@ -13,6 +13,7 @@
 #include "sgd/base/block_hash.hpp"
 #include "sgd/data/features/feature_names.hpp"
 #include "sgd/data/formats/row_file.hpp"
+#include "sgd/data/io/input_file.hpp"
 #include "sgd/job/defaults.hpp"
 #include "sgd/job/outlier_warning.hpp"
 #include "sgd/job/stages/plan.hpp"
@@ -115,7 +116,7 @@ bool RowLoader::can_divide() const {
   const std::vector<std::string> files = sgd::list_source_files(learn_.train);
   const auto is_regular = [](const std::string& file) {
     std::error_code ignored;
-    return std::filesystem::is_regular_file(file, ignored);
+    return sgd::is_bucket_url(file) || std::filesystem::is_regular_file(file, ignored);
   };
   // Cutting large files adds at most as many segments again.
   return files.size() <= sgd::kMaxTextSegments / 2 && std::ranges::all_of(files, is_regular);

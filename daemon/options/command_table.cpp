@@ -65,9 +65,11 @@ constexpr OptionSpec kLocalArguments[] = {
                "changes and elections. 3: also rounds, and every send and receive [1].",
                member_target<&Options::log, &LogOptions::level>(), 0, ValueRange{0, 3})};
 
-constexpr Shorthand kTrainShorthands[] = {{"train", "a CSV or svmlight file, a directory, or -"}};
+constexpr Shorthand kTrainShorthands[] = {
+    {"train", "a CSV, Parquet or svmlight file or directory"}};
 constexpr Shorthand kNodeShorthands[] = {{"train", "training data; a node that joins needs none"}};
-constexpr Shorthand kLocalShorthands[] = {{"train", "a CSV or svmlight file [generated data]"}};
+constexpr Shorthand kLocalShorthands[] = {
+    {"train", "a CSV, Parquet or svmlight file [generated data]"}};
 constexpr Shorthand kPredictShorthands[] = {{"model", "the model file"},
                                             {"data", "the rows to predict: a file, or -"}};
 

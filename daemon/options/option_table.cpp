@@ -35,7 +35,8 @@ constexpr ValueSpec kIntervalValue{"INTERVAL", ValueKind::kDuration};
 constexpr OptionSpec kOptions[] = {
     // Data.
     {"train", kDataValue, kLearning, {}, "none",
-     "Training data: a file (CSV with --label, svmlight or .hwd; may be compressed), several "
+     "Training data: a file (CSV or Parquet with --label, svmlight or .hwd; may be compressed), "
+     "Parquet at s3://BUCKET/PATH, several "
      "files ('part-*.gz' or a directory), - for standard input, NumPy arrays (X.npy,y.npy or "
      "X.npy,y.npy,weights.npy), synth:rcv1[?n=ROWS&seed=S&part=P] "
      "or lyrl2004:DIR[?topic=T&part=P] (RCV1-v2).",

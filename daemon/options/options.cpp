@@ -55,39 +55,38 @@ std::string describe_unknown_command(std::string_view word) {
                      distance(nearest) < 3 ? fmt::format(", did you mean {}?", nearest.name) : "");
 }
 
-/// Returns true if `data` is the URL of a web server or an object store.
-bool is_remote(std::string_view data) {
+/// Returns true if `data` is the URL of a web server, or that of a bucket with credentials, which
+/// would end up in logs and reports.
+bool is_refused_url(std::string_view data) {
   const http::UrlParts url(data);
-  const std::string scheme = sgd::to_lower(url.scheme);
-  return url.is_http() || scheme == "s3" || scheme == "gs";
+  return url.is_http() ||
+         (sgd::is_bucket_url(data) && url.authority.find_first_of(":@") != std::string_view::npos);
 }
 
-bool has_remote_data(const RawOption& given) {
+bool has_refused_url(const RawOption& given) {
   return given.option->value.kind == ValueKind::kData &&
-         std::ranges::any_of(given.values, is_remote);
+         std::ranges::any_of(given.values, is_refused_url);
 }
 
 /// Returns a message that shows how `command` can read the remote `data` of `option`. A URL that
 /// may hold credentials or a query, or that would need escaping, is replaced by a placeholder.
-std::string describe_remote_data(std::string_view data, const OptionSpec& option,
+std::string describe_refused_url(std::string_view data, const OptionSpec& option,
                                  const CommandSpec& command) {
-  const http::UrlParts url(data);
+  if (sgd::is_bucket_url(data)) {
+    return "expected only a bucket and a path in the URL; set AWS_ACCESS_KEY_ID, "
+           "AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL instead";
+  }
+  const std::string path(data.substr(0, data.find_first_of("?#")));
+  if (sgd::is_parquet(path)) return "cannot read from web servers; download the file first";
   const bool is_shown =
       data.find_first_of("@?#'") == std::string_view::npos && sanitize_for_message(data) == data;
-  const auto file = sgd::parse_data_source(data.substr(0, data.find_first_of("?#")));
+  const auto file = sgd::parse_data_source(path);
   const std::string reader =
       fmt::format("hogwild {} {}-{} ...", command.name,
                   option.name.empty() ? "" : fmt::format("--{} ", option.name),
                   file && file->format ? " --from csv" : "");
-  if (url.is_http()) {
-    return fmt::format("cannot read URLs; use a pipe: curl -fsSL '{}' | {}",
-                       is_shown ? data : "URL", reader);
-  }
-  return fmt::format(
-      "cannot read object stores; use a pipe: rclone cat ':{0},env_auth:{1}{2}' | {3}; or mount "
-      "the bucket: rclone mount ':{0},env_auth:{1}' DIR --read-only --daemon",
-      sgd::to_lower(url.scheme) == "s3" ? "s3" : "gcs", is_shown ? url.authority : "BUCKET",
-      is_shown ? url.rest : "/PATH", reader);
+  return fmt::format("cannot read URLs; use a pipe: curl -fsSL '{}' | {}", is_shown ? data : "URL",
+                     reader);
 }
 
 /// Formats a value for an error message. Redacts a URL's credentials and query.
@@ -422,8 +421,8 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
   }
   for (const auto& [option, source, values] : raw_options) {
     for (const std::string& text : values) {
-      if (option->value.kind == ValueKind::kData && is_remote(text)) {
-        errors.add("{}: {}", source, describe_remote_data(text, *option, command));
+      if (option->value.kind == ValueKind::kData && is_refused_url(text)) {
+        errors.add("{}: {}", source, describe_refused_url(text, *option, command));
         continue;
       }
       const NodeMode mode_before = options.mode;
@@ -446,7 +445,7 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
                   option.help.substr(0, option.help.find_first_of(":;.")));
   }
   // The checks below would mistake a URL for a missing file, or print it.
-  if (std::ranges::any_of(raw_options, has_remote_data)) return usage_error(errors, command.name);
+  if (std::ranges::any_of(raw_options, has_refused_url)) return usage_error(errors, command.name);
   validate_files(raw_options, options, errors);
   apply_dependent_defaults(options);
   validate_combinations(options, errors);

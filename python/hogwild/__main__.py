@@ -7,7 +7,8 @@ PROGRAM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "bin", "hogwi
 
 
 def main() -> None:
-    """Replace this process by the program."""
+    """Replace this process by the program, which then reads Parquet with the Python of this environment."""
+    os.environ["PATH"] = os.pathsep.join([os.path.dirname(sys.executable), *os.get_exec_path()])
     os.execv(PROGRAM, sys.argv)
 
 

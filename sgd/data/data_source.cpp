@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <filesystem>
 #include <iterator>
 #include <set>
 
@@ -16,7 +15,6 @@
 #include "sgd/data/formats/synthetic.hpp"
 #include "sgd/data/io/file_type.hpp"
 #include "sgd/data/io/input_file.hpp"
-#include "sgd/data/io/line_reader.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -81,7 +79,9 @@ DataSource file_source(const std::string& path, std::optional<InputFormat> forma
   if (auto arrays = parse_npy_paths(path)) {
     return {.kind = Kind::kNpy, .text = path, .path = arrays->values, .arrays = *arrays};
   }
-  const std::string lower = to_lower(list_files(path).front());
+  const std::string first = list_files(path).front();
+  if (is_parquet(first)) format = InputFormat::kCsv;
+  const std::string lower = to_lower(first);
   std::string_view name = lower;
   for (const std::string_view suffix : {".gz", ".bz2", ".xz", ".zst"}) {
     if (name.ends_with(suffix)) name.remove_suffix(suffix.size());
@@ -92,24 +92,6 @@ DataSource file_source(const std::string& path, std::optional<InputFormat> forma
       looks_like_row_file(prefix) || (!prefix.empty() && path.ends_with(".hwd"));
   const Kind kind = is_row_file ? Kind::kRowFile : format ? Kind::kCsvOrText : Kind::kSvmlight;
   return {.kind = kind, .text = path, .path = path, .format = format};
-}
-
-Result<std::unique_ptr<Source>> open_format(const DataSource& input, const SourceOptions& options) {
-  switch (input.kind) {
-    case Kind::kSvmlight:
-      return open_svmlight(list_files(input.path), options.is_divided);
-    case Kind::kCsvOrText:
-      return open_table(input.path, *input.format, options);
-    case Kind::kRowFile:
-      return open_row_file(input.path, options.is_divided);
-    case Kind::kNpy:
-      return open_npy_files(input.arrays, options.is_divided);
-    case Kind::kSynthetic:
-      return open_synthetic_rcv1(input.rows, input.seed, input.split);
-    case Kind::kLyrl2004:
-      return open_lyrl2004(input.path, input.split, input.topic);
-  }
-  std::unreachable();
 }
 
 }  // namespace
@@ -153,27 +135,24 @@ std::vector<std::string> list_source_files(const std::string& text) {
 }
 
 Result<std::unique_ptr<Source>> open_source(const DataSource& input, const SourceOptions& options) {
-  auto source = open_format(input, options);
-  std::error_code error;
-  for (const auto& entry : std::filesystem::directory_iterator(input.text, error)) {
-    if (!source || !entry.is_directory(error)) continue;
-    (*source)->findings().warnings.push_back(fmt::format(
-        "subdirectories such as {} are not read; use a glob pattern to include their files",
-        entry.path().string()));
-    break;
+  switch (input.kind) {
+    case Kind::kSvmlight:
+      return open_svmlight(list_files(input.path), options.is_divided);
+    case Kind::kCsvOrText:
+      return open_table(input.path, *input.format, options);
+    case Kind::kRowFile:
+      return open_row_file(input.path, options.is_divided);
+    case Kind::kNpy:
+      return open_npy_files(input.arrays, options.is_divided);
+    case Kind::kSynthetic:
+      return open_synthetic_rcv1(input.rows, input.seed, input.split);
+    case Kind::kLyrl2004:
+      return open_lyrl2004(input.path, input.split, input.topic);
   }
-  return source;
+  std::unreachable();
 }
 
 std::string explain_error(const DataError& error, const DataSource& source) {
-  if (looks_like_parquet(read_file_prefix(error.file, 5))) {
-    // The reader knows only one file, but the pipe must carry all of them.
-    std::filesystem::path pattern = source.path;
-    if (std::error_code ignored; is_directory(pattern, ignored)) {
-      pattern /= "*" + std::filesystem::path(error.file).extension().string();
-    }
-    return error.file + ": " + describe_parquet_pipe(pattern.string());
-  }
   if (source.kind == Kind::kNpy && source.arrays.labels.empty() &&
       error.cause == DataError::Cause::kMissingLabel) {
     return fmt::format("{0}: no labels; name their file after a comma: {0},y.npy", source.path);

@@ -5,7 +5,7 @@
 //   DATA argument
 //     | parse_data_source(), open_source()
 //     v
-//   Source        one for each format: formats/ has the numeric ones, features/ CSV and text
+//   Source        one for each format: formats/ has the numeric ones, open_table() the others
 //     | read_segments()
 //     v
 //   batches       in a RowStore, with the ids, values and labels of the input (dataset/)
@@ -26,8 +26,8 @@
 #include "sgd/base/error.hpp"
 #include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/data/features/table_source.hpp"
 #include "sgd/data/formats/npy_file.hpp"
+#include "sgd/data/table_source.hpp"
 
 namespace hogwild::sgd {
 
@@ -36,7 +36,7 @@ struct DataSource {
   /// The kinds of input, each of which has its own reader.
   enum class Kind : std::uint8_t {
     kSvmlight,   ///< svmlight text files, possibly compressed; `PATH.weight` has row weights
-    kCsvOrText,  ///< CSV or plain-text files, which need a Recipe
+    kCsvOrText,  ///< CSV, Parquet or plain-text files, which need a Recipe
     kRowFile,    ///< a row file (`.hwd`)
     kNpy,        ///< NumPy arrays: `X.npy[,y.npy[,weights.npy]]`
     kSynthetic,  ///< `synth:rcv1`, which is generated
@@ -45,7 +45,7 @@ struct DataSource {
 
   Kind kind = Kind::kSvmlight;
   std::string text{};  ///< the argument as the user gave it
-  std::string path{};  ///< a file, directory or glob; "-" is standard input
+  std::string path{};  ///< a file, directory, glob or bucket; "-" is standard input
   /// The format that --from or the file extension indicates, if any. It may be set for a row
   /// file, too.
   std::optional<InputFormat> format{};
@@ -67,7 +67,8 @@ struct DataSource {
 /// Files are read as `format` if it is given. Otherwise, names that end in `.csv` or `.tsv`
 /// (optionally followed by `.gz`, `.bz2`, `.xz` or `.zst`) are CSV; the first of several files
 /// decides. Row files are recognized by their magic number or by `.hwd`. All
-/// other files are svmlight text. `default_split` applies if the argument has no `part=`.
+/// other files are svmlight text. Parquet always counts as CSV, to which it is converted.
+/// `default_split` applies if the argument has no `part=`.
 [[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
     std::string_view text, std::optional<InputFormat> format = {},
     DataSplit default_split = DataSplit::kTrain);
@@ -81,7 +82,7 @@ struct DataSource {
 
 /// Returns the message of an `error` from reading `source`, with a hint where one helps. If
 /// svmlight input is invalid from its first byte, the hint suggests --from. If a row lacks a label,
-/// it explains where row weights belong. For Parquet, it shows a pipe that reads all files.
+/// it explains where row weights belong.
 [[nodiscard]] std::string explain_error(const DataError& error, const DataSource& source);
 
 }  // namespace hogwild::sgd

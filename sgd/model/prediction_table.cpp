@@ -34,7 +34,8 @@ class TableJoiner {
   /// Returns the header line, or nothing if the input has none.
   [[nodiscard]] std::string format_header() const {
     if (!first_->has_header) return {};
-    std::vector<std::string> names = first_->header;
+    std::vector<std::string> names = first_->names;
+    std::ranges::copy(first_->header, names.begin());  // Repeated names stay as they were.
     const auto add = [&names](std::string name) {
       while (std::ranges::count(names, name) > 0) name += '_';  // avoids duplicate names
       names.push_back(std::move(name));

@@ -83,7 +83,8 @@ create_venv() {
 # pip_install REQUIREMENTS_FILE
 pip_install() {
   say "Installing the missing packages of $1 into $venv"
-  "$venv/bin/python" -m pip install --quiet --disable-pip-version-check --no-compile --retries 1 --requirement "$1"
+  "$venv/bin/python" -m pip install --quiet --disable-pip-version-check --no-compile --use-pep517 --retries 1 \
+    --requirement "$1"
 }
 
 # try_pip_install REQUIREMENTS_FILE: tests whose packages are still missing are skipped.

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -21,6 +22,12 @@ struct HashedNames {
   std::string joined{};  ///< The name of each of `features`, terminated by a zero byte.
 };
 
+/// Identifies the state of the files of an input.
+struct InputVersion {
+  std::uint64_t hash = 0;  ///< Equal for copies of the files.
+  std::uint64_t changed_unix_ms = 0;
+};
+
 /// Holds the facts that a Source has found in its input, apart from the rows.
 struct SourceFindings {
   std::shared_ptr<const Recipe> recipe{};  ///< Null unless it converts a table or text.
@@ -28,6 +35,7 @@ struct SourceFindings {
   std::vector<std::string> summary{};          ///< Lines for the user that list the columns.
   std::vector<std::string> warnings{};         ///< Lines for the user about possible mistakes.
   std::vector<std::string> unknown_classes{};  ///< Sorted labels to predict that `recipe` lacks.
+  std::optional<InputVersion> version{};       ///< Set for Parquet, whose files may be in a bucket.
 };
 
 /// The resources for reading rows.

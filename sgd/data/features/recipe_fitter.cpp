@@ -162,7 +162,7 @@ class RecipeFitter::SampledColumns {
                                     std::span<const InferredColumn> kinds) const {
     std::vector<double> numbers;
     std::size_t fitting = 0;
-    for (std::size_t i = 0; i < columns_.size(); ++i) {
+    for (std::size_t i = 0; i < file.header.size(); ++i) {
       const std::string& name = file.header[i];
       const RecipeColumn& column = kinds[i].column;
       if (is_missing(name)) continue;
@@ -265,7 +265,8 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
 Result<void> RecipeFitter::find_label(const TableFile& file) {
   const std::string& given = options_.label_column;
   std::string wanted = given.empty() ? "label" : given;
-  if (wanted == "last" && file.find_field(wanted) == kNoField) wanted = file.names.back();
+  if (wanted == "last" && file.find_field(wanted) == kNoField)
+    wanted = file.names[file.width() - 1];
   if (file.find_field(wanted) != kNoField) {
     recipe_.label_column = wanted;
     return {};
@@ -275,7 +276,7 @@ Result<void> RecipeFitter::find_label(const TableFile& file) {
     return error_at(file.name, {},
                     fmt::format("the table has no header; expected --label last, or --label with a "
                                 "column number from 1 to {}",
-                                file.names.size()));
+                                file.width()));
   }
   return error_at(file.name, {},
                   given.empty() ? R"(no column is called "label"; expected --label with one of )" +

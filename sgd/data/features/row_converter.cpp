@@ -330,7 +330,7 @@ class RowConverter::ChunkConversion {
     // Spreadsheets and editors leave empty records, which say nothing about any label.
     const bool has_labels =
         file_.format == InputFormat::kCsv ? label_field_ != kNoField : file_.has_labeled_lines;
-    if (options_.use != TableUse::kPredict && has_labels &&
+    if (options_.use != TableUse::kPredict && has_labels && chunk_.numbers.empty() &&
         std::ranges::all_of(records_.fields(), &std::string_view::empty)) {
       return false;
     }
@@ -532,7 +532,7 @@ class RowConverter::ChunkConversion {
   void add_number(const BoundColumn& bound, std::string_view value) {
     const RecipeColumn& column = *bound.column;
     const FeatureLayout::ColumnFeatures features = layout_.columns[bound.index];
-    auto number = value.empty()      ? std::nullopt
+    auto number = value.empty()      ? records_.number(bound.field)
                   : column.type.zone ? parse_instant(bound, value)
                                      : column.parse_value(value, file_.decimal_separator);
     factors_[bound.index].number = 0.0F;
@@ -556,7 +556,8 @@ class RowConverter::ChunkConversion {
     if (column.deviation == 0.0) return;
     const double standardized = (*number - column.mean) / column.deviation;
     if (!(std::abs(standardized) <= kMaxStandardized)) {
-      if (!is_fitting()) fail(bound.field, format_invalid_value(value, column));
+      if (!is_fitting())
+        fail(bound.field, format_invalid_value(records_.format_field(bound.field), column));
       return;  // Fitting corrects the deviation, and converts the table again.
     }
     append(features.value, factors_[bound.index].number = static_cast<float>(standardized));

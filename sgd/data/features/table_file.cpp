@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <charconv>
 #include <cmath>
 #include <set>
 #include <utility>
@@ -57,6 +58,19 @@ bool shares_column_names(std::span<const std::string_view> record, const TableFi
   return shared >= 2 || std::ranges::equal(record, first.header);
 }
 
+/// Decodes the escapes such as %2F in the name or the value of a partition.
+std::string unescape_partition(std::string_view text) {
+  std::string plain;
+  for (const char *at = text.data(), *end = at + text.size(); at < end;) {
+    unsigned char byte = 0;
+    const bool is_escape =
+        *at == '%' && end - at > 2 && std::from_chars(at + 1, at + 3, byte, 16).ptr == at + 3;
+    plain += is_escape ? static_cast<char>(byte) : *at;
+    at += is_escape ? 3 : 1;
+  }
+  return plain == "__HIVE_DEFAULT_PARTITION__" ? "" : std::string(trim(plain));
+}
+
 /// Returns the names of the `width` columns of a file without a header: those of the recipe, with
 /// or without the label, or else 1, 2, ….
 Result<std::vector<std::string>> name_by_position(std::size_t width, const Recipe* recipe,
@@ -66,9 +80,13 @@ Result<std::vector<std::string>> name_by_position(std::size_t width, const Recip
     while (names.size() < width) names.push_back(std::to_string(names.size() + 1));
     return names;
   }
-  for (const RecipeColumn& column : recipe->columns) names.push_back(column.name);
+  TableFile partitions{.name = file};
+  add_partition_columns(partitions);
+  for (const RecipeColumn& column : recipe->columns) {
+    if (partitions.find_field(column.name) == kNoField) names.push_back(column.name);
+  }
   if (width == names.size()) return names;
-  if (width != names.size() + 1) {
+  if (width != names.size() + 1 || recipe->label_position >= width) {
     return error_at(file, {},
                     fmt::format("{} fields; without a header, expected the {} columns of the "
                                 "training data in the same order, with or without the label",
@@ -185,6 +203,17 @@ std::vector<SeparatorEvidence> collect_separator_evidence(std::span<const TableC
 
 }  // namespace
 
+void add_partition_columns(TableFile& file) {
+  for (std::string_view path = file.name; path.contains('/');) {
+    std::string_view directory = take_until(path, '/');
+    if (!directory.contains('=')) continue;
+    const std::string name = unescape_partition(take_until(directory, '='));
+    if (name.empty() || !file.fields.emplace(name, file.names.size()).second) continue;
+    file.names.push_back(name);
+    file.partition_values.push_back(unescape_partition(directory));
+  }
+}
+
 void settle_quoting(std::string_view text, bool is_whole, TableFile& file) {
   file.dialect = detect_quoting(text, file.dialect.delimiter, is_whole);
   file.is_quoting_pending = false;
@@ -240,10 +269,11 @@ Result<TableFile> inspect_table(std::string name, std::string_view head, bool is
     auto names = name_by_position(record.size(), recipe, file.name);
     if (!names) return std::unexpected(names.error());
     file.names = std::move(*names);
-  } else if (first != nullptr && record.size() == first->names.size() &&
+  } else if (first != nullptr && record.size() == first->width() &&
              !shares_column_names(record, *first)) {
     file.header = first->header;  // `split` leaves the header in the first file only.
     file.names = first->names;
+    file.names.resize(first->width());
     file.notes.push_back(fmt::format(
         "the first line has none of the column names of {}, so it is read as a row", first->name));
   } else {
@@ -252,6 +282,7 @@ Result<TableFile> inspect_table(std::string name, std::string_view head, bool is
     file.names = file.header = {record.begin(), record.end()};
   }
   index_names(file);
+  add_partition_columns(file);
   if (table.contains('"')) {
     while (!file.has_bare_quotes && reader.next()) file.has_bare_quotes = reader.has_bare_quote();
   }
@@ -310,11 +341,13 @@ void detect_decimal_separator(std::span<const TableChunk* const> chunks, const T
 
 RecordCursor::RecordCursor(const TableChunk& chunk)
     : file_(*chunk.file),
+      numbers_(chunk.numbers),
       rest_(chunk.text.view().substr(chunk.header_bytes)),
       line_(chunk.first_line + count_newlines(chunk.text.view().substr(0, chunk.header_bytes)) - 1),
       reader_(rest_, file_.dialect, line_ + 1) {}
 
 bool RecordCursor::next() {
+  ++record_count_;
   return status_ && (file_.format == InputFormat::kCsv ? next_csv_record() : next_line());
 }
 
@@ -330,7 +363,7 @@ bool RecordCursor::next_line() {
 
 bool RecordCursor::next_csv_record() {
   while (reader_.next()) {
-    if ((reader_.record().empty() && file_.names.size() != 1) || is_repeated_header()) continue;
+    if ((reader_.record().empty() && file_.width() != 1) || is_repeated_header()) continue;
     line_ = reader_.line();
     if (file_.dialect.may_be_unquoted && reader_.has_quoted_field() &&
         encloses_rows(reader_.record(), reader_.fields(), file_.dialect.delimiter)) {
@@ -340,10 +373,10 @@ bool RecordCursor::next_csv_record() {
                                      count_newlines(reader_.record()) + 1));
       return false;
     }
-    may_join_rows_ =
-        file_.dialect.is_quoting_uncertain && reader_.has_quoted_field() &&
-        has_lines_like_rows(reader_.record(), file_.dialect.delimiter, file_.names.size());
-    if (reader_.fields().size() != file_.names.size() && !fit_to_header()) return false;
+    may_join_rows_ = file_.dialect.is_quoting_uncertain && reader_.has_quoted_field() &&
+                     has_lines_like_rows(reader_.record(), file_.dialect.delimiter, file_.width());
+    if (reader_.fields().size() != file_.width() && !fit_to_header()) return false;
+    for (const std::string& value : file_.partition_values) reader_.fields().emplace_back(value);
     fields_ = reader_.fields();
     return true;
   }
@@ -368,12 +401,11 @@ bool RecordCursor::is_repeated_header() {
 
 // Spreadsheets omit or add empty trailing fields. Any other difference is an error.
 bool RecordCursor::fit_to_header() {
-  const std::vector<std::string>& names = file_.names;
+  const std::span names(file_.names.data(), file_.width());
   std::vector<std::string_view>& fields = reader_.fields();
   while (fields.size() > names.size() && fields.back().empty()) fields.pop_back();
   const std::size_t count = fields.size();
-  if (count <= names.size() &&
-      std::ranges::all_of(std::span(names).subspan(count), &std::string::empty)) {
+  if (count <= names.size() && std::ranges::all_of(names.subspan(count), &std::string::empty)) {
     fields.resize(names.size());
     return true;
   }
@@ -384,6 +416,11 @@ bool RecordCursor::fit_to_header() {
                                  file_.header.empty() ? "first row" : "header",
                                  may_be_quoted ? ", or --quoting standard" : ""));
   return false;
+}
+
+std::string RecordCursor::format_field(std::size_t index) const {
+  const auto value = number(index);
+  return value ? fmt::format("{}", *value) : std::string(fields_[index]);
 }
 
 TextPosition RecordCursor::position(std::size_t index) const {

@@ -1,8 +1,10 @@
 #pragma once
 
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -36,7 +38,11 @@ struct TableFile {
   bool has_bare_quotes = false;      ///< True if unquoted fields contain quotes, as in `5" pipe`.
   bool has_labeled_lines = false;    ///< Text only: true if the first lines have a label.
   std::vector<std::string> notes{};  ///< The guesses that the user should know about.
+  /// The values of the last columns of `names`, which come from the path and not from the records.
+  std::vector<std::string> partition_values{};
 
+  /// Returns the number of fields in the text of a record.
+  [[nodiscard]] std::size_t width() const { return names.size() - partition_values.size(); }
   /// Returns the index of the field that holds the column `column_name`, or kNoField.
   [[nodiscard]] std::size_t find_field(const std::string& column_name) const {
     const auto found = fields.find(column_name);
@@ -60,6 +66,10 @@ struct TableHints {
                                               bool is_whole, const TableHints& hints,
                                               const TableFile* first = nullptr);
 
+/// Adds a column for each directory `NAME=VALUE` in the name of `file`, as Hive and Spark write
+/// them, unless the file has a column of that name.
+void add_partition_columns(TableFile& file);
+
 /// Detects the quoting of `file` from `text`, the first of its records that contain a quote.
 /// `is_whole` says that the file ends with `text`.
 void settle_quoting(std::string_view text, bool is_whole, TableFile& file);
@@ -72,6 +82,9 @@ struct TableChunk {
   std::uint64_t first_line = 1;  ///< The line on which `text` starts.
   std::uint64_t line_count = 0;
   bool has_true_lines = true;  ///< False if first_line counts from the middle of the file.
+  /// For each field, either nothing or one value per record, where NaN is missing. Such a field is
+  /// empty in `text`, because formatting its numbers would take longer than training on them.
+  std::vector<std::vector<double>> numbers{};
 };
 
 /// Returns all of `text` as one chunk, as if it were the file `name`. Fails like inspect_table().
@@ -103,6 +116,14 @@ class RecordCursor {
 
   /// Returns the fields of the current record. They are valid until the next call of next().
   [[nodiscard]] std::span<const std::string_view> fields() const { return fields_; }
+  /// Returns the value of field `index` in TableChunk::numbers, if it has one there.
+  [[nodiscard]] std::optional<double> number(std::size_t index) const {
+    if (index >= numbers_.size() || record_count_ > numbers_[index].size()) return std::nullopt;
+    const double value = numbers_[index][record_count_ - 1];
+    return std::isnan(value) ? std::nullopt : std::optional(value);
+  }
+  /// Returns field `index` of the current record, or its number(), for a message.
+  [[nodiscard]] std::string format_field(std::size_t index) const;
   /// Returns the line on which the current record starts.
   [[nodiscard]] std::uint64_t line() const { return line_; }
   /// Returns true if the current record may be several rows that two stray quotes have joined.
@@ -117,6 +138,8 @@ class RecordCursor {
   [[nodiscard]] bool fit_to_header();
 
   const TableFile& file_;
+  std::span<const std::vector<double>> numbers_;
+  std::size_t record_count_ = 0;
   std::string_view rest_;  ///< Text only: the unread lines.
   std::uint64_t line_;
   CsvReader reader_;

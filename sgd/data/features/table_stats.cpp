@@ -28,7 +28,7 @@ std::string describe_type(ColumnKind kind, const ValueType& type) {
 
 void Occurrences::add(const TableChunk& chunk, const RecordCursor& records, std::size_t field) {
   if (count++ > 0) return;
-  value = records.fields()[field];
+  value = records.format_field(field);
   file = chunk.file->name;
   position = chunk.has_true_lines ? records.position(field) : TextPosition{0, 0};
   is_file_named = chunk.file->is_one_of_several;

@@ -53,7 +53,7 @@ std::optional<bool> starts_records(std::string_view text, bool is_last, const Ta
     }
     if (reader.record().empty()) continue;
     // The last line of a quoted field can have the right width, but then it has a bare quote.
-    if (reader.fields().size() != file.names.size()) return false;
+    if (reader.fields().size() != file.width()) return false;
     if (!file.has_bare_quotes && reader.has_bare_quote()) return false;
   }
   return true;

@@ -15,6 +15,8 @@
 #include <system_error>
 #include <utility>
 
+#include "sgd/data/io/file_type.hpp"
+
 namespace hogwild::sgd {
 
 namespace {
@@ -25,28 +27,52 @@ std::string describe_read_error() {
   return "cannot be read: " + std::generic_category().message(errno);
 }
 
+bool is_hidden_name(const std::filesystem::path& name) {
+  return name.native().starts_with('.') || name.native().starts_with('_');
+}
+
+/// Appends `path` to `files`, or the files below it if it is a directory. Broken links and
+/// unreadable directories count as files, so that reading them reports the error.
+void append_files(const std::filesystem::path& path, std::vector<std::string>& files) {
+  std::error_code error;
+  const std::filesystem::directory_iterator entries(path, error);
+  if (error) files.push_back(path);
+  for (const auto& entry : entries) {
+    if (!is_hidden_name(entry.path().filename()) && !entry.is_other(error))
+      append_files(entry.path(), files);
+  }
+}
+
 }  // namespace
+
+bool is_bucket_url(std::string_view path) {
+  return path.starts_with("s3://") || path.starts_with("gs://");
+}
+
+bool is_parquet(const std::string& file) {
+  return is_bucket_url(file) || file.ends_with(".parquet") ||
+         looks_like_parquet(read_file_prefix(file, 5));
+}
 
 std::vector<std::string> list_files(const std::string& path) {
   namespace fs = std::filesystem;
   std::vector<std::string> files;
   std::error_code error;
   if (fs::is_directory(path, error)) {
-    for (const auto& entry : fs::directory_iterator(path, error)) {
-      const std::string name = entry.path().filename();
-      const bool is_hidden = name.starts_with('.') || name.starts_with('_');
-      const bool is_broken_link = !entry.exists(error);  // reading it reports the error
-      if (!is_hidden && (entry.is_regular_file(error) || is_broken_link))
-        files.push_back(entry.path());
-    }
-    std::ranges::sort(files);
+    append_files(path, files);
   } else if (path != "-" && !fs::exists(path, error)) {
     glob_t found{};
     if (glob(path.c_str(), 0, nullptr, &found) == 0) {
-      files.assign(found.gl_pathv, found.gl_pathv + found.gl_pathc);
+      const auto count_hidden = [](const fs::path& names) {
+        return std::ranges::count_if(names, is_hidden_name);
+      };
+      for (const char* match : std::span(found.gl_pathv, found.gl_pathc)) {
+        if (count_hidden(match) == count_hidden(path)) append_files(match, files);
+      }
     }
     globfree(&found);
   }
+  std::ranges::sort(files);
   std::erase_if(files, [&](const std::string& file) {
     return file.ends_with(kWeightSuffix) &&
            fs::exists(file.substr(0, file.size() - kWeightSuffix.size()), error);

@@ -37,9 +37,16 @@ inline constexpr std::string_view kWeightSuffix = ".weight";
 
 /// Expands `path` (a file, a directory or a glob pattern) into a sorted list of files.
 ///
-/// Skips row-weight files and, in a directory, names that start with '.' or '_'. Never returns an
-/// empty list: if nothing matches, it returns `path` itself, so that opening it reports the error.
+/// Includes subdirectories. Skips row-weight files, and names that start with '.' or '_' unless
+/// `path` spells that character out. Never returns an empty list: if nothing matches, it returns
+/// `path` itself, so that opening it reports the error.
 [[nodiscard]] std::vector<std::string> list_files(const std::string& path);
+
+/// Returns true if `path` is in an object store.
+[[nodiscard]] bool is_bucket_url(std::string_view path);
+/// Returns true if `file` is to be read as Parquet: by its name, its first bytes, or because it is
+/// in a bucket.
+[[nodiscard]] bool is_parquet(const std::string& file);
 
 /// Returns when any of `files` last changed, as Unix time in milliseconds. Ignores
 /// missing files.

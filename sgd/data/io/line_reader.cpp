@@ -144,15 +144,6 @@ const LineReader::Compression* detect_compression(std::string_view bytes) {
 
 bool looks_compressed(std::string_view bytes) { return detect_compression(bytes) != nullptr; }
 
-std::string describe_parquet_pipe(std::string_view pattern) {
-  const bool is_quotable =
-      !pattern.empty() && pattern.find_first_of("'\"$`\\!\n") == std::string_view::npos;
-  return fmt::format(
-      "the file is Parquet; pipe it in as CSV: duckdb -c \"copy (from read_parquet('{}')) to "
-      "'/dev/stdout' (format csv)\" | hogwild train --train - --from csv --label COLUMN",
-      is_quotable ? pattern : "FILE");
-}
-
 bool is_compressed_file(const std::string& path) {
   return looks_compressed(read_file_prefix(path, 4));
 }
@@ -177,7 +168,9 @@ std::string describe_unsupported_format(std::string_view prefix) {
     return "the file is a workbook or a zip archive; save the sheet as \"CSV UTF-8\", or unzip it";
   }
   if (has("\x04\x22\x4d\x18")) return "the file is compressed with lz4; decompress it: lz4 -d FILE";
-  if (looks_like_parquet(prefix)) return describe_parquet_pipe();
+  if (looks_like_parquet(prefix))
+    return "the file is Parquet, which cannot be piped, compressed again, or mixed with other "
+           "formats";
   if (has("ustar\0"sv, 257) || has("ustar  \0"sv, 257)) {
     return "the file is a tar archive; extract it: tar -xf FILE";
   }

@@ -36,12 +36,9 @@ struct TextSegment {
 /// Returns true if `path` is a regular file that starts with such a magic number.
 [[nodiscard]] bool is_compressed_file(const std::string& path);
 
-/// Recognizes unsupported file formats (such as zip, lz4, Parquet or UTF-16) from a file's first
+/// Recognizes unsupported file formats (such as zip, lz4 or UTF-16) from a file's first
 /// 512 bytes. Returns a message that says how to convert the file, or "" if none is recognized.
 [[nodiscard]] std::string describe_unsupported_format(std::string_view prefix);
-/// Returns a message that shows how to pipe the Parquet files that match `pattern` into the
-/// program. The message has a placeholder if `pattern` is empty or would need escaping.
-[[nodiscard]] std::string describe_parquet_pipe(std::string_view pattern = {});
 /// Checks that a file that starts with `prefix` may be plain text. Returns an error message if it
 /// is compressed, a row file, or in a recognized unsupported format.
 [[nodiscard]] std::expected<void, std::string> validate_text_prefix(std::string_view prefix);

@@ -48,10 +48,10 @@ $ data info https://user:secret@host/a.svm
 DATA: cannot read URLs; use a pipe: curl -fsSL 'URL' | hogwild data info - ...
 $ node --train a --test http://host/a.csv?token=secret
 --test: cannot read URLs; use a pipe: curl -fsSL 'URL' | hogwild node --test - --from csv ...
-$ train s3://logs/days
---train: cannot read object stores; use a pipe: rclone cat ':s3,env_auth:logs/days' | hogwild train --train - ...; or mount the bucket: rclone mount ':s3,env_auth:logs' DIR
-$ train gs://key:se/cret@logs/days
---train: cannot read object stores; use a pipe: rclone cat ':gcs,env_auth:BUCKET/PATH' |
+$ train https://host/a.parquet --label y
+--train: cannot read from web servers; download the file first
+$ train s3://key:se/cret@logs/days
+--train: expected only a bucket and a path in the URL; set AWS_ACCESS_KEY_ID
 $ train a https://user:secret@host/a.svm
 'URL': unexpected argument
 $ train --train a hard link

@@ -18,7 +18,7 @@ TOOLS = pathlib.Path(os.environ.get("E2E_CLUSTER_TOOLS", REPOSITORY / "build" / 
 ROW_COUNT = 10000
 # Three nodes need about 13 seconds for this.
 SLOW_RUN = "--train train.svm --test test.svm --epochs 5 --rate 1000"
-SECTION_ON_STORES = "Parquet, web servers and object stores"
+SECTION_ON_STORES = "Web servers and object stores"
 
 pytestmark = [
     pytest.mark.long,
@@ -189,13 +189,6 @@ def count_trained_rows(lab, command):
     return json.loads((lab.directory / "report.json").read_text())["run"]["rows"]
 
 
-def test_parquet_files_pass_through_duckdb(lab):
-    for day in [1, 2]:
-        table = "select 'site-' || i % 7 as site, (i % 7 < 2)::int as clicked from range(500) as numbers(i)"
-        lab.shell(f"duckdb -c \"copy ({table}) to 'days/day-{day}.parquet'\"")
-    assert count_trained_rows(lab, find_command(SECTION_ON_STORES, "duckdb")) == 1000
-
-
 def test_a_download_passes_through_curl(swarm, lab):
     swarm.write("days/day-1.csv.gz", gzip.compress(b"site,clicked\n" + b"news,0\nshop,1\n" * 250))
     lab.shell("python -u -m http.server 8000 --directory days >web.log 2>&1 &")
@@ -204,7 +197,7 @@ def test_a_download_passes_through_curl(swarm, lab):
     assert count_trained_rows(lab, command) == 500
 
 
-def test_a_bucket_is_read_through_a_pipe_and_through_a_mount(swarm, lab):
+def test_a_bucket_is_read_through_a_mount(swarm, lab):
     for day in range(4):
         swarm.write(f"days/day-{day}.svm.gz", gzip.compress("".join(lab.rows[day::4]).encode()))
     lab.environment.update(
@@ -213,7 +206,6 @@ def test_a_bucket_is_read_through_a_pipe_and_through_a_mount(swarm, lab):
     lab.shell("moto_server --port 5000 >s3.log 2>&1 &")
     wait_until(lambda: "Running on" in lab.shell("cat s3.log || true"), "the S3 server listens")
     lab.shell("rclone copy days :s3,env_auth:BUCKET/days && mkdir bucket")
-    assert count_trained_rows(lab, find_command(SECTION_ON_STORES, "rclone cat")) == ROW_COUNT
 
     lab.shell(find_command(SECTION_ON_STORES, "rclone mount"))
     node = "hogwild node --split --train bucket/days/ --expect 2 --epochs 2"

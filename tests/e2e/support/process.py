@@ -8,6 +8,7 @@ import pathlib
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 
@@ -25,7 +26,8 @@ os.environ["XDG_RUNTIME_DIR"] = RUNTIME.name
 # Shell commands find the program under test as `hogwild`. Some tools are in directories that only root has on the PATH.
 pathlib.Path(RUNTIME.name, "bin").mkdir()
 pathlib.Path(RUNTIME.name, "bin", "hogwild").symlink_to(HOGWILD.resolve())
-os.environ["PATH"] = f"{RUNTIME.name}/bin:{os.environ['PATH']}:/usr/sbin:/sbin"
+# The program reads Parquet with the Python of the tests.
+os.environ["PATH"] = f"{RUNTIME.name}/bin:{pathlib.Path(sys.executable).parent}:{os.environ['PATH']}:/usr/sbin:/sbin"
 # Generated data. The workers of pytest-xdist inherit this directory from their parent, so they share the files.
 GENERATED = pathlib.Path(os.environ.setdefault("E2E_GENERATED", RUNTIME.name))
 

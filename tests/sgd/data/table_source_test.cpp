@@ -1,4 +1,4 @@
-#include "sgd/data/features/table_source.hpp"
+#include "sgd/data/table_source.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>

@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "sgd/data/features/row_converter.hpp"
-#include "sgd/data/features/table_source.hpp"
 #include "sgd/data/features/table_stream.hpp"
 #include "sgd/data/features/tokenizer.hpp"
+#include "sgd/data/table_source.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
 

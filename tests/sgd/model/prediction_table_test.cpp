@@ -14,9 +14,10 @@ struct TableModel : Tables {
   std::string predict_csv(std::string_view text, const PredictionOptions& options = {},
                           PredictionFormat format = PredictionFormat::kLabels) {
     const std::string path = write_file("g", text);
-    const auto source =
-        valid(open_table(path, InputFormat::kCsv,
-                         {.recipe = std::make_shared<Recipe>(recipe), .use = TableUse::kPredict}));
+    const auto source = valid(open_table(path, InputFormat::kCsv,
+                                         {.recipe = std::make_shared<Recipe>(recipe),
+                                          .use = TableUse::kPredict,
+                                          .keeps_records = true}));
     const Predictor predictor(model, format, recipe.classes, options.table ? kUnitSeparator : '\0');
     std::string out;
     const auto result = predict_source(*source, path, predictor, options, make_string_sink(out));

@@ -1,4 +1,4 @@
-#include "sgd/data/features/table_source.hpp"
+#include "sgd/data/table_source.hpp"
 
 #include <fmt/core.h>
 
@@ -13,6 +13,7 @@
 #include "sgd/data/features/input_schema.hpp"
 #include "sgd/data/features/recipe_fitter.hpp"
 #include "sgd/data/features/table_stream.hpp"
+#include "sgd/data/parquet/parquet_table.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -50,11 +51,15 @@ class TableSource final : public Source {
       : input_(path), options_(std::move(options)) {}
 
   Result<void> open() {
+    if (is_parquet(input_.files.front().path)) {
+      if (auto opened = open_parquet(); !opened) return opened;
+    }
     if (options_.recipe) {
       use_recipe(options_.recipe);
     } else if (const auto fitted = fit_recipe(); !fitted) {
       return fitted;
     }
+    if (parquet_) return {};
     std::vector<std::string> paths;
     for (const TableInput::File& file : input_.files) paths.push_back(file.path);
     for (std::size_t files = 0;
@@ -67,6 +72,7 @@ class TableSource final : public Source {
   }
 
   Result<void> read(std::size_t index, const ReadOptions& options, const BatchSink& sink) override {
+    if (parquet_) return read_parquet(index, options, sink);
     Segment& segment = segments_[index];
     const auto known =
         segment.text.is_whole ? find_first_header(segment.file) : inspect(segment.file);
@@ -79,25 +85,10 @@ class TableSource final : public Source {
                        : TableFileReader(*known, *text, LineReader::kChunkBytes, options.progress);
     if (!reader.status()) return reader.status();
 
-    TableStats stats;
-    const auto convert = [&](TableChunk chunk, OrderedTicket& ticket) -> Result<void> {
-      if (chunk.file->names.empty()) return {};  // The file has only blank lines.
-      auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr);
-      if (!converted) return std::unexpected(locate_error(*text, converted.error()));
-      converted->rows.first_byte = text->first;
-      if (options_.use == TableUse::kPredict)
-        converted->rows.records = std::make_shared<const TableChunk>(std::move(chunk));
-      const Result<void> taken = sink(std::move(converted->rows), ticket);
-      if (!taken || !ticket.wait()) return taken;
-      stats.merge(std::move(converted->stats));
-      const std::lock_guard lock(mutex_);
-      if (names_) names_->add(converted->names);
-      return {};
-    };
     const auto next = [&] { return reader.next(); };
-    const Result<void> done = reader.finish(parallel_for_ordered(options.threads, next, convert));
+    const Result<void> done =
+        reader.finish(convert_chunks(next, *text, segment, options.threads, sink));
     const std::lock_guard lock(mutex_);
-    segment.stats = std::move(stats);
     segment.syntax = reader.file();
     return done;
   }
@@ -143,14 +134,62 @@ class TableSource final : public Source {
     SharedFile syntax{};  ///< From the last read().
   };
 
+  /// Converts the chunks of `segment`, which `next` reads from `text`, and passes them to `sink`.
+  Result<void> convert_chunks(const std::function<std::optional<TableChunk>()>& next,
+                              const TextSegment& text, Segment& segment, unsigned threads,
+                              const BatchSink& sink) {
+    TableStats stats;
+    const auto convert = [&](TableChunk chunk, OrderedTicket& ticket) -> Result<void> {
+      if (chunk.file->names.empty()) return {};  // The file has only blank lines.
+      auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr);
+      if (!converted) return std::unexpected(locate_error(text, converted.error()));
+      converted->rows.first_byte = text.first;
+      if (options_.keeps_records)
+        converted->rows.records = std::make_shared<const TableChunk>(std::move(chunk));
+      const Result<void> taken = sink(std::move(converted->rows), ticket);
+      if (!taken || !ticket.wait()) return taken;
+      stats.merge(std::move(converted->stats));
+      const std::lock_guard lock(mutex_);
+      if (names_) names_->add(converted->names);
+      return {};
+    };
+    const Result<void> done = parallel_for_ordered(threads, next, convert);
+    const std::lock_guard lock(mutex_);
+    segment.stats = std::move(stats);
+    return done;
+  }
+
+  // ── Parquet ──
+
+  Result<void> open_parquet() {
+    const auto sizes = parquet_.emplace(input_).open(findings());
+    if (!sizes) return std::unexpected(sizes.error());
+    if (sizes->empty()) return std::unexpected(Source::no_rows_error(input_.name));
+    for (const std::uint64_t bytes : *sizes) add_segment(bytes);
+    segments_.resize(sizes->size());
+    options_.fitting.csv.has_header = true;
+    return {};
+  }
+
+  Result<void> read_parquet(std::size_t index, const ReadOptions& options, const BatchSink& sink) {
+    auto rows = parquet_->read(index, *recipe_, options_.keeps_records, options.threads);
+    const auto next = [&] { return parquet_->next_chunk(rows); };
+    const Result<void> done = convert_chunks(next, {}, segments_[index], options.threads, sink);
+    if (options.progress != nullptr) options.progress->bytes += segment_bytes()[index];
+    return done ? rows.status() : done;
+  }
+
   // ── The recipe ──
 
-  [[nodiscard]] Result<TableSample> read_sample() const {
+  [[nodiscard]] Result<TableSample> read_sample() {
+    if (parquet_) return parquet_->sample(options_.fitting.columns);
     return sample_table(input_, {options_.fitting.format, options_.fitting.csv});
   }
 
   Result<void> fit_recipe() {
-    if (auto copied = input_.make_seekable(options_.create_file); !copied) return copied;
+    if (!parquet_) {
+      if (auto copied = input_.make_seekable(options_.create_file); !copied) return copied;
+    }
     const auto sample = read_sample();
     if (!sample) return std::unexpected(sample.error());
     fitter_.emplace(options_.fitting, input_.name);
@@ -284,6 +323,7 @@ class TableSource final : public Source {
 
   TableInput input_;
   SourceOptions options_;
+  std::optional<ParquetTable> parquet_;
   std::optional<RecipeFitter> fitter_;  ///< Set while the rows may still correct the recipe.
   int passes_ = 0;
   SharedRecipe recipe_;  ///< The recipe of `converter_`.

@@ -16,14 +16,15 @@ struct SourceOptions {
   SharedRecipe recipe{};            ///< If null, a recipe is fitted on a sample of the input.
   RecipeOptions fitting{};          ///< With a given recipe, only `csv` and `needs_labels` apply.
   TableUse use = TableUse::kTrain;  ///< The purpose of the rows. Never kFit.
+  bool keeps_records = false;       ///< If true, Dataset::records is set, and has all columns.
   bool finds_names = false;         ///< If true, SourceFindings::names is filled in.
   unsigned threads = 1;             ///< For fitting.
   TempFileFactory create_file{};  ///< Stores a large pipe, which fitting must read more than once.
   std::optional<std::span<const std::uint32_t>> model_features{};  ///< See ConversionOptions.
 };
 
-/// Returns the source of the CSV or text files that `path` expands to. Its findings have the recipe
-/// at once, and Source::confirm() widens the ranges in it by those of the training rows.
+/// Returns the source of the CSV, Parquet or text files that `path` expands to. Its findings have
+/// the recipe at once, and Source::confirm() widens the ranges in it by those of the training rows.
 /// Errors: unreadable or malformed input; a recipe for another format; those of RecipeFitter.
 [[nodiscard]] Result<std::unique_ptr<Source>> open_table(const std::string& path,
                                                          InputFormat format, SourceOptions options);

@@ -1,0 +1,124 @@
+#include "sgd/data/parquet/parquet_table.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cassert>
+#include <cstring>
+#include <system_error>
+
+#include "sgd/base/decimal.hpp"
+
+namespace hogwild::sgd {
+
+extern const char kParquetProgram[];
+
+namespace {
+
+std::string take_text_field(std::string_view& frame) {
+  return std::string(take_until(frame, '\0'));
+}
+
+std::uint64_t take_number_field(std::string_view& frame) {
+  return parse_number<std::uint64_t>(take_until(frame, '\0')).value();
+}
+
+}  // namespace
+
+Result<std::vector<std::uint64_t>> ParquetTable::open(SourceFindings& findings) {
+  if (const int error = process_.start(kParquetProgram); error != 0) {
+    return file_error(input_.name,
+                      fmt::format("Parquet needs python3, which cannot be started: {}; install "
+                                  "Python, and then: python3 -m pip install 'pyarrow>=18'",
+                                  std::generic_category().message(error)));
+  }
+  std::string request = "open";
+  for (const TableInput::File& file : input_.files) request += '\0' + file.path;
+  PythonProcess::Response response = process_.request(request);
+  const auto header = response.next();
+  const auto layout = response.next();
+  while (const auto warning = response.next()) findings.warnings.emplace_back(warning->view());
+  if (!response.status()) return std::unexpected(response.status().error());
+
+  auto columns = inspect_table({}, header.value().view(), /*is_whole=*/true,
+                               {.csv = {.delimiter = ',', .quoting = Quoting::kStandard}});
+  if (!columns) return file_error(input_.name, columns.error().reason);
+  columns_ = std::move(*columns);
+  columns_.is_one_of_several = true;
+  std::string_view fields = layout.value().view();
+  findings.version = {take_number_field(fields), take_number_field(fields)};
+  std::vector<std::uint64_t> sizes;
+  while (!fields.empty()) sizes.push_back(take_number_field(fields));
+  return sizes;
+}
+
+Result<TableSample> ParquetTable::sample(std::vector<DeclaredColumn>& declared) const {
+  std::string request = "sample";
+  for (const std::string& name : columns_.names) {
+    const auto found = std::ranges::find(declared, name, &DeclaredColumn::name);
+    request += '\0' + (found == declared.end() ? "" : enum_name(kColumnKindNames, found->kind));
+  }
+  PythonProcess::Response response = process_.request(request);
+  const auto kinds = response.next();
+  TableSample sample;
+  while (auto chunk = next_chunk(response)) sample.chunks.push_back(std::move(*chunk));
+  if (!response.status()) return std::unexpected(response.status().error());
+
+  std::string_view fields = kinds.value().view();
+  sample.is_complete = take_number_field(fields) != 0;
+  for (const std::string& name : columns_.names) {
+    const auto kind = std::ranges::find(kColumnKindNames, take_text_field(fields));
+    if (kind != kColumnKindNames.end() && !name.empty())
+      declared.push_back({name, static_cast<ColumnKind>(kind - kColumnKindNames.begin())});
+  }
+  return sample;
+}
+
+PythonProcess::Response ParquetTable::read(std::size_t segment, const Recipe& recipe,
+                                           bool needs_all_text, unsigned threads) const {
+  std::vector<std::string> kinds(columns_.names.size(), needs_all_text ? "" : "ignored");
+  const auto select = [&](const std::string& name, std::string kind) {
+    if (const std::size_t field = columns_.find_field(name); field != kNoField)
+      kinds[field] = std::move(kind);
+  };
+  select(recipe.label_column, "");
+  for (const RecipeColumn& column : recipe.columns) {
+    if (column.kind == ColumnKind::kNumeric && !column.type.is_duration && !needs_all_text) {
+      select(column.name, "double");
+    } else if (column.kind != ColumnKind::kIgnored) {
+      select(column.name, enum_name(kColumnKindNames, column.kind));
+    } else if (column.is_empty) {
+      select(column.name, "");
+    }
+  }
+  std::string request = fmt::format("read{0}{1}{0}{2}", '\0', segment, threads);
+  for (const std::string& kind : kinds) request += '\0' + kind;
+  return process_.request(request);
+}
+
+std::optional<TableChunk> ParquetTable::next_chunk(PythonProcess::Response& rows) const {
+  const auto place = rows.next();
+  const auto doubles = rows.next();
+  auto text = rows.next();
+  if (!text) return std::nullopt;
+  std::string_view fields = place.value().view();
+  const auto file = std::make_shared<TableFile>(columns_);
+  file->name = take_text_field(fields);
+  add_partition_columns(*file);
+  TableChunk chunk{.file = file,
+                   .text = std::move(*text),
+                   .first_line = take_number_field(fields),
+                   .line_count = take_number_field(fields)};
+  chunk.numbers.resize(file->names.size());
+  const std::size_t size = chunk.line_count * sizeof(double);
+  for (std::string_view bytes = doubles.value().view(); !fields.empty();
+       bytes.remove_prefix(size)) {
+    assert(bytes.size() >= size);
+    std::vector<double>& numbers = chunk.numbers.at(take_number_field(fields));
+    numbers.resize(chunk.line_count);
+    std::memcpy(numbers.data(), bytes.data(), size);
+  }
+  return chunk;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,75 @@
+#pragma once
+
+#include <sys/types.h>
+#include <unistd.h>
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "sgd/base/error.hpp"
+#include "sgd/base/text_buffer.hpp"
+
+namespace hogwild::sgd {
+
+/// A Python program that runs in a child process, and answers requests about one input.
+///
+/// The child's standard output is a Unix socket, on which it receives a new socket for each
+/// request. So requests run concurrently, and closing a socket cancels one. A response is a
+/// sequence of frames: a FrameType and a length, each of 64 bits, and then that many bytes.
+/// Thread safety: after start(), request() may be called concurrently.
+class PythonProcess {
+  /// Owns a file descriptor.
+  struct Descriptor {
+    int number = -1;
+
+    Descriptor() = default;
+    Descriptor(Descriptor&& other) noexcept : number(std::exchange(other.number, -1)) {}
+    ~Descriptor() {
+      if (number >= 0) ::close(number);
+    }
+  };
+
+ public:
+  /// The frames that answer one request. It must not outlive its process.
+  class Response {
+   public:
+    /// Returns the next frame of data, or nullopt at the end or after an error.
+    [[nodiscard]] std::optional<TextBuffer> next();
+    /// Returns the error of the child. A response that just breaks off is an error too.
+    [[nodiscard]] const Result<void>& status() const { return status_; }
+
+   private:
+    friend PythonProcess;
+    /// The last frame is kEnd, or an error with a file name, a zero byte and the reason.
+    enum class FrameType : std::uint64_t { kData, kEnd, kInvalid, kUnreadable };
+
+    explicit Response(const PythonProcess& process) : process_(process) {}
+
+    const PythonProcess& process_;
+    Descriptor socket_;
+    bool is_at_end_ = false;
+    Result<void> status_;
+  };
+
+  /// Creates a process that has not started yet. Errors name the file `input`.
+  explicit PythonProcess(std::string input) : input_(std::move(input)) {}
+  ~PythonProcess();
+
+  /// Runs the source code `program` with the `python3` on the PATH. Returns 0, or an errno value.
+  [[nodiscard]] int start(std::string_view program);
+  /// Sends `message` to the child. The response reports any failure.
+  [[nodiscard]] Response request(std::string_view message) const;
+
+ private:
+  [[nodiscard]] static bool connect(Descriptor& ours, Descriptor& theirs);
+  [[nodiscard]] std::unexpected<DataError> ended_early_error() const;
+
+  std::string input_;
+  std::optional<pid_t> pid_;
+  Descriptor control_;
+  Descriptor messages_;  ///< An anonymous file with the child's standard error.
+};
+
+}  // namespace hogwild::sgd

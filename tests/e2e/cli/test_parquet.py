@@ -1,0 +1,237 @@
+"""Parquet files, partitioned directories and buckets, on every route."""
+
+import csv
+import datetime
+import decimal
+import os
+import pathlib
+import random
+import shutil
+import uuid
+
+import pytest
+
+from support import ENDLESS, SIGKILL, clean_environment, hogwild, trained, wait_until
+from support.s3 import needs_s3, s3_server
+
+pa = pytest.importorskip("pyarrow")
+pq = pytest.importorskip("pyarrow.parquet")
+
+
+@pytest.fixture(autouse=True)
+def work_in_the_swarms_directory(swarm, monkeypatch):
+    monkeypatch.chdir(swarm.directory)
+
+
+def write(path, columns, **options):
+    pathlib.Path(path).parent.mkdir(parents=True, exist_ok=True)
+    pq.write_table(pa.table(columns), path, **options)
+
+
+def write_lake(seed=0):
+    """Writes 1800 rows in 18 row groups. The label needs both the partition and the codes, which are no numbers."""
+    rng = random.Random(seed)
+    for region, shift in {"east": -2, "north": 0, "west": 2}.items():
+        routes, x = [rng.randrange(100, 110) for _ in range(600)], [rng.gauss(0, 1) for _ in range(600)]
+        late = [value + shift + 4 * (route % 2) > 2 for route, value in zip(routes, x)]
+        write(f"lake/region={region}/0", {"route": list(map(str, routes)), "x": x, "label": late}, row_group_size=100)
+    pathlib.Path("lake/_temporary").mkdir(exist_ok=True)
+    for name in ["_SUCCESS", "_temporary/0", "region=east/.0.crc", "region=east/_started"]:
+        pathlib.Path("lake", name).write_text("not data")
+
+
+def predict_table(model, data):
+    hogwild("predict", model, data, "--output", "predicted.csv")
+    with open("predicted.csv", newline="") as file:
+        return list(csv.DictReader(file))
+
+
+def find_reader(process):
+    tasks = pathlib.Path(f"/proc/{process.pid}/task")
+    (child,) = "".join(path.read_text() for path in tasks.glob("*/children")).split()
+    return int(child)
+
+
+def test_a_lake_is_trained_on_tested_continued_and_predicted():
+    write_lake()
+    report = trained("lake", "--test", "lake/*/*", "--model", "a.model")
+    assert report["run"]["rows"] == 1800
+    assert report["result"]["test_accuracy"] > 0.98
+    assert trained("lake/region=[ew]*", "--init", "a.model", "--test", "lake")["result"]["test_accuracy"] > 0.95
+    rows = predict_table("a.model", "lake/region=west")
+    assert list(rows[0]) == ["route", "x", "label", "region", "predicted_label"]
+    assert [float(row["x"]) for row in rows] == pq.ParquetFile("lake/region=west/0").read()["x"].to_pylist()
+    assert sum(row["label"] == row["predicted_label"] for row in rows) > 585
+
+
+@pytest.mark.parametrize("header", ["x,amount\n", ""])
+def test_directories_add_columns_to_csv(swarm, header):
+    for base, region in enumerate(["__HIVE_DEFAULT_PARTITION__", "a%2Fb%2C 5%", "south"]):
+        os.makedirs(f"sales/region={region}")
+        swarm.write(
+            f"sales/region={region}/0.csv", [header, *(f"{i % 97},{i % 97 + 50 * base}\n" for i in range(20000))]
+        )
+    job = ["--label", "last", f"--header={str(bool(header)).lower()}", "--loss", "squared", "--test", "10%"]
+    (node,) = swarm.start_swarm(1, "--split", *job, data=("--train", "sales"))
+    node.assert_ends()
+    assert node.report()["result"]["test_rmse"] < 0.1
+    hogwild("predict", node.out / "model.bin", "sales", "--output", "predicted.csv")
+    rows = list(csv.reader(pathlib.Path("predicted.csv").read_text().splitlines()))[-60000::20000]
+    assert [(row[2], round(float(row[3]))) for row in rows] == [("", 0), ("a/b, 5%", 50), ("south", 100)]
+
+
+def test_values_of_every_type_arrive_exactly():
+    noon = datetime.datetime(2026, 7, 1, 12)
+    cases = {
+        "long": (decimal.Decimal(2**70 + 1), pa.decimal128(38, 0), str(2**70 + 1)),
+        "price": (decimal.Decimal("20.50"), pa.decimal128(9, 4), "20.5"),
+        "zero": (decimal.Decimal(0), pa.decimal128(38, 10), "0"),
+        "uuid": (uuid.UUID(int=255).bytes, pa.uuid(), str(uuid.UUID(int=255))),
+        "bytes": (b"a\xff", pa.binary(), "a\\xff"),
+        'a "text", é': ('x,"y"\nz', pa.large_string(), 'x,"y"\nz'),
+        "coded": ("017", pa.dictionary(pa.int8(), pa.string()), "017"),
+        "zoned": (noon, pa.timestamp("us", "Europe/Rome"), "2026-07-01 12:00:00Z[Europe/Rome]"),
+        "day": (noon.date(), pa.date32(), "2026-07-01"),
+        "wait": (datetime.timedelta(seconds=90), pa.duration("ms"), "PT90S"),
+        "nan": (float("nan"), pa.float32(), ""),
+        "null": (None, pa.null(), ""),
+        "list": ([1], pa.list_(pa.int8()), ""),
+    }
+    columns = {name: pa.array([value, None] * 50, type_) for name, (value, type_, _) in cases.items()}
+    write("a.parquet", columns | {"label": [1, 0] * 50})
+    assert 'column "list" is not read' in hogwild("train", "a.parquet", "--model", "a.model").stdout
+    present, missing = predict_table("a.model", "a.parquet")[:2]
+    assert {name: present[name] for name in cases} == {name: text for name, (_, _, text) in cases.items()}
+    assert {missing[name] for name in cases} == {""}
+
+
+def test_numbers_give_the_scores_and_the_warnings_of_their_text():
+    def make_columns(x):
+        return {"x": x, "small": pa.array(x, pa.float32()), "count": [3, None, 2**40, -7] * 50, "note": ["a\nb"] * 200}
+
+    x = [None if i % 9 == 0 else i / 7 for i in range(200)]
+    write("a.parquet", make_columns(x) | {"label": [i + i % 4 / 3 for i in range(200)]})
+    write("b.parquet", make_columns([*x[2:], float("nan"), 12345.5]), row_group_size=70)
+    hogwild("train", "a.parquet", "--model", "a.model")
+    predict_table("a.model", "b.parquet")
+    direct = hogwild("predict", "a.model", "b.parquet")
+    assert direct.stdout == hogwild("predict", "a.model", "predicted.csv").stdout
+    assert 'such as "12345.5"' in direct.stderr
+
+
+def test_days_may_differ_in_the_order_the_types_and_the_set_of_their_columns():
+    shops, labels = [10**12 + i % 10 for i in range(200)], [i % 2 for i in range(200)]
+    write("days/0.parquet", {"shop": pa.array([], pa.int8())})
+    write("days/1.parquet", {"shop": shops, "label": labels})
+    write("days/2.parquet", {"label": labels, "shop": list(map(float, shops))})
+    write("days/3.parquet", {"new": ["a", "a", "b", "b"] * 50, "shop": list(map(str, shops)), "label": labels})
+    output = hogwild("train", "days", "--weights-csv", "weights.csv").stdout
+    assert 'column "new" is not in 2 of 4 files, such as days/1.parquet' in output
+    assert "categorical columns: shop, new" in output
+    assert pathlib.Path("weights.csv").read_text().count("shop=") == 10
+
+
+def test_a_damaged_column_is_an_error_only_if_it_is_needed():
+    write("a.parquet", {"damaged": range(200), "x": [0.5, 1.5] * 100, "label": [0, 1] * 100})
+    with open("a.parquet", "r+b") as file:
+        file.seek(4)
+        file.write(b"\xff" * 100)
+    assert "a.parquet: " in hogwild("train", "a.parquet", code=3).stderr
+    hogwild("train", "a.parquet", "--columns", "damaged=ignored", "--model", "a.model")
+    assert hogwild("predict", "a.model", "a.parquet").stdout.split() == ["0", "1"] * 100
+
+
+def test_errors_name_the_file_and_the_row():
+    write("days/1.parquet", {"x": [0.5, 1.5] * 100, "label": ["a", "b"] * 99 + ["c", "b"]}, row_group_size=30)
+    assert "days/1.parquet:199:" in hogwild("train", "days", "--labels", "a,b", code=3).stderr
+    pathlib.Path("days/2.parquet").write_bytes(pathlib.Path("days/1.parquet").read_bytes()[:-9])
+    assert "days/2.parquet: " in hogwild("train", "days", code=3).stderr
+
+
+def test_a_missing_reader_is_named_with_the_command_that_installs_it(swarm):
+    write_lake()
+    swarm.write("pyarrow.py", "raise ImportError")
+    for variable in ["PYTHONPATH", "PATH"]:
+        environment = clean_environment(**{variable: str(swarm.directory)})
+        assert "python3 -m pip install 'pyarrow>=18'" in hogwild("train", "lake", env=environment, code=3).stderr
+    hogwild("data", "info", "lake", env=clean_environment(PYTHONPATH=""))  # the working directory is not searched
+
+
+@pytest.mark.parametrize(("fault", "message"), [("kill", "has ended early"), ("rewrite", "has changed")])
+def test_a_fault_in_the_middle_is_an_error_and_no_shorter_table(swarm, fault, message):
+    hogwild("train", swarm.write("a.csv", "x,label\n" + "0.5,no\n1.5,yes\n" * 50), "--model", "a.model")
+    for day in range(2):
+        write(f"days/{day}.parquet", {"x": [0.5] * 500_000})
+    process = swarm.spawn("predict", "a.model", "days")
+    process.stdout.read(1)  # the full pipe now holds the program in the first file
+    if fault == "kill":
+        os.kill(find_reader(process), SIGKILL)
+    else:
+        write("days/1.parquet", {"x": [1.5] * 500_000})
+    assert message in str(process.communicate()[1])
+    assert process.returncode == 3
+
+
+def test_the_sample_reaches_the_end_of_a_sorted_row_group(swarm):
+    labels = pa.array(["a"] * 99_900 + ["b"] * 100, pa.string_view())
+    write("a.parquet", {f"unused{i}": pa.nulls(100_000) for i in range(40)} | {"x": labels, "label": labels})
+    nodes = swarm.start_swarm(1, "--split", data=("--train", "a.parquet", "--test", "10%"))
+    swarm.assert_same_result(nodes, accuracy=0.9999)
+
+
+@pytest.mark.parametrize("route", ["split", "shard", "download"])
+def test_nodes_reach_the_model_of_all_rows(swarm, route):
+    write_lake()
+    job = ["--test", "lake", "--lambda", 1e-3]
+    arguments = {
+        "split": [["lake", "--split", *job]] * 3,
+        "shard": [[path, "--shard", *job] for path in pathlib.Path("lake").glob("region=*")],
+        "download": [["lake", *job], []],
+    }
+    report = swarm.assert_same_result(swarm.start_together(*arguments[route]))
+    assert report["run"]["rows"] == 1800
+    assert report["result"]["test_loss"] == pytest.approx(trained("lake", *job)["result"]["test_loss"], rel=0.01)
+
+
+def test_split_nodes_continue_a_model(swarm):
+    write_lake()
+    hogwild("train", "lake", "--model", "a.model")
+    write_lake(seed=1)
+    nodes = swarm.start_swarm(2, "--split", "--init", "a.model", data=("--train", "lake", "--test", "10%"))
+    swarm.assert_same_result(nodes, accuracy=0.95)
+
+
+def test_local_forks_its_nodes_after_reading():
+    write_lake()
+    assert "identical on both nodes" in hogwild("local", "async", 2, "--train", "lake", "--upload", "none").stdout
+
+
+def test_a_killed_node_leaves_no_reader_and_another_reads_its_row_groups(swarm):
+    write_lake()
+    first, second = swarm.start_swarm(2, "--split", *ENDLESS, data=("--train", "lake", "--test", "10%"))
+    second.await_own_updates()
+    reader = pathlib.Path(f"/proc/{find_reader(second.process)}/exe")
+    second.signal(SIGKILL)
+    wait_until(lambda: not reader.exists(), "the reader has ended")
+    first.await_updates(first.await_members(dead=1)["training"]["updates_total"] + 4000)
+    first.stop_run()
+    swarm.assert_same_result([first], accuracy=0.9)
+
+
+@needs_s3
+@pytest.mark.system
+def test_a_bucket_is_read_like_a_directory(swarm):
+    write_lake()
+    bucket = swarm.enter(s3_server())
+    for path in filter(pathlib.Path.is_file, pathlib.Path("lake").rglob("*")):
+        bucket.put_object(Key=str(path.relative_to("lake")), Body=path.read_bytes())
+    hogwild("train", "s3://lake", "--model", "a.model")
+    for path in ["lake/", "lake/*/*", "lake/region=[ew]*", "lake/region=west/0"]:
+        assert predict_table("a.model", f"s3://{path}") == predict_table("a.model", path)
+    assert "s3://lake/region: no such files" in hogwild("train", "s3://lake/region", code=3).stderr
+
+    node = swarm.start("a", "s3://lake", "--split", *ENDLESS)
+    node.await_training()
+    swarm.start("copy", shutil.move("lake", "copy"), "--join", node.gossip).await_own_updates()
+    write_lake(seed=1)
+    swarm.launch("other", "lake", "--join", node.gossip).assert_ends(4)
