@@ -20,7 +20,6 @@ Frame: TypeAlias = Any
 
 # The characters that the program trims from each field of a table.
 _PADDING = " \t\u00a0\u202f"
-_MAX_SAMPLE_ROWS = 10_000
 _MAX_DENSIFIED_VALUES = 10**8
 _ID_NAME_PATTERN = re.compile(r"(^|[-_. ])(?i:id)$|[a-z]I[dD]$")
 # A smaller table says too little about its columns to warn of them.
@@ -96,15 +95,6 @@ def select_columns(frame: Frame, names: Sequence[str]) -> Frame:
         raise ValueError(f"X lacks columns that the model was trained with: {', '.join(map(repr, missing[:20]))}")
     selected = [positions[name] for name in names]
     return frame.iloc[:, selected] if _is_pandas(frame) else frame.select(selected)
-
-
-def _choose_sample(n_rows: int) -> np.ndarray:
-    return np.sort(np.random.default_rng(0).choice(n_rows, _MAX_SAMPLE_ROWS, replace=False))
-
-
-def sample_rows(frame: Frame) -> Frame:
-    """Return up to 10,000 rows from all over `frame`, always the same ones."""
-    return frame if len(frame) <= _MAX_SAMPLE_ROWS else frame.take(_choose_sample(len(frame)))
 
 
 def name_positions(n_columns: int) -> list[str]:
