@@ -24,6 +24,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from fnmatch import fnmatchcase
+from pathlib import PurePosixPath
 from typing import NamedTuple
 
 import pyarrow as pa
@@ -45,6 +46,9 @@ _SAMPLE_BYTES = 8 * _MIB
 _SAMPLE_PLACES = 64
 # A row group can be decoded only from its start. This bounds the rows that are decoded to spread the sample.
 _MAX_SCANNED_BYTES = _SAMPLE_PLACES * _CHUNK_BYTES
+
+# These formats list their current files in a log, which is in the directory of this name.
+_TABLE_LOGS = {"_delta_log": "Delta Lake", ".hoodie": "Hudi"}
 
 Frames = Iterator[bytes | pa.Buffer]
 Kinds = Mapping[str, str]
@@ -184,6 +188,23 @@ def _list_bucket(url: str) -> tuple[fs.FileSystem, list[str]]:
     return filesystem, names
 
 
+def _reject_versioned_table(filesystem: fs.FileSystem, file: str) -> None:
+    """Raise ValueError if the file is in a table that also keeps the files of its earlier versions."""
+    path = PurePosixPath(file.split("://", 1)[1] if "://" in file else os.path.abspath(file))
+    root = next(parent for parent in path.parents if "=" not in parent.name)
+
+    def list_names(directory: PurePosixPath) -> list[str]:
+        with suppress(OSError):  # it may not exist, or the permissions may cover only the data
+            return [entry.base_name for entry in filesystem.get_file_info(fs.FileSelector(str(directory)))]
+        return []
+
+    formats = [_TABLE_LOGS[name] for name in list_names(root) if name in _TABLE_LOGS]
+    if root.name == "data" and any(".metadata.json" in name for name in list_names(root.parent / "metadata")):
+        formats.append("Iceberg")
+    if formats:
+        raise ValueError(f"the files of this {formats[0]} table may hold deleted rows; export it as plain Parquet")
+
+
 def _format_chunk(chunk: Chunk, kinds: Kinds) -> list[bytes | pa.Buffer]:
     """Return the three frames of `chunk`."""
     columns, doubles = dict(zip(chunk.batch.schema.names, chunk.batch.columns)), {}
@@ -243,6 +264,7 @@ class Table:
     def open(self, *paths: str) -> Frames:
         """Read the footers. The table has the columns of all files, except the unnamed index that pandas stores."""
         filesystem, names = _list_bucket(paths[0]) if "://" in paths[0] else (fs.LocalFileSystem(), paths)
+        _reject_versioned_table(filesystem, names[0])
         with ThreadPoolExecutor(_CONCURRENT_FILES) as pool:
             files = list(pool.map(lambda name: File(filesystem, name), names))
         types = {name: type_ for file in files for name, type_ in file.types.items()}

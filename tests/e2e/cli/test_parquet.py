@@ -235,3 +235,12 @@ def test_a_bucket_is_read_like_a_directory(swarm):
     swarm.start("copy", shutil.move("lake", "copy"), "--join", node.gossip).await_own_updates()
     write_lake(seed=1)
     swarm.launch("other", "lake", "--join", node.gossip).assert_ends(4)
+
+
+@pytest.mark.parametrize("log", ["data/_delta_log/0.json", "data/.hoodie/1.commit", "metadata/v1.metadata.json"])
+def test_a_table_that_keeps_deleted_rows_is_refused(log):
+    write("data/day=1/0.parquet", {"x": [1.5, 2.5], "label": [False, True]})
+    os.makedirs(os.path.dirname(log))
+    pathlib.Path(log).touch()
+    for data in "data", "data/day=1":
+        assert "may hold deleted rows" in hogwild("train", data, code=3).stderr
