@@ -515,26 +515,22 @@ class RowConverter::ChunkConversion {
            !std::ranges::binary_search(*options_.model_features, indicator);
   }
 
-  /// Parses a date as RecipeColumn::parse_value() does, and counts signs of summer time in a column
-  /// without its rules. A time in UTC says nothing about the local clock.
-  [[gnu::noinline]] std::optional<double> parse_instant(const BoundColumn& bound,
-                                                        std::string_view value) {
+  /// Counts the valid date `value` if it suggests summer time in a column without its rules. A time
+  /// in UTC says nothing about the local clock.
+  [[gnu::noinline]] void check_offset(const BoundColumn& bound, std::string_view value) {
     const RecipeColumn& column = *bound.column;
-    const auto time = parse_time(value, column.date_order, column.first_year);
-    if (!time) return std::nullopt;
-    const TimeZone& zone = *column.type.zone;
-    const int offset = time->offset_seconds.value_or(0);
-    if (time->has_date && offset != 0 && zone.is_offset() && offset != zone.offsets[0])
+    if (!column.type.zone || !column.type.zone->is_offset() || column.type.is_time_of_day) return;
+    const int offset =
+        parse_time(value, column.date_order, column.first_year)->offset_seconds.value_or(0);
+    if (offset != 0 && offset != column.type.zone->offsets[0])
       count(out_.stats.unexpected[bound.index].other_offset, bound.field);
-    return column.type.convert(*time);
   }
 
   void add_number(const BoundColumn& bound, std::string_view value) {
     const RecipeColumn& column = *bound.column;
     const FeatureLayout::ColumnFeatures features = layout_.columns[bound.index];
-    auto number = value.empty()      ? records_.number(bound.field)
-                  : column.type.zone ? parse_instant(bound, value)
-                                     : column.parse_value(value, file_.decimal_separator);
+    auto number = value.empty() ? records_.number(bound.field)
+                                : column.parse_value(value, file_.decimal_separator);
     factors_[bound.index].number = 0.0F;
     if (!number && !value.empty() && !is_missing(value)) number = handle_unparsed(bound, value);
     if (!column.knots.empty()) add_curve(bound, number.value_or(column.mean));
@@ -548,6 +544,7 @@ class RowConverter::ChunkConversion {
       if (options_.lists_numbers) out_.values[bound.index].numbers.push_back(*number);
     }
     if (column.kind == ColumnKind::kDate) {
+      check_offset(bound, value);
       number = add_calendar(bound, *number);
     } else if (options_.use == TableUse::kPredict && column.range && column.deviation > 0.0 &&
                is_far_outside(*number, *column.range)) {
@@ -598,30 +595,39 @@ class RowConverter::ChunkConversion {
   }
 
   void add_category(const BoundColumn& bound, std::string_view value) {
-    const CategoryTable& table = converter_.categories_[bound.index];
-    auto listed = table.find(bound.value_hash);
-    if (!listed) [[unlikely]] {  // The table has only keys, so a value in it needs no conversion.
-      const std::string_view key = to_key(value, recipe_.decimal_separator);
-      if (key != value) listed = table.find(hash_chunk(key));
-      value = key;
-    }
-    factors_[bound.index] = {1.0F, value};
+    // A recipe lists only keys, so most values need no conversion.
+    if (options_.lists_categories || !add_if_listed(bound, value, bound.value_hash))
+      add_by_key(bound, value);
+  }
+
+  [[gnu::always_inline]] bool add_if_listed(const BoundColumn& bound, std::string_view key,
+                                            std::uint64_t hash) {
+    factors_[bound.index] = {1.0F, key};
+    const auto listed = converter_.categories_[bound.index].find(hash);
+    if (!listed) return false;
+    const std::uint32_t feature = layout_.columns[bound.index].listed + *listed;
+    listed_.emplace_back(feature, 1.0F);
+    const std::vector<bool>& known = converter_.is_known_;
+    if (!known.empty() && !known[feature])
+      count(out_.stats.unexpected[bound.index].novel, bound.field);
+    return true;
+  }
+
+  [[gnu::noinline]] void add_by_key(const BoundColumn& bound, std::string_view value) {
+    const std::string_view key = to_key(value, recipe_.decimal_separator);
     if (options_.lists_categories) {
-      if (is_row_trained_on()) out_.values[bound.index].add_category(value);
+      if (is_row_trained_on()) out_.values[bound.index].add_category(key);
       return;
     }
+    if (key != value && add_if_listed(bound, key, hash_chunk(key))) return;
     const std::vector<bool>& known = converter_.is_known_;
     bool is_novel = !known.empty();
-    if (listed) {
-      const std::uint32_t feature = layout_.columns[bound.index].listed + *listed;
-      listed_.emplace_back(feature, 1.0F);
-      is_novel = is_novel && !known[feature];
-    } else if (is_training() || !bound.column->has_all_categories) {
-      const std::uint32_t bucket = hash_to_bucket(value, recipe_.hash_bits, bound.seed);
+    if (is_training() || !bound.column->has_all_categories) {
+      const std::uint32_t bucket = hash_to_bucket(key, recipe_.hash_bits, bound.seed);
       hashed_.push_back({bucket, 1.0F});
       is_sorted_ = false;
       if (is_row_trained_on()) ++out_.stats.unlisted[bound.index];
-      if (needs_name(bucket)) out_.names.add(bucket, {bound.column->name, "=", value});
+      if (needs_name(bucket)) out_.names.add(bucket, {bound.column->name, "=", key});
       is_novel = is_novel && !known[layout_.first_hashed + bucket];
     } else {
       factors_[bound.index] = {};  // Its crosses could only meet the weights of other features.
