@@ -26,15 +26,15 @@ sgd_rows_sources = files(
 
 # The learner, and everything else that needs Eigen.
 sgd_learn_sources = files(
-  'job/initial_gradients.cpp', 'job/stages/column_shares.cpp',
+  'job/continuation.cpp', 'job/stages/column_shares.cpp',
   'learn/kernels/dense_products.cpp', 'learn/kernels/kernels.cpp', 'learn/kernels/row_products.cpp',
   'learn/metrics/evaluate.cpp', 'learn/metrics/metric_sums.cpp', 'learn/metrics/metrics.cpp',
   'learn/rule/shared_sums.cpp', 'learn/rule/target_scale.cpp', 'learn/rule/validation_rows.cpp',
-  'learn/rule/weights.cpp',
+  'learn/rule/solution.cpp', 'learn/rule/weights.cpp',
   'learn/solver/census.cpp', 'learn/solver/evidence.cpp', 'learn/solver/kronecker_hessian.cpp',
   'learn/solver/lambda_search.cpp', 'learn/solver/mean_loss.cpp', 'learn/solver/minimizer.cpp', 'learn/solver/pass.cpp',
   'learn/solver/pass_request.cpp', 'learn/solver/problem.cpp', 'learn/solver/quadratic_model.cpp',
-  'learn/solver/row_loss.cpp', 'learn/solver/solver.cpp',
+  'learn/solver/earlier_rows.cpp', 'learn/solver/row_loss.cpp', 'learn/solver/solver.cpp',
   'learn/workers/local_model.cpp', 'learn/workers/pending_delta.cpp', 'learn/workers/row_queue.cpp',
   'learn/workers/worker.cpp',
   'model/feature_importance.cpp')

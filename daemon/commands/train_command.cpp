@@ -114,7 +114,6 @@ StageResult open_outputs(TrainJob& job) {
 StageResult load_data(TrainJob& job) {
   auto inputs = load_job_inputs(job.learn, job.options.explicit_options);
   if (!inputs) return std::unexpected(inputs.error());
-  job.initial = inputs->initial;
   LoadDisplay display;
   RowLoader loader(job.learn, std::move(*inputs),
                    {.progress = display.progress(), .fold = job.fold, .needs_fingerprint = false});
@@ -137,12 +136,10 @@ StageResult prepare_run(TrainJob& job) {
   for (const SensitiveText& note : job.prints_text(1) ? data.notes : data.warnings) {
     if (job.prints_text(0)) print_prose(stdout, note.text);
   }
-  auto planned =
-      sgd::plan_job(std::move(job.spec), job.options.explicit_settings(), data.initial.get());
+  auto planned = sgd::plan_job(std::move(job.spec), job.options.explicit_settings());
   if (!planned) return data_failure(kBadData, planned.error());
-  job.spec = std::move(planned->spec);
+  job.spec = std::move(*planned);
   job.lacks_memory = available_memory_bytes() < sgd::estimate_finish_bytes(job.spec);
-  job.initial_sums = std::move(planned->initial_sums);
   return {};
 }
 
@@ -218,8 +215,7 @@ DataResult<TrainingOutcome> train(const TrainJob& job) {
   if (!job.fold) limits.is_interrupted = Interruption::begin_training();
   LocalTrainer trainer(rows, job.spec.rule(), limits, job.spec.settings.seed,
                        sgd::get_kernels(learn.instructions),
-                       choose_worker_count(rows, job.spec, /*nodes=*/1, learn.threads), learn.pin,
-                       job.initial_sums ? &*job.initial_sums : nullptr);
+                       choose_worker_count(rows, job.spec, /*nodes=*/1, learn.threads), learn.pin);
   EvaluationTable table(sgd::is_regression(job.spec.settings.loss));
   auto trained = run_epochs(job, trainer, table);
   if (!trained) return trained;
@@ -335,7 +331,7 @@ int save(TrainJob& job, const TrainResult& result) {
     return report_error(
         "train", http::format_outcome(outcome.name(), outcome.reason()) + "; " + saved, code);
   }
-  if (code != kDone && job.initial && !model.empty()) {  // A retry would count the rows twice.
+  if (code != kDone && job.spec.initial && !model.empty()) {  // A retry would count the rows twice.
     return report_error("train", model + " has the new model", code);
   }
   return code;

@@ -41,12 +41,10 @@ struct TrainJob {
   ProgressFormat progress_format = select_progress_format(options);
   LearnOptions learn = options.learn;                        ///< Updated from the --init model.
   std::unique_ptr<OutputFile> model{}, weights{}, report{};  ///< Null unless requested.
-  std::shared_ptr<const WarmStartModel> initial{};           ///< The --init model, or null.
   std::optional<sgd::Fold> fold{};  ///< Set if the job is one part of --cv.
   double max_row_norm = 0;          ///< In the units of the input.
   TrainingData data{};
-  sgd::RunSpec spec;                                ///< The settings and the constants of the run.
-  std::optional<sgd::SumsSnapshot> initial_sums{};  ///< Empty without --init.
+  sgd::RunSpec spec;          ///< The settings and the constants of the run.
   bool lacks_memory = false;  ///< True if the exact finish does not fit into the free memory.
   std::optional<CrossValidationReport> cross_validation{};
   double reading_s = 0;  ///< The wall time for loading the data and planning the job.

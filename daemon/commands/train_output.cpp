@@ -42,8 +42,6 @@ std::string describe_objective(const TrainJob& job) {
   if (settings.l1 > 0) text += fmt::format(", l1 {}", settings.l1);
   if (!settings.class_weight.empty())
     text += ", class weights " + settings.class_weight.to_string();
-  if (const auto reason = sgd::explain_missing_finish(job.spec); !reason.empty())
-    text += fmt::format("; no exact passes, because {}", reason);
   return text;
 }
 
@@ -106,16 +104,10 @@ void print_start(const TrainJob& job) {
                 fmt::format("{} test labels do not occur in the training data and count as wrong",
                             job.data.count_unknown_test_labels()));
   }
-  if (!job.initial) return;
-  const auto prior_rows = job.spec.settings.init_rows();
-  print_prose(stdout,
-              fmt::format("starts from {}, {} nonzero weights{}", job.initial->path,
-                          job.initial->model.nonzero_weights(),
-                          prior_rows ? fmt::format("; it counts as {} rows", *prior_rows) : ""));
-  // A model summarizes a small data set poorly; see docs/algorithm.md on warm starts.
-  constexpr std::uint64_t kFewRows = 100'000;
-  if (prior_rows && job.spec.rows_learned() < kFewRows && !job.learn.forget) {
-    print_prose(stdout, "with so few rows, training on all files at once gives a better model");
+  if (const auto& initial = job.spec.initial) {
+    print_prose(stdout, fmt::format("starts from {}, {} nonzero weights; it counts as {:.0f} rows",
+                                    job.learn.init.string(), initial->model.nonzero_weights(),
+                                    initial->weigh(job.spec.constants.total_weight())));
   }
 }
 
@@ -139,7 +131,6 @@ TrainResult make_result(const TrainJob& job, const TrainingOutcome& trained) {
   auto& [model, bytes, feature_info, outcome, report] = result;
   model = sgd::to_linear_model({trained.sums, evaluation.solution}, job.spec, trained.rule,
                                &job.data.encoding->index, job.learn.threads);
-  if (job.initial && !model.recipe) model.class_names = job.initial->model.class_names;
   feature_info = sgd::make_feature_info(model, job.spec);
   outcome = sgd::derive_outcome(job.spec, evaluation, {reason});
 

@@ -140,26 +140,6 @@ double SplitSegments::compute_share(std::span<const std::uint32_t> indices) cons
   return static_cast<double>(bytes + 1) / static_cast<double>(total_bytes_ + 1);
 }
 
-sgd::Result<sgd::Batches> SplitSegments::read_sample() {
-  constexpr std::size_t kMinPlaces = 8;
-
-  sgd::Batches sample;
-  const auto take_first = [&](sgd::Dataset batch, const sgd::OrderedTicket&) -> sgd::Result<void> {
-    if (batch.row_count() == 0) return {};
-    sample.push_back(std::move(batch));
-    return std::unexpected(sgd::DataError());  // Ends the reading of this segment.
-  };
-  const std::size_t count = source_->segment_bytes().size();
-  const std::size_t step = std::max<std::size_t>(1, count / kMinPlaces);
-  for (std::size_t index = 0; index < count;) {
-    const std::size_t before = sample.size();
-    const auto done = source_->read(index, {}, take_first);
-    if (!done && sample.size() == before) return std::unexpected(done.error());
-    index += done ? 1 : step;
-  }
-  return sample;
-}
-
 sgd::Result<bool> SplitSegments::keep(std::span<const std::uint32_t> indices,
                                       sgd::LoadProgress* progress) {
   std::vector<std::uint32_t> missing(indices.begin(), indices.end());

@@ -30,8 +30,6 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
   /// Sets the fields of `data` that describe the files.
   void describe(sgd::LocalData& data) const;
 
-  /// Returns the first batch of a few evenly spaced segments.
-  [[nodiscard]] sgd::Result<sgd::Batches> read_sample();
   /// Reads the segments `indices` ahead of summarize(), and keeps them if there is room.
   [[nodiscard]] sgd::Result<void> read(std::span<const std::uint32_t> indices,
                                        sgd::LoadProgress* progress);

@@ -82,19 +82,6 @@ sgd::Result<void> validate_known_labels(const sgd::Batches& batches,
                   sgd::kRegressionHint));
 }
 
-/// Calls prepare_warm_start() with an encoded copy of `sample`.
-DataResult<WarmStart> warm_start_on_sample(const WarmStartModel& initial, const sgd::RunSpec& spec,
-                                           const sgd::Batches& sample) {
-  sgd::RowStore store;
-  sgd::Batches copy;
-  for (const sgd::Dataset& batch : sample)
-    copy.push_back(
-        {batch.name, store.copy(batch.rows), batch.label, batch.extra_labels, batch.weight});
-  const auto encoded = sgd::encode_rows(std::move(copy), sgd::make_encoding(spec.constants), store);
-  if (!encoded) return bad_data(encoded.error());
-  return prepare_warm_start(initial, spec, encoded->rows);
-}
-
 }  // namespace
 
 std::uint64_t make_download_id(const sgd::RunConstants& constants, sgd::DataSplit split) {
@@ -142,6 +129,7 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
     data_ = *inputs_.loaded;
     return std::nullopt;
   }
+  description_.initial = inputs_.initial;
   if (inputs_.initial) trained_ = inputs_.initial->model.input();
   const sgd::RunSettings& settings = learn_.settings;
   const bool divides = settings.is_split && context_.handlers && can_divide();
@@ -220,18 +208,6 @@ DataResult<void> RowLoader::open_segments() {
                                               *context_.handlers);
   segments_->describe(description_);
   description_.has_test = learn_.settings.holdout > 0;
-  if (inputs_.initial) {
-    auto sample = segments_->read_sample();
-    if (!sample) return explain(sample.error(), sgd::DataSplit::kTrain);
-    sample_ = std::make_shared<const sgd::Batches>(std::move(*sample));
-    description_.warm_start =
-        [initial = inputs_.initial, rows = sample_](
-            const sgd::RunSpec& spec) -> decltype(sgd::LocalData::warm_start)::result_type {
-      const auto start = warm_start_on_sample(*initial, spec, *rows);
-      if (!start) return std::unexpected(start.error().message.text);
-      return start->weights;
-    };
-  }
   return identify_test_rows(description_.recipe, /*is_read_in_parts=*/true);
 }
 
@@ -392,7 +368,6 @@ DataResult<void> RowLoader::set_summary(sgd::DataSummary summary) {
   if (const auto valid = sgd::validate_declared_labels(summary.labels, learn_.settings.labels);
       !valid)
     return data_failure(kBadData, learn_.train + " has " + valid.error());
-  if (inputs_.initial) add_to_summary(inputs_.initial->model, summary);
   if (description_.recipe) summary.ranges = sgd::list_ranges(*description_.recipe);
   summary.test_fingerprint = description_.test_fingerprint;
   description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
@@ -480,15 +455,11 @@ DataResult<void> RowLoader::encode_training_rows(const sgd::RunSpec& spec) {
       sgd::describe_outliers(spec.constants.outliers, spec.constants.feature_ids, spec.recipe);
   if (const auto note = describe_task(spec, spec.settings.given_loss().has_value()))
     data_.notes.emplace_back(*note);
-  if (!inputs_.initial) return {};
-
-  const auto start = sample_ ? warm_start_on_sample(*inputs_.initial, spec, *sample_)
-                             : prepare_warm_start(*inputs_.initial, spec, *data_.train);
-  if (!start) return std::unexpected(start.error());
-  if (!start->warning.empty()) data_.feature_warning = start->warning;
-  data_.initial = start->weights;
-  if (!sample_)
-    description_.warm_start = [weights = start->weights](const sgd::RunSpec&) { return weights; };
+  if (inputs_.initial && !inputs_.initial->model.state) {
+    add_warning(
+        "the model of --init has no summary of its rows, because it had no exact finish; they are "
+        "assumed to resemble the new rows");
+  }
   return {};
 }
 

@@ -32,13 +32,12 @@ struct TrainingData {
   std::shared_ptr<const sgd::Encoding> encoding{};  ///< Null until the rows are encoded.
   std::optional<sgd::TrainingRows> train{};
   std::optional<sgd::TrainingRows> test{};
-  std::shared_ptr<const sgd::InitialWeights> initial{};  ///< From --init; null means zero weights.
   double reading_s = 0;  ///< The time that `hogwild local` took to load them.
 
   // What the last step of the RowLoader has to tell the user.
   std::vector<SensitiveText> notes{};
   std::vector<SensitiveText> warnings{};  ///< The notes that point to a possible mistake.
-  /// A warning about features or an --init model that may spoil training, or empty.
+  /// A warning about features that may spoil training, or empty.
   SensitiveText feature_warning{};
   std::uint64_t unknown_test_entries = 0;  ///< Test values of features that no training row has.
 
@@ -50,8 +49,7 @@ struct TrainingData {
 
 /// Returns a view of the rows in `data`, which must outlive it.
 [[nodiscard]] inline sgd::JobRows to_job_rows(const TrainingData& data) {
-  return {data.train ? &*data.train : nullptr, data.test ? &*data.test : nullptr,
-          data.initial.get()};
+  return {data.train ? &*data.train : nullptr, data.test ? &*data.test : nullptr};
 }
 
 /// Returns the RowFileHeader::encoded_id of the `split` of a run with these `constants`.
@@ -145,7 +143,6 @@ class RowLoader {
   sgd::Batches test_;
   sgd::HashedNames names_;
   std::shared_ptr<SplitSegments> segments_;  ///< Replaces `train_` if the nodes divide the files.
-  std::shared_ptr<const sgd::Batches> sample_;  ///< Some of those rows, for --init.
 };
 
 }  // namespace hogwild::daemon

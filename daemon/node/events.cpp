@@ -227,8 +227,6 @@ void Node::handle(const sgd::notice::RunEntered& notice) {
                       {"features", spec.constants.preconditioner.size()},
                       {"updates", replica.sums().updates()},
                       {"seed", spec.settings.seed}});
-  if (const auto reason = sgd::explain_missing_finish(spec); !reason.empty())
-    context_.log.event(LogLevel::kEvaluations, "no_exact_passes", {{"reason", reason}});
   if (context_.run().joined()->lacks_memory()) {
     context_.log.warning("memory_low", {{"reason", sgd::kMemoryWarning},
                                         {"hint", "one node with enough memory suffices"}});

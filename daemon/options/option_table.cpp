@@ -121,14 +121,10 @@ constexpr OptionSpec kOptions[] = {
      "--threshold, this distorts the probabilities.",
      OptionTarget{add_class_weight, {}, true}},
     {"init", {"MODEL", ValueKind::kFile}, kLearning, {}, "zeros",
-     "Continue training this model on new data (warm start). It is weighted by the rows it was "
-     "trained on. It keeps its loss, regularization, class "
+     "Continue training this model on new rows, about as if its earlier rows were there too. Only "
+     "exact passes run, so --epochs has no effect. The model keeps its loss, regularization, class "
      "weights and threshold unless they are given. Nodes that join need no --init.",
      member_target<&Options::learn, &LearnOptions::init>()},
-    {"keep-state", {}, kLearning, {}, "off",
-     "Store the optimizer state in the model file, so that --init can continue where this run "
-     "ends. Use it for every run that you will continue. About doubles the file size.",
-     setting_target<&RunSettings::keeps_state>()},
     {"forget", "ROWS", kLearning, {}, "all rows it was trained on",
      "Weight the --init model as at most this many rows. Use it if the data drifts over time: "
      "smaller values forget old rows faster.",

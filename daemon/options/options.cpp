@@ -319,9 +319,6 @@ void validate_shard(const Options& options, UsageErrors& errors) {
       options.learn.settings.is_split,
       "--shard and --split: expected --shard if each node has its own files, or --split if "
       "all have the same ones");
-  errors.add_if(!learn.init.empty(),
-                "--shard and --init: no node has the features of all shards before the run begins; "
-                "use only one of them");
   errors.add_if(learn.train.empty() || options.mode == NodeMode::kIdle,
                 "{}: expected --train with this node's shard of the data",
                 options.option_source("shard"));
@@ -382,7 +379,8 @@ void apply_dependent_defaults(Options& options) {
   }
   if (options.command == kDemoCommand) {  // It shows the original system: SGD trains an SVM.
     LearnOptions& learn = options.learn;
-    if (!options.explicit_options.contains("solver")) learn.settings.solver = sgd::SolverKind::kSgd;
+    if (!options.explicit_options.contains("solver") && learn.init.empty())
+      learn.settings.solver = sgd::SolverKind::kSgd;
     if (learn.train.empty() && learn.init.empty() && !learn.settings.given_loss())
       learn.settings.set_loss(sgd::Loss::kHinge);
   }

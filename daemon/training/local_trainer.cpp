@@ -43,7 +43,7 @@ std::uint64_t max_updates(const LocalLimits& limits, std::uint64_t rows) {
 
 LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::UpdateRule rule, LocalLimits limits,
                            std::uint64_t seed, const sgd::Kernels& kernels, unsigned threads,
-                           Pinning pinning, const sgd::SumsSnapshot* initial)
+                           Pinning pinning)
     : row_count_(rows.row_count()),
       is_small_(sgd::default_epochs(rows.nonzero_count(), rows.output_count()) >
                 sgd::kMinDefaultEpochs),
@@ -57,7 +57,6 @@ LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::UpdateRule rule, 
       pool_(std::in_place,
             sgd::WorkerContext{rows, rule_, sums_, pending_, queue_, control_, kernels, threads},
             nullptr, select_cpus_for_pinning(pinning, threads)) {
-  if (initial != nullptr) sums_.install(*initial, sgd::compute_digest(*initial));
   sampler_.start(0, {});
 }
 

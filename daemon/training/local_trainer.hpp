@@ -61,12 +61,11 @@ struct LocalProgress {
 /// instruction set, the same seed gives the same model, bit for bit. Not thread-safe.
 class LocalTrainer {
  public:
-  /// Prepares to train on `rows`. `rule` computes the weights from the accumulated gradients, which
-  /// start from `initial`, or from zero if it is null. `seed` determines the order of the rows, and
+  /// Prepares to train on `rows`. `rule` computes the weights from the accumulated gradients.
+  /// `seed` determines the order of the rows, and
   /// `kernels` are the inner loops for this CPU. `rows` and `kernels` must outlive the trainer.
   LocalTrainer(const sgd::TrainingRows& rows, sgd::UpdateRule rule, LocalLimits limits,
-               std::uint64_t seed, const sgd::Kernels& kernels, unsigned threads, Pinning pinning,
-               const sgd::SumsSnapshot* initial = nullptr);
+               std::uint64_t seed, const sgd::Kernels& kernels, unsigned threads, Pinning pinning);
 
   /// Trains until the next evaluation is due or a limit is reached, and blocks meanwhile. An
   /// evaluation is due after each epoch. For small data, which get hundreds of epochs, it is due

@@ -241,12 +241,12 @@ class LinearModel(BaseEstimator):
     def _make_fit_options(self, initial_model: Model | None = None) -> list[str]:
         """Return the flags of `fit`, apart from those for the classes, the recipe and the threads."""
         alpha = _options.resolve_alpha(self, initial_model)
-        return _options.make_learning_options(self, alpha, _options.resolve_epochs(self))
+        solver = "auto" if initial_model else None
+        return _options.make_learning_options(self, alpha, _options.resolve_epochs(self), solver)
 
-    def _make_partial_fit_options(self, rows: Rows, initial_model: Model | None) -> list[str]:
-        """Return the flags of `partial_fit` on `rows`, apart from those for the classes, the recipe and the threads."""
-        alpha = _options.resolve_alpha(self, initial_model, rows.total_weight)
-        return [*_options.make_learning_options(self, alpha, epochs=1, solver="sgd"), "--keep-state"]
+    def _make_partial_fit_options(self) -> list[str]:
+        """Return the flags of `partial_fit`, apart from those for the classes, the recipe and the threads."""
+        return _options.make_learning_options(self, _options.resolve_alpha(self), epochs=1, solver="auto")
 
     @classmethod
     def load(

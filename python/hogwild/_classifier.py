@@ -53,7 +53,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         Probability above which `predict` returns the second of two classes. `fit` stores it in the model.
     solver : {"auto", "sgd"}, default="auto"
         "auto" runs stochastic gradient descent (SGD), and then exact passes for as long as they improve the model.
-        "sgd" runs SGD alone, as do `partial_fit` and a warm start.
+        "sgd" runs SGD alone, except in `partial_fit` and a warm start.
     max_iter : int, default=None
         Number of epochs of SGD in `fit`. None lets the program choose.
     tol : float, default=None
@@ -367,10 +367,10 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
     def partial_fit(
         self, X: Features, y: ArrayLike, classes: ArrayLike | None = None, sample_weight: ArrayLike | None = None
     ) -> "HogwildClassifier":
-        """Update the model with one epoch over new samples.
+        """Update the model with new samples, about as if `fit` had all samples so far.
 
-        Each call starts the program, and tiny batches learn poorly, so pass hundreds of samples at a time.
-        An automatic `alpha` falls in inverse proportion to the number of samples so far.
+        Each call starts the program, so pass hundreds of samples at a time.
+        An automatic `alpha` follows the samples so far.
 
         Parameters
         ----------
@@ -399,5 +399,5 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         rows, y = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
         if initial_model is None:
             self._set_classes(ClassEncoding.from_classes(find_classes(y if classes is None else np.asarray(classes))))
-        self._train_classes(rows, y, self._make_partial_fit_options(rows, initial_model), initial_model)
+        self._train_classes(rows, y, self._make_partial_fit_options(), initial_model)
         return self

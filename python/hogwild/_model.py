@@ -56,8 +56,6 @@ class Model:
         Probability above which the larger of two labels is predicted.
     recipe : Recipe or None
         Conversion of tables or text to features.
-    n_rows : int
-        Number of training rows, counted by their sample weights. 0 if it is unknown.
     settings : Settings or None
         Settings of the training. None if another program trained the model.
     class_names : tuple of str
@@ -79,7 +77,6 @@ class Model:
         self.intercept = fields["intercepts"] if len(fields["intercepts"]) else None
         self.threshold = fields["threshold"] and float(fields["threshold"])
         self.recipe = fields["recipe"] and Recipe(fields["recipe"])
-        self.n_rows = fields["rows"]
         self.settings = fields["objective"] and Settings.from_fields(fields["objective"])
         self.class_names = tuple(map(unquote, fields["class_names"]))
         self.array_columns = fields["array_columns"]

@@ -112,24 +112,15 @@ def _resolve_l1_ratio(estimator: Any) -> float:
     return {"l1": 1, "elasticnet": estimator.l1_ratio}.get(estimator.penalty, 0)
 
 
-def resolve_alpha(estimator: Any, initial_model: Model | None = None, added_weight: float = 0) -> float | None:
-    """Return the alpha to train with, or None if the program chooses it.
-
-    `added_weight` is the total sample weight of the rows that `initial_model` has not seen.
-    """
+def resolve_alpha(estimator: Any, initial_model: Model | None = None) -> float | None:
+    """Return the alpha to train with, or None if the program chooses it. `initial_model` settles an automatic one."""
     if estimator.penalty is None:
         return 0
     if estimator.alpha != "auto":
         return estimator.alpha
     if _resolve_l1_ratio(estimator) > 0:
         return _DEFAULT_L1_ALPHA
-    if initial_model is None:
-        return None
-    # The program would keep the alpha of the first batch, which is far too strong for all batches together.
-    n_rows = initial_model.n_rows
-    if not initial_model.alpha or not n_rows:
-        return 1 / max(1, n_rows + added_weight)
-    return initial_model.alpha * (n_rows / (n_rows + added_weight))
+    return initial_model.alpha if initial_model and initial_model.alpha else None
 
 
 def make_learning_options(

@@ -33,7 +33,7 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         Fraction of `alpha` that goes to the L1 term, from 0 to 1. Used only with ``penalty="elasticnet"``.
     solver : {"auto", "sgd"}, default="auto"
         "auto" runs stochastic gradient descent (SGD), and then exact passes for as long as they improve the model.
-        "sgd" runs SGD alone, as does `partial_fit`.
+        "sgd" runs SGD alone, except in `partial_fit`.
     max_iter : int, default=None
         Number of epochs of SGD in `fit`. None lets the program choose.
     tol : float, default=None
@@ -141,10 +141,10 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         return self
 
     def partial_fit(self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None) -> "HogwildRegressor":
-        """Update the model with one epoch over new samples.
+        """Update the model with new samples, about as if `fit` had all samples so far.
 
-        Each call starts the program, and tiny batches learn poorly, so pass hundreds of samples at a time.
-        An automatic `alpha` falls in inverse proportion to the number of samples so far.
+        Each call starts the program, so pass hundreds of samples at a time.
+        An automatic `alpha` follows the samples so far.
 
         Parameters
         ----------
@@ -169,7 +169,7 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         """
         initial_model = self._get_model() if self.__sklearn_is_fitted__() else None
         rows, y = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
-        self._train(replace(rows, labels=y), self._make_partial_fit_options(rows, initial_model), initial_model)
+        self._train(replace(rows, labels=y), self._make_partial_fit_options(), initial_model)
         return self
 
     @per_partition

@@ -28,23 +28,6 @@ Result<void> reject_third_class(const Recipe& recipe, const TableStats& stats) {
                   quote_value(first.value), recipe.classes[0], recipe.classes[1]));
 }
 
-/// Returns a line for each column that varies in the training rows of `stats`, but gives no
-/// feature.
-std::vector<std::string> describe_unused_columns(const Recipe& recipe, const TableStats& stats) {
-  std::vector<std::string> notes;
-  for (std::size_t i = 0; i < stats.numbers.size(); ++i) {
-    const RecipeColumn& column = recipe.columns[i];
-    const NumberStats& numbers = stats.numbers[i];
-    if (!column.is_number() || column.deviation > 0.0 || numbers.count == 0) continue;
-    if (numbers.range == NumberRange{column.mean, column.mean}) continue;
-    notes.push_back(
-        fmt::format("column \"{}\" is not used, because it was constant when the model was first "
-                    "trained; train a new model on all files to use it",
-                    column.name));
-  }
-  return notes;
-}
-
 class TableSource final : public Source {
  public:
   TableSource(const std::string& path, SourceOptions options)
@@ -311,8 +294,7 @@ class TableSource final : public Source {
     add_warnings(prefix, describe_invalid_values(recipe, stats));
     if (options_.use == TableUse::kPredict)
       return add_warnings(prefix, describe_novel_values(recipe, stats));
-    add_warnings(prefix, is_test ? describe_novel_values(recipe, stats)
-                                 : describe_unused_columns(recipe, stats));
+    if (is_test) add_warnings(prefix, describe_novel_values(recipe, stats));
     const bool needs_labels = options_.fitting.needs_labels;
     const Occurrences& unlabeled = stats.unlabeled;
     if (unlabeled.count == 0 || (!needs_labels && unlabeled.count == stats.rows)) return;

@@ -61,7 +61,6 @@ LabelSummary combine_labels(Summaries parts) {
     all.may_be_classes &= labels.may_be_classes;
     all.may_be_targets &= labels.may_be_targets;
     all.is_multilabel |= labels.is_multilabel;
-    if (labels.prior_offset) all.prior_offset = labels.prior_offset;
     for (const auto& [label, rows, weight] : labels.classes) {
       ClassCount& count = classes[label];
       count = {label, count.rows + rows, count.weight + weight};
@@ -109,9 +108,7 @@ static void code(Codec& codec, ColumnRange& seen) {
 }
 
 static void code(Codec& codec, LabelSummary& labels) {
-  codec.flags(labels.may_be_classes, labels.may_be_targets, labels.is_multilabel,
-              labels.prior_offset);
-  if (labels.prior_offset) codec.fixed(*labels.prior_offset);
+  codec.flags(labels.may_be_classes, labels.may_be_targets, labels.is_multilabel);
   codec.array(labels.classes, kMaxOutputs);
   codec.array(labels.targets, kMaxSketchValues);
   codec.fixed(labels.residual_spread);

@@ -53,9 +53,6 @@ struct LabelSummary {
   ValueSketch targets{};              ///< Each row has the weight 1; valid if `may_be_targets`.
   double residual_spread = 0.0;       ///< See estimate_residual_spread(); 0 if it is unknown.
 
-  /// The LabelEncoding::offset of the --init model, for targets too few to show their spread.
-  std::optional<double> prior_offset{};
-
   friend bool operator==(const LabelSummary&, const LabelSummary&) = default;
 };
 
@@ -103,13 +100,15 @@ void code(Codec& codec, DataSummary& summary);
 }
 
 /// Returns the constants of a run on the rows of all `summaries`, which may have any order, and
-/// with the labels that the settings declare. `kind` says how to read the labels.
+/// with the labels that the settings declare. `kind` says how to read the labels. The features,
+/// their scales and the statistics of the labels also cover the rows of `initial`, if any.
 ///
 /// Returns an error if the summaries are incompatible, or have undeclared labels.
 /// REQUIRES: the summaries cover each partition exactly once.
 [[nodiscard]] std::expected<RunConstants, std::string> merge_summaries(
     std::span<const DataSummary* const> summaries, const RunSettings& settings = {},
-    const SharedRecipe& recipe = {}, LabelKind kind = LabelKind::kGuess);
+    const SharedRecipe& recipe = {}, LabelKind kind = LabelKind::kGuess,
+    const InitialModel* initial = nullptr);
 
 /// Returns the conversion of input rows to the rows of a run with these `constants`.
 [[nodiscard]] Encoding make_encoding(const RunConstants& constants, unsigned threads = 1);

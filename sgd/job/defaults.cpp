@@ -6,6 +6,7 @@
 #include <cmath>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/job/continuation.hpp"
 #include "sgd/job/exact_finish.hpp"
 #include "sgd/learn/solver/lambda_search.hpp"
 
@@ -17,17 +18,26 @@ constexpr Interval kDefaultRoundLength{false, 20};
 /// Returns the mean squared norm of the standardized rows. No feature counts as more than 1.
 double mean_squared_norm(const RunSpec& spec) {
   double sum = 0.0;
-  for (const double square : spec.mean_squares()) {
-    sum += std::min(1.0, std::ldexp(square, -2 * spec.constants.scale_exponent));
+  const float absent = compute_preconditioner({0.0}, spec.constants.rows).front();
+  for (const double root : spec.constants.preconditioner) {
+    if (root > absent)
+      sum += std::min(1.0, std::ldexp(root * root, -2 * spec.constants.scale_exponent));
   }
   return sum;
 }
 
+/// Returns false if `model` has no λ, or so few rows that they could hardly tell signal from noise.
+bool has_reliable_lambda(const LinearModel& model) {
+  constexpr double kMinRows = 200;
+  return model.settings && model.settings->lambda > 0 &&
+         (!model.state || model.state->profile.rows >= kMinRows);
+}
+
 Finish choose_finish(const RunSpec& spec) {
   const RunSettings& settings = spec.settings;
-  if (settings.solver == SolverKind::kSgd || spec.nonzeros == 0 ||
-      !explain_missing_finish(spec).empty())
+  if (settings.solver == SolverKind::kSgd || (spec.nonzeros == 0 && !spec.initial))
     return Finish::kNone;
+  if (spec.initial && !can_revise_lambda(spec)) return Finish::kExact;
   return settings.lambda == kAutomaticLambda && settings.l1 == 0 ? Finish::kExactWithLambda
                                                                  : Finish::kExact;
 }
@@ -49,28 +59,22 @@ double choose_epochs(const RunSpec& spec, const ProblemSize& size) {
     return std::clamp(std::round(kWorkBudget / static_cast<double>(size.nonzeros)), 1.0,
                       kMinDefaultEpochs);
   }
-  const double epochs =
-      std::max(min_epochs(size),
-               default_epochs(spec.extrapolate_nonzeros(), spec.constants.labels.output_count()));
-  const auto prior_rows = static_cast<double>(spec.settings.init_rows().value_or(0));
-  if (prior_rows == 0) return epochs;
-  // More epochs would outweigh the rows of the --init model, whose anchoring is capped.
-  return std::clamp(std::floor(kMaxAnchorUpdates / prior_rows), kMinDefaultEpochs, epochs);
+  return std::max(min_epochs(size),
+                  default_epochs(spec.nonzeros, spec.constants.labels.output_count()));
 }
 
 }  // namespace
 
-std::string_view explain_missing_finish(const RunSpec& spec) {
-  if (spec.settings.solver == SolverKind::kSgd) return {};
-  if (!spec.settings.init.empty()) return "they would forget the rows of the --init model";
-  return {};
-}
-
-double default_lambda(const RunSpec& spec, const InitialWeights* initial) {
+double default_lambda(const RunSpec& spec) {
   if (spec.settings.l1 > 0) return 0.0;
-  double rows = static_cast<double>(spec.constants.rows) + spec.prior_rows();
-  // With --init, the weights say how much these rows count beside the earlier ones.
-  if (spec.prior_rows() > 0) rows *= std::max(1.0, spec.constants.mean_weight);
+  const double weight = spec.constants.total_weight();
+  if (spec.initial && has_reliable_lambda(spec.initial->model)) {
+    // The best λ falls like 1/n for a few weights, and as slowly as 1/√n for very many.
+    const double exponent = measure_problem(spec).is_small() ? 1.0 : 0.75;
+    const double ratio = spec.initial->trained_weight(weight) / spec.learned_weight();
+    return std::min(kMaxPenalty, spec.initial->model.settings->lambda * std::pow(ratio, exponent));
+  }
+  const double rows = static_cast<double>(spec.constants.rows) * (spec.learned_weight() / weight);
   // Longer rows reach the same scores with smaller weights, so they need a larger λ.
   const double norm = mean_squared_norm(spec);
   const bool is_provisional = spec.settings.finish == Finish::kExactWithLambda;
@@ -81,8 +85,7 @@ double default_lambda(const RunSpec& spec, const InitialWeights* initial) {
   if (spec.validation_share() > 0 && spec.settings.loss == Loss::kHinge)
     strength *= LambdaSearch::kFactor;
   if (norm == 0.0) strength = 1.0;
-  const double lambda = parse_number<double>(fmt::format("{:.3g}", strength / rows)).value_or(0.0);
-  return initial != nullptr ? std::min(lambda, initial->lambda.value_or(lambda)) : lambda;
+  return parse_number<double>(fmt::format("{:.3g}", strength / rows)).value_or(0.0);
 }
 
 double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs) {
@@ -91,8 +94,7 @@ double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs) {
   return std::clamp(std::round(kWorkBudget / work_per_epoch), kMinDefaultEpochs, 1000.0);
 }
 
-void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros, RunSpec& spec,
-                    const InitialWeights* initial) {
+void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros, RunSpec& spec) {
   RunSettings& settings = spec.settings;
   if (settings.is_sync() && !explicit_settings.contains("broadcast-interval")) {
     settings.broadcast_interval = kDefaultRoundLength;
@@ -100,7 +102,11 @@ void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzer
   spec.nonzeros = nonzeros;
   settings.finish = choose_finish(spec);
   settings.is_lambda_automatic = settings.lambda == kAutomaticLambda;
-  if (settings.is_lambda_automatic) settings.lambda = default_lambda(spec, initial);
+  if (settings.is_lambda_automatic) settings.lambda = default_lambda(spec);
+  if (spec.initial) {  // The shortest SGD that a run can have; see continuation.hpp.
+    settings.epochs = 0;
+    settings.updates = 1;
+  }
   if (!settings.has_length() && nonzeros > 0)
     settings.epochs = choose_epochs(spec, measure_problem(spec));
 }

@@ -13,15 +13,11 @@ namespace hogwild::sgd {
   return is_regression ? Loss::kSquared : Loss::kLogistic;
 }
 
-/// Returns why the job of `spec` cannot end with exact passes, or an empty string if it can or does
-/// not ask for them.
-[[nodiscard]] std::string_view explain_missing_finish(const RunSpec& spec);
-
 /// Returns the λ of SGD, from which a finish starts its search. For n rows with the mean squared
 /// norm k, it is k/(10·n) for the logistic loss and before a search, and otherwise min(1, 4·k)/n,
-/// usually LIBLINEAR's C = 1. Returns 0 with L1 regularization. A warm start from `initial` keeps
-/// the λ of its model if that is smaller.
-[[nodiscard]] double default_lambda(const RunSpec& spec, const InitialWeights* initial = nullptr);
+/// usually LIBLINEAR's C = 1. Returns 0 with L1 regularization. With --init, the λ of the model
+/// falls as the rows add up.
+[[nodiscard]] double default_lambda(const RunSpec& spec);
 
 /// The default number of epochs for large data, and before an exact finish.
 inline constexpr double kMinDefaultEpochs = 5;
@@ -31,9 +27,8 @@ inline constexpr double kMinDefaultEpochs = 5;
 
 /// Completes spec.settings: λ, the finish, the epochs and the length of a round.
 /// `explicit_settings` has the options that the user set, and `nonzeros` counts the values in the
-/// training rows. `initial` is the --init model, or null.
+/// training rows.
 /// REQUIRES: the constants and the recipe of `spec` are set.
-void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros, RunSpec& spec,
-                    const InitialWeights* initial = nullptr);
+void apply_defaults(const SettingValues& explicit_settings, std::uint64_t nonzeros, RunSpec& spec);
 
 }  // namespace hogwild::sgd

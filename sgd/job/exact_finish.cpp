@@ -60,7 +60,9 @@ std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
   const std::uint64_t messages = spec.initial_members.size() > 1 ? kMaxHeldAnswers + 4 : 0;
   // An L1 step works on a copy of the recorded steps and of the preconditioner.
   const std::uint64_t copies = spec.settings.l1 > 0 ? size.recorded_steps() + 4 : 0;
-  return estimate_solver_bytes(size) + (messages + copies) * sizeof(double) * size.parameters() +
+  const std::uint64_t earlier = spec.initial ? 7 : 0;  // EarlierRows, and its temporaries.
+  return estimate_solver_bytes(size) +
+         (messages + copies + earlier) * sizeof(double) * size.parameters() +
          estimate_learner_bytes(size.features, size.outputs, /*threads=*/1);
 }
 

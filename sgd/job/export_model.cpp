@@ -10,6 +10,7 @@
 #include "sgd/base/parallel.hpp"
 #include "sgd/data/features/feature_names.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/job/continuation.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -27,24 +28,6 @@ std::vector<double> unstandardize_intercepts(const Weights& weights,
     }
   }
   return intercept;
-}
-
-/// Returns the state that --keep-state stores in a model, in the ids and units of the input data.
-TrainingState export_training_state(const Weights& weights, const RunSpec& spec,
-                                    const FeatureIndex& features) {
-  const std::vector<double> squares = spec.mean_squares();
-  const std::size_t outputs = weights.subgradient.empty() ? 0 : weights.output_count();
-  TrainingState state;
-  for (const auto& [feature, index] : features.list_partition(0, 1)) {
-    if (squares[index] == 0.0) continue;
-    state.feature.push_back(feature);
-    state.scale.push_back(
-        TrainingState::to_scale(std::sqrt(squares[index]) / spec.constants.total_scale(index)));
-    for (std::size_t c = 0; c < outputs; ++c) {
-      state.subgradient.push_back(weights.subgradient[index * outputs + c]);
-    }
-  }
-  return state;
 }
 
 /// Returns the recipe of `model` with the run's features that got no weight, so that prediction can
@@ -123,19 +106,34 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
   model.recipe = spec.recipe;
   if (model.recipe) model.recipe = list_unweighted_features(model, constants);
   if (spec.settings.bias) model.intercept[0] += constants.labels.offset;
-  model.rows = spec.rows_learned();
+  if (spec.initial && !model.recipe) model.class_names = spec.initial->model.class_names;
+  model.rows =
+      static_cast<std::uint64_t>(std::clamp(std::nearbyint(spec.learned_weight()), 1.0, 0x1p62));
   model.settings = {spec.settings.lambda, spec.settings.l1, spec.settings.class_weight.to_string(),
                     spec.settings.is_lambda_automatic};
-  if (spec.settings.keeps_state) model.state = export_training_state(weights, spec, features);
   return model;
+}
+
+Weights ModelState::weights(const RunSpec& spec, const UpdateRule& rule) const {
+  if (solution) return solution->weights;
+  return spec.initial ? import_weights(spec) : compute_weights(*sums, rule);
 }
 
 LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateRule& rule,
                             const FeatureIndex* order, unsigned threads) {
-  const Weights weights = state.weights(rule);
-  state.sums.reset();
-  LinearModel model = to_linear_model(weights, spec, order, threads);
-  model.settings->lambda = spec.final_lambda(state.solution.get());
+  if (!state.solution) {
+    if (spec.initial) return spec.initial->model;
+    const Weights weights = compute_weights(*state.sums, rule);
+    state.sums.reset();
+    return to_linear_model(weights, spec, order, threads);
+  }
+  const Solution& solution = *state.solution;
+  LinearModel model = to_linear_model(solution.weights, spec, order, threads);
+  model.settings->lambda = spec.final_lambda(&solution);
+  if (solution.expansion) {
+    model.state = export_state(*solution.expansion, spec.constants);
+    model.state->profile.weight = spec.learned_weight();  // Segments count held-out rows too.
+  }
   return model;
 }
 
@@ -147,6 +145,7 @@ FeatureInfo make_feature_info(const LinearModel& model, const RunSpec& spec) {
   const std::vector<std::string_view> names = split_names(spec.feature_names);
   for (std::size_t i = 0; i < model.feature.size(); ++i) {
     const std::uint32_t index = order.to_index(model.feature[i]);
+    if (index == FeatureIndex::kNoIndex) return make_feature_info(model);  // A forged spec.
     if (index < names.size() && !names[index].empty()) info.name[i] = names[index];
     const double spread = constants.preconditioner[index] / constants.total_scale(index);
     const double mean = constants.subtracted_mean(index);

@@ -25,13 +25,12 @@ struct ModelState {
   std::shared_ptr<const SumsSnapshot> sums{};  ///< Unused if there is a solution.
   std::shared_ptr<const Solution> solution{};  ///< The result of the exact finish, or null.
 
-  /// Returns the weights of the model. `rule` is that of its run.
-  [[nodiscard]] Weights weights(const UpdateRule& rule) const {
-    return solution ? solution->weights : compute_weights(*sums, rule);
-  }
+  /// Returns the weights of the model in the run `spec`, whose update rule is `rule`.
+  [[nodiscard]] Weights weights(const RunSpec& spec, const UpdateRule& rule) const;
 };
 
 /// Converts the model `state` of the run `spec`, whose update rule is `rule`, like the above.
+/// With --init, it returns the initial model until there is a solution.
 [[nodiscard]] LinearModel to_linear_model(ModelState state, const RunSpec& spec,
                                           const UpdateRule& rule,
                                           const FeatureIndex* order = nullptr,

@@ -1,15 +1,12 @@
 #pragma once
 
 #include <cstdint>
-#include <expected>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "sgd/job/data_summary.hpp"
-#include "sgd/learn/rule/weights.hpp"
 
 namespace hogwild::sgd {
 
@@ -27,9 +24,7 @@ struct LocalData {
   std::uint64_t text_id = 0;               ///< Identifies the files of those segments; else 0.
   std::uint64_t text_changed_unix_ms = 0;  ///< When those files last changed, or 0.
   std::uint64_t encoding_key = 0;          ///< The rows' hash_encoding(), or 0.
-  /// Converts the --init model for a run. Empty without --init. Any thread may call it.
-  std::function<std::expected<std::shared_ptr<const InitialWeights>, std::string>(const RunSpec&)>
-      warm_start{};
+  std::shared_ptr<const InitialModel> initial{};  ///< Null without --init.
   SharedRecipe recipe{};  ///< RunSpec::recipe for a run that this process creates.
   std::string names{};    ///< RunSpec::feature_names for a run that this process creates.
   /// The loss that suits the training rows, if the user has not given one.

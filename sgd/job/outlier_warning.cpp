@@ -16,7 +16,7 @@ namespace {
 std::string format_source_value(const RecipeColumn& column, float value) {
   constexpr double kMaxDays = 1e7;
   constexpr double kRoundingError = 1e-6;
-  const double source = column.mean + column.deviation * static_cast<double>(value);
+  const double source = column.mean + column.divisor() * static_cast<double>(value);
   if (column.kind == ColumnKind::kDate && std::abs(source) < kMaxDays)
     return format_date(std::round(source));
   if (std::abs(source) >= 1e6) return fmt::format("{:.7g}", source);

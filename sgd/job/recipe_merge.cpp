@@ -49,7 +49,6 @@ auto extract_outline(const Recipe& recipe) {
 struct PooledColumn {
   RecipeColumn column{.is_empty = true};
   double rows = 0;
-  bool has_misread_dates = false;  ///< True if the statistics lack a shard for that reason.
   std::vector<std::string> id_hashes{};
 
   /// Adds a shard with `part_rows` rows. Returns false if it reads the column in another way.
@@ -60,7 +59,6 @@ struct PooledColumn {
     if (part.kind != column.kind || !add_unit(part.unit, column.unit)) return false;
     // Dates such as 3/4/2026 fit both orders, so a shard with 13/4/2026 decides.
     if (part.date_order != column.date_order) {
-      has_misread_dates = true;
       if (part.is_date_order_guessed) return true;
       if (!column.is_date_order_guessed) return false;
       column = part;
@@ -110,7 +108,7 @@ struct PooledColumn {
       for (const double end : {part.range->min, part.range->max}) add_distinct({end}, column.knots);
     }
     column.calendar |= part.calendar;
-    column.calendar_parts = find_varying_parts(column.calendar);
+    column.calendar_baseline = find_calendar_baseline(column.calendar);
     column.is_lenient |= part.is_lenient;
     column.has_mixed_types |=
         part.has_mixed_types || (part.type != column.type && !(part.type.zone && column.type.zone));
@@ -165,10 +163,6 @@ std::expected<Recipe, std::string> merge_recipes(const std::vector<SharedRecipe>
     if (pool.has_repeated_ids()) pool.column = {column.name, ColumnKind::kCategorical};
     column = std::move(pool.column);
     column.id_hashes.clear();
-    if (pool.has_misread_dates) {  // They may vary where the others do not.
-      column.calendar_parts.fill(true);
-      column.deviation = std::max(column.deviation, 1.0);
-    }
     thin_out(kMaxCategories, column.categories);  // The others are hashed.
     if (!has_splines || column.knots.size() < kMinKnots) column.knots.clear();
     thin_out(kMaxKnots, column.knots);

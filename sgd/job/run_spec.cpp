@@ -106,6 +106,7 @@ bool are_valid_labels(const std::vector<float>& labels) {
 /// Returns true if `spec` meets the requirements of the solver for its finish.
 bool is_finish_possible(const RunSpec& spec) {
   const RunSettings& settings = spec.settings;
+  if (spec.initial && settings.finish == Finish::kNone) return false;
   return settings.finish != Finish::kExactWithLambda || (settings.lambda > 0 && settings.l1 == 0);
 }
 
@@ -163,6 +164,12 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   const auto valid =
       validate_model_size(spec.constants.preconditioner.size(), labels.output_count());
   if (!valid) return valid;
+  if (spec.initial && (spec.initial->model.is_multilabel != labels.is_multilabel ||
+                       spec.initial->model.ascending_labels() != labels.labels)) {
+    return std::unexpected(
+        "--init: the model has other labels than the run, or only one per row; train a new model "
+        "on all files");
+  }
   if (const auto threshold = spec.settings.threshold) {
     if (!labels.is_binary() || spec.settings.loss != Loss::kLogistic ||
         !is_valid_threshold(*threshold))
@@ -201,6 +208,28 @@ static void code(Codec& codec, OutlierFeature& outlier) {
   codec.flags(outlier.is_blurred);
 }
 
+static void code(Codec& codec, DataProfile& profile, std::size_t features) {
+  codec.fixed(profile.rows, profile.weight, profile.row_length, profile.max_norm);
+  codec.array(profile.labels, Codec::kAnySize);
+  codec.raw(profile.label_shares, profile.labels.size());
+  codec.array(profile.sizes, features);
+  codec.array(profile.values, Codec::kAnySize);
+  codec.raw(profile.shares, profile.values.size());
+  codec.check([&] { return profile.is_valid(features); });
+}
+
+static void code(Codec& codec, std::shared_ptr<const InitialModel>& initial) {
+  std::string file = initial ? serialize_model(initial->model).value() : "";
+  std::uint64_t max_weight = initial ? initial->max_weight : 0;
+  codec.array(file, Codec::kAnySize);
+  if (file.empty()) return;
+  codec.fixed(max_weight);
+  if (!codec.is_reading()) return;
+  auto model = parse_model(file, {});
+  codec.check([&] { return model.has_value(); });
+  if (model) initial = std::make_shared<InitialModel>(InitialModel{std::move(*model), max_weight});
+}
+
 static void code(Codec& codec, RunConstants& constants) {
   codec.bounded(constants.rows, kMaxRunRows);
   codec.zigzag(constants.scale_exponent, kMaxScaleExponent);
@@ -222,6 +251,7 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.counter(constants.text_id);
   codec.list(constants.segments, kMaxTextSegments);
   codec.array(constants.shards, kMaxInitialMembers);
+  code(codec, constants.profile, features);
   codec.check([&] { return is_valid(constants); });
 }
 
@@ -236,15 +266,7 @@ void code(Codec& codec, RunSpec& spec) {
   codec.array(spec.initial_members, kMaxInitialMembers);
   code(codec, spec.recipe);
   codec.array(spec.feature_names, Codec::kAnySize);
-  codec.array(spec.prior_preconditioner, kMaxFeatures);
-  codec.check([&] {
-    const auto is_valid_entry = [](float preconditioner) {
-      return preconditioner >= 0 && std::isfinite(preconditioner);
-    };
-    return spec.prior_preconditioner.empty() ||
-           (spec.prior_preconditioner.size() == spec.constants.preconditioner.size() &&
-            std::ranges::all_of(spec.prior_preconditioner, is_valid_entry));
-  });
+  code(codec, spec.initial);
   codec.check([&] { return is_consistent(spec); });
 }
 

@@ -23,6 +23,7 @@
 #include <cmath>
 #include <cstdint>
 #include <expected>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -38,6 +39,7 @@
 #include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
+#include "sgd/model/model_file.hpp"
 #include "sgd/sampling/partition.hpp"
 
 namespace hogwild::sgd {
@@ -86,7 +88,9 @@ struct RunConstants {
   std::uint64_t text_id = 0;
   std::vector<SegmentSummary> segments{};  ///< one per segment; empty if text_id is 0
   std::vector<ShardKey> shards{};          ///< in ascending order; empty without --shard
+  DataProfile profile{};                   ///< includes the rows of --init; empty with --solver sgd
 
+  [[nodiscard]] double total_weight() const { return mean_weight * static_cast<double>(rows); }
   /// Returns true if the run centres or scales individual features before training on them.
   [[nodiscard]] bool is_standardized() const { return !feature_scale.empty(); }
   /// Returns the factor by which the input values of feature `index` are multiplied for training.
@@ -115,6 +119,22 @@ inline constexpr std::size_t kMaxTextSegments = 60'000;
 /// The maximum size of RunSpec::initial_members.
 inline constexpr std::size_t kMaxInitialMembers = 4096;
 
+/// The model from which a run continues (--init); see continuation.hpp.
+struct InitialModel {
+  LinearModel model;
+  std::uint64_t max_weight = UINT64_MAX;  ///< The value of --forget.
+
+  /// Returns the total sample weight of the model's rows, or `assumed` if that is unknown.
+  [[nodiscard]] double trained_weight(double assumed) const {
+    if (model.state) return model.state->profile.weight;
+    return model.rows > 0 ? static_cast<double>(model.rows) : assumed;
+  }
+  /// Returns the weight that these rows get beside new rows of the total weight `new_weight`.
+  [[nodiscard]] double weigh(double new_weight) const {
+    return std::min(trained_weight(new_weight), static_cast<double>(max_weight));
+  }
+};
+
 /// The immutable description of a training run: its id, the user's settings, and the constants
 /// derived from the data. Every member has an identical copy, and computes the update rule from it.
 struct RunSpec {
@@ -127,9 +147,7 @@ struct RunSpec {
   /// The names of the features, in the format of join_names(), or empty. They are used in
   /// reports, and never stored in a model.
   std::string feature_names{};
-  /// The root mean square of each feature in the rows that the --init model was trained on, by
-  /// feature index. Empty unless that model was saved with --keep-state.
-  std::vector<float> prior_preconditioner{};
+  std::shared_ptr<const InitialModel> initial{};  ///< Null without --init.
   /// When the node that created the run started, as Unix time in milliseconds. No older file can
   /// hold a result of this run.
   std::uint64_t creator_start_time = 0;
@@ -172,9 +190,8 @@ struct RunSpec {
   /// members stand by. Only short regression runs have a limit, because they would end before the
   /// errors of their first parallel steps have faded (docs/algorithm.md).
   [[nodiscard]] std::size_t max_trainers() const;
-  /// Returns the row count to store in the trained model: the total sample weight of this run's
-  /// rows, plus the row count of the --init model.
-  [[nodiscard]] std::uint64_t rows_learned() const;
+  /// Returns the total sample weight of the rows of this run and of the --init model.
+  [[nodiscard]] double learned_weight() const;
   /// Returns the layout of the replicated state for this run's features and outputs.
   [[nodiscard]] SumsLayout layout() const {
     return {static_cast<std::uint32_t>(constants.preconditioner.size()),
@@ -188,18 +205,6 @@ struct RunSpec {
   [[nodiscard]] double loss_scale() const;
   /// Returns the centre and unit with which regression targets are normalized for training.
   [[nodiscard]] TargetScale target() const;
-  /// Returns the number of rows that the --init model was trained on, divided by this run's mean
-  /// sample weight. Returns 0 if that number is unknown or there is no such model.
-  [[nodiscard]] double prior_rows() const;
-  /// Scales `nonzeros`, the count for this run's rows, up to an estimate that includes the rows of
-  /// the --init model. The default number of epochs is computed from the result.
-  [[nodiscard]] std::uint64_t extrapolate_nonzeros() const;
-  /// Returns the mean of x² for each feature index, over this run's rows and those of the --init
-  /// model. It is 0 for a feature that occurs in no row.
-  [[nodiscard]] std::vector<double> mean_squares() const;
-  /// Returns how many updates the --init model counts as in the step-size schedule (t₀ in
-  /// docs/algorithm.md), or 0 without --init.
-  [[nodiscard]] double initial_updates() const;
   /// Returns the constants of the formula that turns gradient sums into weights, converted to the
   /// scaled rows and losses that workers train on. The L2 strength is multiplied by c²/loss_scale()
   /// and the L1 strength by c/loss_scale(), where c is 2^scale_exponent times the unit of the

@@ -14,8 +14,6 @@ namespace {
 
 using Items = std::vector<std::pair<std::string, std::string>>;
 
-constexpr double kMaxPenalty = 1e6;  // the command line's limit for --lambda and --l1
-
 template <typename Number>
 std::string format_setting(Number value) {
   char buffer[32];
@@ -117,7 +115,6 @@ void for_each_setting(auto& settings, const auto& visit) {
   visit("labels", settings.labels);
   visit("init", settings.init);
   visit("bias", settings.bias);
-  visit("keep-state", settings.keeps_state);
   visit("threshold", settings.threshold);
   visit("epochs", settings.epochs);
   visit("max-time", settings.max_time_s);
@@ -155,12 +152,6 @@ void RunSettings::assign(const SettingValues& values) {
 
 std::string hash_text(std::string_view text) {
   return text.empty() ? "" : fmt::format("{:x}", hash_chunk(text));
-}
-
-std::optional<std::uint64_t> RunSettings::init_rows() const {
-  const std::size_t colon = init.find(':');
-  if (colon == std::string::npos) return {};
-  return parse_number<std::uint64_t>(std::string_view(init).substr(colon + 1));
 }
 
 void code(Codec& codec, RunSettings& settings) {

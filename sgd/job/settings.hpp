@@ -48,6 +48,8 @@ inline constexpr std::array<std::string_view, 3> kFinishNames{"none", "exact", "
 
 /// The value of RunSettings::lambda that leaves the choice to apply_defaults().
 inline constexpr double kAutomaticLambda = -1.0;
+/// The limit of --lambda and --l1.
+inline constexpr double kMaxPenalty = 1e6;
 
 /// The settings of a training run. The command line is parsed straight into them, --init and
 /// apply_defaults() complete them, and every member that joins receives them. A stopping limit of 0
@@ -63,10 +65,8 @@ struct RunSettings {
   std::optional<double> threshold{};  ///< see LinearModel::threshold
   ClassWeightSetting class_weight{};
   std::vector<float> labels{};  ///< the labels that the user declared, ascending; may be empty
-  /// Identifies the --init model as `FINGERPRINT:ROWS`, or as `FINGERPRINT` if its row count is
-  /// unknown. Empty if training starts from zero weights.
+  /// Identifies the --init model and --forget. Empty if training starts from zero weights.
   std::string init{};
-  bool keeps_state = false;          ///< true to store a TrainingState in the model
   double epochs = 0;                 ///< stop after this many passes of the cluster over the rows
   double max_time_s = 0;             ///< stop this long after the run's first update
   std::uint64_t updates = 0;         ///< stop after this many updates on all nodes together
@@ -104,9 +104,6 @@ struct RunSettings {
   }
   /// Returns true if --min-loss or --early-stopping may end SGD before its limit.
   [[nodiscard]] bool stops_on_test_loss() const { return min_loss > 0 || early_stopping > 0; }
-  /// Returns the number of rows that the --init model was trained on, or nullopt if that is unknown
-  /// or there is no such model.
-  [[nodiscard]] std::optional<std::uint64_t> init_rows() const;
   /// Returns true if rounds are synchronous and measured in updates instead of time. The same seed
   /// and members then give the same model, bit for bit.
   [[nodiscard]] bool is_reproducible() const { return is_sync() && broadcast_interval.in_updates; }
@@ -120,10 +117,6 @@ struct RunSettings {
 
 /// Encodes or decodes `settings`, depending on the direction of `codec`. Decoding validates them.
 void code(Codec& codec, RunSettings& settings);
-
-/// The maximum number of updates that the rows of an --init model count as when they reduce the
-/// step sizes of frequent features; see RunSpec::rule(). More could overflow the integer sums.
-inline constexpr double kMaxAnchorUpdates = 3e6;
 
 /// Returns a 64-bit hash of `text` in hexadecimal, or an empty string if `text` is empty.
 [[nodiscard]] std::string hash_text(std::string_view text);

@@ -12,6 +12,7 @@
 #include "sgd/base/mix64.hpp"
 #include "sgd/data/features/input_schema.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/job/continuation.hpp"
 #include "sgd/job/data_summary.hpp"
 
 namespace hogwild::sgd {
@@ -19,8 +20,7 @@ namespace {
 
 StandardizationOptions make_standardization_options(const RunSettings& settings,
                                                     const SharedRecipe& recipe) {
-  StandardizationOptions options{.has_intercept = settings.bias,
-                                 .is_warm_start = !settings.init.empty()};
+  StandardizationOptions options{.has_intercept = settings.bias};
   if (recipe && !recipe->is_plain_matrix()) {
     options.numeric_ids = static_cast<std::uint32_t>(
         std::ranges::count_if(recipe->columns, &RecipeColumn::is_number));
@@ -86,12 +86,9 @@ bool are_targets(const LabelSummary& labels, LabelKind kind) {
 
 /// Returns the LabelEncoding::offset for the regression targets of `all`.
 double choose_offset(const DataSummary& all) {
-  constexpr std::uint64_t kMinTargets = 10;
   if (all.labels.targets.empty()) return 0.0;
   const auto [min, max] = std::ranges::minmax(all.labels.targets, {}, &WeightedValue::value);
-  const double offset = choose_label_offset(min.value, max.value);
-  const bool shows_spread = all.rows() >= kMinTargets && min.value < max.value;
-  return shows_spread ? offset : all.labels.prior_offset.value_or(offset);
+  return choose_label_offset(min.value, max.value);
 }
 
 /// Decides whether the rows of `all` are a binary, multiclass, multilabel or regression problem.
@@ -187,15 +184,11 @@ bool has_usable_scales(const RunConstants& constants) {
          std::ranges::all_of(constants.outliers, is_factor, &OutlierFeature::ratio);
 }
 
-RunConstants derive_constants(const DataSummary& all, const LabelEncoding& encoding,
-                              const RunSettings& settings, const SharedRecipe& recipe) {
-  RunConstants constants;
-  constants.rows = all.rows();
-  constants.train_fingerprint = all.fingerprint;
-  constants.test_fingerprint = all.test_fingerprint;
+/// Completes `constants` with all that follows from the distributions in `all`.
+void set_distributions(const DataSummary& all, const LabelEncoding& encoding,
+                       const RunSettings& settings, const SharedRecipe& recipe,
+                       RunConstants& constants) {
   constants.array_columns = all.array_columns;
-  constants.mean_weight = all.columns.mean_weight;
-  constants.mean_squared_weight = all.columns.mean_squared_weight;
   constants.labels = encoding;
   if (encoding.is_regression()) {
     constants.positive_shares = {0};
@@ -204,7 +197,7 @@ RunConstants derive_constants(const DataSummary& all, const LabelEncoding& encod
     constants.positive_shares = derive_positive_shares(all, encoding);
   }
   set_features(all.columns, make_standardization_options(settings, recipe), constants);
-  return constants;
+  if (settings.solver != SolverKind::kSgd) constants.profile = make_profile(all, encoding);
 }
 
 /// Takes the `fraction` of test rows out of the segments in `constants`. The number of a row
@@ -235,7 +228,7 @@ std::expected<void, std::string> validate_declared_labels(const LabelSummary& la
 
 std::expected<RunConstants, std::string> merge_summaries(
     std::span<const DataSummary* const> summaries, const RunSettings& settings,
-    const SharedRecipe& recipe, LabelKind kind) {
+    const SharedRecipe& recipe, LabelKind kind, const InitialModel* initial) {
   const std::unexpected<std::string> impossible(
       "the data summaries of the members have impossible row counts or values");
   // Sort the summaries, because floating-point sums depend on the order of their terms.
@@ -247,23 +240,32 @@ std::expected<RunConstants, std::string> merge_summaries(
   const auto test_fingerprint = find_test_fingerprint(parts);
   if (!test_fingerprint) return std::unexpected(test_fingerprint.error());
   DataSummary all = combine_summaries(parts);
-  all.segments = merge_segments(summaries);
-  all.fingerprint = hash_training_data(parts, all.segments);
-  all.test_fingerprint = *test_fingerprint;
-  if (all.rows() > kMaxRunRows || all.segments.size() > kMaxTextSegments) return impossible;
+  RunConstants constants;
+  constants.rows = all.rows();
+  constants.segments = merge_segments(summaries);
+  constants.train_fingerprint = hash_training_data(parts, constants.segments);
+  constants.test_fingerprint = *test_fingerprint;
+  constants.mean_weight = all.columns.mean_weight;
+  constants.mean_squared_weight = all.columns.mean_squared_weight;
+  if (all.rows() > kMaxRunRows || constants.segments.size() > kMaxTextSegments) return impossible;
   if (all.columns.features.empty()) return std::unexpected(kNoFeaturesMessage);
   if (all.columns.mean_weight == 0) return std::unexpected(kNoWeightMessage);
 
   auto valid = validate_widths(parts, all.array_columns);
   if (!valid) return std::unexpected(valid.error());
+  if (initial != nullptr) {
+    valid = validate_declared_labels(all.labels, initial->model.ascending_labels());
+    if (!valid) return std::unexpected("the rows have " + valid.error());
+    const DataSummary earlier = summarize_earlier_rows(*initial, all);
+    all = combine_summaries(std::array{&earlier, &std::as_const(all)});
+  }
   const auto encoding = choose_encoding(all, settings, recipe, kind);
   if (!encoding) return std::unexpected(encoding.error());
   valid = validate_model_size(all.columns.features.size(), encoding->output_count());
   if (!valid) return std::unexpected(valid.error());
 
-  RunConstants constants = derive_constants(all, *encoding, settings, recipe);
+  set_distributions(all, *encoding, settings, recipe, constants);
   if (!has_usable_scales(constants)) return impossible;
-  constants.segments = std::move(all.segments);
   if (settings.holdout > 0 && !constants.segments.empty())
     valid = hold_out_of_segments(settings.holdout, constants);
   if (!valid) return std::unexpected(valid.error());

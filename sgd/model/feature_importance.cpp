@@ -158,12 +158,13 @@ void for_each_date_limit(const LinearModel& model, const auto& visit) {
       visit(column.name + suffix, scores.data());
     };
     for (const auto& [side, days] : {std::pair('<', column.range->min), {'>', column.range->max}}) {
-      const double trend = column.deviation > 0.0 ? (days - column.mean) / column.deviation : 0.0;
+      const double trend = (days - column.mean) / column.divisor();
       add_line('@' + format_number(days), layout.columns[i].value, trend);
       const auto nearest = find_calendar_values(days);
       for (unsigned value = 0; value < kCalendarValues; ++value) {
         const std::size_t part = find_calendar_part(value);
-        if (column.calendar_parts[part] && (column.calendar >> value & 1U) == 0)
+        if ((column.calendar_baseline >> nearest[part] & 1U) == 0 &&
+            (column.calendar >> value & 1U) == 0)
           add_line(side + format_calendar_value(value), layout.columns[i].calendar + nearest[part],
                    1);
       }
@@ -184,8 +185,7 @@ std::vector<Curve> compute_curves(const LinearModel& model, const Recipe& recipe
         {column.name, column.knots, std::vector<double>(column.knots.size() * outputs)});
     double* scores = curves.back().scores.data();
     for (const double knot : column.knots) {
-      if (column.deviation > 0.0)
-        add_scores(model, layout.columns[i].value, (knot - column.mean) / column.deviation, scores);
+      add_scores(model, layout.columns[i].value, (knot - column.mean) / column.divisor(), scores);
       for (const auto [index, value] : evaluate_spline_basis(column.knots, knot))
         add_scores(model, layout.columns[i].listed + index, static_cast<double>(value), scores);
       scores += outputs;
@@ -236,7 +236,7 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
       if (effect != nullptr) append_number(effect[c], out);
       if (number != nullptr) {
         append_number(number->mean, out += ',');
-        append_number(number->deviation, out += ',');
+        append_number(number->divisor(), out += ',');
       }
       out += is_named && number == nullptr ? ",,\n" : "\n";
     }

@@ -338,7 +338,7 @@ http::ModelSummary NodeBackend::model_summary() const {
   if (run.spec()->layout().sum_count() > kMaxSummaryWeights) return summary;
   std::optional<sgd::ModelState> model;
   while (!model) model = context_.run().try_copy_model();
-  const sgd::Weights weights = model->weights(*run.joined()->rule());
+  const sgd::Weights weights = model->weights(*run.spec(), *run.joined()->rule());
   const sgd::RunConstants& constants = run.spec()->constants;
   double squared_norm = 0;
   std::uint64_t nonzero = 0;

@@ -66,8 +66,7 @@ bool has_finite_sums(const ReduceAnswer& answer) {
   total += std::reduce(answer.pass.begin(), answer.pass.end());
   for (const double sum : training.column_moments) total += sum;
   for (const auto& summary : answer.summaries) {  // Its code() checks the other numbers.
-    total += summary->columns.mean_squared_weight + static_cast<double>(summary->columns.max_norm) +
-             summary->labels.prior_offset.value_or(0);
+    total += summary->columns.mean_squared_weight + static_cast<double>(summary->columns.max_norm);
   }
   return std::isfinite(total);
 }
@@ -136,22 +135,29 @@ static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
   codec.check([&] { return matches_labels(metrics, spec); });
 }
 
+static void code(Codec& codec, LossExpansion& expansion, std::size_t parameters) {
+  codec.fixed(expansion.unit, expansion.width, expansion.loss, expansion.squared_slope,
+              expansion.head_size);
+  for (auto* values : {&expansion.slopes, &expansion.spreads, &expansion.centres})
+    codec.raw(*values, parameters);
+  codec.array(expansion.head, Codec::kAnySize);
+  codec.check([&] { return expansion.is_valid(parameters); });
+}
+
 static void code(Codec& codec, Solution& solution, const RunSpec& spec) {
   Weights& weights = solution.weights;
   codec.raw(weights.w, spec.layout().sum_count());
   codec.raw(weights.bias, spec.layout().outputs());
-  codec.raw(weights.subgradient, spec.settings.l1 > 0 ? spec.layout().sum_count() : 0);
   codec.fixed(weights.unit, solution.lambda_ratio);
   codec.counter(solution.passes);
   codec.flags(solution.gap, solution.has_converged, solution.is_cancelled,
-              solution.is_lambda_at_bound);
+              solution.is_lambda_at_bound, solution.expansion);
+  if (solution.expansion) code(codec, *solution.expansion, measure_problem(spec).parameters());
   if (solution.gap) codec.fixed(*solution.gap);
   codec.check([&] {
     const auto is_finite = [](double value) { return std::isfinite(value); };
-    const auto is_subgradient = [](float value) { return std::abs(value) <= 1; };
     return std::ranges::all_of(weights.w, is_finite) &&
-           std::ranges::all_of(weights.bias, is_finite) &&
-           std::ranges::all_of(weights.subgradient, is_subgradient) && weights.unit > 0 &&
+           std::ranges::all_of(weights.bias, is_finite) && weights.unit > 0 &&
            is_finite(weights.unit) && solution.gap.value_or(0) >= 0 &&
            solution.gap.value_or(0) < 1 && is_storable_lambda(spec.final_lambda(&solution));
   });
@@ -168,7 +174,8 @@ void code(Codec& codec, EvaluationReport& result, const RunSpec& spec) {
               result.macro_f1, result.test_rmse, result.test_r2, result.train_loss,
               result.train_accuracy, result.train_rmse);
   bool has_solution = result.solution != nullptr;
-  codec.flags(result.has_diverged, result.is_checked, result.lacks_memory, has_solution);
+  codec.flags(result.has_diverged, result.is_checked, result.lacks_memory, has_solution,
+              result.contradicts_init);
   if (has_solution) code(codec, result.solution, spec);
   code(codec, result.metrics, spec);
   codec.list(result.column_shares, kMaxColumnShares);

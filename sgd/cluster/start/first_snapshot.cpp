@@ -21,8 +21,6 @@ std::vector<ShardKey> find_unfit_shards(const RunPlan& plan) {
 std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   auto spec = derive_spec(plan.settings, *plan.data, plan.summaries);
   if (!spec) return std::unexpected(spec.error());
-  const auto initial = plan.data->warm_start ? plan.data->warm_start(*spec) : nullptr;
-  if (!initial) return std::unexpected(initial.error());
   for (SegmentSummary& segment : spec->constants.segments)
     segment.parsed_by = plan.partitions.at(segment.index).parsed_by;
   spec->id = plan.id;
@@ -30,9 +28,9 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   spec->creator_start_time = plan.creator_start_time;
   spec->job = plan.job;
   spec->reading = plan.reading;
-  auto planned = plan_job(std::move(*spec), plan.explicit_settings, initial->get());
+  auto planned = plan_job(std::move(*spec), plan.explicit_settings);
   if (!planned) return std::unexpected(planned.error());
-  Snapshot snapshot{.spec = std::move(planned->spec), .state = {}};
+  Snapshot snapshot{.spec = std::move(*planned), .state = {}};
   snapshot.state.members = plan.members;
   if (encode(snapshot.spec).empty()) {
     return std::unexpected(
@@ -40,13 +38,8 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
         "rescale the data, or use hogwild train");
   }
   ReplicaSnapshot& replica = snapshot.state.replica;
-  if (planned->initial_sums) {
-    replica.sums = std::move(*planned->initial_sums);
-    replica.digest = compute_digest(replica.sums);
-  } else {
-    replica.sums.scalars.resize(snapshot.spec.layout().scalar_count());
-    replica.sums.sums.resize(snapshot.spec.layout().sum_count());
-  }
+  replica.sums.scalars.resize(snapshot.spec.layout().scalar_count());
+  replica.sums.sums.resize(snapshot.spec.layout().sum_count());
   return snapshot;
 }
 

@@ -26,7 +26,7 @@ struct RunPlan {
 };
 
 /// Builds the snapshot with which a new run begins. It merges the summaries, applies the defaults,
-/// and sets the sums to zero or to the --init model. Returns a message for the user if the data or
+/// and sets the sums to zero. Returns a message for the user if the data or
 /// the settings make a run impossible. Takes O(cells) time; any thread may call it.
 [[nodiscard]] std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan);
 

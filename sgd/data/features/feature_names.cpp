@@ -28,7 +28,7 @@ std::vector<std::string> list_factors(const RecipeColumn& column) {
   if (!column.is_number()) return column.categories;
   std::vector<std::string> factors{""};
   for (unsigned value = 0; column.kind == ColumnKind::kDate && value < kCalendarValues; ++value) {
-    if (column.calendar_parts[find_calendar_part(value)])
+    if ((column.calendar_baseline >> value & 1U) == 0)
       factors.push_back(format_calendar_value(value));
   }
   return factors;

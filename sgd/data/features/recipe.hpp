@@ -89,14 +89,15 @@ struct RecipeColumn {
   std::vector<std::string> id_hashes{};
   // The remaining fields apply only to numeric and date columns.
   double mean = 0.0;        ///< Subtracted from each value; 0 if most values are 0.
-  double deviation = 0.0;   ///< Divides each value. If it is 0, the values give no feature.
+  double deviation = 0.0;   ///< 0 if the column was constant; see divisor().
   bool is_lenient = false;  ///< If true, unparsable values count as missing instead of as errors.
   std::string unit{};       ///< A suffix that numbers may have; see find_unit().
   DateOrder date_order = DateOrder::kBySeparator;
   unsigned first_year = kDefaultFirstYear;  ///< The earliest year that two digits stand for.
   bool is_date_order_guessed = false;  ///< True if all dates so far fit day/month and month/day.
-  /// For each entry of kCalendarParts, true if that part of the dates varies, and gives features.
-  std::array<bool, kCalendarParts.size()> calendar_parts{};
+  /// The bits of `calendar` that all dates had when the recipe was fitted. These values give no
+  /// feature, like the mean of a number. Other values do, so that further training can learn them.
+  std::uint64_t calendar_baseline = 0;
   ValueType type{};
   /// True if training had values of other types too. Otherwise such a value is an error.
   bool has_mixed_types = false;
@@ -109,6 +110,8 @@ struct RecipeColumn {
   [[nodiscard]] bool is_number() const {
     return kind == ColumnKind::kNumeric || kind == ColumnKind::kDate;
   }
+  /// Returns the number that divides each value. A constant column may vary in further training.
+  [[nodiscard]] double divisor() const { return deviation > 0.0 ? deviation : 1.0; }
   /// Parses `value` as a number, a boolean or seconds, or for a date column as days since 1970.
   /// Returns nullopt if it is missing, invalid or not of `type`. `decimal_separator` is '.' or ','.
   [[nodiscard, gnu::always_inline]] std::optional<double> parse_value(

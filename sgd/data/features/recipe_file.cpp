@@ -70,10 +70,7 @@ void archive_date_fields(Archive& archive, RecipeColumn& column) {
   archive.check(column.first_year >= 1 && column.first_year <= kMaxFirstYear);
   archive.field("is_time_of_day", column.type.is_time_of_day);
   archive.field("zone", column.type.zone, archive_zone);
-  auto& [has_hour, has_weekday, has_month] = column.calendar_parts;
-  archive.field("has_hour", has_hour);
-  archive.field("has_weekday", has_weekday);
-  archive.field("has_month", has_month);
+  archive.field("calendar_baseline", column.calendar_baseline);
   if (column.range) archive.field("calendar", column.calendar);
 }
 

@@ -211,13 +211,13 @@ class RecipeFitter::SampledColumns {
   std::deque<std::string> unescaped_;  ///< Copies of the values that are not views of a chunk.
 };
 
-std::array<bool, kCalendarParts.size()> find_varying_parts(std::uint64_t calendar) {
-  std::array<bool, kCalendarParts.size()> varies{};
-  for (std::size_t part = 0; part < varies.size(); ++part) {
-    const auto [first, count] = kCalendarParts[part];
-    varies[part] = std::popcount(calendar >> first & ((std::uint64_t{1} << count) - 1)) > 1;
+std::uint64_t find_calendar_baseline(std::uint64_t calendar) {
+  std::uint64_t baseline = 0;
+  for (const auto [first, count] : kCalendarParts) {
+    const std::uint64_t values = calendar & ((std::uint64_t{1} << count) - 1) << first;
+    if (std::has_single_bit(values)) baseline |= values;
   }
-  return varies;
+  return baseline;
 }
 
 RecipeFitter::RecipeFitter(RecipeOptions options, std::string name)
@@ -485,7 +485,7 @@ bool RecipeFitter::reinfer_columns(const TableStats& stats) {
   return has_changed;
 }
 
-// Sets the means, deviations and calendar parts if `is_first`, or if one of them is far off.
+// Sets the means, deviations and calendar baselines if `is_first`, or if one of them is far off.
 // Returns true if it has set them.
 Result<bool> RecipeFitter::update_scales(const TableStats& stats, bool is_first) {
   if (auto plain = fit_term_matrix(recipe_, stats))
@@ -510,7 +510,7 @@ Result<bool> RecipeFitter::update_scales(const TableStats& stats, bool is_first)
               column.name));
     }
     is_off |= error > kMaxScaleError * column.deviation ||
-              find_varying_parts(numbers.calendar) != column.calendar_parts;
+              find_calendar_baseline(numbers.calendar) != column.calendar_baseline;
   }
   for (std::size_t i = 0; is_off && i < stats.numbers.size(); ++i) {
     RecipeColumn& column = recipe_.columns[i];
@@ -519,7 +519,7 @@ Result<bool> RecipeFitter::update_scales(const TableStats& stats, bool is_first)
     column.deviation = stats.numbers[i].deviation();
     // A constant that is not subtracted stays a feature.
     if (column.deviation == 0.0) column.deviation = std::abs(stats.numbers[i].mean - column.mean);
-    column.calendar_parts = find_varying_parts(stats.numbers[i].calendar);
+    column.calendar_baseline = find_calendar_baseline(stats.numbers[i].calendar);
   }
   return is_off;
 }
@@ -640,10 +640,6 @@ Recipe RecipeFitter::make_provisional_recipe() const {
     column.is_lenient |= !is_sample_complete_ || stats_.has_unparsed(i);
     if (stats_.numbers[i].count > 0) column.range = stats_.numbers[i].range;
     column.calendar = stats_.numbers[i].calendar;
-    if (is_sample_complete_) continue;
-    // The other rows may vary where the sample does not. The run scales each feature anyway.
-    if (column.deviation == 0.0) column.deviation = 1.0;
-    if (column.kind == ColumnKind::kDate) column.calendar_parts.fill(true);
   }
   return recipe;
 }

@@ -79,8 +79,8 @@ class RecipeFitter {
   std::vector<std::string> column_notes_;     ///< Parallel to Recipe::columns; some are empty.
 };
 
-/// Returns, for each of kCalendarParts, whether it has more than one value in the mask `calendar`.
-[[nodiscard]] std::array<bool, kCalendarParts.size()> find_varying_parts(std::uint64_t calendar);
+/// Returns the bits of the mask `calendar` that are the only ones in their entry of kCalendarParts.
+[[nodiscard]] std::uint64_t find_calendar_baseline(std::uint64_t calendar);
 
 /// Widens the ranges in `recipe` to include the training rows that `stats` describes. A numeric
 /// column without a range keeps none.

@@ -490,9 +490,11 @@ class RowConverter::ChunkConversion {
     const RecipeColumn& column = *bound.column;
     const bool is_lenient = column.is_lenient || is_fitting();
     if (auto contrast = contrast_types(value, column)) {
-      // A share's recipe has seen only a sample, and a column without spread gives no feature.
+      // A share's recipe has seen only a sample, and a constant column has no weight.
+      const bool is_constant =
+          column.deviation == 0.0 && (!column.range || column.range->min == column.range->max);
       const bool may_mix = is_fitting() || column.has_mixed_types ||
-                           options_.use == TableUse::kTrainShare || column.deviation == 0.0;
+                           options_.use == TableUse::kTrainShare || is_constant;
       if (!is_lenient || !may_mix) fail(bound.field, std::move(*contrast));
       const auto time = parse_time(value, column.date_order, column.first_year);
       if (time && column.kind == ColumnKind::kDate) {
@@ -546,12 +548,11 @@ class RowConverter::ChunkConversion {
     if (column.kind == ColumnKind::kDate) {
       check_offset(bound, value);
       number = add_calendar(bound, *number);
-    } else if (options_.use == TableUse::kPredict && column.range && column.deviation > 0.0 &&
-               is_far_outside(*number, *column.range)) {
+    } else if (options_.use == TableUse::kPredict && column.range &&
+               column.range->min < column.range->max && is_far_outside(*number, *column.range)) {
       count(out_.stats.unexpected[bound.index].novel, bound.field);
     }
-    if (column.deviation == 0.0) return;
-    const double standardized = (*number - column.mean) / column.deviation;
+    const double standardized = (*number - column.mean) / column.divisor();
     if (!(std::abs(standardized) <= kMaxStandardized)) {
       if (!is_fitting())
         fail(bound.field, format_invalid_value(records_.format_field(bound.field), column));
@@ -579,11 +580,11 @@ class RowConverter::ChunkConversion {
     auto values = find_calendar_values(days);
     for (std::size_t part = 0; part < values.size(); ++part) {
       out_.stats.numbers[bound.index].calendar |= std::uint64_t{1} << values[part];
-      if (!column.calendar_parts[part]) continue;
       // The model knows nothing about a month after its training data, so use the nearest date.
       if (clamped != days && (column.calendar >> values[part] & 1U) == 0) {
         values[part] = find_calendar_values(clamped)[part];
       }
+      if ((column.calendar_baseline >> values[part] & 1U) != 0) continue;
       indicators_.push_back(layout_.columns[bound.index].calendar + values[part]);
       calendar_factors_[bound.index].push_back({1.0F, format_calendar_value(values[part])});
     }

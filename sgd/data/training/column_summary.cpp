@@ -23,13 +23,6 @@ constexpr std::uint32_t kMaxMeasuredFeatures = 1U << 17U;
 constexpr std::uint64_t kPilotRows = 32;
 constexpr int kColumnResolution = 2;  ///< See SketchBuilder.
 
-EntryStats to_entry_stats(const Moments& moments, double total_weight) {
-  if (moments.weight() == 0.0) return {};
-  return {.share = static_cast<float>(std::min(1.0, moments.weight() / total_weight)),
-          .mean = static_cast<float>(moments.mean()),
-          .deviation = static_cast<float>(moments.deviation())};
-}
-
 /// Starts to load a row into the CPU cache. The rows of a sample are scattered over the memory.
 /// Unless it is inlined, GCC may remove a function that only prefetches.
 [[gnu::always_inline]] inline void prefetch_sampled_row(SampledRow sampled) {
@@ -329,6 +322,13 @@ void combine_sketches(std::span<const ColumnSummary* const> parts, ColumnSummary
 }
 
 }  // namespace
+
+EntryStats to_entry_stats(const Moments& moments, double total_weight) {
+  if (moments.weight() == 0.0) return {};
+  return {.share = static_cast<float>(std::min(1.0, moments.weight() / total_weight)),
+          .mean = static_cast<float>(moments.mean()),
+          .deviation = static_cast<float>(moments.deviation())};
+}
 
 double EntryStats::mean_square(double centre) const {
   const double present = std::pow(double{mean} - centre, 2) + std::pow(double{deviation}, 2);

@@ -37,6 +37,9 @@ struct EntryStats {
   friend bool operator==(const EntryStats&, const EntryStats&) = default;
 };
 
+/// Returns the statistics of entries with these `moments`, in rows of this `total_weight`.
+[[nodiscard]] EntryStats to_entry_stats(const Moments& moments, double total_weight);
+
 /// The distribution of one feature over all rows, with a total weight of 1.
 struct ColumnSketch {
   std::uint32_t index = 0;  ///< The position in ColumnSummary::features.

@@ -17,9 +17,6 @@ namespace {
 /// A feature of text is rescaled if its magnitude differs from the typical one by more than this
 /// factor.
 constexpr double kMaxScaleRatio = 8.0;
-/// A column that occurs in a smaller fraction of the rows is rare. It is rescaled only if a value
-/// far exceeds the typical row norm, because the values of rare words vary naturally.
-constexpr double kRareFraction = 0.01;
 /// In sparse data, a column is centred only if more than this fraction of the rows has it. Centring
 /// adds an entry to all other rows, and one frequent word among many does not slow training down.
 constexpr double kMinCentredFraction = 0.999;
@@ -59,8 +56,7 @@ std::vector<FeatureMoments> compute_moments(const ColumnSummary& summary,
     // A constant column has only rounding noise left after centring, so it keeps its magnitude.
     const bool is_constant = variance < 1e-12 * mean * mean;
     // Centre a frequent column if its mean exceeds its standard deviation.
-    if (options.has_intercept && column.share > needed && mean * mean > variance &&
-        !(is_constant && options.is_warm_start)) {
+    if (options.has_intercept && column.share > needed && mean * mean > variance) {
       columns.push_back({1.0, mean, is_constant ? std::abs(mean) : std::sqrt(variance)});
     } else {
       columns.push_back({column.share, 0.0, std::hypot(double{column.mean}, column.deviation)});
@@ -166,8 +162,6 @@ class StandardizationFitter {
 
   [[nodiscard]] bool has_numeric_columns() const {
     if (options_.numeric_ids) return true;
-    // So few new rows say little about the scales with which the model was trained.
-    if (options_.is_warm_start && summary_.rows < summary_.features.size()) return false;
     const bool has_unit_rows = std::ilogb(summary_.max_norm / kUnitRowNorm) == -1;
     double squares = 0.0;
     for (const EntryStats& column : summary_.entries) squares += column.mean_square();
@@ -239,17 +233,14 @@ class StandardizationFitter {
   }
 
   void scale_column(std::uint32_t j, const ColumnScale& scale) {
-    constexpr double kWarmStartTolerance = 3;
-    const double factor = std::clamp(1.0 / find_unit(scale), 0x1p-100, 0x1p100);
-    if (!options_.is_warm_start || std::max(factor, 1 / factor) > kWarmStartTolerance)
-      factors_[j] = factor;
+    factors_[j] = std::clamp(1.0 / find_unit(scale), 0x1p-100, 0x1p100);
     const bool has_outliers = options_.has_intercept && scale.deviation > scale.unit;
     // A recipe centres the same columns, so all formats give the same rows. Sparse rows would
     // grow, which is only worth it for the columns far from 0 that are already in `means_`.
     const bool is_dense =
         is_dense_enough(summary_.nonzeros, summary_.rows, summary_.features.size());
-    const bool may_centre = has_outliers || (options_.has_intercept && !options_.is_warm_start &&
-                                             (is_dense || means_.contains(j)));
+    const bool may_centre =
+        has_outliers || (options_.has_intercept && (is_dense || means_.contains(j)));
     if (may_centre && !is_rare(j) && columns_[j].share > 0.5) means_[j] = scale.centre;
     const bool is_blurred = scale.unit > 0.0 && scale.unit < 0x1p-21 * std::abs(scale.centre);
     if (!has_outliers && scale.gap == 0.0 && !is_blurred) return;
@@ -264,8 +255,7 @@ class StandardizationFitter {
   /// Returns the value of a numeric column that becomes 1.
   [[nodiscard]] double find_unit(const ColumnScale& scale) const {
     const double offset = std::abs(scale.centre);
-    if (scale.unit == 0.0)
-      return options_.is_warm_start || offset == 0.0 ? std::max(1.0, offset) : offset;
+    if (scale.unit == 0.0) return offset == 0.0 ? 1.0 : offset;
     // Without an intercept, the offset stays in the values.
     return options_.has_intercept ? scale.unit
                                   : std::max(scale.unit, std::hypot(scale.deviation, offset));

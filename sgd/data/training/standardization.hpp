@@ -14,6 +14,10 @@ struct ColumnSummary;
 /// off.
 inline constexpr double kUnitRowNorm = 1.001;
 
+/// A column that occurs in a smaller fraction of the rows is rare. It is rescaled only if a value
+/// far exceeds the typical row norm, because the values of rare words vary naturally.
+inline constexpr double kRareFraction = 0.01;
+
 /// Sparse rows with more features than this count as text.
 inline constexpr std::uint32_t kMaxSparseTableColumns = 4096;
 
@@ -58,9 +62,6 @@ struct Standardization {
 struct StandardizationOptions {
   bool has_intercept =
       true;  ///< If false, nothing is centred, and columns are divided by their RMS.
-  /// If true, constant columns are not centred, because they may distinguish these rows from
-  /// earlier ones. Columns near the right scale keep it, because few rows measure it poorly.
-  bool is_warm_start = false;
   /// If set, exactly the feature ids below it are numeric columns. Otherwise all features are,
   /// unless the rows look like text; see docs/algorithm.md, "Column scales".
   std::optional<std::uint32_t> numeric_ids{};

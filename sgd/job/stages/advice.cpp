@@ -71,6 +71,10 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
   if (result.lacks_memory) return std::string(kMemoryWarning);
   std::optional<std::string> advice;
   const auto add = [&](const std::string& text) { advice = advice ? *advice + "; " + text : text; };
+  if (result.contradicts_init) {
+    add("the model of --init is worse on these rows than no model: if columns or labels have "
+        "changed, train on all files again, or use --forget");
+  }
   const Metrics& metrics = result.metrics;
   const bool has_reached_limit = reason == StopReason::kEpochs || reason == StopReason::kUpdates ||
                                  reason == StopReason::kMaxTime;

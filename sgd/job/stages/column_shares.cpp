@@ -77,8 +77,8 @@ std::uint64_t count_needed_rows(const RunConstants& constants, const Recipe& rec
   std::vector<double> widths;  // of the numbers, by feature id; categories and words are at most 1
   for (const RecipeColumn& column : recipe.columns) {
     if (!column.is_number()) continue;
-    const bool is_known = column.range && column.deviation > 0.0;
-    widths.push_back(is_known ? (column.range->max - column.range->min) / column.deviation : 1.0);
+    const bool is_known = column.range && column.range->min < column.range->max;
+    widths.push_back(is_known ? (column.range->max - column.range->min) / column.divisor() : 1.0);
   }
   const std::size_t outputs = weights.output_count();
   double second_moment = 0.0;

@@ -5,6 +5,8 @@
 #include <memory>
 #include <utility>
 
+#include "sgd/job/continuation.hpp"
+#include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/column_shares.hpp"
 #include "sgd/job/stages/divergence.hpp"
 
@@ -21,7 +23,8 @@ class Conclusion {
         rule_(rule),
         rows_(rows),
         options_(options),
-        model_(std::make_shared<const Solution>(Solution{compute_weights(*request.sums, rule)})),
+        model_(std::make_shared<const Solution>(
+            Solution{ModelState{request.sums}.weights(spec, rule)})),
         report_{.number = request.number} {}
 
   EvaluationReport run() && {
@@ -63,8 +66,12 @@ class Conclusion {
       if (!total) return std::nullopt;
       return std::move(total->pass);
     };
-    Solution solution = solve(make_problem(spec_, rule_), model_->weights, sum_pass,
-                              saved.pass.get(), saved.steps, options_.resources.threads);
+    Problem problem = make_problem(spec_, rule_);
+    if (spec_.initial) add_earlier_rows(spec_, model_->weights, problem);
+    Solution solution = solve(problem, model_->weights, sum_pass, saved.pass.get(), saved.steps,
+                              options_.resources.threads);
+    // Half an update could neither be continued nor repeated.
+    if (spec_.initial && !solution.expansion) return nullptr;
     return solution.passes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;
   }
 
@@ -102,20 +109,14 @@ class Conclusion {
     report_.objective = compute_penalty() + report_.train_loss;
     report_.train_accuracy = metrics.accuracy();
     if (metrics.is_regression()) report_.train_rmse = metrics.regression.rmse;
-    std::optional baseline = metrics.rows > 0 ? training.zero_loss / metrics.weight : 0.0;
-    if (rows_.initial != nullptr && is_worse_than(*baseline, report_.train_loss))
-      baseline = measure_initial_objective();
-    report_.is_checked = baseline.has_value();
-    report_.has_diverged = baseline && is_worse_than(*baseline, report_.train_loss);
-  }
-
-  [[nodiscard]] std::optional<double> measure_initial_objective() const {
-    const auto start = std::make_shared<Solution>(Solution{model_->weights});
-    start->weights.w = rows_.initial->weights.w;
-    start->weights.bias = rows_.initial->weights.bias;
-    const auto total = sum({.kind = ReduceKind::kMetrics, .model = start});
-    if (!total) return std::nullopt;
-    return objective(start->weights, rule_, compute_metrics(total->training.metrics).mean_loss);
+    const double baseline = metrics.rows > 0 ? training.zero_loss / metrics.weight : 0.0;
+    report_.is_checked = true;
+    if (spec_.initial) {  // The best model for all rows need not be good for the new ones.
+      constexpr std::uint64_t kMinRows = 100;
+      report_.contradicts_init = metrics.rows >= kMinRows && report_.train_loss > 2 * baseline;
+    } else {
+      report_.has_diverged = is_worse_than(baseline, report_.train_loss);
+    }
   }
 
   const EvaluationRequest& request_;
@@ -141,10 +142,10 @@ EvaluationReport evaluate_state(const EvaluationRequest& request, const RunSpec&
       return each.rows == 0 || each.test_rows == 0 || rows.train == nullptr ||
              !rows.train->is_loaded(each.first_row);
     });
-    set_test_results(
-        sum_test_metrics(compute_weights(*request.sums, rule), spec, rule, *rows.test, loaded,
-                         /*is_final=*/false, options.resources.threads),
-        report);
+    set_test_results(sum_test_metrics(ModelState{request.sums}.weights(spec, rule), spec, rule,
+                                      *rows.test, loaded,
+                                      /*is_final=*/false, options.resources.threads),
+                     report);
   }
   return report;
 }

@@ -11,7 +11,6 @@ namespace hogwild::sgd {
 struct JobRows {
   const TrainingRows* train = nullptr;  ///< With --shard, only the shard of this process.
   const TrainingRows* test = nullptr;
-  const InitialWeights* initial = nullptr;  ///< The --init model.
 };
 
 }  // namespace hogwild::sgd

@@ -9,9 +9,9 @@ namespace hogwild::sgd {
 namespace {
 
 bool has_all_steps(const RunSpec& spec, const EvaluationReport& result, StopReason reason) {
-  // With --max-time, the user has asked for the model so far.
-  const bool is_finished =
-      reason == StopReason::kMaxTime || (result.solution && !result.solution->is_cancelled);
+  // With --max-time, the user has asked for the model so far. With --init, there is none.
+  const bool is_finished = (reason == StopReason::kMaxTime && !spec.initial) ||
+                           (result.solution && !result.solution->is_cancelled);
   return result.is_checked && (spec.settings.finish == Finish::kNone || is_finished);
 }
 

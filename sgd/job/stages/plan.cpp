@@ -21,7 +21,7 @@ std::expected<RunSpec, std::string> derive_spec(
     if (recipe) widen_ranges(summary->ranges, *recipe);
   }
   const LabelKind kind = data.guesses_task ? LabelKind::kGuess : to_label_kind(settings.loss);
-  auto constants = merge_summaries(parts, settings, recipe, kind);
+  auto constants = merge_summaries(parts, settings, recipe, kind, data.initial.get());
   if (!constants) return std::unexpected(constants.error());
   constants->text_id = data.text_id;
   for (SegmentSummary& segment : constants->segments)
@@ -34,22 +34,17 @@ std::expected<RunSpec, std::string> derive_spec(
                .initial_members = {},
                .recipe = recipe,
                .feature_names = data.names,
+               .initial = data.initial,
                .nonzeros = nonzeros};
   if (data.guesses_task) spec.settings.loss = default_loss(spec.constants.labels.is_regression());
   return spec;
 }
 
-std::expected<PlannedJob, std::string> plan_job(RunSpec spec,
-                                                const SettingValues& explicit_settings,
-                                                const InitialWeights* initial) {
+std::expected<RunSpec, std::string> plan_job(RunSpec spec, const SettingValues& explicit_settings) {
   spec.settings.recipe = hash_recipe(spec.recipe);
-  apply_defaults(explicit_settings, spec.nonzeros, spec, initial);
+  apply_defaults(explicit_settings, spec.nonzeros, spec);
   if (auto valid = validate_run_spec(spec); !valid) return std::unexpected(valid.error());
-  if (initial == nullptr) return PlannedJob{std::move(spec)};
-  spec.prior_preconditioner = initial->preconditioner;
-  auto sums = make_initial_sums(*initial, spec.rule());
-  if (!sums) return std::unexpected("--init: its weights are too large to continue training");
-  return PlannedJob{std::move(spec), std::move(sums)};
+  return spec;
 }
 
 }  // namespace hogwild::sgd

@@ -4,7 +4,7 @@
 // `local`, `node` and the simulator all call them, and differ only in who runs the epochs.
 //
 //   derive_spec()       settings and summaries to the constants of a RunSpec (this file)
-//   plan_job()          that spec to the defaults and the initial sums (this file)
+//   plan_job()          that spec to the defaults (this file)
 //   find_stop_reason()  progress and history to a reason to stop (stop_rule.hpp)
 //   evaluate_state()    sums and rows to metrics; at the end also the exact finish and the check
 //                       for divergence (conclusion.hpp, divergence.hpp)
@@ -15,13 +15,11 @@
 
 #include <cstdint>
 #include <expected>
-#include <optional>
 #include <string>
 
 #include "sgd/data/training/training_rows.hpp"
 #include "sgd/job/local_data.hpp"
 #include "sgd/job/run_spec.hpp"
-#include "sgd/learn/rule/weights.hpp"
 
 namespace hogwild::sgd {
 
@@ -32,16 +30,10 @@ namespace hogwild::sgd {
     const RunSettings& settings, const LocalData& data,
     std::span<const std::shared_ptr<const DataSummary>> summaries);
 
-/// A job with all of its choices made.
-struct PlannedJob {
-  RunSpec spec;
-  std::optional<SumsSnapshot> initial_sums{};  ///< Empty if training starts from zero.
-};
-
 /// Completes `spec`, a result of derive_spec(), with the
-/// defaults. `explicit_settings` has the options that the user set, and `initial` is the --init
-/// model or null. Returns a message for the user if the data or the settings make a run impossible.
-[[nodiscard]] std::expected<PlannedJob, std::string> plan_job(
-    RunSpec spec, const SettingValues& explicit_settings, const InitialWeights* initial);
+/// defaults. `explicit_settings` has the options that the user set.
+/// Returns a message for the user if the data or the settings make a run impossible.
+[[nodiscard]] std::expected<RunSpec, std::string> plan_job(RunSpec spec,
+                                                           const SettingValues& explicit_settings);
 
 }  // namespace hogwild::sgd

@@ -45,6 +45,8 @@ struct EvaluationReport {
   Metrics metrics{};            ///< On the test rows. Detailed only in a final evaluation.
   /// True if a final evaluation found that training diverged. The run then fails.
   bool has_diverged = false;
+  bool contradicts_init =
+      false;                ///< True if a continued model is far worse than none on the new rows.
   bool is_checked = false;  ///< True if `has_diverged` was determined on training rows.
   /// The result of the exact finish, or null. If it is set, it is the model that was evaluated, in
   /// place of the state in the request. Only in a final evaluation.

@@ -2,10 +2,34 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "sgd/learn/rule/weights.hpp"
 
 namespace hogwild::sgd {
+
+/// The second-order expansion of the mean loss of some rows around a model. It stands in for these
+/// rows when training continues. For a change d of the parameters, it is
+///
+///     loss + slopes·d + ½·Σ (spreads_i·z_i)² + ½·zᵀ·head·z
+///
+/// z is d, except that each intercept also has Σ centres_i·d_i over the weights of its output. The
+/// vectors have the order of the parameters: the intercepts, and then the weights as in Weights::w.
+struct LossExpansion {
+  double unit = 1.0;   ///< Divides the parameters and the residuals of a regression.
+  double width = 1.0;  ///< The width of a Huber loss, or of the corners of a hinge.
+  double loss = 0.0;
+  double squared_slope = 0.0;  ///< The mean of ℓ′² of the first output.
+  std::vector<float> slopes{};
+  std::vector<float> spreads{};
+  std::vector<float> centres{};
+  std::uint32_t head_size = 0;  ///< The number of leading parameters that `head` covers.
+  std::vector<double> head{};   ///< The lower triangle, row by row.
+
+  /// Returns true if all numbers are finite, and the sizes suit a model with so many `parameters`.
+  [[nodiscard]] bool is_valid(std::size_t parameters) const;
+  friend bool operator==(const LossExpansion&, const LossExpansion&) = default;
+};
 
 /// A model that the exact solver (sgd/learn/solver/) has computed, and how far it got.
 struct Solution {
@@ -20,6 +44,7 @@ struct Solution {
   bool has_converged = false;  ///< False if the passes ran out, or in either of the next two cases.
   bool is_cancelled = false;
   bool is_lambda_at_bound = false;  ///< True if the search for λ ended at the limit of its range.
+  std::optional<LossExpansion> expansion{};  ///< Around `weights`. Unset if it is cancelled.
 };
 
 }  // namespace hogwild::sgd

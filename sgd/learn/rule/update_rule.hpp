@@ -80,12 +80,6 @@ struct UpdateRule {
   /// it is the largest weighted −ℓ′ at margin 0, and for regression the square of `target.unit`.
   double loss_scale = 1.0;
   TargetScale target{};  ///< The normalization of regression targets.
-  /// The number of updates that the initial model of a warm start (--init) counts as.
-  double initial_updates = 0.0;
-  /// The number of rows that the squared-gradient sum stands for at a warm start (--init). It
-  /// exceeds `initial_updates` if the initial model was trained on other rows, whose influence must
-  /// survive further training.
-  double initial_gradient_count = 0.0;
   /// The number of updates after which the run ends, or 0 to turn off the final decay.
   double total_updates = 0.0;
   std::shared_ptr<const ValidationRows> validation{};  ///< The rows that get no step, or null.
@@ -99,13 +93,11 @@ struct UpdateRule {
   /// Returns the part of the divisor from gradient sums to weights that all features share. It
   /// grows with training, so steps shrink. `weighted_updates` comes from to_weighted_updates().
   [[nodiscard]] double denominator(double weighted_updates) const {
-    return delta + lambda * (initial_updates + weighted_updates);
+    return delta + lambda * weighted_updates;
   }
   /// Returns the L1 threshold. A feature whose gradient sum is smaller in magnitude gets the weight
   /// 0. `weighted_updates` comes from to_weighted_updates().
-  [[nodiscard]] double threshold(double weighted_updates) const {
-    return l1 * (initial_updates + weighted_updates);
-  }
+  [[nodiscard]] double threshold(double weighted_updates) const { return l1 * weighted_updates; }
 };
 
 /// Returns δ, the initial denominator of the update rule. The first steps have the length 1/δ.

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <vector>
 
 #include "sgd/learn/rule/shared_sums.hpp"
@@ -18,9 +17,6 @@ struct Weights {
   /// The scale by which training divided the regression targets, which the Huber loss needs. `w`
   /// and `bias` are already multiplied by it.
   double unit = 1.0;
-  /// For each weight, its gradient sum divided by the L1 threshold and clamped to [−1, 1]. It shows
-  /// how close a zero weight is to becoming nonzero. Empty without L1 regularization.
-  std::vector<float> subgradient{};
 
   [[nodiscard]] std::uint32_t output_count() const {
     return static_cast<std::uint32_t>(bias.size());
@@ -35,22 +31,5 @@ struct Weights {
 /// operations, and is compiled once for all CPUs, without fused multiply-add.
 /// REQUIRES: `snapshot` has rule.feature_count() sums per output.
 [[nodiscard]] Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule);
-
-/// The model from which a warm start (--init) begins.
-struct InitialWeights {
-  Weights weights;
-  /// For each output, the mean squared derivative of the loss at `weights`. It determines the first
-  /// step sizes.
-  std::vector<double> mean_squared_gradient;
-  /// Each feature's root mean square in the earlier data (--keep-state), or empty if unknown.
-  std::vector<float> preconditioner{};
-  std::optional<double> lambda{};  ///< The L2 strength that the model was trained with, if known.
-};
-
-/// Returns the initial state of a warm start: the gradient sums from which compute_weights()
-/// reproduces the weights of `start` under the run's constants `rule`, up to rounding of the sums.
-/// The update counter is 0. Returns nullopt if a weight is too large or not finite.
-[[nodiscard]] std::optional<SumsSnapshot> make_initial_sums(const InitialWeights& start,
-                                                            const UpdateRule& rule);
 
 }  // namespace hogwild::sgd

@@ -3,6 +3,7 @@
 #include <numeric>
 #include <utility>
 
+#include "sgd/learn/solver/earlier_rows.hpp"
 #include "sgd/learn/solver/pass_layout.hpp"
 
 namespace hogwild::sgd {
@@ -17,19 +18,17 @@ auto scale_totals(const std::vector<double>& totals, std::size_t first, std::siz
   return factor * Eigen::VectorXd::Map(totals.data() + first, static_cast<Eigen::Index>(count));
 }
 
-/// Sets the centres of `hessian`, and corrects its diagonal for them. The many rare features
-/// together move the mean score, as the intercept does. A diagonal would miss that largest
-/// direction of the Hessian, unless the columns are centred.
-void centre_tail(const std::vector<double>& totals, const ProblemSize& size, LossHessian& hessian) {
-  const CurvatureLayout at{size};
+/// Turns the row of the intercepts in `hessian` into centres, and corrects its diagonal. The many
+/// rare features together move the mean score, as the intercept does. A diagonal would miss that
+/// largest direction of the Hessian, unless the columns are centred.
+void centre_tail(const ProblemSize& size, LossHessian& hessian) {
   const std::size_t outputs = size.outputs;
-  const std::size_t tail = std::max<std::size_t>(1, at.columns) * outputs;
-  hessian.centres = scale_totals(totals, at.intercept_row + tail, size.parameters() - tail, 1.0);
+  const std::size_t tail = size.parameters() - static_cast<std::size_t>(hessian.centres.size());
   for (std::size_t first = tail; first < size.parameters(); first += outputs) {
     for (std::size_t c = 0; c < outputs; ++c) {
       double& centre = hessian.centres.data()[first + c - tail];
       double& square = hessian.diagonal.data()[first + c];
-      centre *= invert_weight(totals[c]);
+      centre *= invert_weight(hessian.diagonal.data()[c]);
       square = std::max(0.0, square - centre * centre * hessian.diagonal.data()[c]);
     }
   }
@@ -53,6 +52,17 @@ std::vector<double> MeanLoss::run_pass(PassKind kind, const Eigen::VectorXd& par
   return run_pass(kind);
 }
 
+void MeanLoss::include_earlier_rows() {
+  std::shared_ptr<const EarlierRows> earlier = problem_.earlier;
+  if (earlier && !earlier->is_measured) {
+    EarlierRows estimate = *earlier;
+    const LossPoint point = evaluate(estimate.origin);
+    estimate.assume_similar_to(point, compute_hessian(estimate.origin));
+    earlier = std::make_shared<const EarlierRows>(std::move(estimate));
+  }
+  earlier_ = std::move(earlier);
+}
+
 LossPoint MeanLoss::evaluate(Eigen::VectorXd parameters) {
   const std::vector<double> totals = run_pass(PassKind::kGradient, parameters);
   const GradientLayout at{size_};
@@ -62,7 +72,7 @@ LossPoint MeanLoss::evaluate(Eigen::VectorXd parameters) {
     return {range.of(parameters).squaredNorm(), range.of(parameters).lpNorm<1>()};
   };
   const Eigen::Vector2d norms = ranges_.sum(measure, Eigen::Vector2d(0.0, 0.0));
-  return {
+  LossPoint point{
       .parameters = std::move(parameters),
       .squared_norm = norms[0],
       .l1_norm = norms[1],
@@ -73,6 +83,8 @@ LossPoint MeanLoss::evaluate(Eigen::VectorXd parameters) {
       .validation_loss = invert_weight(totals[at.validation_weight]) * totals[at.validation_loss],
       .is_overconfident = totals[at.overconfidence] > 0.0,
       .validation_rows = factor > 0.0 ? totals[at.validation_rows] : 0.0};
+  if (earlier_) earlier_->mix_into(point, problem_);
+  return point;
 }
 
 LossHessian MeanLoss::compute_hessian(const Eigen::VectorXd& parameters) {
@@ -90,21 +102,20 @@ LossHessian MeanLoss::compute_hessian(const Eigen::VectorXd& parameters) {
   LossHessian hessian{.head = Eigen::MatrixXd::NullaryExpr(size, size, entry)};
   if (size_.has_exact_hessian()) {
     hessian.diagonal = hessian.head.diagonal();
-    return hessian;
+  } else {
+    const double to_mean = invert_weight(totals[at.weight]);
+    const std::size_t tail = std::max<std::size_t>(1, at.columns) * outputs;
+    hessian.diagonal = ranges_.evaluate(scale_totals(totals, 0, size_.parameters(), to_mean));
+    hessian.centres =
+        scale_totals(totals, at.intercept_row + tail, size_.parameters() - tail, to_mean);
   }
-  hessian.diagonal = ranges_.evaluate(
-      scale_totals(totals, 0, size_.parameters(), invert_weight(totals[at.weight])));
   // The sample may have missed a rare feature. Correcting the other entries would add noise that
   // hides the small difference between two similar columns.
   for (Eigen::Index i = 0; i < hessian.head.rows(); ++i) {
     if (hessian.diagonal[i] > 2.0 * hessian.head(i, i)) hessian.head(i, i) = hessian.diagonal[i];
   }
-  centre_tail(totals, size_, hessian);
-  // The intercept of a class that only validation rows have would otherwise take huge steps.
-  for (std::uint32_t c = 0; c < outputs && !size_.is_small(); ++c) {
-    const double damping = 1.0 / static_cast<double>(size_.rows);
-    (size > 0 ? hessian.head(c, c) : hessian.diagonal[c]) += damping;
-  }
+  if (earlier_) earlier_->mix_into(hessian, problem_);
+  centre_tail(size_, hessian);
   return hessian;
 }
 
@@ -137,6 +148,10 @@ ColumnMoments MeanLoss::measure_columns(const Eigen::MatrixXd& directions, bool 
               factor * Eigen::MatrixXd::Map(totals.data(), directions.rows(), directions.cols())};
 }
 
-Census MeanLoss::take_census() { return read_census(run_pass(PassKind::kCensus), size_); }
+Census MeanLoss::take_census() {
+  Census census = read_census(run_pass(PassKind::kCensus), size_);
+  if (earlier_) census.observations *= 1.0 + earlier_->rows / static_cast<double>(size_.rows);
+  return census;
+}
 
 }  // namespace hogwild::sgd

@@ -52,7 +52,10 @@ class MeanLoss {
   /// between passes. This object fills in the rest. All arguments must outlive it.
   MeanLoss(const Problem& problem, const PassFunction& sum, PassRequest& request,
            unsigned threads = 1)
-      : size_(problem.size), ranges_(size_, threads), sum_(sum), request_(request) {}
+      : problem_(problem), ranges_(size_, threads), sum_(sum), request_(request) {}
+
+  /// Adds Problem::earlier to all later results. Makes two passes if their curvature is unknown.
+  void include_earlier_rows();
 
   /// Returns the loss and its gradient at `parameters`.
   [[nodiscard]] LossPoint evaluate(Eigen::VectorXd parameters);
@@ -78,10 +81,12 @@ class MeanLoss {
   [[nodiscard]] std::vector<double> run_pass(PassKind kind);
   [[nodiscard]] std::vector<double> run_pass(PassKind kind, const Eigen::VectorXd& parameters);
 
-  const ProblemSize& size_;
+  const Problem& problem_;
+  const ProblemSize& size_ = problem_.size;
   ParameterRanges ranges_;
   const PassFunction& sum_;
   PassRequest& request_;
+  std::shared_ptr<const EarlierRows> earlier_;
 };
 
 }  // namespace hogwild::sgd

@@ -98,7 +98,7 @@ double Minimizer::objective(const LossPoint& point) const {
 double Minimizer::scale() const {
   const double far =
       problem_.loss == Loss::kHuber ? point_.loss - point_.mean_squared_slope / 2 : 0.0;
-  return std::max(objective(point_) - far, kNegligibleLoss);
+  return std::max(problem_.new_share * (objective(point_) - far), kNegligibleLoss);
 }
 
 // Returns the gradient of the objective without its L1 term.
@@ -165,11 +165,17 @@ bool Minimizer::is_hessian_due() const {
 
 const QuadraticModel& Minimizer::update_model() {
   const ProblemSize& size = problem_.size;
-  if (size.is_dense() && !size.is_small() && !keeps_signs()) {
+  if (size.is_dense() && !size.is_small() && !keeps_signs() && !problem_.earlier) {
     if (!covariance_) covariance_ = estimate_covariance(loss_, problem_);
     model_.set_hessian(KroneckerHessian(*covariance_, point_.mean_curvatures));
   } else if (is_hessian_due()) {
-    model_.set_hessian(loss_.compute_hessian(point_.parameters), size.has_exact_hessian());
+    LossHessian hessian = loss_.compute_hessian(point_.parameters);
+    // The intercept of a class that only validation rows have would otherwise take huge steps.
+    for (Eigen::Index c = 0; c < outputs_ && !size.is_small(); ++c) {
+      const double damping = problem_.new_share / static_cast<double>(size.rows);
+      (hessian.head.size() > 0 ? hessian.head(c, c) : hessian.diagonal[c]) += damping;
+    }
+    model_.set_hessian(std::move(hessian), size.has_exact_hessian());
     hessian_age_ = 0;
   }
   return model_;

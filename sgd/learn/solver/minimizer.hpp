@@ -36,8 +36,8 @@ class Minimizer {
   /// Returns the quadratic model around point(). Makes a pass if the Hessian is due.
   [[nodiscard]] const QuadraticModel& update_model();
   [[nodiscard]] double objective(const LossPoint& point) const;
-  /// Returns the size to which tolerances are relative. It is the objective, but without the part
-  /// of a Huber loss that only says how far away the outliers are.
+  /// Returns the size to which tolerances are relative. It is the new rows' share of the objective,
+  /// without the part of a Huber loss that only says how far away the outliers are.
   [[nodiscard]] double scale() const;
   /// Returns the share of scale() that is regularization.
   [[nodiscard]] double penalty_share() const { return (objective(point_) - point_.loss) / scale(); }

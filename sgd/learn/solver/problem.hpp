@@ -3,12 +3,15 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/rule/validation_rows.hpp"
 
 namespace hogwild::sgd {
+
+struct EarlierRows;
 
 /// Returns the number of entries in the lower triangle of a matrix of `size` rows.
 constexpr std::size_t triangle_size(std::size_t size) { return size * (size + 1) / 2; }
@@ -81,6 +84,11 @@ struct Problem {
   bool chooses_l2 = false;
   /// The rows on which a model that is not small chooses `l2`, or null.
   std::shared_ptr<const ValidationRows> validation{};
+  /// The rows that count in the mean loss although no pass reaches them, or null. Only solve()
+  /// reads this and the next two fields.
+  std::shared_ptr<const EarlierRows> earlier{};
+  double new_share = 1.0;               ///< The share of the total weight that the other rows have.
+  std::optional<double> fixed_width{};  ///< The width of the loss, unless the solver chooses it.
 };
 
 }  // namespace hogwild::sgd

@@ -111,8 +111,9 @@ class Solver {
       const double objective = std::max(minimizer_.objective(point()), kNegligibleLoss);
       // A larger bound says nothing, because it can be a hundred times the true distance.
       if (const double gap = minimizer_.gap() / objective; gap <= kNearGap) solution.gap = gap;
+      solution.expansion = expand_loss();
     } catch (const PassCancelled&) {
-      solution.is_cancelled = true;
+      solution = {.is_cancelled = true};
       if (best_trial_) return_to_best_trial();
       if (point().parameters.size() == 0) minimizer_.move_to({to_vector(request_.parameters)});
     }
@@ -137,7 +138,9 @@ class Solver {
   }
 
   void start() {
-    minimizer_.move_to(loss_.evaluate(to_vector(request_.parameters)));
+    Eigen::VectorXd first = to_vector(request_.parameters);
+    loss_.include_earlier_rows();
+    minimizer_.move_to(loss_.evaluate(std::move(first)));
     const double objective = minimizer_.objective(point());
     if (objective <= estimate_zero_loss(problem_)) return;
     if (LossPoint zero = evaluate_zero_model(); !(objective <= zero.loss))
@@ -288,7 +291,7 @@ class Solver {
   /// Returns true if the loss is the Huber loss, and its width has changed.
   bool revise_huber_width() {
     constexpr double kMinWidth = 1e-4;  // The residuals may be zero.
-    if (problem_.loss != Loss::kHuber) return false;
+    if (problem_.loss != Loss::kHuber || problem_.fixed_width) return false;
     const auto median = loss_.find_median_residual(point().parameters);
     if (!median) return false;
     // The residuals of training rows are smaller than those of new rows.
@@ -332,7 +335,8 @@ class Solver {
     if (!problem_.chooses_l2) settle_huber_width();
     // Validation rows have judged a rounded hinge. A sharp one takes many passes, and predicts
     // worse.
-    if (!minimizer_.is_smooth() && !progress_.has_validated) sharpen_hinge();
+    if (!minimizer_.is_smooth() && !progress_.has_validated && !problem_.fixed_width)
+      sharpen_hinge();
     return minimizer_.minimize(choose_final_gain(), kMaxPasses);
   }
 
@@ -355,12 +359,46 @@ class Solver {
     const double shift = ignores_shifts(problem_) ? scaled.head(outputs).mean() : 0.0;
     for (double& bias : weights.bias) bias += problem_.target.centre - shift;
     if (problem_.loss == Loss::kHuber) weights.unit *= request_.width / double{kHuberWidth};
-    const Eigen::VectorXd& gradient = point().gradient;  // Empty if the first pass was cancelled.
-    for (Eigen::Index i = outputs; problem_.l1 > 0.0 && i < scaled.size(); ++i) {
-      const double ratio = i < gradient.size() ? -gradient[i] / problem_.l1 : 0.0;
-      weights.subgradient.push_back(static_cast<float>(std::clamp(ratio, -1.0, 1.0)));
-    }
     return weights;
+  }
+
+  /// Returns the gradient of the loss for which point() is exactly the minimum. The measured one
+  /// has a remainder, which an incomplete Hessian would later turn into a wrong step.
+  [[nodiscard]] std::vector<float> balance_penalty() const {
+    std::vector<float> slopes(size_.parameters());
+    const double l1 = problem_.l1;
+    for (std::size_t i = size_.outputs; i < slopes.size(); ++i) {
+      const double w = point().parameters.data()[i];
+      slopes[i] = static_cast<float>(w == 0.0 ? std::clamp(point().gradient.data()[i], -l1, l1)
+                                              : -progress_.l2 * w - std::copysign(l1, w));
+    }
+    return slopes;
+  }
+
+  /// Returns the expansion around point(), or nullopt if it overflows. Makes one pass.
+  [[nodiscard]] std::optional<LossExpansion> expand_loss() {
+    const double width = request_.width;
+    // Later rows move the margins by far more than the width of a sharp corner.
+    if (!minimizer_.is_smooth()) request_.width = 1.0;
+    const LossHessian hessian = loss_.compute_hessian(point().parameters);
+    LossExpansion expansion{.unit = problem_.target.unit,
+                            .width = width,
+                            .loss = point().loss,
+                            .squared_slope = point().mean_squared_slope,
+                            .slopes = balance_penalty(),
+                            .spreads = std::vector<float>(size_.parameters()),
+                            .centres = std::vector<float>(size_.parameters()),
+                            .head_size = static_cast<std::uint32_t>(hessian.head.rows())};
+    for (Eigen::Index a = 0; a < hessian.head.rows(); ++a) {
+      for (Eigen::Index b = 0; b <= a; ++b) expansion.head.push_back(hessian.head(b, a));
+    }
+    for (std::size_t i = expansion.head_size; i < size_.parameters(); ++i)
+      expansion.spreads[i] =
+          static_cast<float>(std::sqrt(std::max(0.0, hessian.diagonal.data()[i])));
+    Eigen::VectorXf::Map(expansion.centres.data(), hessian.diagonal.size())
+        .tail(hessian.centres.size()) = hessian.centres.cast<float>();
+    if (!expansion.is_valid(size_.parameters())) return std::nullopt;
+    return expansion;
   }
 
   const Problem& problem_;
@@ -379,6 +417,7 @@ Solution solve(const Problem& problem, const Weights& start, const PassFunction&
                const PassRequest* resume, RecordedSteps steps, unsigned threads) {
   assert(problem.l1 == 0.0 || !problem.chooses_l2);
   PassRequest request = resume != nullptr ? *resume : make_first_request(problem, start);
+  request.width = problem.fixed_width.value_or(request.width);
   request.steps = std::move(steps);
   return Solver(problem, sum, std::move(request), threads).run();
 }

@@ -13,6 +13,7 @@
 //   QuadraticModel    turns a gradient into a step: Newton's method, or preconditioned L-BFGS
 //   KroneckerHessian  the preconditioner for dense rows
 //   MeanLoss          makes a PassRequest, and turns the total into a gradient or a Hessian
+//   EarlierRows       adds a quadratic to these, in place of the rows of an --init model
 //   sum_rows()        answers a PassRequest for some rows, with RowLoss; nothing else reads rows
 //
 // sgd/job/ decides which runs use it. See docs/algorithm.md, "The exact finish".

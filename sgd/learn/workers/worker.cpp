@@ -267,10 +267,7 @@ Worker::OutputEstimate Worker::estimate_output(std::uint32_t output) const {
 
 float Worker::bias_step(double gradient_norm) const {
   if (!context_.rule.has_bias) return 0.0F;
-  double damping = gradient_norm * gradient_norm / 16.0;
-  // In a warm start, A begins far above Σ ℓ′², which would freeze the intercept.
-  if (context_.rule.initial_gradient_count > context_.rule.initial_updates)
-    damping = std::min(damping, kMaxBiasDamping * gradient_norm);
+  const double damping = gradient_norm * gradient_norm / 16.0;
   return static_cast<float>(1.0 / (1.0 + gradient_norm + damping));
 }
 

@@ -43,10 +43,6 @@ namespace hogwild::sgd {
 /// heavy rows do need shorter steps.
 [[nodiscard]] double compute_design_effect(const RowLabels& labels);
 
-/// Limits the damping of the intercept in a warm start (--init). Its step size is at least about
-/// 1/(kMaxBiasDamping·√A), where A is the squared-gradient sum.
-inline constexpr double kMaxBiasDamping = 60.0;
-
 /// References to the objects that all workers of a node share. The objects must outlive the
 /// workers.
 struct WorkerContext {

@@ -50,7 +50,7 @@ def test_train_writes_its_files_and_exits_with_1(swarm, outliers):
     assert MESSAGE in hogwild("train", outliers, *DIVERGING, "--report", "-", code=1).stderr
 
 
-def test_a_run_that_starts_from_a_bad_model_is_compared_with_that_model(swarm, outliers):
+def test_a_run_that_starts_from_a_bad_model_has_not_diverged(swarm, outliers):
     model = swarm.directory / "model"
     hogwild("train", outliers, *DIVERGING, "--model", model, code=1)
     report = trained(outliers, "--init", model, "--loss", "huber", "--epochs", 1)

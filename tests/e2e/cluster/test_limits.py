@@ -19,9 +19,8 @@ OPTIONS = {
         *(f"--{name}-interval={LARGEST}i" for name in ["loss", "broadcast"]),
         "--max-time=8760h",
         "--rate=1e12",
-        "--keep-state",
     ],
-    "small": ["--class-weight=0=1e-44", "--lambda=5e-324", "--l1=5e-324", "--broadcast-interval=1i", "--keep-state"],
+    "small": ["--class-weight=0=1e-44", "--lambda=5e-324", "--l1=5e-324", "--broadcast-interval=1i"],
 }
 
 

@@ -214,14 +214,12 @@ def test_no_option_makes_a_node_parse_all_rows_and_the_result_is_that_of_one_mac
         hogwild("train", text, *SGD, "--epochs", 1, "--model", data[-1])
     if option == "weights":
         write(swarm, "all.svm.weight", [f"{1 + row % 3}\n" for row in range(20000)])
-    # --init has no exact finish, so its result depends on the order of the rows. A seed and rounds fix that order.
     data += ["--seed", 1]
-    rounds, tolerance = (["--mode", "sync", "--broadcast-interval", "100i"], 0.01) if option == "init" else ([], 2e-3)
     expected = trained(*data, "--threads", 1)["result"]
-    for node in swarm.start_swarm(4, "--split", *rounds, "--on-finish", "serve", data=data):
+    for node in swarm.start_swarm(4, "--split", "--on-finish", "serve", data=data):
         status = node.await_finished()
         assert "each node reads all rows" not in node.log
-        assert status["result"]["test_loss"] == pytest.approx(expected["test_loss"], rel=tolerance)
+        assert status["result"]["test_loss"] == pytest.approx(expected["test_loss"], rel=2e-3)
         if option != "weights":  # To find its weights, a node counts the lines before its own.
             assert count_bytes_read(node) < 0.5 * text.stat().st_size
 

@@ -111,4 +111,4 @@ def test_further_training_learns_a_new_category_and_says_that_it_is_hashed(swarm
 def test_a_model_takes_no_space_for_unused_hash_buckets(swarm, parts):
     model = swarm.directory / "m.model"
     hogwild("train", parts, "--label", "sales", "--cross", "shop:x", "--model", model)
-    assert model.stat().st_size < 5000
+    assert model.stat().st_size < 30_000

@@ -120,26 +120,3 @@ def test_class_weights_move_errors_to_the_other_class():
         )
 
     assert positives("--class-weight", "1=5") > 1.05 * positives()
-
-
-def test_a_run_starts_from_a_model_and_joiners_get_the_same_initial_weights(swarm):
-    def objective(*arguments):
-        return trained(*DATA, "--seed", 1, *arguments)["result"]["objective"]
-
-    model, other = (swarm.directory / name for name in ["m", "other"])
-    optimum = objective(*SGD, "--epochs", 10, "--model", model)
-    objective(*SGD, "--epochs", 1, "--lambda", 1e-2, "--model", other)
-    # The initial state equals the model, up to rounding of the integer sums.
-    assert objective("--init", model, "--updates", 1) < 1.01 * optimum
-    assert objective(*SGD, "--updates", 1) > 1.5 * optimum
-
-    nodes = swarm.start_swarm(2, "--init", model, "--rate", 500, *SGD, "--max-time", "10m")
-    nodes[0].await_training()
-    nodes.append(swarm.start("late", "--join", nodes[0].gossip, "--rate", 500))
-    swarm.launch("stranger", "--join", nodes[0].gossip, "--init", other).assert_ends(4, "--init is")
-    nodes[2].await_own_updates()
-    nodes[0].stop_run()
-    # Without --init, even a whole epoch would reach only 1.15 times the optimum.
-    assert swarm.assert_same_result(nodes)["result"]["objective"] < 1.06 * optimum
-    for node in nodes:  # a node that has not yet received the initial weights must not report a mismatch
-        assert "digest_mismatch" not in node.log

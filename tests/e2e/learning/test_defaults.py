@@ -129,13 +129,6 @@ def test_the_difference_of_two_similar_columns_is_learned(swarm):
     assert not report["result"]["far_from_optimum"]
 
 
-def test_a_run_that_cannot_have_exact_passes_says_so(swarm, model):
-    hogwild("train", "synth:rcv1?n=500", "--model", model)
-    report, output = train_verbosely(swarm, "synth:rcv1?n=500", "--init", model, "--epochs", 5)
-    assert not report["result"]["exact_passes"]
-    assert "no exact passes, because they would forget" in " ".join(output.split())
-
-
 def test_the_huber_loss_ignores_labels_that_are_off_by_a_billion(swarm):
     x, y = correlated_rows(1000, "number")
     test = write_xy(swarm, "test.csv", x, y)
@@ -348,14 +341,15 @@ def test_the_settings_of_the_model_are_kept_unless_they_are_given(swarm, model, 
     assert (changed["settings"]["lambda"], changed["settings"]["class-weight"]) == (0.01, "balanced")
 
 
-def test_an_automatic_lambda_falls_as_the_rows_add_up(swarm, model):
+def test_an_automatic_lambda_is_chosen_again_for_all_rows(swarm, model):
     noise = write_csv(swarm, "noise.csv", "x,label", [(i // 2, ["fraud", "ok"][i % 2]) for i in range(100)])
     assert trained(noise, "--model", model)["settings"]["lambda"] >= 1 / 1000
     more = write_csv(swarm, "more.csv", "x,label", payments(900, 1))
-    assert trained(more, "--init", model)["settings"]["lambda"] <= 1 / 10_000
+    expected = trained(swarm.directory / "*.csv")["settings"]["lambda"]
+    assert trained(more, "--init", model)["settings"]["lambda"] == pytest.approx(expected, rel=0.5)
 
 
-def test_a_column_that_was_constant_in_the_first_file_is_named(swarm, model):
+def test_a_column_that_was_constant_in_the_first_file_is_learned_later(swarm, model):
     rng = random.Random(1)
 
     def write_sales(name, promotions):
@@ -364,11 +358,8 @@ def test_a_column_that_was_constant_in_the_first_file_is_named(swarm, model):
         return write_csv(swarm, name, "x,promo,sales", rows)
 
     later = write_sales("later.csv", [0, 1])
-    for promotions, is_named in [([0], True), ([0, 1], False)]:
-        hogwild("train", write_sales("first.csv", promotions), "--label", "sales", "--model", model)
-        report, output = train_verbosely(swarm, later, "--init", model)
-        assert report["settings"]["loss"] == "squared"
-        assert ('column "promo" is not used' in output) == is_named, output
+    hogwild("train", write_sales("first.csv", [0]), "--label", "sales", "--model", model)
+    assert trained(later, "--init", model, "--test", later)["result"]["measures"]["rmse"] == pytest.approx(1, abs=0.1)
 
 
 # ---- Cluster --------------------------------------------------------------------------------------------------------

@@ -132,12 +132,11 @@ def test_a_placeholder_among_dates_is_reported_as_a_date(swarm):
     assert 'the value 9999-12-31 of feature "end"' in hogwild("train", table).stderr
 
 
-def test_init_keeps_the_lack_of_an_intercept_and_the_state(swarm):
+def test_init_keeps_the_lack_of_an_intercept(swarm):
     source, model = write_formats(swarm, *wide(np.random.default_rng(4)))[1], swarm.directory / "model"
-    hogwild("train", *source, "--bias=false", "--keep-state", "--model", model)
+    hogwild("train", *source, "--bias=false", "--model", model)
     hogwild("train", *source, "--init", model, "--model", model)
     assert not read_model(model)["intercepts"]
-    assert read_model(model)["state"]["features"][0] == 0
 
 
 def test_init_keeps_the_precision_of_large_labels(swarm):

@@ -4,9 +4,10 @@ import functools
 import json
 import random
 
+import numpy as np
 import pytest
 
-from support import SGD, TEST, run, synthetic_rows
+from support import SGD, run, synthetic_rows
 from support.model_file import make_model_file, read_model
 
 
@@ -102,22 +103,6 @@ def test_row_weights_are_transferred_to_joiners(swarm):
 # ---- Incremental training -------------------------------------------------------------------------------------------
 
 
-def test_train_suggests_using_all_files_at_once_while_there_are_few_rows(swarm, trainer):
-    rows = swarm.write("rows.svm", ["+1 1:1\n", "-1 2:1\n"] * 20000)
-
-    def is_advised(*more):
-        completed = run("train", rows, *SGD, "--epochs", 1, "--model", swarm.directory / "next", *more)
-        assert completed.returncode == 0, completed.stderr
-        return "all files at once" in completed.stdout
-
-    assert not is_advised()
-    trainer.train(rows, *SGD, "--epochs", 1)
-    assert is_advised("--init", trainer.model)
-    assert not is_advised("--init", trainer.model, "--forget", 100)
-    trainer.train(rows, "--epochs", 1, "--init", trainer.model)
-    assert not is_advised("--init", trainer.model)
-
-
 @functools.cache
 def table_lines():
     rng = random.Random(1)
@@ -133,7 +118,7 @@ def table_lines():
 @pytest.mark.slow
 def test_a_day_with_one_class_is_weighted_by_its_row_count(swarm, trainer):
     lines = table_lines()
-    for label, more in ("1", []), ("-1", [*SGD, "--epochs", 1]):
+    for label, more in ("1", []), ("-1", ["--loss", "hinge"]):
         days = lines[:20000], [line for line in lines[20000:] if line.split()[0] == label][:2000]
         all_rows = swarm.write("all.svm", days[0] + days[1])
         trainer.train(all_rows, *more)
@@ -155,7 +140,7 @@ def test_a_day_of_one_of_three_classes_does_not_displace_the_others(trainer):
 
     mixed, single, new = day([1, 2, 3], 9000), day([1], 900), day([1, 2, 3], 3000)
     for loss in "hinge", "logistic":
-        trainer.train_days([mixed, single], "--loss", loss, *SGD, "--epochs", 5)
+        trainer.train_days([mixed, single], "--loss", loss)
         assert trainer.predict(*new).count(1) < 1200, loss  # 1,000 rows are of class 1
 
 
@@ -188,10 +173,10 @@ def test_regression_weights_the_last_day_like_earlier_days(trainer):
     def day(slope, level, rows):
         return [f"{level + slope * x} 1:{x}\n" for x in (-1, 1)] * (rows // 2)
 
-    trainer.train_days([day(10, 100, 9000), day(20, 110, 1000)], "--loss", "squared", *SGD, "--epochs", 300)
+    trainer.train_days([day(10, 100, 9000), day(20, 110, 1000)], "--loss", "squared")
     low, high = trainer.predict("0 1:-1\n", "0 1:1\n")
-    assert (high - low) / 2 == pytest.approx(12, abs=1.5)  # least squares gives 11, and the last day alone 20
-    assert (high + low) / 2 == pytest.approx(101.5, abs=1)
+    assert (high - low) / 2 == pytest.approx(11, abs=0.01)  # least squares gives 11, and the last day alone 20
+    assert (high + low) / 2 == pytest.approx(101, abs=0.01)
 
 
 def test_a_contradicting_day_does_not_overturn_the_model_and_is_reported(swarm, trainer):
@@ -199,7 +184,7 @@ def test_a_contradicting_day_does_not_overturn_the_model_and_is_reported(swarm, 
     trainer.train(swarm.write("old.svm", agreeing * 22500), "--loss", "squared")
     for lines in [agreeing, contrary]:
         before, trainer.model = trainer.model, trainer.model.with_name(trainer.model.name + "-next")
-        stderr = run(
+        output = run(
             "train",
             swarm.write("day.svm", lines * 2500),
             "--loss",
@@ -208,9 +193,9 @@ def test_a_contradicting_day_does_not_overturn_the_model_and_is_reported(swarm, 
             before,
             "--model",
             trainer.model,
-        ).stderr
-        assert ("worse on these rows than no model" in stderr) == (lines is contrary), stderr
-    assert trainer.predict("0 1:1\n")[0] > 0.3  # least squares gives 0.82
+        ).stdout
+        assert ("worse on these rows than no model" in " ".join(output.split())) == (lines is contrary), output
+    assert trainer.predict("0 1:1\n")[0] == pytest.approx(9 / 11, abs=0.001)
 
 
 def test_a_regression_day_may_have_a_single_target_value(trainer):
@@ -219,33 +204,11 @@ def test_a_regression_day_may_have_a_single_target_value(trainer):
         assert actual == pytest.approx(expected, abs=1)
 
 
-@pytest.mark.slow
-def test_fifty_increments_are_as_good_as_one_pass(swarm, trainer):
-    lines = synthetic_rows(50000)
-    all_rows = swarm.write("all.svm", lines)
-    options = [*SGD, "--loss", "hinge", "--epochs", 1, "--lambda", 1e-4]
-    trainer.train(all_rows, *options)
-    expected = trainer.objective(all_rows)
-    trainer.train_days([lines[first : first + 1000] for first in range(0, 50000, 1000)], *options)
-    assert trainer.objective(all_rows) < 1.005 * expected
-
-
-@pytest.mark.slow
-def test_keep_state_makes_small_increments_as_good_as_one_pass_with_weak_regularisation(swarm, trainer):
-    lines = synthetic_rows(10000)
-    all_rows = swarm.write("all.svm", lines)
-    options = [*SGD, "--loss", "hinge", "--epochs", 1, "--lambda", 1e-6, "--keep-state"]
-    trainer.train(all_rows, *options)
-    expected = trainer.objective(all_rows, 1e-6)
-    trainer.train_days([lines[first : first + 500] for first in range(0, 10000, 500)], *options)
-    assert trainer.objective(all_rows, 1e-6) < 1.005 * expected
-
-
-def test_keep_state_accumulates_gradients_of_weights_that_l1_holds_at_zero(trainer):
+def test_gradients_add_up_for_weights_that_l1_holds_at_zero(trainer):
     usual = ["1 1:1\n", "-1 2:1\n"] * 50
     days = [usual * 10] + [usual + ["1 3:1\n"] * 10] * 6  # feature 3 exceeds 2 % of the rows only over several days
-    for more, is_used in [([], False), (["--keep-state"], True)]:
-        trainer.train_days(days, "--loss", "hinge", "--l1", 0.02, "--bias=false", *SGD, "--epochs", 1, *more)
+    for count, is_used in (2, False), (7, True):
+        trainer.train_days(days[:count], "--l1", 0.01, "--bias=false")
         assert (trainer.get_weight(3) > 0) == is_used
 
 
@@ -276,24 +239,92 @@ def test_old_rows_can_be_forgotten(swarm, trainer):
     before, after = (["1 1:1\n", "-1 2:1\n"] * 5000, ["-1 1:1\n", "1 2:1\n"] * 10)
     data = swarm.write("data.svm", after)
     for more, accuracy in [([], "accuracy 0.0"), (["--forget", 10], "accuracy 100.0")]:
-        trainer.train(swarm.write("before.svm", before), *SGD, "--loss", "hinge")
+        trainer.train(swarm.write("before.svm", before), "--loss", "hinge")
         trainer.train(data, "--init", trainer.model, "--epochs", 5, *more)
         assert accuracy in run("predict", "--model", trainer.model, "--data", data).stderr
     assert trainer.model_row_count() == 30
 
 
-def test_a_cluster_continues_training_from_a_model(swarm, trainer):
-    lines = synthetic_rows(6000)
-    trainer.train(swarm.write("old.svm", lines[:4000]), *SGD, "--epochs", 5, "--keep-state")
-    common = ["--train", swarm.write("new.svm", lines[4000:]), "--test", TEST, *SGD, "--epochs", 5]
-    first = swarm.start("node-1", *common, "--expect", 3, "--init", trainer.model, "--keep-state")
-    nodes = [
-        first,
-        swarm.start("node-2", *common, "--init", trainer.model, "--join", first.gossip),
-        swarm.start("node-3", "--expect", 3, "--join", first.gossip),
+def write_days(swarm, task, count=10):
+    """Writes a table for each day, and test.csv for all days. They have a time, a number that grows, and new shops."""
+    rng = np.random.default_rng(1)
+
+    def make_row(day):
+        x, hour, shop = rng.normal(), rng.integers(24), rng.integers(3 + day)
+        score = x + 2 * (day % 7 > 4) + hour / 12 + shop % 3 - 2.5 + rng.logistic()
+        label = {"number": f"{1e6 + score:.3f}", "two": int(score > 0), "three": np.digitize(score, [-1, 1])}[task]
+        return f"2026-06-{day + 1:02} {hour:02}:00,{x:.3f},{1000 * day + hour},s{shop},{label}\n"
+
+    def write(name, days):
+        return swarm.write(name, ["time,x,counter,shop,label\n", *map(make_row, days)])
+
+    return [write(f"day-{day}.csv", [day] * 400) for day in range(count)], write("test.csv", [*range(count)] * 400)
+
+
+@pytest.mark.parametrize(
+    ("task", "options"),
+    [
+        ("number", []),
+        ("number", ["--loss=huber"]),
+        ("number", ["--l1=0.003"]),
+        ("two", []),
+        ("two", ["--loss=hinge"]),
+        ("two", ["--class-weight=balanced"]),
+        ("three", []),
+        ("three", ["--cross=time:shop"]),
+    ],
+    ids=str,
+)
+def test_daily_tables_are_as_good_as_all_at_once(swarm, trainer, task, options):
+    days, test = write_days(swarm, task)
+    expected = trainer.train(swarm.directory / "day-*.csv", "--test", test, *options)["result"]
+    trainer.train(days[0], *options)
+    for day in days[1:]:
+        result = trainer.train(day, "--init", trainer.model, "--test", test)["result"]
+    loss, best = (each["measures"].get("rmse") or each["test_loss"] for each in (result, expected))
+    assert loss < 1.03 * best
+
+
+@pytest.mark.parametrize("bias", ["true", "false"])
+def test_least_squares_loses_nothing_although_scales_and_centres_change(swarm, trainer, bias):
+    rng = np.random.default_rng(1)
+    days = [
+        [f"{a - 2 * b + noise} 1:{a} 2:{a + b}\n" for a, b, noise in rng.normal(3 * day, 1 + day, (rows, 3))]
+        for day, rows in enumerate([3, 50, 1, 200, 20])
     ]
-    swarm.assert_same_result(nodes)
-    trainer.model = first.out / "model.bin"
-    assert trainer.model_row_count() == 6000
-    assert read_model(trainer.model)["state"]["features"]
+    options = "--loss=squared", "--lambda=0.1", f"--bias={bias}"
+    trainer.train(swarm.write("all.svm", sum(days, [])), *options)
+    expected = trainer.predict(*days[-1])
+    trainer.train_days(days, *options)
+    assert trainer.predict(*days[-1]) == pytest.approx(expected, abs=1e-3)
+
+
+def test_a_model_of_sgd_alone_is_not_forgotten(swarm, trainer):
+    lines = synthetic_rows(8000)
+    test = ["--test", swarm.write("test.svm", lines[:2500])]
+    before = trainer.train(swarm.write("old.svm", lines[3000:]), *SGD, *test)["result"]["test_loss"]
+    day, start = swarm.write("day.svm", lines[2500:3000]), ["--init", trainer.model]
+    assert "omit --solver" in trainer.train(day, *start, *SGD, code=2)
+    assert trainer.train(day, *start, *test)["result"]["test_loss"] < 1.01 * before
+
+
+def test_an_update_that_is_cut_short_is_incomplete_and_leaves_the_model_as_it_was(swarm, trainer):
+    rows = swarm.write("rows.svm", synthetic_rows(8000))
+    trainer.train(rows)
+    old = trainer.model
+    assert "incomplete" in trainer.train(rows, "--init", old, "--max-time=1ms", code=5)
+    assert trainer.model.read_bytes() == old.read_bytes()
+
+
+@pytest.mark.parametrize("route", [[], ["--split"], ["--shard"], ["--split", "--mode=sync"]], ids=str)
+def test_a_cluster_continues_a_model_like_one_machine(swarm, trainer, route):
+    days, test = write_days(swarm, "two", count=3)
+    trainer.train(days[0])
+    both, job = swarm.directory / "day-[12].csv", ["--init", trainer.model, "--test", test]
+    expected = trainer.train(both, *job)["result"]["test_loss"]
+    sources = days[1:] if "--shard" in route else [both] * 2
+    first = swarm.start("node-1", "--train", sources[0], *route, *job, "--expect", 2)
+    nodes = [first, swarm.start("node-2", "--train", sources[1], *route[:1], "--join", first.gossip)]
+    assert swarm.assert_same_result(nodes, accuracy=0.6)["result"]["test_loss"] == pytest.approx(expected, rel=1e-3)
+    assert read_model(first.out / "model.bin")["rows"] == 1200
     assert len({(node.out / "model.bin").read_bytes() for node in nodes}) == 1

@@ -120,13 +120,23 @@ def test_alpha_follows_the_documented_rules(tmp_path, parameters, expected):
     assert HogwildClassifier.load(tmp_path / "model.bin").alpha_ == model.alpha_
 
 
-def test_an_automatic_alpha_falls_with_the_rows_of_partial_fit():
-    for model, y in (HogwildClassifier("hinge"), LABELS), (HogwildRegressor(), ROWS[:, 0]):
-        assert model.partial_fit(ROWS[:100], y[:100]).alpha_ == pytest.approx(1 / 100, abs=5e-8)
-        assert model.partial_fit(ROWS[100:400], y[100:400]).alpha_ == pytest.approx(1 / 400, abs=5e-8)
-        model.partial_fit(ROWS[400:600], y[400:600], sample_weight=np.full(200, 3))
-        assert model.alpha_ == pytest.approx(1 / 1000, abs=5e-8)
-        assert model.set_params(alpha=0.5).partial_fit(ROWS[:100], y[:100]).alpha_ == 0.5
+def test_partial_fit_chooses_alpha_for_all_rows_so_far():
+    y = ROWS[:, 0] + np.random.default_rng(0).normal(size=len(ROWS))
+    at_once, model = HogwildRegressor().fit(ROWS, y), HogwildRegressor()
+    for batch in np.split(np.arange(len(y)), [1, 2, 10, 500]):
+        model.partial_fit(ROWS[batch], y[batch])
+    assert model.alpha_ == pytest.approx(at_once.alpha_, rel=0.1)
+    np.testing.assert_allclose(model.predict(ROWS), at_once.predict(ROWS), atol=0.03)
+    assert model.set_params(alpha=0.5).partial_fit(ROWS[:100], y[:100]).alpha_ == 0.5
+
+
+def test_partial_fit_remembers_a_matrix_when_a_later_batch_has_missing_values():
+    X = ROWS[:, :3] + 50
+    X[1000:] += 2
+    y = X[:, 0] + np.random.default_rng(0).normal(size=len(X))
+    X[-1, 1] = np.nan
+    model = HogwildRegressor().partial_fit(X[:1000], y[:1000]).partial_fit(X[1000:], y[1000:])
+    np.testing.assert_allclose(model.predict(X[:-1]), HogwildRegressor().fit(X, y).predict(X[:-1]), atol=0.005)
 
 
 def test_a_warm_start_on_the_same_rows_keeps_the_automatic_alpha_and_the_model():
@@ -169,8 +179,8 @@ def test_a_fit_that_reaches_the_optimum_does_not_warn():
             assert model.fit(X, target).score(X, target) > 0.95
 
 
-def test_partial_fit_is_as_good_as_one_pass_over_all_rows():
-    at_once = HogwildClassifier("log_loss", solver="sgd", max_iter=1, random_state=0).fit(ROWS, LABELS)
+def test_partial_fit_is_as_good_as_fit_on_all_rows():
+    at_once = HogwildClassifier("log_loss", random_state=0).fit(ROWS, LABELS)
     model = HogwildClassifier("log_loss", random_state=0)
     for batch in np.array_split(np.arange(2000), 10):
         model.partial_fit(ROWS[batch], LABELS[batch], classes=["a", "b", "c"])

@@ -83,14 +83,14 @@ bool is_refused(auto&& change) {
 }
 
 Solution make_solution() {
-  return {.weights = {.w = {0.1, -2, 0, 3, 1e-300, 5, 6, 7, 8},
-                      .bias = {1.0 / 3, 0, -1},
-                      .unit = 0.5,
-                      .subgradient = {1, -1, 0.25F, 1, 1, 1, 1, 1, 1}},
-          .lambda_ratio = 12.5,
-          .passes = 300,
-          .gap = 1e-7,
-          .has_converged = true};
+  const std::vector<float> values(12, 0.25F);
+  return {
+      .weights = {.w = {0.1, -2, 0, 3, 1e-300, 5, 6, 7, 8}, .bias = {1.0 / 3, 0, -1}, .unit = 0.5},
+      .lambda_ratio = 12.5,
+      .passes = 300,
+      .gap = 1e-7,
+      .has_converged = true,
+      .expansion = LossExpansion{2, 0.5, 0.3, 0.1, values, values, values, 2, {1, 0.5, 1}}};
 }
 
 /// Returns `solution` as a member receives it in a final record, or null if that is rejected.
@@ -220,7 +220,7 @@ BOOST_AUTO_TEST_CASE(the_solution_of_a_final_record_round_trips) {
     BOOST_TEST_REQUIRE(got != nullptr);
     BOOST_TEST(got->weights.w == sent.weights.w);
     BOOST_TEST(got->weights.bias == sent.weights.bias);
-    BOOST_TEST(got->weights.subgradient == sent.weights.subgradient);
+    BOOST_CHECK(got->expansion == sent.expansion);
     BOOST_TEST(got->weights.unit == 0.5);
     BOOST_TEST(got->lambda_ratio == 12.5);
     BOOST_TEST(got->passes == 300U);
@@ -241,7 +241,7 @@ BOOST_AUTO_TEST_CASE(an_invalid_solution_is_rejected) {
   BOOST_TEST(!refuses([](Solution&) {}));
   BOOST_TEST(refuses([](Solution& s) { s.weights.w[8] = kUnknown; }));
   BOOST_TEST(refuses([](Solution& s) { s.weights.bias[2] = kInfinity; }));
-  BOOST_TEST(refuses([](Solution& s) { s.weights.subgradient[0] = -1.5F; }));
+  BOOST_TEST(refuses([](Solution& s) { s.expansion->head_size = 3; }));
   BOOST_TEST(refuses([](Solution& s) { s.weights.unit = 0; }));
   BOOST_TEST(refuses([](Solution& s) { s.lambda_ratio = -1; }));
   BOOST_TEST(refuses([](Solution& s) { s.lambda_ratio = 1e300; }));
@@ -356,23 +356,11 @@ BOOST_AUTO_TEST_CASE(the_update_rule_accounts_for_row_scaling) {
   BOOST_TEST(rule.loss_scale == 2.5);
   BOOST_TEST(rule.lambda == 1e-5 / 64 / 2.5);
   BOOST_TEST(rule.l1 == 1e-6 / 8 / 2.5);
-  BOOST_TEST(rule.initial_updates == 200.0);
   BOOST_CHECK((rule.class_weight == std::vector<ClassWeight>{{}, {2.5F, 1.0F}, {}}));
   spec.settings.loss = Loss::kSquaredHinge;
   BOOST_TEST(spec.rule().loss_scale == 5.0);
   spec.settings.class_weight = {};
   BOOST_TEST(spec.rule().loss_scale == 2.0);
-  spec.settings.epochs = 3;
-  spec.settings.updates = 0;
-  spec.settings.init = "0123456789abcdef:50000";
-  BOOST_TEST(spec.rule().initial_updates == 150'000.0);  // as often as new rows are passed over
-  BOOST_TEST(spec.rule().initial_gradient_count == 1500.0 * 1500.0);
-  spec.nonzeros = spec.constants.rows;
-  BOOST_TEST(spec.extrapolate_nonzeros() == 50'000 + spec.constants.rows);
-  BOOST_TEST(spec.rule().total_updates == 0.0);
-  BOOST_TEST(spec.rows_learned() == 50'000 + spec.constants.rows);
-  spec.settings.init.clear();
-  BOOST_TEST(spec.rule().initial_updates == 0.0);
 }
 
 BOOST_AUTO_TEST_CASE(settings_round_trip_unless_they_are_invalid) {

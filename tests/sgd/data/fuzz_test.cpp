@@ -225,7 +225,7 @@ const std::initializer_list<std::string_view> kRecipeTokens = {
 const std::initializer_list<std::string_view> kRecipeFields = {
     R"("format":"text")", R"("hash_bits":1)", R"("has_header":false)", R"("label_position":4)",
     R"("first":1)", R"("second":2)", R"("kind":"weight")", R"("kind":"date")", R"("kind":"numeric")",
-    R"("deviation":"1e-300")", R"("is_lenient":true)", R"("has_hour":true)", R"("range":null)",
+    R"("deviation":"1e-300")", R"("is_lenient":true)", R"("calendar_baseline":1)", R"("range":null)",
     R"("min":"-1e308","max":"1e308")", R"("min":"-3e6","max":"3e6")", R"("categories":["~","~ "])"};
 // clang-format on
 

@@ -52,9 +52,6 @@ BOOST_AUTO_TEST_CASE(lambda_is_one_over_the_number_of_rows_whatever_their_weight
   BOOST_TEST(default_lambda(spec) == 1e-3);
   spec.constants.mean_weight = 3.0;
   BOOST_TEST(default_lambda(spec) == 1e-3);
-  spec = make_table();
-  spec.settings.init = "0123456789abcdef:4000";
-  BOOST_TEST(default_lambda(spec) == 2e-4);
   spec.settings.l1 = 1e-5;
   BOOST_TEST(default_lambda(spec) == 0.0);
 }
@@ -73,11 +70,22 @@ BOOST_AUTO_TEST_CASE(lambda_grows_with_the_length_of_the_rows_for_the_logistic_l
   BOOST_TEST(default_lambda(make_table(40)) == 4e-3);
 }
 
-BOOST_AUTO_TEST_CASE(a_warm_start_keeps_a_smaller_automatic_lambda) {
-  for (const auto& [old_lambda, expected] : {std::pair(1e-7, 1e-7), std::pair(50.0, 1e-3)}) {
-    const InitialWeights initial{.weights = {}, .mean_squared_gradient = {}, .lambda = old_lambda};
-    BOOST_TEST(default_lambda(make_table(), &initial) == expected);
-  }
+BOOST_AUTO_TEST_CASE(a_small_continued_model_keeps_the_product_of_lambda_and_the_rows_that_count) {
+  RunSpec spec = make_table();
+  const LinearModel model{.rows = 3'000, .settings = ObjectiveSettings{.lambda = 8}};
+  spec.initial = std::make_shared<InitialModel>(InitialModel{model});
+  BOOST_TEST(default_lambda(spec) == 6.0);
+  BOOST_TEST(find_finish(spec) == "exact");
+  spec.initial = std::make_shared<InitialModel>(InitialModel{model, 1'000});
+  BOOST_TEST(default_lambda(spec) == 12.0);
+}
+
+BOOST_AUTO_TEST_CASE(a_lambda_from_very_few_rows_gives_way_to_the_default) {
+  RunSpec spec = with_rows(make_text(), 980);
+  const LinearModel model{.state = TrainingState{.profile = {.rows = 20, .weight = 20}},
+                          .settings = ObjectiveSettings{.lambda = 8}};
+  spec.initial = std::make_shared<InitialModel>(InitialModel{model});
+  BOOST_TEST(default_lambda(spec) == 1e-4);
 }
 
 BOOST_AUTO_TEST_CASE(a_small_model_gets_five_epochs_and_an_exact_finish) {
@@ -105,12 +113,8 @@ BOOST_AUTO_TEST_CASE(a_wide_model_gets_a_finish_with_any_loss_or_says_why_not) {
   RunSpec spec = make_text();
   BOOST_TEST(find_finish(spec) == "exact-with-lambda");
   BOOST_TEST(find_finish(spec, [](auto& s) { s.loss = Loss::kHinge; }) == "exact-with-lambda");
-  BOOST_TEST(explain_missing_finish(spec).empty());
   spec.settings.l1 = 0.1;
   BOOST_TEST(find_finish(spec) == "exact");
-  spec.settings.init = "model";
-  BOOST_TEST(find_finish(spec) == "none");
-  BOOST_TEST(explain_missing_finish(spec).contains("--init"));
 }
 
 BOOST_AUTO_TEST_CASE(large_dense_rows_get_one_epoch_and_a_finish_or_else_more_epochs) {
@@ -142,9 +146,8 @@ BOOST_AUTO_TEST_CASE(a_time_limit_replaces_the_default_epochs_only_for_sgd_alone
   BOOST_TEST(complete(spec).epochs == 0.0);
 }
 
-BOOST_AUTO_TEST_CASE(solver_sgd_and_a_warm_start_turn_the_finish_off_but_divided_rows_do_not) {
+BOOST_AUTO_TEST_CASE(solver_sgd_turns_the_finish_off_but_divided_rows_do_not) {
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.solver = SolverKind::kSgd; }) == "none");
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.init = "0123456789abcdef"; }) == "none");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_split = true; }) == "exact-with-lambda");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_sharded = true; }) ==
              "exact-with-lambda");

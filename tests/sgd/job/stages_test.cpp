@@ -59,7 +59,7 @@ struct SmallJob {
   }
 
   TrainingSet set = prepare_training(to_batches(read_rows()));
-  RunSpec spec = plan_job(make_spec(), {}, nullptr).value().spec;
+  RunSpec spec = plan_job(make_spec(), {}).value();
 };
 
 }  // namespace
@@ -115,20 +115,17 @@ BOOST_AUTO_TEST_CASE(a_leader_without_rows_concludes_from_the_answers_for_unequa
              boost::test_tools::tolerance(1e-6));
 }
 
-BOOST_AUTO_TEST_CASE(a_bad_model_has_diverged_unless_the_initial_model_was_as_bad) {
-  const auto diverges = [&](double weight, const InitialWeights* initial) {
+BOOST_AUTO_TEST_CASE(a_bad_model_has_diverged) {
+  const auto diverges = [&](double weight) {
     const ReduceRequest last{
         .kind = ReduceKind::kMetrics,
         .model = std::make_shared<Solution>(Solution{.weights = {.w = {weight}}, .passes = 1})};
-    return conclude({.train = &set.rows, .initial = initial}, {.resume = &last}).has_diverged;
+    return conclude({.train = &set.rows}, {.resume = &last}).has_diverged;
   };
-  BOOST_TEST(!diverges(0.5, nullptr));
-  BOOST_TEST(diverges(-0.5, nullptr));
-  BOOST_TEST(diverges(1e4, nullptr));  // Only its penalty is high.
-  BOOST_TEST(diverges(kUnknown, nullptr));
-  const InitialWeights bad{{.w = {-4.0}}, {}};
-  BOOST_TEST(!diverges(-3, &bad));
-  BOOST_TEST(diverges(-5, &bad));
+  BOOST_TEST(!diverges(0.5));
+  BOOST_TEST(diverges(-0.5));
+  BOOST_TEST(diverges(1e4));  // Only its penalty is high.
+  BOOST_TEST(diverges(kUnknown));
 }
 
 BOOST_AUTO_TEST_CASE(a_cancelled_finish_is_not_done) {

@@ -47,45 +47,6 @@ BOOST_AUTO_TEST_CASE(with_l1_sums_within_the_threshold_give_zero_weights) {
   BOOST_TEST(objective(weights, rule, 2.0) ==
                  0.25 * (9.0 + 1.0) / (denominator * denominator) + 0.05 * 4.0 / denominator + 2.0,
              boost::test_tools::tolerance(1e-12));
-  rule.initial_updates = 40;  // they count in the denominator and in the threshold
-  BOOST_TEST(compute_weights(sums.snapshot(), rule).w[1] == 1.0 / (denominator + 0.5 * 40),
-             boost::test_tools::tolerance(1e-12));
-}
-
-BOOST_AUTO_TEST_CASE(initial_sums_reproduce_the_initial_weights) {
-  InitialWeights start{{.w = {0.5, -2.0, 0.0, 1e-3}, .bias = {0.25, -1.0}}, {0.5, 0.1}};
-  const UpdateRule rule{.has_bias = true,
-                        .lambda = 1e-3,
-                        .preconditioner = {0.1F, 0.7F},
-                        .l1 = 1e-5,
-                        .initial_updates = 1e5,
-                        .initial_gradient_count = 1e6};
-  const auto snapshot = make_initial_sums(start, rule);
-  BOOST_TEST_REQUIRE(snapshot.has_value());
-  const Weights weights = compute_weights(*snapshot, rule);
-  for (std::size_t i = 0; i < 4; ++i) {
-    BOOST_TEST(std::abs(weights.w[i] - start.weights.w[i]) < kSumUnit / rule.denominator(0));
-  }
-  for (std::size_t c = 0; c < 2; ++c)
-    BOOST_TEST(std::abs(weights.bias[c] - start.weights.bias[c]) < kBiasUnit);
-  start.weights.w[1] = 1e9;
-  BOOST_TEST(!make_initial_sums(start, rule).has_value());
-}
-
-BOOST_AUTO_TEST_CASE(initial_sums_reproduce_regression_weights_in_the_unit_of_the_targets) {
-  const UpdateRule rule{.loss = Loss::kSquared,
-                        .has_bias = true,
-                        .lambda = 1e-4,
-                        .preconditioner = {0.5F},
-                        .target = {.centre = 250'000.0, .unit = 40'000.0}};
-  InitialWeights start{.weights = {}, .mean_squared_gradient = {0.1}};
-  start.weights.w = {3'000.0};
-  start.weights.bias = {190'000.0};
-  const auto snapshot = make_initial_sums(start, rule);
-  BOOST_TEST_REQUIRE(snapshot.has_value());
-  const Weights weights = compute_weights(*snapshot, rule);
-  BOOST_TEST(std::abs(weights.w[0] - 3'000.0) < 40'000.0 * kSumUnit / rule.denominator(0));
-  BOOST_TEST(std::abs(weights.bias[0] - 190'000.0) < 40'000.0 * kBiasUnit);
 }
 
 BOOST_AUTO_TEST_CASE(the_mean_loss_uses_sample_weights) {

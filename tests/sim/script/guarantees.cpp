@@ -112,7 +112,7 @@ void check_steps(const SimNode& node) {
 }  // namespace
 
 std::vector<double> exported_weights(const SimNode& node) {
-  return node.model->weights(*node.core.run().joined()->rule()).w;
+  return node.model->weights(*node.core.run().spec(), *node.core.run().joined()->rule()).w;
 }
 
 void check_results(SimCluster& cluster) {

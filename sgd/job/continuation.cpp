@@ -1,0 +1,266 @@
+#include "sgd/job/continuation.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <utility>
+
+#include "sgd/data/training/feature_totals.hpp"
+#include "sgd/learn/solver/earlier_rows.hpp"
+#include "sgd/learn/solver/pass_layout.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+float to_finite_float(double value) {
+  constexpr double kMax = std::numeric_limits<float>::max();
+  return static_cast<float>(std::clamp(value, -kMax, kMax));
+}
+
+float to_stored_share(double share) { return static_cast<float>(std::clamp(share, 0.0, 1.0)); }
+
+/// Returns the features, the entries and the sketches in the profile of `state`.
+ColumnSummary restore_columns(const TrainingState& state) {
+  const DataProfile& profile = state.profile;
+  ColumnSummary columns{.max_norm = profile.max_norm};
+  for (const std::uint32_t id : state.features) columns.features.push_back({id});
+  std::size_t next = 0;
+  for (std::uint32_t j = 0; j < profile.sizes.size(); ++j) {
+    ColumnSketch& sketch = columns.sketches.emplace_back(ColumnSketch{j});
+    Moments entries;
+    for (const std::size_t end = next + profile.sizes[j]; next < end; ++next) {
+      sketch.values.push_back({profile.values[next], profile.shares[next]});
+      if (profile.values[next] != 0.0F) entries.add(profile.values[next], profile.shares[next]);
+      keep_extreme(columns.features[j].extreme, profile.values[next]);
+    }
+    // The shares are rounded, but a column without zeros must have the share 1.
+    columns.entries.push_back(to_entry_stats(entries, measure_moments(sketch.values).weight()));
+    columns.features[j].root_mean_square =
+        to_finite_float(std::sqrt(columns.entries[j].mean_square()));
+  }
+  return columns;
+}
+
+/// Returns the expansion of the initial model, or null if it has none for the loss of the run.
+const LossExpansion* find_expansion(const RunSpec& spec) {
+  const LinearModel& model = spec.initial->model;
+  const bool fits =
+      model.loss == spec.settings.loss && model.intercept.empty() != spec.settings.bias;
+  return model.state && fits ? &model.state->expansion : nullptr;
+}
+
+double compute_new_share(const RunSpec& spec) {
+  const double weight = spec.constants.total_weight();
+  return weight / (weight + spec.initial->weigh(weight));
+}
+
+/// Returns true if the new rows alone may revise a choice that the earlier rows have made.
+bool has_many_new_rows(const RunSpec& spec) {
+  constexpr double kMinShare = 0.25;
+  return compute_new_share(spec) >= kMinShare;
+}
+
+/// Converts the `saved` expansion of the initial model to the run, whose targets have this `unit`.
+void import_expansion(const LossExpansion& saved, const RunSpec& spec, double unit,
+                      EarlierRows& earlier) {
+  const RunConstants& constants = spec.constants;
+  const std::size_t outputs = constants.labels.output_count();
+  const auto indices = FeatureIndex::from_features(constants.feature_ids)
+                           .to_indices(spec.initial->model.state->features);
+  const double ratio = saved.unit / unit;
+  earlier.is_measured = true;
+  earlier.loss = ratio * ratio * saved.loss;
+  earlier.squared_slope = ratio * ratio * saved.squared_slope;
+  std::vector<double> scales(saved.head_size);
+  for (std::size_t from = 0; from < saved.slopes.size(); ++from) {
+    std::size_t to = from;
+    double scale = 1.0;
+    if (from >= outputs) {
+      const std::size_t j = indices[from / outputs - 1];
+      if (j == FeatureIndex::kNoIndex) continue;
+      to = (j + 1) * outputs + from % outputs;
+      scale = constants.total_scale(j);
+      earlier.slopes.data()[to] = ratio * scale * saved.slopes[from];
+      earlier.centres.data()[to] = scale * (saved.centres[from] - constants.subtracted_mean(j));
+    }
+    earlier.diagonal.data()[to] = std::pow(scale * saved.spreads[from], 2);
+    if (from >= saved.head_size) continue;
+    earlier.head_index[to] = static_cast<int>(from);
+    scales[from] = scale;
+  }
+  earlier.head.resize(saved.head_size, saved.head_size);
+  for (std::uint32_t a = 0; a < saved.head_size; ++a) {
+    for (std::uint32_t b = 0; b < saved.head_size; ++b)
+      earlier.head(b, a) = scales[a] * scales[b] * saved.head[packed_index(a, b)];
+  }
+}
+
+/// Sets the slopes and a least curvature of `earlier`, for an initial model without an expansion.
+void guess_expansion(const RunSpec& spec, const Problem& problem, EarlierRows& earlier) {
+  const ObjectiveSettings old = spec.initial->model.settings.value_or(
+      ObjectiveSettings{spec.settings.lambda, spec.settings.l1});
+  const double scale = std::ldexp(1.0, spec.constants.scale_exponent);
+  // A few new rows have no curvature in most directions, so rows of independent columns join them.
+  constexpr double kAssumedRows = 100;
+  const std::size_t outputs = problem.size.outputs;
+  const double curvature =
+      (is_regression(problem.loss) ? 1.0 : 0.25 / static_cast<double>(outputs)) * kAssumedRows /
+      (kAssumedRows + static_cast<double>(problem.size.rows));
+  std::fill_n(earlier.diagonal.data(), outputs, curvature);
+  for (std::size_t i = outputs; i < problem.size.parameters(); ++i) {
+    const double w = earlier.origin.data()[i];
+    if (w == 0.0) continue;
+    // The earlier rows have held the weight against the penalty, even if no new row has its
+    // feature.
+    const double penalty =
+        scale * (scale * old.lambda + old.l1 / problem.target.unit / std::abs(w));
+    earlier.slopes.data()[i] = -penalty * w;
+    earlier.diagonal.data()[i] =
+        penalty + curvature * std::pow(spec.constants.preconditioner[i / outputs - 1], 2);
+  }
+}
+
+}  // namespace
+
+DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encoding) {
+  const ColumnSummary& columns = summary.columns;
+  const auto rows = static_cast<double>(columns.rows);
+  DataProfile profile{rows, columns.total_weight(), static_cast<double>(columns.nonzeros) / rows,
+                      columns.max_norm};
+  if (encoding.is_regression()) {
+    for (const auto [target, count] : summary.labels.targets) {
+      profile.labels.push_back(target);
+      profile.label_shares.push_back(to_stored_share(count / rows));
+    }
+  } else {
+    profile.labels.assign(encoding.labels.begin(), encoding.labels.end());
+    profile.label_shares.resize(profile.labels.size());
+    for (const ClassCount& count : summary.labels.classes) {
+      profile.label_shares[encoding.find_output(static_cast<float>(count.label))] =
+          to_stored_share(count.weight / profile.weight);
+    }
+  }
+  // The rare features of text are not scaled.
+  std::size_t count = columns.entries.size();
+  while (count > kMaxSparseTableColumns && columns.entries[count - 1].share < kRareFraction)
+    --count;
+  for (std::uint32_t j = 0; j < count; ++j) {
+    const ValueSketch sketch = columns.describe(j);
+    profile.sizes.push_back(static_cast<std::uint32_t>(sketch.size()));
+    for (const auto [value, share] : sketch) {
+      profile.values.push_back(to_finite_float(value));
+      profile.shares.push_back(to_stored_share(share));
+    }
+  }
+  return profile;
+}
+
+DataSummary summarize_earlier_rows(const InitialModel& initial, const DataSummary& new_rows) {
+  const LinearModel& model = initial.model;
+  TrainingState assumed;
+  if (!model.state) {
+    for (const FeatureSize& feature : new_rows.columns.features)
+      assumed.features.push_back(feature.id);
+    assumed.profile = make_profile(new_rows, {model.ascending_labels(), model.is_multilabel});
+  }
+  const TrainingState& state = model.state ? *model.state : assumed;
+  const DataProfile& profile = state.profile;
+  const double weight = initial.weigh(new_rows.columns.total_weight());
+  const double rows =
+      std::clamp(std::round(profile.rows * weight / profile.weight), 1.0, double{kMaxRunRows});
+  DataSummary summary{.columns = restore_columns(state),
+                      .labels = {.is_multilabel = model.is_multilabel},
+                      .array_columns = model.array_columns};
+  ColumnSummary& columns = summary.columns;
+  // Each weight needs its feature. combine_columns() merges the duplicates.
+  for (const std::uint32_t id : model.feature) columns.features.push_back({id});
+  columns.rows = columns.sampled_rows = static_cast<std::uint64_t>(rows);
+  columns.nonzeros = static_cast<std::uint64_t>(std::min(rows * profile.row_length, 0x1p62));
+  columns.mean_weight = weight / rows;
+  columns.scale_exponent = new_rows.columns.scale_exponent;
+  for (std::size_t i = 0; i < profile.labels.size(); ++i) {
+    if (model.is_regression()) {
+      summary.labels.targets.push_back({profile.labels[i], rows * profile.label_shares[i]});
+    } else {
+      summary.labels.classes.push_back(
+          {.label = profile.labels[i], .weight = weight * profile.label_shares[i]});
+    }
+  }
+  return summary;
+}
+
+TrainingState export_state(LossExpansion expansion, const RunConstants& constants) {
+  const std::size_t outputs = constants.labels.output_count();
+  std::vector<double> units(expansion.head_size, 1.0);
+  for (std::size_t j = 0; j < constants.feature_ids.size(); ++j) {
+    const double unit = 1.0 / constants.total_scale(j);
+    for (std::size_t i = (j + 1) * outputs; i < (j + 2) * outputs; ++i) {
+      expansion.slopes[i] = to_finite_float(unit * expansion.slopes[i]);
+      expansion.spreads[i] = to_finite_float(unit * expansion.spreads[i]);
+      expansion.centres[i] =
+          to_finite_float(unit * expansion.centres[i] + constants.subtracted_mean(j));
+      if (i < units.size()) units[i] = unit;
+    }
+  }
+  for (std::size_t a = 0; a < units.size(); ++a) {
+    for (std::size_t b = 0; b <= a; ++b) expansion.head[packed_index(a, b)] *= units[a] * units[b];
+  }
+  return {constants.feature_ids, constants.profile, std::move(expansion)};
+}
+
+// The evidence covers all rows, but needs curvature wherever there is a slope: else a smaller λ
+// would seem to gain without limit. Validation rows are all new.
+bool can_revise_lambda(const RunSpec& spec) {
+  if (find_expansion(spec) == nullptr) return false;
+  if (!is_small_model(spec.layout().features(), spec.layout().outputs()))
+    return has_many_new_rows(spec);
+  return spec.settings.loss == Loss::kLogistic || spec.settings.loss == Loss::kSquared;
+}
+
+Weights import_weights(const RunSpec& spec) {
+  const LinearModel& model = spec.initial->model;
+  const RunConstants& constants = spec.constants;
+  const std::size_t outputs = model.output_count();
+  Weights weights{std::vector<double>(spec.layout().sum_count()), model.intercept,
+                  spec.target().unit};
+  weights.bias.resize(outputs);
+  weights.bias[0] -= constants.labels.offset;
+  const auto indices = FeatureIndex::from_features(constants.feature_ids).to_indices(model.feature);
+  for (std::size_t i = 0; i < model.weight.size(); ++i) {
+    const std::uint32_t j = indices[i / outputs];
+    if (j == FeatureIndex::kNoIndex) continue;
+    weights.w[j * outputs + i % outputs] = model.weight[i] / constants.total_scale(j);
+    weights.bias[i % outputs] += model.weight[i] * constants.subtracted_mean(j);
+  }
+  return weights;
+}
+
+void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& problem) {
+  const auto [centre, unit] = problem.target;
+  const Eigen::Index count = std::ssize(weights.w);
+  const Eigen::VectorXd zeros = Eigen::VectorXd::Zero(std::ssize(weights.bias) + count);
+  EarlierRows earlier{
+      .rows = spec.constants.profile.rows - static_cast<double>(spec.constants.rows),
+      .origin = zeros,
+      .slopes = zeros,
+      .diagonal = zeros,
+      .centres = zeros,
+      .head_index = std::vector(problem.size.parameters(), EarlierRows::kNotInHead)};
+  for (std::uint32_t c = 0; c < weights.output_count(); ++c)
+    earlier.origin[c] = (weights.bias[c] - centre) / unit;
+  earlier.origin.tail(count) = Eigen::VectorXd::Map(weights.w.data(), count) / unit;
+  if (const LossExpansion* saved = find_expansion(spec)) {
+    import_expansion(*saved, spec, unit, earlier);
+    if (problem.loss != Loss::kHuber) {
+      problem.fixed_width = std::min(1.0, saved->width);
+    } else if (!has_many_new_rows(spec)) {
+      problem.fixed_width = saved->width * saved->unit / unit;
+    }
+  } else {
+    guess_expansion(spec, problem, earlier);
+  }
+  problem.earlier = std::make_shared<const EarlierRows>(std::move(earlier));
+  problem.new_share = compute_new_share(spec);
+}
+
+}  // namespace hogwild::sgd

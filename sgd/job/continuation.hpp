@@ -1,0 +1,34 @@
+#pragma once
+
+// A run with --init treats the earlier rows as one more partition, of which the model has kept a
+// TrainingState. Its DataProfile joins the summaries of the new rows, so the scales are those of
+// all rows. Its LossExpansion joins each pass of the exact finish.
+//
+// SGD would see only the new rows, so it has no part in the result: the model of the run is the
+// initial one until the finish is complete. See docs/algorithm.md, "Training that continues".
+
+#include "sgd/job/data_summary.hpp"
+#include "sgd/learn/solver/problem.hpp"
+
+namespace hogwild::sgd {
+
+/// Returns the part of `summary` that a model keeps, whose labels have this `encoding`.
+[[nodiscard]] DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encoding);
+/// Returns the summary of the rows of `initial`. If the model has no profile, they are taken to
+/// resemble the `new_rows`.
+[[nodiscard]] DataSummary summarize_earlier_rows(const InitialModel& initial,
+                                                 const DataSummary& new_rows);
+
+/// Converts the `expansion` of a run with these `constants` to the units of the input.
+[[nodiscard]] TrainingState export_state(LossExpansion expansion, const RunConstants& constants);
+
+// The functions below require that `spec` has an initial model.
+
+/// Returns true if the finish has the means to choose λ for the earlier and the new rows together.
+[[nodiscard]] bool can_revise_lambda(const RunSpec& spec);
+/// Returns the weights of the initial model in the order and the units of the run.
+[[nodiscard]] Weights import_weights(const RunSpec& spec);
+/// Adds the rows of the initial model, whose import_weights() are `weights`, to `problem`.
+void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& problem);
+
+}  // namespace hogwild::sgd
