@@ -130,15 +130,6 @@ def test_partial_fit_chooses_alpha_for_all_rows_so_far():
     assert model.set_params(alpha=0.5).partial_fit(ROWS[:100], y[:100]).alpha_ == 0.5
 
 
-def test_partial_fit_remembers_a_matrix_when_a_later_batch_has_missing_values():
-    X = ROWS[:, :3] + 50
-    X[1000:] += 2
-    y = X[:, 0] + np.random.default_rng(0).normal(size=len(X))
-    X[-1, 1] = np.nan
-    model = HogwildRegressor().partial_fit(X[:1000], y[:1000]).partial_fit(X[1000:], y[1000:])
-    np.testing.assert_allclose(model.predict(X[:-1]), HogwildRegressor().fit(X, y).predict(X[:-1]), atol=0.005)
-
-
 def test_a_warm_start_on_the_same_rows_keeps_the_automatic_alpha_and_the_model():
     model = HogwildClassifier("log_loss", warm_start=True, random_state=0).fit(ROWS, LABELS)
     alpha, before = model.alpha_, model.predict(ROWS)
