@@ -140,7 +140,8 @@ std::string describe_model(const http::ResultInfo& result, const std::string& pa
 
 void add_problems(const NodeReport& report, http::Summary& summary) {
   const http::ResultInfo& result = report.result;
-  if (result.stop_reason && result.stop_reason != to_string(sgd::StopReason::kEpochs))
+  const bool has_epochs = http::get_member(report.settings, "init").is_null();
+  if (has_epochs && result.stop_reason && result.stop_reason != to_string(sgd::StopReason::kEpochs))
     summary.push_back({"stopped", fmt::format("{}, after {} epochs", *result.stop_reason,
                                               format_fixed(result.epochs, 2))});
   if (!result.lost.empty())
