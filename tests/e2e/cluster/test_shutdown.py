@@ -104,13 +104,12 @@ def test_sighup_reopens_the_log_file_and_the_node_keeps_running(swarm):
 def test_sighup_during_startup_does_not_terminate_the_node(swarm):
     pipe = swarm.directory / "pipe"
     os.mkfifo(pipe)
-    node = swarm.launch("node", "--train", TEST, *ENDLESS, "--init", pipe)
+    node = swarm.launch("node", "--train", TEST, "--init", pipe)
     status = pathlib.Path(f"/proc/{node.process.pid}/status")
     wait_until(lambda: re.search(r"SigBlk:\s*0*1\n", status.read_text()), "SIGHUP is blocked")
     node.signal(SIGHUP)
     pipe.write_bytes(hogwild("train", TEST, "--epochs", 1, "--model", "-", text=False).stdout)
-    node.await_log("event=evaluation")
-    terminate(node)
+    node.assert_ends(0)
 
 
 def test_a_node_leaves_gracefully_when_its_terminal_closes(swarm):
