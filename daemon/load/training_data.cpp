@@ -46,14 +46,14 @@ std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_
       (!is_loss_given || std::ranges::any_of(labels.labels, has_fraction))) {
     return fmt::format(
         "the labels are {} different numbers, each taken for a class; --loss squared predicts "
-        "numbers",
+        "numbers, and --loss poisson counts",
         labels.labels.size());
   }
   if (is_loss_given) return std::nullopt;
   if (!labels.is_regression())
     return "the labels are classes, so this is a logistic regression; --loss chooses another model";
   return "the labels are many different numbers, so this is a regression with the squared loss; "
-         "--loss logistic treats them as classes";
+         "--loss logistic treats them as classes, and --loss poisson as counts";
 }
 
 /// Checks that some label of the test rows `batches` is among the several classes of `encoding`.
@@ -476,6 +476,11 @@ DataResult<void> RowLoader::encode_test_rows(const sgd::RunSpec& spec) {
     return valid;
   if (const auto valid = validate_known_labels(*batches, spec.constants.labels); !valid)
     return bad_data(valid.error());
+  if (spec.settings.loss == sgd::Loss::kPoisson) {
+    for (const sgd::Dataset& batch : *batches) {
+      if (const auto valid = sgd::validate_counts(batch); !valid) return bad_data(valid.error());
+    }
+  }
   sgd::RowStore store = sgd::RowStore(limits_).share(kTestMemoryShare);
   auto encoded = sgd::encode_rows(std::move(*batches), *data_.encoding, store,
                                   {.split = sgd::DataSplit::kTest, .threads = learn_.threads});

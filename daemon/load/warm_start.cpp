@@ -86,6 +86,13 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, const ExplicitOptions
     return init_failure(kUsage, path, "--solver sgd would forget its rows; omit --solver");
   auto model = sgd::load_model(path);
   if (!model) return data_failure(kBadData, "--init: " + model.error().message());
+  if (const auto loss = learn.settings.given_loss();
+      loss && (loss == sgd::Loss::kPoisson) != (model->loss == sgd::Loss::kPoisson)) {
+    return init_failure(
+        kBadData, path,
+        fmt::format("its weights are for --loss {}; keep that loss, or train a new model",
+                    sgd::to_string(model->loss)));
+  }
   if (!learn.train.empty() && learn.label_kind() != sgd::LabelKind::kGuess &&
       model->is_regression() != (learn.label_kind() == sgd::LabelKind::kRegression)) {
     return init_failure(kBadData, path,

@@ -28,7 +28,7 @@ boost::json::object read_option_part(std::string_view text) {
             {"value", rest.substr(2, close - 2)}};
   }
   const std::string_view loss = name == "loss" && !rest.empty() ? read_word_at(rest, 1) : "";
-  if (loss == "logistic" || loss == "squared" || loss == "huber") {
+  if (loss == "logistic" || loss == "squared" || loss == "huber" || loss == "poisson") {
     return {{"text", text.substr(0, end + 1 + loss.size())}, {"option", name}, {"value", loss}};
   }
   return {{"text", text.substr(0, end)}, {"option", name}};

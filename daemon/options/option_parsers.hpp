@@ -391,7 +391,8 @@ inline ParseResult<sgd::DeclaredColumn> parse_column_kind(const OptionSpec& opti
   const auto kind = parse_value<sgd::ColumnKind>(option, sgd::take_until(rest, ':'));
   if (equals == std::string_view::npos || !kind) {
     return std::unexpected(
-        "expected NAME=KIND, where KIND is numeric, date, categorical, text, ignored or weight");
+        "expected NAME=KIND, where KIND is numeric, date, categorical, text, ignored, weight or "
+        "exposure");
   }
   sgd::DeclaredColumn column{.name = std::string(text.substr(0, equals)), .kind = *kind};
   if (has_zone) column.zone = zone;

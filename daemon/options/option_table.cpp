@@ -55,8 +55,9 @@ constexpr OptionSpec kOptions[] = {
      "CSV column to predict: its name, or last. It may contain numbers or class names.",
      hidden_target<parse_value<std::string>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::label_column>()},
     {"columns", "NAME=KIND,...", kRecipeFitting, {}, "inferred from the values",
-     "Set the type of CSV columns: numeric, date, categorical, text, ignored, or weight (the "
-     "sample weight of each row). date:dmy:1930 also sets the order of a date (mdy, dmy or ymd) "
+     "Set the type of CSV columns: numeric, date, categorical, text, ignored, weight (the "
+     "sample weight of each row), or exposure (the time or size that a count of --loss poisson "
+     "covers). date:dmy:1930 also sets the order of a date (mdy, dmy or ymd) "
      "and, optionally, the earliest two-digit year. date@Europe/Rome sets the time zone of its "
      "hours and weekdays. A name may contain commas.",
      columns_target()},
@@ -97,7 +98,7 @@ constexpr OptionSpec kOptions[] = {
      "squared if the labels are many different numbers, else logistic",
      "Loss function. hinge: linear SVM. squared-hinge: linear SVM, more sensitive to outliers. "
      "logistic: logistic regression; gives probabilities, but is slower. squared: least-squares "
-     "regression. huber: regression that is robust to outliers.",
+     "regression. huber: regression that is robust to outliers. poisson: regression for counts.",
      setting_target<&RunSettings::loss>()},
     {"solver", "SOLVER", kLearning, {}, "auto, but sgd for demo",
      "The learner. auto: stochastic gradient descent (SGD), then exact passes for as long as they "
@@ -167,7 +168,7 @@ constexpr OptionSpec kOptions[] = {
      "--solver auto it is only an upper bound, which includes the exact passes.",
      parsed_target<parse_seconds, &Options::learn, &LearnOptions::settings, &RunSettings::max_time_s>(), ValueRange{0.001, kSecondsPerYear}},
     {"min-loss", "X", kLearning, {}, "off",
-     "End SGD when the test loss falls to X. For --loss squared and huber, X is the RMSE. It needs "
+     "End SGD when the test loss falls to X. For a regression, X is the RMSE. It needs "
      "--test. If X is not reached, SGD ends after --epochs or their default.",
      setting_target<&RunSettings::min_loss>(), ValueRange{0, 1e6}},
     {"early-stopping", "K", kLearning, {}, "off",

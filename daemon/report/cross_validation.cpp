@@ -1,6 +1,7 @@
 #include "daemon/report/cross_validation.hpp"
 
 #include <cmath>
+#include <functional>
 
 #include "sgd/data/training/value_sketch.hpp"
 
@@ -10,14 +11,15 @@ namespace {
 /// Summarizes one `metric` of the folds. The pooled value is their power mean with the exponent
 /// `power`, in which each fold counts by the weight of its rows.
 FoldScores summarize_metric(std::span<const sgd::EvaluationReport> folds,
-                            double sgd::EvaluationReport::*metric, double power = 1) {
+                            const std::function<double(const sgd::EvaluationReport&)>& metric,
+                            double power = 1) {
   FoldScores scores;
   sgd::Moments powers;
   sgd::Moments values;
   for (const sgd::EvaluationReport& fold : folds) {
-    scores.folds.push_back(fold.*metric);
-    powers.add_group(std::pow(fold.*metric, power), 0, fold.metrics.weight);
-    values.add_group(fold.*metric, 0, 1);
+    scores.folds.push_back(metric(fold));
+    powers.add_group(std::pow(metric(fold), power), 0, fold.metrics.weight);
+    values.add_group(metric(fold), 0, 1);
   }
   scores.pooled = std::pow(powers.mean(), 1 / power);
   scores.stddev = values.deviation();
@@ -28,10 +30,17 @@ FoldScores summarize_metric(std::span<const sgd::EvaluationReport> folds,
 
 CrossValidationReport summarize_folds(std::span<const sgd::EvaluationReport> folds) {
   using Report = sgd::EvaluationReport;
-  const FoldScores loss = summarize_metric(folds, &Report::test_loss);
-  if (folds.front().metrics.is_regression())
-    return {.loss = loss, .rmse = summarize_metric(folds, &Report::test_rmse, /*power=*/2)};
-  return {.loss = loss, .accuracy = summarize_metric(folds, &Report::test_accuracy)};
+  const sgd::Metrics& metrics = folds.front().metrics;
+  CrossValidationReport report{.loss = summarize_metric(folds, &Report::test_loss)};
+  if (metrics.is_regression()) {
+    report.rmse = summarize_metric(folds, &Report::test_rmse, /*power=*/2);
+  } else {
+    report.accuracy = summarize_metric(folds, &Report::test_accuracy);
+  }
+  if (metrics.regression.deviance)
+    report.deviance =
+        summarize_metric(folds, [](const Report& fold) { return 2 * fold.test_loss; });
+  return report;
 }
 
 }  // namespace hogwild::daemon

@@ -23,8 +23,9 @@ struct CrossValidationReport {
   FoldScores loss{};
   std::optional<FoldScores> accuracy{};  ///< Only for classes.
   std::optional<FoldScores> rmse{};      ///< Only for regression.
+  std::optional<FoldScores> deviance{};  ///< Only for the Poisson loss.
 };
-BOOST_DESCRIBE_STRUCT(CrossValidationReport, (), (loss, accuracy, rmse))
+BOOST_DESCRIBE_STRUCT(CrossValidationReport, (), (loss, accuracy, rmse, deviance))
 
 /// Summarizes the final evaluations of two or more folds.
 [[nodiscard]] CrossValidationReport summarize_folds(std::span<const sgd::EvaluationReport> folds);

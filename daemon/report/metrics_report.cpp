@@ -67,6 +67,10 @@ std::optional<http::MetricsReport> make_metrics_report(const sgd::Metrics& metri
     report.mae = metrics.regression.mae;
     report.r2 = metrics.regression.r2;
     report.mean_rmse = metrics.regression.mean_rmse;
+    if (const auto& deviance = metrics.regression.deviance) {
+      report.deviance = deviance->model;
+      report.null_deviance = deviance->baseline;
+    }
     return report;
   }
   const std::vector<float> labels = all_labels(metrics, model_labels);

@@ -54,6 +54,12 @@ void add_test_metrics(const NodeReport& report, http::Summary& summary) {
   const std::string rows = format_count(
       measures.rows,
       measures.weight == static_cast<double>(measures.rows) ? "test row" : "weighted test row");
+  if (measures.deviance) {
+    summary.push_back({"deviance", fmt::format("{} on {} (always the mean: {})",
+                                               format_rounded(measures.deviance), rows,
+                                               format_rounded(measures.null_deviance))});
+    return;
+  }
   if (measures.rmse) {
     summary.push_back(
         {"RMSE",
@@ -81,11 +87,15 @@ void add_test_metrics(const NodeReport& report, http::Summary& summary) {
 }
 
 void add_quality(const NodeReport& report, http::Summary& summary) {
-  const std::string metric(http::primary_metric_name(report.setting("loss")));
+  const bool has_counts = report.setting("loss") == "poisson";
+  const std::string metric(has_counts ? "deviance"
+                                      : http::primary_metric_name(report.setting("loss")));
   if (report.result.measures) add_test_metrics(report, summary);
   const auto folds =
       http::from_json<CrossValidationReport>(http::get_member(report.train, "cross_validation"));
-  if (const auto& scores = folds.rmse ? folds.rmse : folds.accuracy) {
+  if (const auto& scores = folds.deviance ? folds.deviance
+                           : folds.rmse   ? folds.rmse
+                                          : folds.accuracy) {
     const auto format = [&](double score) {
       return folds.rmse ? format_rounded(score) : format_percent(score);
     };

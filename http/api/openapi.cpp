@@ -150,6 +150,8 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"mae", "The mean absolute error on the test data; null except for regression."},
     {"majority_accuracy", "Test accuracy of always predicting the largest class."},
     {"mean_rmse", "Test RMSE of always predicting the mean."},
+    {"deviance", "Mean Poisson deviance of the test rows, per unit of exposure."},
+    {"null_deviance", "Test deviance of always predicting the mean rate."},
     {"advice", "A warning about the model, with a suggested fix."},
     {"diverged", "True if training diverged: the model is unusable, and the run has failed."},
     {"missed_blocks", "Blocks that no node trained on."},

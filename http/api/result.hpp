@@ -49,6 +49,8 @@ struct MetricsReport {
   double weight = 0;       ///< Their total weight. All other counts of rows are weighted.
   /// Present only for a regression. `mean_rmse` is the RMSE of always predicting the mean.
   Metric rmse, mae, r2, mean_rmse;
+  /// Present only for the Poisson loss. `null_deviance` is that of always predicting the mean rate.
+  Metric deviance, null_deviance;
   /// Present with one class per row. `majority_accuracy` is the share of the largest class,
   /// whose label is `majority`.
   Metric majority, majority_accuracy, balanced_accuracy;
@@ -64,10 +66,10 @@ struct MetricsReport {
   Omissible<std::vector<std::vector<double>>> confusion;
 };
 BOOST_DESCRIBE_STRUCT(MetricsReport, (),
-                      (rows, weight, rmse, mae, r2, mean_rmse, majority, majority_accuracy,
-                       balanced_accuracy, positive, positive_class, precision, recall, f1, roc_auc,
-                       average_precision, thresholds, calibration, log_loss, macro_precision,
-                       macro_recall, macro_f1, micro_f1, labels, confusion))
+                      (rows, weight, rmse, mae, r2, mean_rmse, deviance, null_deviance, majority,
+                       majority_accuracy, balanced_accuracy, positive, positive_class, precision,
+                       recall, f1, roc_auc, average_precision, thresholds, calibration, log_loss,
+                       macro_precision, macro_recall, macro_f1, micro_f1, labels, confusion))
 
 /// Statistics on how evenly the cluster covered the training data in its finished epochs. Ideally,
 /// each block of rows is trained on once per epoch.

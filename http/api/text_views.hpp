@@ -35,7 +35,7 @@ inline constexpr std::string_view kNoTestData = "unknown without test data, see 
                                          std::optional<std::string_view> reason);
 /// Returns true if the loss function with the name `loss` predicts numbers.
 [[nodiscard]] constexpr bool is_regression_loss(std::string_view loss) {
-  return loss == "squared" || loss == "huber";
+  return loss == "squared" || loss == "huber" || loss == "poisson";
 }
 /// Returns the name of the main test metric for a loss: "RMSE" for regression, else "accuracy".
 [[nodiscard]] constexpr std::string_view primary_metric_name(std::string_view loss) {

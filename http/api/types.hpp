@@ -353,7 +353,7 @@ BOOST_DESCRIBE_STRUCT(History, (), (points))
 /// A column that a model reads: an entry of `columns` in `GET /v1/model`.
 struct InputColumn {
   std::string name;
-  std::string kind;            ///< "numeric", "categorical", "text" or "date".
+  std::string kind;            ///< "numeric", "categorical", "text", "date" or "exposure".
   std::optional<double> mean;  ///< The mean of a numeric column in the training data.
   std::string example{};       ///< A valid time or duration for the server's greeting; not in JSON.
   std::vector<std::string> categories{};  ///< The values that have weights of their own.

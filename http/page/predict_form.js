@@ -51,7 +51,7 @@ function readRow() {
   if (formModel.input_format === "svmlight") return parseSvmlightRow(texts[0]);
   return Object.fromEntries(formModel.columns.map(({name, kind}, index) => {
     const text = texts[index];
-    return [name, text === "" ? null : (kind === "numeric" ? parseNumber(text) : undefined) ?? text];
+    return [name, text === "" ? null : (["numeric", "exposure"].includes(kind) ? parseNumber(text) : undefined) ?? text];
   }));
 }
 

@@ -39,6 +39,13 @@ function describeSources({run, result: {measures, shards}}, {train, test, model}
 
 /// Returns the key figures of the final model, each beside that of a constant prediction.
 function makeResultTiles({measures, test_accuracy: accuracy}, quoteClass) {
+  if (isKnown(measures.deviance)) {
+    const {deviance, null_deviance: baseline} = measures;
+    return [
+      {id: "deviance", title: "Deviance", value: formatNumber(deviance, 4), note: `always predicting the mean: ${formatNumber(baseline, 4)}`},
+      {id: "d2", title: "Explained deviance", value: formatPercent(baseline > 0 ? 1 - deviance / baseline : 0, 1)},
+    ];
+  }
   if (isKnown(measures.rmse)) {
     return [
       {id: "rmse", title: "RMSE", value: formatNumber(measures.rmse, 4), note: `always predicting the mean: ${formatNumber(measures.mean_rmse, 4)}`},

@@ -15,7 +15,7 @@
 //   nodes        the tile on the nodes, as {value, note}, or null without a cluster
 "use strict";
 
-const kRegressionLosses = ["squared", "huber"];
+const kRegressionLosses = ["squared", "huber", "poisson"];
 const formatPasses = (count) => `${count} exact ${count === 1 ? "pass" : "passes"}`;
 const isRegressionRun = ({test, lossName}) => isKnown(test.rmse) || kRegressionLosses.includes(lossName);
 
@@ -39,6 +39,13 @@ function makeQualityTiles(run) {
     return [
       {id: "metric", title: isRegressionRun(run) ? "Test RMSE" : "Test accuracy", value: "–", note: "unknown without test data, see --test"},
       {id: "loss", title: "Training loss", value: formatLoss(trainLoss), note: "smoothed"},
+    ];
+  }
+  if (run.lossName === "poisson") {
+    const formatDeviance = (loss) => formatNumber(isKnown(loss) ? 2 * loss : null);
+    return [
+      {id: "metric", title: "Test deviance", value: formatDeviance(test.loss), note: describeMarked(run, (row) => formatDeviance(row.test_loss))},
+      {id: "loss", title: "Test RMSE", value: formatNumber(test.rmse)},
     ];
   }
   if (isRegressionRun(run)) {

@@ -224,7 +224,7 @@ class LinearModel(BaseEstimator):
         return None
 
     def _compute_scores(self, X: Features) -> np.ndarray:
-        """Return the linear scores of X, with shape (n_samples, n_outputs) and the outputs in the order of `coef_`."""
+        """Return the scores or expected counts of X, with shape (n_samples, n_outputs), in the order of `coef_`."""
         check_is_fitted(self)
         rows = Rows(_validation.validate_features(self, X))
         if rows.is_table:
@@ -232,7 +232,8 @@ class LinearModel(BaseEstimator):
         coef = np.atleast_2d(self.coef_)
         # A loaded model has no weights beyond the last feature seen in training.
         matrix = rows.X[:, : coef.shape[1]] if rows.X.shape[1] > coef.shape[1] else rows.X
-        return score_matrix(matrix, coef) + self.intercept_
+        scores = score_matrix(matrix, coef) + self.intercept_
+        return np.exp(scores) if self._model.loss == "poisson" else scores
 
     def _order_outputs(self, scores: np.ndarray) -> np.ndarray:
         """Rearrange `scores`, which have a column per output of the model, to match the rows of `coef_`."""

@@ -31,7 +31,12 @@ _PARAMETERS = {
     "splines": "splines",
     "threads": "n_jobs",
 }
-_LOSSES = {"logistic": 'loss="log_loss"', "squared": "HogwildRegressor", "huber": 'HogwildRegressor("huber")'}
+_LOSSES = {
+    "logistic": 'loss="log_loss"',
+    "squared": "HogwildRegressor",
+    "huber": 'HogwildRegressor("huber")',
+    "poisson": 'HogwildRegressor("poisson")',
+}
 
 _collected_warnings: ContextVar[list[str] | None] = ContextVar("collected_warnings", default=None)
 

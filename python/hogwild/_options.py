@@ -21,7 +21,7 @@ _MIN_CLASS_WEIGHT = 1e-12
 _DEFAULT_L1_ALPHA = 1e-4
 _PENALTIES = ("l2", "l1", "elasticnet", None)
 _SOLVERS = ("auto", "sgd")
-_COLUMN_KINDS = ("numeric", "date", "categorical", "text", "ignored")
+_COLUMN_KINDS = ("numeric", "date", "categorical", "text", "ignored", "exposure")
 
 
 def _is_number(value: Any, low: float, high: float, kind: type = Real) -> bool:

@@ -22,8 +22,9 @@ class HogwildRegressor(RegressorMixin, LinearModel):
 
     Parameters
     ----------
-    loss : {"squared_error", "huber"}, default="squared_error"
-        Loss function. "huber" is less sensitive to outliers in y.
+    loss : {"squared_error", "huber", "poisson"}, default="squared_error"
+        Loss function. "huber" is less sensitive to outliers in y. "poisson" is for counts, and predicts
+        ``exp(X @ coef_ + intercept_)``, times the exposure if `column_kinds` names one.
     penalty : {"l2", "l1", "elasticnet", None}, default="l2"
         Regularisation term. "l1" and "elasticnet" can set weights to exactly zero.
     alpha : float or "auto", default="auto"
@@ -57,7 +58,8 @@ class HogwildRegressor(RegressorMixin, LinearModel):
     column_kinds : dict, default=None
         Kinds of columns of a table that override those of their types, as ``{column: kind}``. A kind is "numeric",
         "date", "categorical", "text" or "ignored". "date:dmy:1930" also sets the order and the earliest two-digit year.
-        "date@Europe/Rome" sets the time zone.
+        "date@Europe/Rome" sets the time zone. With ``loss="poisson"``, "exposure" is the time or size that a count
+        covers.
     crosses : list of pairs of columns, default=None
         Pairs of numeric, date or categorical columns of a table whose products are added as features.
     splines : bool, default=False
@@ -104,7 +106,7 @@ class HogwildRegressor(RegressorMixin, LinearModel):
 
     loss: str = "squared_error"
 
-    _losses = {"squared_error": "squared", "huber": "huber"}
+    _losses = {"squared_error": "squared", "huber": "huber", "poisson": "poisson"}
 
     def _extract_coefficients(self, model: Model) -> tuple[np.ndarray, np.ndarray]:
         coef, intercept = super()._extract_coefficients(model)

@@ -119,9 +119,15 @@ def probe_table(
 ) -> TrainingResult:
     """Return the program's recipe and feature names for a table, in a result whose weights mean nothing."""
     # Only features with a weight get a name. Random targets give each a weight, and the penalty rules out divergence.
-    rows = replace(rows, labels=np.random.default_rng(0).normal(size=len(rows.X)))
-    learning = ["--loss=squared", "--solver=sgd", "--lambda=1000", "--epochs=1", "--threads=1", "--seed=1"]
-    with open_rows([rows], recipe_from and recipe_from.recipe, column_kinds) as data, collect_warnings():
+    labels = np.random.default_rng(0).normal(size=len(rows.X))
+    recipe = recipe_from.recipe if recipe_from else None
+    kinds = {column.name: column.kind for column in recipe.columns} if recipe else column_kinds or {}
+    loss = "squared"
+    if "exposure" in kinds.values():  # needs counts, and only the true ones show where the exposure allows any
+        loss, labels = "poisson", np.abs(labels) * (np.asarray(rows.labels) > 0)
+    rows = replace(rows, labels=labels)
+    learning = [f"--loss={loss}", "--solver=sgd", "--lambda=1000", "--epochs=1", "--threads=1", "--seed=1"]
+    with open_rows([rows], recipe, column_kinds) as data, collect_warnings():
         return train(data, [*learning, *options], recipe_from=recipe_from)
 
 

@@ -60,6 +60,16 @@ bool has_many_new_rows(const RunSpec& spec) {
   return compute_new_share(spec) >= kMinShare;
 }
 
+/// Returns the expansion of `factor` times the loss.
+LossExpansion scale_loss(LossExpansion expansion, double factor) {
+  expansion.loss *= factor;
+  expansion.squared_slope *= factor * factor;
+  for (float& slope : expansion.slopes) slope = to_finite_float(factor * slope);
+  for (float& spread : expansion.spreads) spread = to_finite_float(std::sqrt(factor) * spread);
+  for (double& entry : expansion.head) entry *= factor;
+  return expansion;
+}
+
 /// Converts the `saved` expansion of the initial model to the run, whose targets have this `unit`.
 void import_expansion(const LossExpansion& saved, const RunSpec& spec, double unit,
                       EarlierRows& earlier) {
@@ -112,8 +122,9 @@ void guess_expansion(const RunSpec& spec, const Problem& problem, EarlierRows& e
     if (w == 0.0) continue;
     // The earlier rows have held the weight against the penalty, even if no new row has its
     // feature.
-    const double penalty =
-        scale * (scale * old.lambda + old.l1 / problem.target.unit / std::abs(w));
+    const double penalty = scale *
+                           (scale * old.lambda + old.l1 / problem.target.unit / std::abs(w)) /
+                           problem.target.rate;
     earlier.slopes.data()[i] = -penalty * w;
     earlier.diagonal.data()[i] =
         penalty + curvature * std::pow(spec.constants.preconditioner[i / outputs - 1], 2);
@@ -189,7 +200,8 @@ DataSummary summarize_earlier_rows(const InitialModel& initial, const DataSummar
   return summary;
 }
 
-TrainingState export_state(LossExpansion expansion, const RunConstants& constants) {
+TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
+  const RunConstants& constants = spec.constants;
   const std::size_t outputs = constants.labels.output_count();
   std::vector<double> units(expansion.head_size, 1.0);
   for (std::size_t j = 0; j < constants.feature_ids.size(); ++j) {
@@ -205,7 +217,8 @@ TrainingState export_state(LossExpansion expansion, const RunConstants& constant
   for (std::size_t a = 0; a < units.size(); ++a) {
     for (std::size_t b = 0; b <= a; ++b) expansion.head[packed_index(a, b)] *= units[a] * units[b];
   }
-  return {constants.feature_ids, constants.profile, std::move(expansion)};
+  return {constants.feature_ids, constants.profile,
+          scale_loss(std::move(expansion), spec.target().rate)};
 }
 
 // The evidence covers all rows, but needs curvature wherever there is a slope: else a smaller λ
@@ -236,7 +249,7 @@ Weights import_weights(const RunSpec& spec) {
 }
 
 void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& problem) {
-  const auto [centre, unit] = problem.target;
+  const auto [centre, unit, rate] = problem.target;
   const Eigen::Index count = std::ssize(weights.w);
   const Eigen::VectorXd zeros = Eigen::VectorXd::Zero(std::ssize(weights.bias) + count);
   EarlierRows earlier{
@@ -250,7 +263,7 @@ void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& prob
     earlier.origin[c] = (weights.bias[c] - centre) / unit;
   earlier.origin.tail(count) = Eigen::VectorXd::Map(weights.w.data(), count) / unit;
   if (const LossExpansion* saved = find_expansion(spec)) {
-    import_expansion(*saved, spec, unit, earlier);
+    import_expansion(scale_loss(*saved, 1.0 / rate), spec, unit, earlier);
     if (problem.loss != Loss::kHuber) {
       problem.fixed_width = std::min(1.0, saved->width);
     } else if (!has_many_new_rows(spec)) {

@@ -20,7 +20,7 @@ namespace hogwild::sgd {
                                                  const DataSummary& new_rows);
 
 /// Converts the `expansion` of a run with these `constants` to the units of the input.
-[[nodiscard]] TrainingState export_state(LossExpansion expansion, const RunConstants& constants);
+[[nodiscard]] TrainingState export_state(LossExpansion expansion, const RunSpec& spec);
 
 // The functions below require that `spec` has an initial model.
 

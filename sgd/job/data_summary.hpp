@@ -50,7 +50,7 @@ struct LabelSummary {
   bool may_be_targets = true;
   bool is_multilabel = false;
   std::vector<ClassCount> classes{};  ///< By ascending label; valid if `may_be_classes`.
-  ValueSketch targets{};              ///< Each row has the weight 1; valid if `may_be_targets`.
+  ValueSketch targets{};              ///< Its weights count rows; valid if `may_be_targets`.
   double residual_spread = 0.0;       ///< See estimate_residual_spread(); 0 if it is unknown.
 
   friend bool operator==(const LabelSummary&, const LabelSummary&) = default;
@@ -96,6 +96,7 @@ void code(Codec& codec, DataSummary& summary);
 /// Returns how labels are read for `loss`, or before it is known.
 [[nodiscard]] inline LabelKind to_label_kind(std::optional<Loss> loss) {
   if (!loss) return LabelKind::kGuess;
+  if (loss == Loss::kPoisson) return LabelKind::kCounts;
   return is_regression(*loss) ? LabelKind::kRegression : LabelKind::kClasses;
 }
 

@@ -85,6 +85,9 @@ double default_lambda(const RunSpec& spec) {
   if (spec.validation_share() > 0 && spec.settings.loss == Loss::kHinge)
     strength *= LambdaSearch::kFactor;
   if (norm == 0.0) strength = 1.0;
+  // The Poisson loss grows with the unit of the counts, but its weights do not.
+  if (spec.settings.loss == Loss::kPoisson)
+    strength = std::min(strength * spec.loss_scale(), kMaxPenalty * rows);
   return parse_number<double>(fmt::format("{:.3g}", strength / rows)).value_or(0.0);
 }
 

@@ -38,7 +38,7 @@ ProblemSize measure_problem(const RunSpec& spec) {
 }
 
 Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
-  const double scale = rule.loss_scale / (rule.target.unit * rule.target.unit);
+  const double scale = rule.loss_scale / (rule.target.unit * rule.target.unit * rule.target.rate);
   return {.size = measure_problem(spec),
           .loss = rule.loss,
           .is_multiclass = spec.layout().outputs() > 1 && !spec.constants.labels.is_multilabel,

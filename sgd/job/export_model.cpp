@@ -33,8 +33,7 @@ std::vector<double> unstandardize_intercepts(const Weights& weights,
 /// Returns the recipe of `model` with the run's features that got no weight, so that prediction can
 /// tell them from unknown categories.
 SharedRecipe list_unweighted_features(const LinearModel& model, const RunConstants& constants) {
-  if (std::ranges::count(model.recipe->columns, ColumnKind::kCategorical, &RecipeColumn::kind) == 0)
-    return model.recipe;
+  if (!model.recipe->has_column(ColumnKind::kCategorical)) return model.recipe;
   const auto recipe = std::make_shared<Recipe>(*model.recipe);
   std::vector<std::uint32_t>& features = recipe->unweighted_features;
   features.insert(features.end(), constants.feature_ids.begin(), constants.feature_ids.end());
@@ -131,7 +130,7 @@ LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateR
   LinearModel model = to_linear_model(solution.weights, spec, order, threads);
   model.settings->lambda = spec.final_lambda(&solution);
   if (solution.expansion) {
-    model.state = export_state(*solution.expansion, spec.constants);
+    model.state = export_state(*solution.expansion, spec);
     model.state->profile.weight = spec.learned_weight();  // Segments count held-out rows too.
   }
   return model;

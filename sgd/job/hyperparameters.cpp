@@ -41,6 +41,8 @@ std::shared_ptr<const ValidationRows> select_validation_rows(const RunSpec& spec
 }  // namespace
 
 double RunSpec::loss_scale() const {
+  if (settings.loss == Loss::kPoisson)
+    return target().rate + std::pow(constants.target_stats.stddev, 2) / target().rate;
   if (is_regression(settings.loss)) return target().unit * target().unit;
   float largest = 0.0F;
   for (const ClassWeight weight : class_weights()) {

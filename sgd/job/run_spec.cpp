@@ -170,6 +170,9 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
         "--init: the model has other labels than the run, or only one per row; train a new model "
         "on all files");
   }
+  if (spec.recipe && spec.recipe->has_column(ColumnKind::kExposure) &&
+      spec.settings.loss != Loss::kPoisson)
+    return std::unexpected("only counts have an exposure column; use --loss poisson");
   if (const auto threshold = spec.settings.threshold) {
     if (!labels.is_binary() || spec.settings.loss != Loss::kLogistic ||
         !is_valid_threshold(*threshold))

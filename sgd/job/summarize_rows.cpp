@@ -49,29 +49,39 @@ Result<std::optional<std::vector<ClassCount>>> count_classes(const RowSelection&
 }
 
 /// Returns the sketch of the labels of those `rows` that have a positive weight. `classes` counts
-/// these labels if they are few.
-ValueSketch sketch_targets(const RowSelection& rows, std::span<const ClassCount> classes) {
+/// these labels if they are few. Only counts are weighted, since a short exposure gives a wild
+/// rate.
+ValueSketch sketch_targets(const RowSelection& rows, std::span<const ClassCount> classes,
+                           LabelKind kind) {
   constexpr std::size_t kMaxBufferedTargets = std::size_t{1} << 16U;
   ValueSketch targets;
   if (!classes.empty() && std::ranges::none_of(rows.batches(), &Dataset::has_weights)) {
     for (const ClassCount& count : classes) targets.push_back({count.label, count.weight});
   } else {
     rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t /*number*/) {
-      if (batch.row_weight(row) > 0.0F) targets.push_back({batch.label[row], 1.0});
+      const double weight = batch.row_weight(row);
+      if (weight > 0.0)
+        targets.push_back({batch.label[row], kind == LabelKind::kCounts ? weight : 1.0});
       if (targets.size() >= kMaxBufferedTargets)
         targets = compress_values(std::move(targets), 2 * kTargetResolution);
     });
+  }
+  if (kind == LabelKind::kCounts) {
+    const double total = measure_moments(targets).weight();
+    for (WeightedValue& target : targets)
+      target.weight *= static_cast<double>(rows.row_count()) / total;
   }
   return compress_values(std::move(targets), kTargetResolution);
 }
 
 Result<LabelSummary> summarize_labels(const RowSelection& rows, LabelKind kind) {
   const auto has_several = [](const Dataset& batch) { return !batch.extra_labels.empty(); };
-  LabelSummary labels{.may_be_classes = kind != LabelKind::kRegression};
+  LabelSummary labels{.may_be_classes = kind == LabelKind::kClasses || kind == LabelKind::kGuess};
   labels.is_multilabel = labels.may_be_classes && std::ranges::any_of(rows.batches(), has_several);
   labels.may_be_targets = kind != LabelKind::kClasses && !labels.is_multilabel;
   for (const Dataset& batch : rows.batches()) {
     Result<void> valid = validate_weights(batch);
+    if (valid && kind == LabelKind::kCounts) valid = validate_counts(batch);
     if (valid && !labels.is_multilabel)
       valid = validate_single_labels(batch, labels.may_be_classes ? "a class" : "a number");
     if (!valid) return std::unexpected(valid.error());
@@ -82,7 +92,7 @@ Result<LabelSummary> summarize_labels(const RowSelection& rows, LabelKind kind) 
     labels.may_be_classes = classes->has_value();
     if (*classes) labels.classes = std::move(**classes);
   }
-  if (labels.may_be_targets) labels.targets = sketch_targets(rows, labels.classes);
+  if (labels.may_be_targets) labels.targets = sketch_targets(rows, labels.classes, kind);
   return labels;
 }
 

@@ -23,6 +23,8 @@ std::string_view choose_liblinear_solver(const LinearModel& model) {
       return "L2R_L2LOSS_SVR";
     case Loss::kHuber:
       return "L2R_L1LOSS_SVR_DUAL";
+    case Loss::kPoisson:  // write_liblinear() refuses it.
+      break;
   }
   std::unreachable();
 }
@@ -48,6 +50,8 @@ void append_weight_line(std::span<const double> weights, std::string& text) {
 WriteResult write_liblinear(const LinearModel& model, const ByteSink& write) {
   constexpr std::size_t kMaxNumbers = std::size_t{1} << 28U;
   constexpr std::size_t kFlushBytes = std::size_t{1} << 20U;
+  if (model.loss == Loss::kPoisson)
+    return std::unexpected("LIBLINEAR has no Poisson models; use the table of weights (.csv)");
   const std::size_t outputs = model.output_count();
   if (model.feature_count > kMaxNumbers / outputs) {
     return std::unexpected(fmt::format(

@@ -70,7 +70,7 @@ struct RowPrediction {
   /// The predicted labels, as indices of LinearModel::labels: exactly one for classes, any number
   /// for a multilabel model, and none for regression.
   std::span<const std::uint32_t> labels;
-  std::span<const double> scores;         ///< One per output.
+  std::span<const double> scores;         ///< One per output; for regression, the prediction.
   std::span<const double> probabilities;  ///< One per label; empty if the model has none.
 };
 
@@ -99,7 +99,7 @@ class Predictor {
             std::span<const std::string> names = {}, char separator = '\0');
 
   /// Predicts `rows` on the calling thread, and appends their lines to `lines`. Fails if the rows
-  /// do not fit the model, or if a weight is invalid. Takes O(nonzeros·outputs) time.
+  /// do not fit the model, or if a weight or a count is invalid. Takes O(nonzeros·outputs) time.
   [[nodiscard]] Result<PredictionStats> predict(const Dataset& rows, std::string& lines) const;
   /// Predicts `rows` on the calling thread, and passes each result to `visit` in row order. The
   /// format and the names of this predictor have no effect.

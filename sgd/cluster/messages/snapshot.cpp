@@ -40,7 +40,8 @@ struct UnseenCount {
 /// Adds up all of `sums`, so that the result is not finite if one of them is not.
 double add_all(const MetricSums& sums) {
   double total = sums.weight + sums.loss + sums.correct + sums.log_loss + sums.log_loss_weight +
-                 sums.absolute_error + sums.squared_error + sums.target_mean + sums.target_scatter;
+                 sums.absolute_error + sums.squared_error + sums.target_mean + sums.target_scatter +
+                 sums.count_logs.value_or(0.0);
   for (const LabelCounts& each : sums.labels)
     total += each.actual + each.predicted + each.true_positives;
   for (const ProbabilityBin& bin : sums.probability_bins)
@@ -99,6 +100,9 @@ static void code(Codec& codec, MetricSums& sums, const LabelEncoding& encoding) 
   if (codec.is_reading()) sums.is_multilabel = empty.is_multilabel;
   codec.fixed(sums.weight, sums.loss, sums.correct, sums.log_loss, sums.log_loss_weight,
               sums.absolute_error, sums.squared_error, sums.target_mean, sums.target_scatter);
+  bool has_counts = sums.count_logs.has_value();
+  codec.flags(has_counts);
+  if (has_counts) codec.fixed(codec.is_reading() ? sums.count_logs.emplace() : *sums.count_logs);
   codec.raw(sums.labels, empty.labels.size());
   codec.raw(sums.confusion, empty.confusion.size());
   for (auto& scores : sums.scores) codec.list(scores, MetricSums::kMaxSummaryScores);
@@ -129,6 +133,11 @@ static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
   codec.fixed(metrics.roc_auc, metrics.average_precision, metrics.log_loss, metrics.regression.rmse,
               metrics.regression.mae, metrics.regression.r2, metrics.regression.mean_rmse,
               metrics.weight, metrics.correct, metrics.mean_loss);
+  if (spec.settings.loss == Loss::kPoisson) {
+    Deviance deviance = metrics.regression.deviance.value_or(Deviance());
+    codec.fixed(deviance.model, deviance.baseline);
+    if (codec.is_reading()) metrics.regression.deviance = deviance;
+  }
   codec.array(metrics.probability_bins, kProbabilityBinEdges.size());
   codec.check([&] { return has_valid_size(metrics.probability_bins); });
   codec.array(metrics.predictions, kMaxSampledPredictions);

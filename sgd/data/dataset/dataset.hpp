@@ -82,6 +82,8 @@ struct Dataset {
   std::uint64_t first_byte = 0;            ///< where the rows' segment starts in a text file
   /// The text of the rows, one record each, if they come from a table and are read for prediction.
   std::shared_ptr<const TableChunk> records{};
+  /// The exposure of each row, if a table that has any is read for prediction.
+  std::vector<double> exposure{};
 
   [[nodiscard]] std::size_t row_count() const { return rows.row_count(); }
   /// Returns true if some row has a weight other than 1.

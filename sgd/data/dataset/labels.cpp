@@ -236,6 +236,16 @@ Result<void> validate_weights(const Dataset& dataset) {
   return {};
 }
 
+Result<void> validate_counts(const Dataset& dataset) {
+  for (std::size_t row = 0; row < dataset.label.size(); ++row) {
+    if (dataset.label[row] < 0.0)
+      return dataset.row_error(
+          row, fmt::format("found the count {}; expected 0 or more for --loss poisson",
+                           dataset.label[row]));
+  }
+  return {};
+}
+
 Result<void> validate_single_labels(const Dataset& dataset, const std::string& expected) {
   const auto unlabeled =
       std::ranges::find_if(dataset.label, [](double label) { return std::isnan(label); });

@@ -29,7 +29,8 @@ inline constexpr std::uint64_t kMaxCells = std::uint64_t{1} << 31U;
 enum class LabelKind : std::uint8_t {
   kClasses,
   kRegression,
-  kGuess,  ///< Regression if look_like_targets() says so, and otherwise classes.
+  kCounts,  ///< Regression targets that must not be negative.
+  kGuess,   ///< Regression if look_like_targets() says so, and otherwise classes.
 };
 
 /// Describes the learning problem that a data set's labels define, and the outputs of its model.
@@ -154,6 +155,9 @@ class RowLabels {
 
 /// Returns an error for the first row of `dataset` whose weight is negative or not finite.
 [[nodiscard]] Result<void> validate_weights(const Dataset& dataset);
+
+/// Returns an error for the first row of `dataset` whose label is negative.
+[[nodiscard]] Result<void> validate_counts(const Dataset& dataset);
 
 /// Returns an error for the first row of `dataset` that does not have exactly one label. `expected`
 /// describes that label.

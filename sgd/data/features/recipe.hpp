@@ -46,13 +46,21 @@ class Archive;
 enum class InputFormat : std::uint8_t { kText, kCsv };
 
 /// Selects how a CSV column is used. A kWeight column holds the sample weight of each row.
-enum class ColumnKind : std::uint8_t { kNumeric, kCategorical, kText, kIgnored, kWeight, kDate };
+enum class ColumnKind : std::uint8_t {
+  kNumeric,
+  kCategorical,
+  kText,
+  kIgnored,
+  kWeight,
+  kDate,
+  kExposure
+};
 
 /// The names of the InputFormat values in options, model files and messages.
 inline constexpr std::array<std::string_view, 2> kInputFormatNames{"text", "csv"};
 /// The names of the ColumnKind values in options, model files and messages.
-inline constexpr std::array<std::string_view, 6> kColumnKindNames{"numeric", "categorical", "text",
-                                                                  "ignored", "weight",      "date"};
+inline constexpr std::array<std::string_view, 7> kColumnKindNames{
+    "numeric", "categorical", "text", "ignored", "weight", "date", "exposure"};
 
 /// Returns the name of the enum `value`, given the names `words` of all values in order.
 template <std::size_t N, typename Enum>
@@ -109,6 +117,10 @@ struct RecipeColumn {
   /// Returns true for numeric and date columns, whose values become one standardized feature.
   [[nodiscard]] bool is_number() const {
     return kind == ColumnKind::kNumeric || kind == ColumnKind::kDate;
+  }
+  /// Returns true for the columns that multiply the weight of a row, and give no feature.
+  [[nodiscard]] bool is_weight() const {
+    return kind == ColumnKind::kWeight || kind == ColumnKind::kExposure;
   }
   /// Returns the number that divides each value. A constant column may vary in further training.
   [[nodiscard]] double divisor() const { return deviation > 0.0 ? deviation : 1.0; }
@@ -204,6 +216,9 @@ struct RecipeOptions {
 ///
 /// A weight column sets the row's sample weight, and may be absent from later data. Unnamed columns
 /// are ignored. Numeric labels are used as they are. Class names are sorted and numbered from 1.
+///
+/// An exposure column divides the label and multiplies the weight. The Poisson loss of that rate
+/// equals the loss of the count with the offset ln(exposure), so the learner needs no offsets.
 struct Recipe {
   InputFormat format = InputFormat::kText;
   unsigned hash_bits = 18;  ///< 1 to 24.
@@ -233,6 +248,7 @@ struct Recipe {
 
   /// Returns true if all features are the unchanged values of numeric columns.
   [[nodiscard]] bool is_plain_matrix() const;
+  [[nodiscard]] bool has_column(ColumnKind kind) const;
   /// Returns the name of crosses[index], `A*B`.
   [[nodiscard]] std::string cross_name(std::size_t index) const {
     return columns[crosses[index].first].name + '*' + columns[crosses[index].second].name;

@@ -173,9 +173,13 @@ void write_recipe_field(Archive& archive, const Recipe& recipe) {
 
 }  // namespace
 
+bool Recipe::has_column(ColumnKind kind) const {
+  return std::ranges::count(columns, kind, &RecipeColumn::kind) > 0;
+}
+
 bool Recipe::is_plain_matrix() const {
   const auto is_plain = [](const RecipeColumn& column) {
-    return column.kind == ColumnKind::kIgnored || column.kind == ColumnKind::kWeight ||
+    return column.kind == ColumnKind::kIgnored || column.is_weight() ||
            (column.kind == ColumnKind::kNumeric && column.mean == 0.0 && column.deviation == 1.0 &&
             column.knots.empty());
   };

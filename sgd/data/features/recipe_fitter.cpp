@@ -651,7 +651,8 @@ std::vector<std::string> RecipeFitter::summary() const {
         R"(no column is called "label", so the rows have no labels; --label names another one)");
   }
   using enum ColumnKind;
-  for (const ColumnKind kind : {kNumeric, kDate, kCategorical, kText, kIgnored, kWeight}) {
+  for (const ColumnKind kind :
+       {kNumeric, kDate, kCategorical, kText, kIgnored, kWeight, kExposure}) {
     std::vector<std::string> names;
     for (const RecipeColumn& column : recipe_.columns) {
       if (column.kind == kind) names.push_back(column.name);

@@ -146,10 +146,6 @@ struct TextHash {
   std::size_t operator()(std::string_view text) const { return hash_chunk(text); }
 };
 
-bool has_column(const Recipe& recipe, ColumnKind kind) {
-  return std::ranges::count(recipe.columns, kind, &RecipeColumn::kind) > 0;
-}
-
 /// Returns the inverse document frequency of a term that is in `frequency` of the sampled texts.
 float compute_idf(const Recipe& recipe, double frequency) {
   const auto texts = static_cast<double>(recipe.document_count);
@@ -158,8 +154,7 @@ float compute_idf(const Recipe& recipe, double frequency) {
 
 /// Returns the idf of each hash bucket of the sample, and 0 for the others. Is empty without text.
 std::vector<float> tabulate_idf(const Recipe& recipe) {
-  const bool has_text =
-      recipe.format == InputFormat::kText || has_column(recipe, ColumnKind::kText);
+  const bool has_text = recipe.format == InputFormat::kText || recipe.has_column(ColumnKind::kText);
   if (!has_text) return {};
   std::vector<float> table(std::size_t{1} << recipe.hash_bits);
   for (const auto& [bucket, frequency] : recipe.document_frequency)
@@ -265,10 +260,15 @@ class RowConverter::ChunkConversion {
       if (field != kNoField) {
         if (is_ignored && !column.is_empty) continue;
         // Weights come first, because the numbers in a row of weight 0 do not count.
-        const bool is_weight = column.kind == ColumnKind::kWeight;
-        columns_.insert(is_weight ? columns_.begin() : columns_.end(),
+        columns_.insert(column.is_weight() ? columns_.begin() : columns_.end(),
                         {&column, i, field, murmur3(column.name)});
-        has_weight_ |= is_weight;
+        has_weight_ |= column.is_weight();
+      } else if (column.kind == ColumnKind::kExposure) {
+        return error_at(
+            file_.name, {},
+            fmt::format(
+                R"(no column "{}", which is the exposure; add it, with the value 1 for counts per unit)",
+                column.name));
       } else if (!is_ignored && (column.kind != ColumnKind::kWeight || is_fitting())) {
         return missing_column_error(column.name);
       }
@@ -431,6 +431,9 @@ class RowConverter::ChunkConversion {
           break;
         case ColumnKind::kWeight:
           add_weight(bound, value);
+          break;
+        case ColumnKind::kExposure:
+          add_exposure(bound, value);
           break;
         case ColumnKind::kIgnored:
           if (!value.empty() && !is_missing(value)) record_invalid(bound, value);
@@ -672,6 +675,34 @@ class RowConverter::ChunkConversion {
     weight *= static_cast<float>(std::clamp(*number, -kMax, kMax));
   }
 
+  /// Turns the count of the current row into a weighted rate; see Recipe.
+  void add_exposure(const BoundColumn& bound, std::string_view value) {
+    constexpr double kMax = std::numeric_limits<float>::max();
+    const auto exposure = parse_formatted_number(value, file_.decimal_separator);
+    if (!exposure || *exposure < 0.0 || *exposure > kMax) {
+      return fail(
+          bound.field,
+          fmt::format(R"(found the exposure {} in column "{}"; expected a number, 0 or more)",
+                      quote_value(value), bound.column->name));
+    }
+    Dataset& rows = out_.rows;
+    // A negative count stays as it is, for validate_counts() to quote.
+    if (double& label = rows.label.back(); label > 0.0) {
+      if (label > kMax * *exposure) {
+        return fail(
+            bound.field,
+            fmt::format(
+                "found the count {} at the exposure {}; expected a larger exposure, or the count 0",
+                label, *exposure));
+      }
+      label /= *exposure;
+    }
+    rows.weight.back() *= static_cast<float>(*exposure);
+    if (options_.use != TableUse::kPredict) return;
+    rows.exposure.resize(rows.label.size(), 1.0);
+    rows.exposure.back() *= *exposure;
+  }
+
   /// Adds the product of each factor of one column with each factor of the other.
   void add_cross(std::size_t index) {
     const auto for_each_factor = [this](std::size_t column, const auto& visit) {
@@ -777,7 +808,7 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
   for (const RecipeColumn& column : recipe.columns) categories_.emplace_back(column.categories);
   for (std::size_t i = 0; i < recipe.classes.size(); ++i)
     class_indices_.emplace(recipe.classes[i], i);
-  if (!options.model_features || !has_column(recipe, ColumnKind::kCategorical)) return;
+  if (!options.model_features || !recipe.has_column(ColumnKind::kCategorical)) return;
   is_known_.resize(layout_.first_hashed + (std::size_t{1} << recipe.hash_bits));
   for (const auto features : {*options.model_features, std::span(recipe.unweighted_features)}) {
     for (const std::uint32_t feature : features) {

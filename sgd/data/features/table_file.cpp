@@ -179,7 +179,7 @@ std::vector<SeparatorEvidence> collect_separator_evidence(std::span<const TableC
     for (std::size_t i = 0; i < file.names.size(); ++i) candidates.emplace_back(i, nullptr);
   } else {
     for (const RecipeColumn& column : recipe->columns) {
-      if (column.kind != ColumnKind::kNumeric && column.kind != ColumnKind::kWeight) continue;
+      if (column.kind != ColumnKind::kNumeric && !column.is_weight()) continue;
       candidates.emplace_back(file.find_field(column.name), &column);
     }
     if (recipe->classes.empty())

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
+#include <limits>
 
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"

@@ -72,6 +72,25 @@ inline float residual_loss_float(Loss loss, float residual) {
                                                     : residual * residual / 2;
 }
 
+/// The Poisson loss of a row and its slope y − μ, both divided by `weight`.
+struct PoissonTerms {
+  float loss;
+  float slope;   ///< From −1 to 1.
+  float weight;  ///< The largest curvature between the score and the row's best score.
+};
+
+/// Expresses a large count or prediction as a heavy row with a bounded slope. limit_row_weight()
+/// then keeps the exponential from causing ever longer steps.
+inline PoissonTerms split_poisson_loss(double target, float score, const WindowParams& params) {
+  constexpr double kMaxWeight = 1e12;  // Products with it must fit in a float.
+  const double log_rate = double{params.centre} + double{score};
+  const double rate = to_rate(log_rate);
+  const double size = std::max({target, rate, std::numeric_limits<double>::min()});
+  return {.loss = static_cast<float>(poisson_loss(target, log_rate) / size),
+          .slope = static_cast<float>((target - rate) / size),
+          .weight = static_cast<float>(std::min(size * params.inverse_loss_scale, kMaxWeight))};
+}
+
 /// Returns the sample weight `weight`, limited so that the step of this row cannot overshoot.
 ///
 /// A heavy row should act like repeated copies, which would stop at their best score
@@ -126,9 +145,18 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
     float slope[kGroup];
     float loss[kGroup];
     float error[kGroup];
+    [[maybe_unused]] float count_weight[kGroup];
     for (std::uint32_t r = 0; r < kGroup; ++r) {
       const float score = dot[r] / (denominator + row_growth * static_cast<float>(r)) + bias;
-      if constexpr (is_regression(kLoss)) {
+      if constexpr (kLoss == Loss::kPoisson) {
+        const PoissonTerms terms = split_poisson_loss(target[r], score, params);
+        slope[r] = row_weight * terms.slope;
+        loss[r] = terms.loss;
+        count_weight[r] = terms.weight;
+        error[r] = 0.0F;
+        target[r] = 1.0F;
+        continue;
+      } else if constexpr (is_regression(kLoss)) {
         const float residual = (target[r] - params.centre) * params.inverse_unit - score;
         slope[r] = row_weight * residual_slope(kLoss, residual, params.max_slope);
         loss[r] = residual_loss_float(kLoss, residual);
@@ -142,8 +170,11 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
       loss[r] = class_weight * margin_loss(kLoss, margin);
       error[r] = margin > 0.0F ? 0.0F : 1.0F;
     }
-    for (std::uint32_t r = 0; sample_weights != nullptr && r < size; ++r) {
-      const float sample_weight = sample_weights[first + r] * params.inverse_mean_weight;
+    const bool has_weights = sample_weights != nullptr || kLoss == Loss::kPoisson;
+    for (std::uint32_t r = 0; has_weights && r < size; ++r) {
+      float sample_weight =
+          sample_weights != nullptr ? sample_weights[first + r] * params.inverse_mean_weight : 1.0F;
+      if constexpr (kLoss == Loss::kPoisson) sample_weight *= count_weight[r];
       if (slope[r] != 0.0F) {
         slope[r] *= limit_row_weight(kLoss, sample_weight, groups, first + r, params, 0,
                                      denominator + row_growth * static_cast<float>(r));
@@ -314,6 +345,8 @@ void dispatch_by_loss(const TrainingRows& rows, RowRange range, Loss loss,
       return dispatch_by_outputs<Groups, Loss::kSquared>(rows, range, params, model, stats);
     case Loss::kHuber:
       return dispatch_by_outputs<Groups, Loss::kHuber>(rows, range, params, model, stats);
+    case Loss::kPoisson:
+      return dispatch_by_outputs<Groups, Loss::kPoisson>(rows, range, params, model, stats);
   }
 }
 

@@ -87,6 +87,7 @@ struct WindowParams {
   /// For regression, training uses the target (y − centre)·inverse_unit.
   float centre = 0.0F;
   float inverse_unit = 1.0F;
+  double inverse_loss_scale = 1.0;  ///< For the Poisson loss, 1 / UpdateRule::loss_scale.
   const ValidationRows* validation = nullptr;  ///< See UpdateRule::validation.
 
   /// Creates default parameters for a model with `outputs` scores per row.

@@ -35,6 +35,11 @@ class ChunkEvaluator {
  private:
   void add_value(std::uint64_t row, double weight) {
     const auto target = static_cast<double>(rows_.target(row));
+    if (loss_ == Loss::kPoisson) {
+      sums_.add_count(target, score_[0], weight);
+      if (options_.is_detailed) sums_.add_to_sample(target, to_rate(score_[0]), weight);
+      return;
+    }
     const double unit = weights_.unit;
     sums_.loss += weight * (unit * unit * residual_loss(loss_, (target - score_[0]) / unit));
     sums_.add_value(target, score_[0], weight);
@@ -170,6 +175,7 @@ double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule&
                 (1.0 +
                  static_cast<double>(one_vs_rest_weight(rows.feature_count(), outputs)) * outputs);
   const auto row_loss = [&](std::uint64_t row) {
+    if (rule.loss == Loss::kPoisson) return poisson_loss(rows.target(row), rule.target.centre);
     if (is_regression(rule.loss)) {
       const double unit = rule.target.unit;
       const double residual = static_cast<double>(rows.target(row)) - rule.target.centre;

@@ -3,6 +3,7 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -32,7 +33,7 @@ struct MetricSums {
 
   std::uint64_t rows = 0;
   double weight = 0.0;
-  double loss = 0.0;  ///< The loss that training minimizes. Only sum_metrics() adds to it.
+  double loss = 0.0;  ///< The loss that training minimizes. A Predictor sums it only for counts.
 
   // Classification.
   bool is_multilabel = false;
@@ -51,7 +52,8 @@ struct MetricSums {
   double absolute_error = 0.0;
   double squared_error = 0.0;
   double target_mean = 0.0;
-  double target_scatter = 0.0;  ///< The sum of the squared distances from `target_mean`.
+  double target_scatter = 0.0;         ///< The sum of the squared distances from `target_mean`.
+  std::optional<double> count_logs{};  ///< The sum of y·ln(y), if the targets y are counts.
   /// The candidates for Metrics::predictions, each with a random key. The lowest keys win.
   std::vector<std::pair<double, PredictedValue>> sample{};
 
@@ -65,6 +67,8 @@ struct MetricSums {
   void add_scores(const ClassifiedRow& row, std::span<double> outputs, bool has_probabilities);
   /// Adds a row of a regression.
   void add_value(double target, double prediction, double row_weight);
+  /// Adds a row of a Poisson regression, and its loss. `target` is its count per unit of exposure.
+  void add_count(double target, double score, double row_weight);
   /// Also offers that row to the sample, with a chance that is proportional to its weight.
   void add_to_sample(double target, double prediction, double row_weight);
   /// Adds other rows of the same model. Either side may be default-constructed.

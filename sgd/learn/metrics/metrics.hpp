@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -66,6 +67,14 @@ struct LabelCounts {
 /// Returns the micro- and macro-averaged F1 scores of `labels`. REQUIRES: `labels` is not empty.
 [[nodiscard]] F1Scores compute_f1(std::span<const LabelCounts> labels);
 
+/// The mean Poisson deviance per unit of weight, which includes the exposure.
+struct Deviance {
+  double model = 0.0;
+  double baseline = 0.0;  ///< For always predicting the mean rate.
+
+  friend bool operator==(const Deviance&, const Deviance&) = default;
+};
+
 /// The errors of a regression model, in the unit of the targets. All are 0 if there are no rows.
 struct RegressionScores {
   double rmse = 0.0;  ///< The root mean squared error.
@@ -73,6 +82,7 @@ struct RegressionScores {
   /// R² = 1 − (rmse / mean_rmse)², or 0 if the targets are constant. Predicting the mean gives 0.
   double r2 = 0.0;
   double mean_rmse = 0.0;  ///< The RMSE of a baseline that always predicts the mean target.
+  std::optional<Deviance> deviance{};  ///< Only for the Poisson loss.
 
   friend bool operator==(const RegressionScores&, const RegressionScores&) = default;
 };
@@ -136,7 +146,8 @@ struct Metrics {
   /// Returns the fraction of correct rows. Returns 0 if there are no rows, and NaN for regression.
   [[nodiscard]] double accuracy() const;
   /// Returns the model's error rate divided by that of always predicting the majority class, or
-  /// 1 − R² for regression. 0 is perfect. Returns 1 for multilabel data or if there are no rows.
+  /// 1 − R² for regression, or the ratio of the deviances for counts. 0 is perfect.
+  /// Returns 1 for multilabel data or if there are no rows.
   [[nodiscard]] double relative_error() const;
   /// Returns true if a constant prediction is as good as the model. A model that detects a rare
   /// class counts as better, even if its accuracy is lower. Returns false for multilabel data.

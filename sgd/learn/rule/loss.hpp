@@ -12,17 +12,19 @@ namespace hogwild::sgd {
 
 /// The loss function of a model. Classification losses (hinge, logistic, squared hinge) take the
 /// margin m = y·(w·x + b). Regression losses (squared, Huber) take the residual r = y − w·x − b.
+/// The Poisson loss is a regression loss whose score w·x + b is the logarithm of the prediction.
 enum class Loss : std::uint8_t {
   kHinge = 0,
   kLogistic = 1,
   kSquaredHinge = 2,
   kSquared = 3,
-  kHuber = 4
+  kHuber = 4,
+  kPoisson = 5
 };
 
 /// Returns true if `loss` is a regression loss, and false if it is a classification loss.
 [[nodiscard]] constexpr bool is_regression(Loss loss) {
-  return loss == Loss::kSquared || loss == Loss::kHuber;
+  return loss == Loss::kSquared || loss == Loss::kHuber || loss == Loss::kPoisson;
 }
 
 /// Returns true if `loss` has a continuous gradient. The hinge loss has none, and neither has the
@@ -32,8 +34,8 @@ enum class Loss : std::uint8_t {
 }
 
 /// The values of --loss, indexed by the enumerator.
-inline constexpr std::array<std::string_view, 5> kLossNames{"hinge", "logistic", "squared-hinge",
-                                                            "squared", "huber"};
+inline constexpr std::array<std::string_view, 6> kLossNames{"hinge",   "logistic", "squared-hinge",
+                                                            "squared", "huber",    "poisson"};
 
 /// Returns the name of `loss` as --loss spells it.
 [[nodiscard]] constexpr std::string_view to_string(Loss loss) {
@@ -98,12 +100,26 @@ inline constexpr std::uint64_t kMaxSmallModelParameters = 512;
 inline constexpr float kHuberWidth = 0.5F;
 
 /// Returns the regression loss of the residual r: ½r², or h·(|r| − h/2) for the Huber loss if |r|
-/// exceeds h = kHuberWidth. REQUIRES: is_regression(loss).
+/// exceeds h = kHuberWidth. REQUIRES: `loss` is one of these two.
 [[nodiscard]] inline double residual_loss(Loss loss, double residual) {
   constexpr auto kWidth = static_cast<double>(kHuberWidth);
   const double size = std::abs(residual);
   return loss == Loss::kHuber && size > kWidth ? kWidth * (size - kWidth / 2)
                                                : residual * residual / 2;
+}
+
+/// Larger scores of a Poisson model count as this one. Its rate is about the largest float, and
+/// thus the largest target, so sums of losses stay finite.
+inline constexpr double kMaxLogRate = 88.7;
+
+/// Returns the expected count per unit of exposure for the `score` of a Poisson model.
+[[nodiscard]] inline double to_rate(double score) { return std::exp(std::min(score, kMaxLogRate)); }
+
+/// Returns half the Poisson deviance, y·ln(y/μ) − y + μ, for y = `target` and μ = to_rate(score).
+[[nodiscard]] inline double poisson_loss(double target, double score) {
+  if (target <= 0.0) return to_rate(score);
+  const double excess = std::min(score, kMaxLogRate) - std::log(target);
+  return target * (std::expm1(excess) - excess);  // The plain formula cancels for large counts.
 }
 
 }  // namespace hogwild::sgd

@@ -98,6 +98,10 @@ std::uint32_t count_huber_halvings(TargetStats stats, double residual_spread) {
 
 TargetScale make_target_scale(const TargetStats& stats, Loss loss, bool has_bias) {
   if (!is_regression(loss)) return {};
+  if (loss == Loss::kPoisson) {
+    const double rate = stats.mean > 0.0 ? stats.mean : 1.0;
+    return {.centre = has_bias ? static_cast<float>(std::log(rate)) : 0.0F, .rate = rate};
+  }
   // The median absolute deviation is 0 if more than half of the targets are equal.
   const bool is_robust = loss == Loss::kHuber && stats.median_abs_deviation > 0.0;
   const double centre = is_robust ? stats.median : stats.mean;

@@ -55,6 +55,9 @@ inline constexpr std::uint32_t kResidualFitFeatures = 64;
 struct TargetScale {
   double centre = 0.0;  ///< Exactly representable as a 32-bit float.
   double unit = 1.0;    ///< Always positive.
+  /// For the Poisson loss, the mean target, which is also the mean curvature. The exact solver
+  /// divides the loss by it. Always positive.
+  double rate = 1.0;
 };
 
 /// Returns the normalization of regression targets for `loss`, or the identity for classification.
@@ -62,6 +65,7 @@ struct TargetScale {
 /// The squared loss uses the mean and the standard deviation. The Huber loss must resist outliers,
 /// so it uses the median, and 1.4826 times the median absolute deviation, halved
 /// `stats.huber_halvings` times. Without an intercept, targets are scaled but not centred.
+/// The Poisson loss only centres its scores, at the logarithm of the mean.
 [[nodiscard]] TargetScale make_target_scale(const TargetStats& stats, Loss loss, bool has_bias);
 
 }  // namespace hogwild::sgd

@@ -78,6 +78,7 @@ struct UpdateRule {
   /// The factor by which training divides the objective; `lambda` and `l1` are already divided by
   /// it. Objectives that differ only by a factor therefore take the same steps. For classification
   /// it is the largest weighted −ℓ′ at margin 0, and for regression the square of `target.unit`.
+  /// For the Poisson loss it is mean(y²)/mean(y): 1 for rare events, and the size of large counts.
   double loss_scale = 1.0;
   TargetScale target{};  ///< The normalization of regression targets.
   /// The number of updates after which the run ends, or 0 to turn off the final decay.

@@ -83,6 +83,12 @@ LossPoint MeanLoss::evaluate(Eigen::VectorXd parameters) {
       .validation_loss = invert_weight(totals[at.validation_weight]) * totals[at.validation_loss],
       .is_overconfident = totals[at.overconfidence] > 0.0,
       .validation_rows = factor > 0.0 ? totals[at.validation_rows] : 0.0};
+  // A model fits its largest counts first, so their residuals understate the noise. The deviance
+  // does not, but is too small for rare events.
+  if (problem_.loss == Loss::kPoisson) {
+    point.mean_squared_slope =
+        std::max(point.mean_squared_slope, 2.0 * point.loss * point.mean_curvatures[0]);
+  }
   if (earlier_) earlier_->mix_into(point, problem_);
   return point;
 }
@@ -150,6 +156,9 @@ ColumnMoments MeanLoss::measure_columns(const Eigen::MatrixXd& directions, bool 
 
 Census MeanLoss::take_census() {
   Census census = read_census(run_pass(PassKind::kCensus), size_);
+  // The weight of a count is its exposure, in any unit, and so no number of observations.
+  if (problem_.loss == Loss::kPoisson)
+    census.observations = std::min(census.observations, static_cast<double>(size_.rows));
   if (earlier_) census.observations *= 1.0 + earlier_->rows / static_cast<double>(size_.rows);
   return census;
 }

@@ -89,7 +89,11 @@ class RowSummer {
       const Eigen::VectorXd& gradient = row.derivatives.gradient;
       sums_[at.weight] += row.weight;
       sums_[at.loss] += row.weight * row.loss;
-      sums_[at.squared_slope] += row.weight * gradient[0] * gradient[0];
+      // The noise of counts is measured in counts. Among rates, one event in a tiny exposure would
+      // outweigh all other rows.
+      const double exposure =
+          request_.loss == Loss::kPoisson ? row.weight / part.rows.labels().mean_weight() : 1.0;
+      sums_[at.squared_slope] += exposure * row.weight * gradient[0] * gradient[0];
       if (row.validation_weight > 0.0) {
         sums_[at.validation_weight] += row.validation_weight;
         sums_[at.validation_rows] += 1.0;

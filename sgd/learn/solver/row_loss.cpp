@@ -55,10 +55,18 @@ RowLoss::Scalar RowLoss::regression_loss(double residual) const {
   return {width_ * (std::abs(residual) - width_ / 2.0), std::copysign(width_, residual), 0.0};
 }
 
+RowLoss::Scalar RowLoss::count_loss(double count, double score) const {
+  const double log_rate = target_.centre + score;
+  const double rate = to_rate(log_rate);
+  return {poisson_loss(count, log_rate) / target_.rate, (rate - count) / target_.rate,
+          rate / target_.rate};
+}
+
 double RowLoss::evaluate(std::uint64_t row, const Eigen::VectorXd& scores,
                          RowDerivatives& derivatives) const {
   if (is_regression(loss_)) {
-    const Scalar loss = regression_loss(scores[0] - target(row));
+    const Scalar loss = loss_ == Loss::kPoisson ? count_loss(rows_.target(row), scores[0])
+                                                : regression_loss(scores[0] - target(row));
     derivatives.gradient[0] = loss.slope;
     derivatives.diagonal[0] = loss.curvature;
     return loss.value;

@@ -42,7 +42,7 @@ class RowLoss {
   /// must not have been used with another loss.
   double evaluate(std::uint64_t row, const Eigen::VectorXd& scores,
                   RowDerivatives& derivatives) const;
-  /// Returns the normalized target of `row`. REQUIRES: the loss is a regression loss.
+  /// Returns the normalized target of `row`. REQUIRES: the squared or the Huber loss.
   [[nodiscard]] double target(std::uint64_t row) const {
     return (static_cast<double>(rows_.target(row)) - target_.centre) / target_.unit;
   }
@@ -57,6 +57,7 @@ class RowLoss {
 
   [[nodiscard]] Scalar margin_loss(double margin) const;
   [[nodiscard]] Scalar regression_loss(double residual) const;
+  [[nodiscard]] Scalar count_loss(double count, double score) const;
   double evaluate_binary(std::uint64_t row, double score, RowDerivatives& derivatives) const;
   double evaluate_one_vs_rest(std::uint64_t row, const Eigen::VectorXd& scores,
                               RowDerivatives& derivatives) const;

@@ -52,6 +52,7 @@ Worker::Worker(const WorkerContext& context, std::uint32_t index)
   }
   params_.centre = static_cast<float>(rule.target.centre);
   params_.inverse_unit = static_cast<float>(1.0 / rule.target.unit);
+  params_.inverse_loss_scale = 1.0 / rule.loss_scale;
   params_.lambda = rule.lambda;
   params_.l1 = rule.l1;
   params_.validation = rule.validation.get();

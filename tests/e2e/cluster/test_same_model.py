@@ -40,6 +40,8 @@ def await_result(nodes):
     [
         ("squared", "async", float),
         ("huber", "sync", float),
+        ("poisson", "async", lambda value: int(2**value)),
+        ("poisson", "sync", lambda value: int(2**value)),
         ("logistic", "sync", lambda value: (value > 2) + (value > 4)),
         ("hinge", "async", lambda value: int(value > 3)),
         ("squared-hinge", "async", lambda value: int(value > 3)),

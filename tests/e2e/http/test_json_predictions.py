@@ -94,6 +94,13 @@ def test_json_numbers_suit_a_model_from_a_table_with_decimal_commas(swarm, model
     assert float(expected) == pytest.approx(17, abs=1)
 
 
+def test_an_expected_count_is_the_exposure_times_the_rate(swarm, model):
+    table = swarm.write("t.csv", "city,years,label\n" + "a,2,6\nb,0.5,4\na,0,0\n" * 20)
+    server = serve_trained(swarm, model, table, "--loss", "poisson", "--columns", "years=exposure")
+    answer = server.predict([{"city": "a", "years": 10}, {"city": "b", "years": 1}, {"city": "b", "years": 0}])
+    assert [row["label"] for row in answer["predictions"]] == pytest.approx([30, 8, 0], rel=1e-3)
+
+
 def test_doubtful_rows_get_warnings_and_invalid_rows_get_errors(swarm, model):
     server = serve_customers(swarm, model)
     row = next(make_customers(1)) | {"note": "a\nb\nc"}

@@ -190,6 +190,16 @@ def test_weights_of_rows_and_of_classes_apply_across_workers(nodes, distribute):
 
 
 @engines
+def test_counts_with_an_exposure_give_the_model_of_one_machine(nodes, distribute):
+    frame = pd.DataFrame({"risk": SCORE / SCORE.std(), "years": np.arange(len(SCORE)) % 4})
+    claims = np.random.default_rng(0).poisson(frame["years"] * np.exp(frame["risk"] / 2))
+    table = distribute(*cut(frame.assign(claims=claims).sort_values("claims"), 4000, 8000))
+    model = HogwildRegressor("poisson", column_kinds={"years": "exposure"})
+    expected = model.fit(frame, claims).predict(frame)
+    np.testing.assert_allclose(model.fit(table[list(frame)], table["claims"]).predict(frame), expected, rtol=1e-3)
+
+
+@engines
 def test_the_regressor_trains_on_rows_sorted_by_a_large_target(nodes, distribute):
     table = distribute(*cut(X.assign(score=SCORE + 1e9).sort_values("score"), 4000, 8000))
     features = table.drop(columns="score")

@@ -178,6 +178,15 @@ def test_transform_keeps_the_values_of_each_type_beside_nulls(api, spark):
     np.testing.assert_allclose(rows["prediction"], rows["label"], atol=1e-3)
 
 
+def test_counts_are_predicted_for_their_exposure(spark, api):
+    frame = spark.range(600).selectExpr("id % 2 as risk", "id % 5 as years", "(1 + id % 2) * (id % 5) as label")
+    regressor = api.SparkHogwildRegressor(
+        featuresCols=["risk", "years"], loss="poisson", column_kinds={"years": "exposure"}
+    )
+    rows = regressor.fit(frame).transform(frame).select("label", "prediction").toPandas()
+    np.testing.assert_allclose(rows["prediction"], rows["label"], atol=1e-2)
+
+
 def test_transform_leaves_the_other_columns_alone(spark, calls, capsys):
     (frame, model), keys = calls, spark.range(5)
     assert len(model.transform(frame).join(keys, frame.call == keys.id).collect()) == 5
