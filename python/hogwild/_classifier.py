@@ -70,7 +70,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         If nonzero, the program's progress is printed.
     warm_start : bool, default=False
         Whether `fit` continues from the previous model. The classes must be the same. An automatic
-        `alpha` keeps its value.
+        `alpha` keeps its value, except that a small model of a table revises it.
     join : str, default=None
         ``HOST:PORT`` of a node that is waiting for a run. All nodes of its cluster then receive the data and train.
     key_file : str, default=None
@@ -93,7 +93,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
     Attributes
     ----------
     alpha_ : float
-        Strength of the penalty in the last training run.
+        Strength of the penalty in the last training run. If the columns of a table got their own, it is their mean.
     classes_ : ndarray of shape (n_classes,)
         Class labels, sorted.
     coef_ : ndarray of shape (1, n_coefs) or (n_classes, n_coefs)

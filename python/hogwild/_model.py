@@ -62,6 +62,8 @@ class Model:
         Names of the labels 1, 2, … of a model without a recipe. Empty if the labels are numbers.
     array_columns : int
         Width of the training data if it was a dense array, and otherwise 0.
+    is_small_table : bool
+        Whether the model has a recipe and a full Hessian, so that its columns may differ in their penalties.
     """
 
     def __init__(self, content: bytes) -> None:
@@ -80,6 +82,8 @@ class Model:
         self.settings = fields["objective"] and Settings.from_fields(fields["objective"])
         self.class_names = tuple(map(unquote, fields["class_names"]))
         self.array_columns = fields["array_columns"]
+        expansion = self.recipe and fields["state"] and fields["state"]["expansion"]
+        self.is_small_table = bool(expansion) and expansion["head_size"] == len(expansion["slopes"])
 
     def __reduce__(self):
         return Model, (self.content,)

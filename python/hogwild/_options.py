@@ -120,7 +120,9 @@ def resolve_alpha(estimator: Any, initial_model: Model | None = None) -> float |
         return estimator.alpha
     if _resolve_l1_ratio(estimator) > 0:
         return _DEFAULT_L1_ALPHA
-    return initial_model.alpha if initial_model and initial_model.alpha else None
+    if initial_model is None or initial_model.is_small_table:  # one alpha would replace the penalties of its columns
+        return None
+    return initial_model.alpha or None
 
 
 def make_learning_options(

@@ -72,7 +72,7 @@ class HogwildRegressor(RegressorMixin, LinearModel):
     Attributes
     ----------
     alpha_ : float
-        Strength of the penalty in the last training run.
+        Strength of the penalty in the last training run. If the columns of a table got their own, it is their mean.
     coef_ : ndarray of shape (n_coefs,)
         Feature weights, in the units of X: one per column if all columns are numbers, and otherwise one per name in
         `coef_names_`.

@@ -131,6 +131,24 @@ void guess_expansion(const RunSpec& spec, const Problem& problem, EarlierRows& e
   }
 }
 
+/// Returns Problem::scales for a run that keeps the automatic penalties of the initial model, or
+/// else none. A model need not store them, because each slope of `earlier` balances its penalty.
+std::vector<double> recover_scales(const RunSpec& spec, const Problem& problem,
+                                   const EarlierRows& earlier) {
+  const LinearModel& model = spec.initial->model;
+  if (problem.penalty_groups.empty() || problem.chooses_l2 || problem.l1 > 0.0) return {};
+  if (!spec.settings.is_lambda_automatic || !has_reliable_lambda(model) || model.settings->l1 > 0)
+    return {};
+  const double l2 =
+      std::ldexp(model.settings->lambda, 2 * spec.constants.scale_exponent) / problem.target.rate;
+  std::vector<double> scales(problem.size.parameters(), 1.0);
+  for (std::size_t i = problem.size.outputs; i < scales.size(); ++i) {
+    const double scale = std::sqrt(-l2 * earlier.origin.data()[i] / earlier.slopes.data()[i]);
+    if (std::isnormal(scale)) scales[i] = std::clamp(scale, kMinPenaltyScale, kMaxPenaltyScale);
+  }
+  return scales;
+}
+
 }  // namespace
 
 DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encoding) {
@@ -221,6 +239,12 @@ TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
           scale_loss(std::move(expansion), spec.target().rate)};
 }
 
+bool has_reliable_lambda(const LinearModel& model) {
+  constexpr double kMinRows = 200;
+  return model.settings && model.settings->lambda > 0 &&
+         (!model.state || model.state->profile.rows >= kMinRows);
+}
+
 // The evidence covers all rows, but needs curvature wherever there is a slope: else a smaller λ
 // would seem to gain without limit. Validation rows are all new.
 bool can_revise_lambda(const RunSpec& spec) {
@@ -264,6 +288,7 @@ void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& prob
   earlier.origin.tail(count) = Eigen::VectorXd::Map(weights.w.data(), count) / unit;
   if (const LossExpansion* saved = find_expansion(spec)) {
     import_expansion(scale_loss(*saved, 1.0 / rate), spec, unit, earlier);
+    problem.scales = recover_scales(spec, problem, earlier);
     if (problem.loss != Loss::kHuber) {
       problem.fixed_width = std::min(1.0, saved->width);
     } else if (!has_many_new_rows(spec)) {

@@ -19,8 +19,11 @@ namespace hogwild::sgd {
 [[nodiscard]] DataSummary summarize_earlier_rows(const InitialModel& initial,
                                                  const DataSummary& new_rows);
 
-/// Converts the `expansion` of a run with these `constants` to the units of the input.
+/// Converts the `expansion` of the run `spec` to the units of the input.
 [[nodiscard]] TrainingState export_state(LossExpansion expansion, const RunSpec& spec);
+
+/// Returns false if `model` has no λ, or so few rows that they could hardly tell signal from noise.
+[[nodiscard]] bool has_reliable_lambda(const LinearModel& model);
 
 // The functions below require that `spec` has an initial model.
 
@@ -29,6 +32,7 @@ namespace hogwild::sgd {
 /// Returns the weights of the initial model in the order and the units of the run.
 [[nodiscard]] Weights import_weights(const RunSpec& spec);
 /// Adds the rows of the initial model, whose import_weights() are `weights`, to `problem`.
+/// If an automatic λ cannot be revised, the groups of `problem` also keep their relative penalties.
 void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& problem);
 
 }  // namespace hogwild::sgd

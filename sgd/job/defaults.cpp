@@ -26,13 +26,6 @@ double mean_squared_norm(const RunSpec& spec) {
   return sum;
 }
 
-/// Returns false if `model` has no λ, or so few rows that they could hardly tell signal from noise.
-bool has_reliable_lambda(const LinearModel& model) {
-  constexpr double kMinRows = 200;
-  return model.settings && model.settings->lambda > 0 &&
-         (!model.state || model.state->profile.rows >= kMinRows);
-}
-
 Finish choose_finish(const RunSpec& spec) {
   const RunSettings& settings = spec.settings;
   if (settings.solver == SolverKind::kSgd || (spec.nonzeros == 0 && !spec.initial))

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <vector>
 
 namespace hogwild::sgd {
@@ -51,6 +52,24 @@ Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
           .l1 = scale * rule.l1,
           .chooses_l2 = spec.settings.finish == Finish::kExactWithLambda,
           .validation = rule.validation};
+}
+
+std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec) {
+  if (!spec.recipe || !measure_problem(spec).is_small()) return {};
+  const FeatureLayout layout(*spec.recipe);
+  // The features of a group are adjacent, and the linear terms come first.
+  std::vector<std::uint32_t> starts{layout.first_hashed};
+  for (std::size_t i = 0; i < layout.columns.size(); ++i) {
+    const bool is_date = spec.recipe->columns[i].kind == ColumnKind::kDate;
+    starts.push_back(is_date ? layout.columns[i].calendar : layout.columns[i].listed);
+  }
+  std::ranges::sort(starts);
+  std::vector<std::uint32_t> groups;
+  for (const std::uint32_t id : spec.constants.feature_ids)
+    groups.push_back(
+        static_cast<std::uint32_t>(std::ranges::upper_bound(starts, id) - starts.begin()));
+  if (std::ranges::adjacent_find(groups, std::not_equal_to()) == groups.end()) return {};
+  return groups;
 }
 
 std::uint64_t estimate_finish_bytes(const RunSpec& spec) {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/solver/solver.hpp"
@@ -13,6 +14,9 @@ namespace hogwild::sgd {
 [[nodiscard]] ProblemSize measure_problem(const RunSpec& spec);
 /// Returns the problem that the finish of `spec` solves. `rule` is spec.rule().
 [[nodiscard]] Problem make_problem(const RunSpec& spec, const UpdateRule& rule);
+/// Returns Problem::penalty_groups. Each curve, each categorical column and the calendar of each
+/// date is a group. The linear terms together are another, and so are the hashed features.
+[[nodiscard]] std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec);
 
 /// The number of large answers from other members that a leader holds at a time.
 inline constexpr std::size_t kMaxHeldAnswers = 3;

@@ -67,6 +67,7 @@ class Conclusion {
       return std::move(total->pass);
     };
     Problem problem = make_problem(spec_, rule_);
+    problem.penalty_groups = list_penalty_groups(spec_);
     if (spec_.initial) add_earlier_rows(spec_, model_->weights, problem);
     Solution solution = solve(problem, model_->weights, sum_pass, saved.pass.get(), saved.steps,
                               options_.resources.threads);

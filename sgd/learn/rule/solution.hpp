@@ -35,7 +35,8 @@ struct LossExpansion {
 struct Solution {
   Weights weights{};
   /// The L2 strength that `weights` are optimal for, divided by the one that SGD used. It is 1
-  /// unless the solver chose the strength.
+  /// unless the solver chose the strength. If features differ in strength, it is their mean,
+  /// weighted by the squares of the weights.
   double lambda_ratio = 1.0;
   std::uint64_t passes = 0;  ///< The number of sums over the rows, of any kind.
   /// A proven upper bound on (objective − minimum)/objective, if it is tight enough to inform.

@@ -13,6 +13,11 @@ namespace {
 constexpr double kMinRelativeL2 = 1e-13;
 constexpr double kMaxRelativeL2 = 1e3;
 
+/// Returns the squared loss. For the Huber loss, it is half the variance that its fit behaves like.
+double estimate_squared_loss(const LossPoint& point) {
+  return point.mean_squared_slope / 2.0 / std::max(0.1, point.mean_curvatures[0]);
+}
+
 /// Returns the negative logarithm of the evidence of a regression for `l2`, up to a constant, with
 /// the variance of the noise integrated out. Changes the regularization of `model`.
 double compute_surprise(const LossPoint& point, QuadraticModel& model, double l2,
@@ -22,8 +27,7 @@ double compute_surprise(const LossPoint& point, QuadraticModel& model, double l2
   Eigen::VectorXd gradient = point.gradient;
   gradient.tail(weights) += l2 * point.parameters.tail(weights);
   const Eigen::VectorXd step = model.find_step(gradient);
-  // This is the squared loss. For the Huber loss, it is the variance that its fit behaves like.
-  const double loss = point.mean_squared_slope / 2.0 / std::max(0.1, point.mean_curvatures[0]);
+  const double loss = estimate_squared_loss(point);
   const auto penalty = [&](const Eigen::VectorXd& parameters) {
     return l2 / 2.0 * parameters.tail(weights).squaredNorm();
   };
@@ -36,9 +40,10 @@ double compute_surprise(const LossPoint& point, QuadraticModel& model, double l2
          model.measure_complexity() / 2.0 - log_prior;
 }
 
-/// Returns the best value in the whole range. The evidence may have several maxima, but the loss of
-/// a regression is quadratic, so that comparing them takes no pass.
-double scan_evidence(const LossPoint& point, QuadraticModel model, double observations) {
+/// Returns the best value from about `min_ratio` times the trace upwards. The evidence may have
+/// several maxima, but the loss of a regression is quadratic, so that comparing them takes no pass.
+double scan_evidence(const LossPoint& point, QuadraticModel model, double observations,
+                     double min_ratio) {
   constexpr double kCoarseFactor = 8.0;
   constexpr double kFineFactor = 1.5;
   model.clear_steps();
@@ -53,9 +58,39 @@ double scan_evidence(const LossPoint& point, QuadraticModel model, double observ
       position += interpolate_minimum(best[-1], best[0], best[1]);
     return first * std::pow(factor, position);
   };
-  const double coarse = scan(kMinRelativeL2, kMaxRelativeL2, kCoarseFactor);
+  const double coarse = scan(min_ratio, kMaxRelativeL2, kCoarseFactor);
   return model.trace() * scan(coarse / 4.0, coarse * 4.0, kFineFactor);
 }
+
+/// Returns the loss that stands for one nat. In a regression, it is the variance of the noise.
+double estimate_dispersion(const Problem& problem, const LossPoint& point, double l2) {
+  constexpr double kMinNoise = 1e-4;  // Less would ask for penalties that are lost in rounding.
+  if (!is_regression(problem.loss)) return problem.mean_class_weight;
+  const double target_spread = problem.first_huber_width / double{kHuberWidth};
+  return std::max(std::pow(kMinNoise * target_spread, 2),
+                  2.0 * estimate_squared_loss(point) + l2 * point.squared_norm);
+}
+
+/// The weights that share a penalty. The evidence is stationary if both sums are equal.
+struct PenaltyGroup {
+  double scale = 1.0;
+  double effective_weights = 0.0;
+  double squares = 0.0;  ///< Of the weights, in units of the variance of their prior.
+
+  /// Takes a step of MacKay's iteration, and returns about how many nats it gains.
+  ///
+  /// The prior of ln(scale) is hyperbolic: standard normal near 0, so that chance moves it little,
+  /// but with exponential tails, so that clear evidence can move it far.
+  double update_scale() {
+    constexpr double kDamping = 0.5;  // The curvature of that prior; both sums may be near 0.
+    const double pull = std::log(scale) / std::hypot(1.0, std::log(scale));
+    const double up = squares + kDamping + std::max(0.0, -pull);
+    const double down = effective_weights + kDamping + std::max(0.0, pull);
+    const double before = scale;
+    scale = std::clamp(scale * std::sqrt(up / down), kMinPenaltyScale, kMaxPenaltyScale);
+    return (up - down) * std::log(scale / before);
+  }
+};
 
 }  // namespace
 
@@ -64,17 +99,61 @@ EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& poin
   constexpr double kPerfectFit = 1e-6;
   const double squares = point.squared_norm;
   if (!std::isnormal(squares) || !(model.trace() > kNegligibleLoss)) return {l2};
+  // The slopes of earlier rows are not exact. Where they have no curvature, a far smaller λ would
+  // turn that error into a large gain.
+  constexpr double kMaxFall = 64;
+  const double min_ratio =
+      std::clamp(problem.earlier ? l2 / kMaxFall / model.trace() : 0.0, kMinRelativeL2, 1.0);
   // The quadratic model of the logistic loss holds only nearby, so classes take one step of
   // MacKay's iteration, whose fixed point has observations·l2·‖w‖² = the number of effective
   // weights.
   const double best =
       is_regression(problem.loss)
-          ? scan_evidence(point, model, observations)
+          ? scan_evidence(point, model, observations, min_ratio)
           : problem.mean_class_weight * model.count_effective_weights() / (observations * squares);
   if (!std::isnormal(best)) return {l2};
   const double min_l2 = kMinRelativeL2 * model.trace();
   return {.l2 = std::clamp(best, min_l2, kMaxRelativeL2 * model.trace()),
           .is_at_bound = best <= min_l2 && point.mean_squared_slope > kPerfectFit};
+}
+
+ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point, QuadraticModel model,
+                            double l2, double observations, const Eigen::VectorXd& scales) {
+  constexpr int kMaxSteps = 30;
+  constexpr double kMinGain = 0.02;
+  const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
+  const Eigen::Index weights = scales.size() - outputs;
+  const double precision = observations * l2 / estimate_dispersion(problem, point, l2);
+  model.clear_steps();
+  ScaleEstimate estimate{scales};
+  for (int step = 0; step < kMaxSteps; ++step) {
+    const Eigen::VectorXd before = estimate.scales;
+    const Eigen::VectorXd change = before.cwiseQuotient(scales);
+    Eigen::VectorXd parameters = point.parameters.cwiseQuotient(change);
+    Eigen::VectorXd gradient = point.gradient.cwiseProduct(change);
+    gradient.tail(weights) += l2 * parameters.tail(weights);
+    parameters += model.find_step(gradient);
+
+    const Eigen::VectorXd shares = model.measure_effective_shares();
+    std::vector<PenaltyGroup> groups(std::ranges::max(problem.penalty_groups) + 1);
+    const auto find_group = [&](Eigen::Index parameter) -> PenaltyGroup& {
+      return groups[problem.penalty_groups.data()[parameter / outputs - 1]];
+    };
+    for (Eigen::Index i = outputs; i < scales.size(); ++i) {
+      PenaltyGroup& group = find_group(i);
+      group.scale = before[i];
+      group.effective_weights += shares[i - outputs];
+      group.squares += precision * parameters[i] * parameters[i];
+    }
+    double gain = 0.0;
+    for (PenaltyGroup& group : groups) gain += group.update_scale();
+    if (!std::isfinite(gain)) break;
+    for (Eigen::Index i = outputs; i < scales.size(); ++i) estimate.scales[i] = find_group(i).scale;
+    estimate.gain += gain;
+    if (gain < kMinGain) break;
+    model.rescale(estimate.scales.cwiseQuotient(before));
+  }
+  return estimate;
 }
 
 }  // namespace hogwild::sgd

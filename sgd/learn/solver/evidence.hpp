@@ -4,6 +4,9 @@
 
 // The λ of a small model maximizes the evidence: the probability of the labels if the weights were
 // drawn from the Gaussian prior that λ stands for (MacKay 1992). That needs no validation rows.
+//
+// Each group of features then gets its own λ in the same way, as in mgcv (Wood and Fasiolo 2017).
+// A few weights say little about their λ, so a prior holds it near the common one.
 namespace hogwild::sgd {
 
 /// The result of maximize_evidence().
@@ -18,5 +21,17 @@ struct EvidenceEstimate {
 [[nodiscard]] EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& point,
                                                  const QuadraticModel& model, double l2,
                                                  double observations);
+
+/// The result of revise_scales().
+struct ScaleEstimate {
+  Eigen::VectorXd scales{};
+  double gain = 0.0;  ///< About how much the logarithm of their posterior has risen.
+};
+
+/// Returns better `scales` (see SolverProgress) for Problem::penalty_groups, around the common
+/// `l2`. The other arguments and the requirements are those of maximize_evidence(). Makes no pass.
+[[nodiscard]] ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
+                                          QuadraticModel model, double l2, double observations,
+                                          const Eigen::VectorXd& scales);
 
 }  // namespace hogwild::sgd

@@ -36,6 +36,21 @@ void centre_tail(const ProblemSize& size, LossHessian& hessian) {
 
 }  // namespace
 
+void LossHessian::rescale(const Eigen::VectorXd& scales) {
+  head = scales.asDiagonal() * head * scales.asDiagonal();
+  diagonal.array() *= scales.array().square();
+}
+
+Eigen::VectorXd MeanLoss::from_model(Eigen::VectorXd parameters) const {
+  if (has_scales()) parameters.array() /= scales().array();
+  return parameters;
+}
+
+Eigen::VectorXd MeanLoss::to_model(Eigen::VectorXd parameters) const {
+  if (has_scales()) parameters.array() *= scales().array();
+  return parameters;
+}
+
 std::vector<double> MeanLoss::run_pass(PassKind kind) {
   request_.kind = kind;
   ++request_.progress.passes;
@@ -49,6 +64,7 @@ std::vector<double> MeanLoss::run_pass(PassKind kind, const Eigen::VectorXd& par
   request_.parameters.resize(size_.parameters());
   auto requested = Eigen::VectorXd::Map(request_.parameters.data(), parameters.size());
   ranges_.for_each([&](ParameterRange range) { range.of(requested) = range.of(parameters); });
+  if (has_scales()) requested.array() *= scales().array();
   return run_pass(kind);
 }
 
@@ -73,7 +89,7 @@ LossPoint MeanLoss::evaluate(Eigen::VectorXd parameters) {
   };
   const Eigen::Vector2d norms = ranges_.sum(measure, Eigen::Vector2d(0.0, 0.0));
   LossPoint point{
-      .parameters = std::move(parameters),
+      .parameters = to_model(std::move(parameters)),
       .squared_norm = norms[0],
       .l1_norm = norms[1],
       .loss = factor * totals[at.loss],
@@ -90,6 +106,8 @@ LossPoint MeanLoss::evaluate(Eigen::VectorXd parameters) {
         std::max(point.mean_squared_slope, 2.0 * point.loss * point.mean_curvatures[0]);
   }
   if (earlier_) earlier_->mix_into(point, problem_);
+  point.parameters = from_model(std::move(point.parameters));
+  if (has_scales()) point.gradient.array() *= scales().array();
   return point;
 }
 
@@ -122,6 +140,7 @@ LossHessian MeanLoss::compute_hessian(const Eigen::VectorXd& parameters) {
   }
   if (earlier_) earlier_->mix_into(hessian, problem_);
   centre_tail(size_, hessian);
+  if (has_scales()) hessian.rescale(scales());
   return hessian;
 }
 

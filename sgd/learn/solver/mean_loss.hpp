@@ -32,6 +32,9 @@ struct LossHessian {
   /// For each weight beyond the head, the mean of its column, with the curvatures of its output as
   /// row weights. Its entry in `diagonal` is that of the centred column.
   Eigen::VectorXd centres{};
+
+  /// Converts to parameters that are divided by `scales`. REQUIRES: the head covers them all.
+  void rescale(const Eigen::VectorXd& scales);
 };
 
 /// The weighted means of x, of its squares, and of directions·x·xᵀ, over a sample of the rows x.
@@ -45,6 +48,10 @@ struct ColumnMoments {
 struct PassCancelled {};
 
 /// The weighted mean loss of all rows. Each function that measures something makes one pass.
+///
+/// Its parameters are those of the model divided by SolverProgress::scales. One penalty then serves
+/// them all, so the Minimizer needs no other.
+///
 /// Thread safety: not thread-safe.
 class MeanLoss {
  public:
@@ -73,6 +80,20 @@ class MeanLoss {
     request_.steps = std::move(steps);
   }
   [[nodiscard]] SolverProgress& progress() const { return request_.progress; }
+
+  /// Converts the `parameters` of the model to those of this function.
+  [[nodiscard]] Eigen::VectorXd from_model(Eigen::VectorXd parameters) const;
+  /// Converts the `parameters` of this function to those of the model.
+  [[nodiscard]] Eigen::VectorXd to_model(Eigen::VectorXd parameters) const;
+  /// Replaces the scales in all later requests, and drops the steps that had the old ones.
+  void set_scales(const Eigen::VectorXd& scales) {
+    progress().scales.assign(scales.begin(), scales.end());
+    request_.steps.clear();
+  }
+  [[nodiscard]] bool has_scales() const { return !progress().scales.empty(); }
+  [[nodiscard]] Eigen::Map<const Eigen::VectorXd> scales() const {
+    return {progress().scales.data(), std::ssize(progress().scales)};
+  }
 
   [[nodiscard]] const PassRequest& request() const { return request_; }
   [[nodiscard]] const ParameterRanges& ranges() const { return ranges_; }

@@ -25,6 +25,20 @@ Minimizer::Minimizer(const Problem& problem, MeanLoss& loss, double l2)
         std::min({resumed_.objectives.size(), problem.size.recorded_steps(), kMaxMissingSteps});
 }
 
+void Minimizer::set_scales(const Eigen::VectorXd& scales) {
+  const Eigen::VectorXd change = loss_.from_model(scales);
+  loss_.set_scales(scales);
+  model_.rescale(change);
+  point_.parameters.array() /= change.array();
+  point_.gradient.array() *= change.array();
+  point_.squared_norm = point_.parameters.tail(weights_).squaredNorm();
+  // Only the penalty divides an effect between dependent columns. That may gain too little for
+  // minimize(), but a LossExpansion relies on it. One step settles it, and must not shape the next.
+  const Eigen::VectorXd step = find_step(model_);
+  search_line(step, linear_change(step));
+  model_.clear_steps();
+}
+
 void Minimizer::restart(Eigen::VectorXd parameters) {
   model_.clear_steps();
   hessian_age_.reset();

@@ -24,6 +24,9 @@ class Minimizer {
   /// Continues from `point`, which was evaluated with the current loss.
   void move_to(LossPoint point) { point_ = std::move(point); }
   void set_l2(double l2) { model_.set_l2(l2_ = l2); }
+  /// Replaces SolverProgress::scales, converts point() and the curvature, and takes one step.
+  /// REQUIRES: the model is small and has no L1 term, and update_model() has been called.
+  void set_scales(const Eigen::VectorXd& scales);
   /// Continues from `parameters` and forgets the curvature, because the loss function has changed.
   void restart(Eigen::VectorXd parameters);
 

@@ -59,6 +59,8 @@ struct SolverProgress {
   std::uint64_t passes = 0;         ///< The passes so far, including the requested one.
   std::uint64_t accepted_pass = 0;  ///< The last pass whose parameters a line search accepted.
   double l2 = 0.0;                  ///< The current value of Problem::l2.
+  /// Gives parameter i of a small model the penalty l2/scales[i]². Empty if all scales are 1.
+  std::vector<double> scales{};
   bool is_l2_final = false;
   bool is_l2_at_bound = false;
   bool has_validated = false;         ///< True once any search has had validation rows.
@@ -69,6 +71,9 @@ struct SolverProgress {
   bool was_misled = false;  ///< True once a tiny promise was followed by a large one.
 };
 
+/// The range of SolverProgress::scales.
+inline constexpr double kMinPenaltyScale = 1e-6;
+inline constexpr double kMaxPenaltyScale = 1e6;
 /// The most searches for λ, each on other validation rows.
 inline constexpr std::size_t kMaxSearches = 5;
 /// The most directions that a request may have.

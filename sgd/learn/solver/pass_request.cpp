@@ -57,6 +57,12 @@ void code(Codec& codec, PassRequest& request, bool uses_floats) {
               progress.has_validated, progress.was_misled);
   code(codec, progress.descent);
   codec.fixed(request.width, progress.l2);
+  codec.array(progress.scales, kMaxSmallModelParameters);
+  codec.check([&] {
+    return std::ranges::all_of(progress.scales, [](double scale) {
+      return scale >= kMinPenaltyScale && scale <= kMaxPenaltyScale;
+    });
+  });
   codec.counter(progress.passes, progress.accepted_pass);
   codec.list(progress.trials, LambdaSearch::kMaxTrials);
   codec.array(progress.best_steps, kMaxSearches);
@@ -83,6 +89,7 @@ bool is_valid(const PassRequest& request, const Problem& problem) {
   const SolverProgress& progress = request.progress;
   if (progress.is_l2_final && request.loss != problem.loss) return false;
   if (!has_targets && request.width > 1.0) return false;
+  if (!progress.scales.empty() && progress.scales.size() != size.parameters()) return false;
   const bool is_l2_valid = problem.chooses_l2 ? progress.l2 > 0.0 && std::isfinite(progress.l2)
                                               : progress.l2 == problem.l2 && progress.is_l2_final;
   return is_l2_valid && request.parameters.size() == size.parameters() && request.width > 0.0 &&

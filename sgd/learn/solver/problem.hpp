@@ -85,10 +85,14 @@ struct Problem {
   /// The rows on which a model that is not small chooses `l2`, or null.
   std::shared_ptr<const ValidationRows> validation{};
   /// The rows that count in the mean loss although no pass reaches them, or null. Only solve()
-  /// reads this and the next two fields.
+  /// reads this and the remaining fields.
   std::shared_ptr<const EarlierRows> earlier{};
   double new_share = 1.0;               ///< The share of the total weight that the other rows have.
   std::optional<double> fixed_width{};  ///< The width of the loss, unless the solver chooses it.
+  /// For each feature of a small model, the number of the group with which it shares a penalty, if
+  /// the solver chooses `l2`. Empty if one penalty serves all features.
+  std::vector<std::uint32_t> penalty_groups{};
+  std::vector<double> scales{};  ///< SolverProgress::scales, unless the solver chooses `l2`.
 };
 
 }  // namespace hogwild::sgd

@@ -114,6 +114,12 @@ void QuadraticModel::set_l2(double l2) {
   if (hessian_.head.size() > 0) factors_.compute(regularized_head());
 }
 
+void QuadraticModel::rescale(const Eigen::VectorXd& scales) {
+  hessian_.rescale(scales);
+  set_l2(l2_);
+  steps_.clear();
+}
+
 static void code(Codec& codec, std::shared_ptr<const RecordedStep>& shared,
                  std::size_t parameters) {
   RecordedStep step = shared ? *shared : RecordedStep();
@@ -292,14 +298,23 @@ Eigen::VectorXd QuadraticModel::find_orthant_step(const Eigen::VectorXd& paramet
   return step;
 }
 
-double QuadraticModel::count_effective_weights() const {
-  // H = L·Lᵀ, so (H⁻¹)_jj is the squared norm of column j of L⁻¹.
-  Eigen::MatrixXd inverse = Eigen::MatrixXd::Identity(factors_.rows(), factors_.rows());
-  factors_.matrixL().solveInPlace(inverse);
-  const Eigen::Index weights = inverse.cols() - intercepts_;
-  const double shrunk = l2_ * inverse.rightCols(weights).squaredNorm();
-  return std::max(0.0, static_cast<double>(weights) - shrunk);
+// H = L·Lᵀ, so (H⁻¹)_jj is the squared norm of column j of L⁻¹. That column is 0 above row j, which
+// saves two thirds of the work.
+Eigen::VectorXd QuadraticModel::measure_effective_shares() const {
+  constexpr Eigen::Index kBlockColumns = 48;
+  Eigen::VectorXd shares(factors_.rows() - intercepts_);
+  for (Eigen::Index first = 0; first < shares.size(); first += kBlockColumns) {
+    const Eigen::Index rows = shares.size() - first;
+    Eigen::MatrixXd inverse = Eigen::MatrixXd::Identity(rows, std::min(rows, kBlockColumns));
+    const auto corner = factors_.matrixLLT().bottomRightCorner(rows, rows);
+    corner.triangularView<Eigen::Lower>().solveInPlace(inverse);
+    for (Eigen::Index j = 0; j < inverse.cols(); ++j)
+      shares[first + j] = std::max(0.0, 1.0 - l2_ * inverse.col(j).squaredNorm());
+  }
+  return shares;
 }
+
+double QuadraticModel::count_effective_weights() const { return measure_effective_shares().sum(); }
 
 double QuadraticModel::measure_complexity() const {
   double sum = 0.0;

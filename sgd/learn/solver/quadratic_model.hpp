@@ -39,6 +39,9 @@ class QuadraticModel {
   void set_hessian(KroneckerHessian hessian) { kronecker_ = std::move(hessian); }
   /// Changes the regularization. The Hessian and the steps stay valid.
   void set_l2(double l2);
+  /// Converts to parameters that are divided by `scales`, and applies l2 to them. Forgets all
+  /// steps. REQUIRES: the head of the Hessian covers all parameters.
+  void rescale(const Eigen::VectorXd& scales);
   /// Records how the gradient of the loss changed from `before` to `after`.
   void add_step(const LossPoint& before, const LossPoint& after);
   /// Forgets all steps, because the loss function has changed.
@@ -57,8 +60,10 @@ class QuadraticModel {
   /// that crosses 0.
   [[nodiscard]] Eigen::VectorXd find_orthant_step(const Eigen::VectorXd& parameters,
                                                   Eigen::VectorXd gradient, double l1) const;
-  /// Returns the number of weights that the rows, and not the regularization, determine: the sum of
+  /// Returns for each weight how far the rows, and not the regularization, determine it:
   /// 1 − l2·(H⁻¹)_jj (MacKay 1992). REQUIRES: the head of the Hessian covers all parameters.
+  [[nodiscard]] Eigen::VectorXd measure_effective_shares() const;
+  /// Returns the sum of measure_effective_shares().
   [[nodiscard]] double count_effective_weights() const;
   /// Returns ln det(I + H/l2) for the weights, up to a constant. It is twice the price that the
   /// evidence charges for their freedom. REQUIRES: the head of the Hessian covers all parameters.

@@ -64,9 +64,10 @@ std::size_t count_searches(const Problem& problem) {
 
 PassRequest make_first_request(const Problem& problem, const Weights& start) {
   const bool is_small = problem.size.is_small();
-  PassRequest request{.loss = problem.loss,
-                      .parameters = to_parameters(start, problem),
-                      .progress = {.l2 = problem.l2, .is_l2_final = !problem.chooses_l2}};
+  PassRequest request{
+      .loss = problem.loss,
+      .parameters = to_parameters(start, problem),
+      .progress = {.l2 = problem.l2, .scales = problem.scales, .is_l2_final = !problem.chooses_l2}};
   // With a given λ, SGD is already closer to the minimum than a widely rounded hinge would get.
   if (!problem.chooses_l2 && !is_small) request.width = 0.25;
   if (problem.loss == Loss::kHuber) request.width = problem.first_huber_width;
@@ -115,10 +116,11 @@ class Solver {
     } catch (const PassCancelled&) {
       solution = {.is_cancelled = true};
       if (best_trial_) return_to_best_trial();
-      if (point().parameters.size() == 0) minimizer_.move_to({to_vector(request_.parameters)});
+      if (point().parameters.size() == 0)
+        minimizer_.move_to({loss_.from_model(to_vector(request_.parameters))});
     }
     solution.weights = to_weights();
-    solution.lambda_ratio = problem_.chooses_l2 ? progress_.l2 / problem_.l2 : 1.0;
+    solution.lambda_ratio = compute_lambda_ratio();
     solution.is_lambda_at_bound = progress_.is_l2_at_bound;
     solution.passes = progress_.passes;
     return solution;
@@ -138,7 +140,7 @@ class Solver {
   }
 
   void start() {
-    Eigen::VectorXd first = to_vector(request_.parameters);
+    Eigen::VectorXd first = loss_.from_model(to_vector(request_.parameters));
     loss_.include_earlier_rows();
     minimizer_.move_to(loss_.evaluate(std::move(first)));
     const double objective = minimizer_.objective(point());
@@ -177,6 +179,11 @@ class Solver {
 
   void follow_evidence() {
     observations_ = loss_.take_census().observations;
+    if (!loss_.has_scales()) settle_common_l2();  // Or else an earlier solver has done so.
+    if (!problem_.penalty_groups.empty()) settle_scales();
+  }
+
+  void settle_common_l2() {
     for (int i = 0; i < kMaxRevisions; ++i) {
       approach_minimum();
       const auto [l2, is_at_bound] = maximize_evidence(problem_, point(), minimizer_.update_model(),
@@ -187,6 +194,32 @@ class Solver {
       set_l2(l2);
       if (!has_new_l2 && !has_new_width) return;
     }
+  }
+
+  /// Gives each group its own penalty. The quadratic model holds only nearby, so a large gain is
+  /// checked at the new minimum, unless it is too small a part of the loss to be worth the passes.
+  void settle_scales() {
+    const double min_gain = std::max(1.0, size_.min_gain() * observations_);
+    if (loss_.has_scales()) approach_minimum();
+    progress_.scales.resize(size_.parameters(), 1.0);
+    for (int i = 0; i < kMaxRevisions; ++i) {
+      const auto [scales, gain] = revise_scales(problem_, point(), minimizer_.update_model(),
+                                                progress_.l2, observations_, loss_.scales());
+      minimizer_.set_scales(scales);
+      if (gain < min_gain) break;
+      approach_minimum();
+    }
+    settle_huber_width();
+  }
+
+  /// Returns the ratio of the one λ that would give point() the same penalty as it has.
+  [[nodiscard]] double compute_lambda_ratio() const {
+    const double ratio = problem_.chooses_l2 ? progress_.l2 / problem_.l2 : 1.0;
+    if (!loss_.has_scales()) return ratio;
+    const auto weights = static_cast<Eigen::Index>(size_.features * size_.outputs);
+    const double mean_factor = point().parameters.tail(weights).squaredNorm() /
+                               loss_.to_model(point().parameters).tail(weights).squaredNorm();
+    return std::isnormal(mean_factor) ? ratio * mean_factor : ratio;
   }
 
   /// If equal rows are separate observations, new rows will often equal training rows, and the
@@ -352,7 +385,7 @@ class Solver {
 
   [[nodiscard]] Weights to_weights() const {
     const auto outputs = static_cast<Eigen::Index>(size_.outputs);
-    const Eigen::VectorXd scaled = point().parameters * problem_.target.unit;
+    const Eigen::VectorXd scaled = loss_.to_model(point().parameters * problem_.target.unit);
     Weights weights{.w = {scaled.begin() + outputs, scaled.end()},
                     .bias = {scaled.begin(), scaled.begin() + outputs},
                     .unit = problem_.target.unit};
@@ -369,8 +402,9 @@ class Solver {
     const double l1 = problem_.l1;
     for (std::size_t i = size_.outputs; i < slopes.size(); ++i) {
       const double w = point().parameters.data()[i];
+      const double scale = loss_.has_scales() ? progress_.scales[i] : 1.0;
       slopes[i] = static_cast<float>(w == 0.0 ? std::clamp(point().gradient.data()[i], -l1, l1)
-                                              : -progress_.l2 * w - std::copysign(l1, w));
+                                              : -progress_.l2 * w / scale - std::copysign(l1, w));
     }
     return slopes;
   }
@@ -380,7 +414,8 @@ class Solver {
     const double width = request_.width;
     // Later rows move the margins by far more than the width of a sharp corner.
     if (!minimizer_.is_smooth()) request_.width = 1.0;
-    const LossHessian hessian = loss_.compute_hessian(point().parameters);
+    LossHessian hessian = loss_.compute_hessian(point().parameters);
+    if (loss_.has_scales()) hessian.rescale(loss_.scales().cwiseInverse());
     LossExpansion expansion{.unit = problem_.target.unit,
                             .width = width,
                             .loss = point().loss,

@@ -100,6 +100,8 @@ def test_train_and_nodes_warn_of_columns_that_leak_the_label(swarm, kinds, leaks
     outcomes = ["lost,it was too dear {},0", "won,they signed at once {},1"]
     rows = (f"{i % 7},{outcomes[i % 3 > 0].format(100 + i)}\n" for i in range(300))
     job = [swarm.write("deals.csv", ["x,status,reason,label\n", *rows]), "--columns", kinds, "--loss", loss]
+    if len(leaks) > 1:
+        job.append("--lambda=0.001")  # Automatic penalties may drop one of two columns that say the same.
     node = swarm.launch("alone", "--train", *job)
     node.assert_ends()
     for warnings in node.log, " ".join(trained(*job)["train"]["data_warnings"]):

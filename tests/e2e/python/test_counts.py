@@ -110,3 +110,12 @@ def test_train_predict_and_a_cluster_report_the_same_deviance(swarm, kind):
         assert result["measures"]["deviance"] == pytest.approx(deviance, rel=1e-4)
         assert result["measures"]["null_deviance"] == pytest.approx(null, rel=1e-4)
     assert training["train"]["cross_validation"]["deviance"]["pooled"] == pytest.approx(deviance, rel=0.02)
+
+
+@pytest.mark.parametrize("rate", [0.05, 1e4])
+def test_an_update_keeps_the_automatic_penalties_of_the_columns(rate):
+    X, y, _ = make_policies(rate, rows=8000, shape=2)
+    X["useless"] = pd.Categorical(np.arange(len(X)) % 50)
+    model = make_regressor().fit(X[:4000], y[:4000])
+    first_alpha = model.alpha_
+    assert model.partial_fit(X[4000:], y[4000:]).alpha_ == pytest.approx(first_alpha / 2, rel=0.5)

@@ -397,3 +397,13 @@ def test_long_ids_stay_apart(make_id):
     shops = pd.Series(range(400)) % 20
     X, y = shops.map(make_id).to_frame("shop"), shops % 2
     assert HogwildClassifier(column_kinds={"shop": "categorical"}).fit(X, y).score(X, y) == 1
+
+
+def test_a_warm_start_keeps_a_useless_column_out_of_the_model():
+    rng = np.random.default_rng(0)
+    shop, colour = rng.integers(30, size=(2, 1500))
+    rows = pd.DataFrame({"shop": shop, "colour": colour}).map("v{}".format)
+    labels = shop / 3 + rng.logistic(size=len(rows)) > 5
+    warm = HogwildClassifier("log_loss", warm_start=True, random_state=0)
+    before = warm.fit(rows, labels).predict_proba(rows)
+    assert warm.fit(rows, labels).predict_proba(rows) == pytest.approx(before, abs=0.05)

@@ -314,6 +314,24 @@ BOOST_AUTO_TEST_CASE(a_solver_resumes_from_any_request_with_at_most_ten_more_pas
   }
 }
 
+BOOST_AUTO_TEST_CASE(the_penalties_of_groups_survive_a_resume_from_any_request) {
+  LocalProblem local(make_dense_rows(random_matrix(600, 12), Task::kRegression),
+                     make_rule(Loss::kSquared, 1e-3));
+  local.problem.chooses_l2 = true;
+  local.problem.penalty_groups = {0, 0, 0, 1, 1, 1, 1, 1, 1, 1, 1, 1};
+  const Solution whole = local.solve_from_zero();
+  for (std::uint64_t passes = 0; passes < whole.passes; ++passes) {
+    local.max_passes = passes;
+    local.solve_from_zero();
+    const PassRequest last = decode<PassRequest>(local.last_request).value();
+    local.max_passes = whole.passes + 10;
+    const Solution resumed = local.solve_from_zero(&last);
+    BOOST_TEST(resumed.has_converged);
+    for (std::size_t j = 0; j < whole.weights.w.size(); ++j)
+      BOOST_TEST(std::abs(resumed.weights.w[j] - whole.weights.w[j]) < 0.005);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(the_search_finds_a_minimum_on_either_side_and_beyond_a_flat_stretch) {
   using Trial = LambdaTrial;
   const auto near = boost::test_tools::tolerance(1e-9);
