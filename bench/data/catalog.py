@@ -133,3 +133,42 @@ HELD_OUT_TABLES = {
     "rain": Table("rdatasets/crch/RainIbk", "rain", "squared"),
     "scats": Table("rdatasets/modeldata/scat", "Species", "logistic"),
 }
+
+# These had no part in the design of the penalties of columns. Columns that restate the label are dropped.
+PENALTY_TABLES = {
+    # Numbers.
+    "diamonds": Table("rdatasets/ggplot2/diamonds", "price", "squared"),
+    "deliveries": Table("rdatasets/modeldata/deliveries", "time_to_delivery", "squared"),
+    "saratoga": Table("rdatasets/mosaicData/SaratogaHouses", "price", "squared"),
+    "weekly-wages": Table("rdatasets/AER/CPS1988", "wage", "squared"),
+    "atlantic-wages": Table("rdatasets/ISLR/Wage", "logwage", "squared", ("wage",)),
+    "young-men": Table("rdatasets/Ecdat/Males", "wage", "squared", ("nr",)),
+    "schooling": Table("rdatasets/AER/CollegeDistance", "education", "squared"),
+    "violence": Table("rdatasets/AER/Guns", "violent", "squared", ("murder", "robbery")),
+    "cigarettes": Table("rdatasets/Ecdat/Cigar", "sales", "squared"),
+    "working-hours": Table("rdatasets/Ecdat/Workinghours", "hours", "squared"),
+    "birth-weights": Table("rdatasets/openintro/ncbirths", "weight", "squared", ("lowbirthweight",)),
+    "teenagers": Table("rdatasets/openintro/yrbss", "weight", "squared"),
+    "vocabulary": Table("rdatasets/carData/GSSvocab", "vocab", "squared"),
+    "grades": Table("rdatasets/wooldridge/gpa2", "colgpa", "squared"),
+    "pensions": Table("rdatasets/wooldridge/k401k", "prate", "squared", ("totpart",)),
+    "earthquakes": Table("rdatasets/datasets/quakes", "depth", "squared"),
+    "cars": Table("rdatasets/ISLR/Auto", "mpg", "squared", ("name",)),
+    "hitters": Table("rdatasets/ISLR/Hitters", "Salary", "squared"),
+    "tuition": Table("rdatasets/ISLR/College", "Outstate", "squared"),
+    # Two classes.
+    "mortgages": Table("rdatasets/AER/HMDA", "deny", "logistic"),
+    "taxi-tips": Table("rdatasets/modeldata/taxi", "tip", "logistic"),
+    "dengue": Table("rdatasets/DAAG/dengue", "NoYes", "logistic"),
+    "arrests": Table("rdatasets/carData/Arrests", "released", "logistic"),
+    "benefits": Table("rdatasets/Ecdat/Benefits", "ui", "logistic"),
+    "wives": Table("rdatasets/Ecdat/HI", "whi", "logistic"),
+    "callbacks": Table("rdatasets/AER/ResumeNames", "call", "logistic"),
+    "heart-attacks": Table("rdatasets/DAAG/monica", "outcome", "logistic"),
+    "swiss-labour": Table("rdatasets/AER/SwissLabor", "participation", "logistic"),
+    # Several classes.
+    "elections": Table("rdatasets/carData/BEPS", "vote", "logistic"),
+    "fishing": Table("rdatasets/Ecdat/Fishing", "mode", "logistic", ("price", "catch")),
+    "yogurt": Table("rdatasets/Ecdat/Yogurt", "choice", "logistic", ("id",)),
+    "heating": Table("rdatasets/Ecdat/Heating", "depvar", "logistic", ("idcase",)),
+}
