@@ -74,6 +74,7 @@ double estimate_dispersion(const Problem& problem, const LossPoint& point, doubl
 /// The weights that share a penalty. The evidence is stationary if both sums are equal.
 struct PenaltyGroup {
   double scale = 1.0;
+  double max_scale = kMaxPenaltyScale;
   double effective_weights = 0.0;
   double squares = 0.0;  ///< Of the weights, in units of the variance of their prior.
 
@@ -87,7 +88,7 @@ struct PenaltyGroup {
     const double up = squares + kDamping + std::max(0.0, -pull);
     const double down = effective_weights + kDamping + std::max(0.0, pull);
     const double before = scale;
-    scale = std::clamp(scale * std::sqrt(up / down), kMinPenaltyScale, kMaxPenaltyScale);
+    scale = std::clamp(scale * std::sqrt(up / down), kMinPenaltyScale, max_scale);
     return (up - down) * std::log(scale / before);
   }
 };
@@ -121,6 +122,8 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point, Quad
                             double l2, double observations, const Eigen::VectorXd& scales) {
   constexpr int kMaxSteps = 30;
   constexpr double kMinGain = 0.02;
+  // The logistic loss flattens as weights grow. The quadratic model misses that, and overshoots.
+  constexpr double kMaxGrowth = 2;
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
   const Eigen::Index weights = scales.size() - outputs;
   const double precision = observations * l2 / estimate_dispersion(problem, point, l2);
@@ -142,6 +145,8 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point, Quad
     for (Eigen::Index i = outputs; i < scales.size(); ++i) {
       PenaltyGroup& group = find_group(i);
       group.scale = before[i];
+      if (!is_regression(problem.loss))
+        group.max_scale = std::min(kMaxPenaltyScale, kMaxGrowth * scales[i]);
       group.effective_weights += shares[i - outputs];
       group.squares += precision * parameters[i] * parameters[i];
     }
