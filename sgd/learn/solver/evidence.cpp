@@ -122,7 +122,8 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point, Quad
                             double l2, double observations, const Eigen::VectorXd& scales) {
   constexpr int kMaxSteps = 30;
   constexpr double kMinGain = 0.02;
-  // The logistic loss flattens as weights grow. The quadratic model misses that, and overshoots.
+  // The logistic and the Poisson loss flatten in a category without events. The quadratic model
+  // misses that, and overshoots.
   constexpr double kMaxGrowth = 2;
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
   const Eigen::Index weights = scales.size() - outputs;
@@ -145,7 +146,7 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point, Quad
     for (Eigen::Index i = outputs; i < scales.size(); ++i) {
       PenaltyGroup& group = find_group(i);
       group.scale = before[i];
-      if (!is_regression(problem.loss))
+      if (!is_regression(problem.loss) || problem.loss == Loss::kPoisson)
         group.max_scale = std::min(kMaxPenaltyScale, kMaxGrowth * scales[i]);
       group.effective_weights += shares[i - outputs];
       group.squares += precision * parameters[i] * parameters[i];

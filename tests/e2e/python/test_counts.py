@@ -118,4 +118,5 @@ def test_an_update_keeps_the_automatic_penalties_of_the_columns(rate):
     X["useless"] = pd.Categorical(np.arange(len(X)) % 50)
     model = make_regressor().fit(X[:4000], y[:4000])
     first_alpha = model.alpha_
-    assert model.partial_fit(X[4000:], y[4000:]).alpha_ == pytest.approx(first_alpha / 2, rel=0.5)
+    # Each penalty halves. Their mean also depends on the weights, but must not on the rate.
+    assert first_alpha / 4 < model.partial_fit(X[4000:], y[4000:]).alpha_ < first_alpha
