@@ -140,7 +140,8 @@ for estimator in HogwildClassifier, HogwildRegressor:
     example = re.search(r"(?s)```python\n(.*?)```", (REPOSITORY / "README.md").read_text())[1]
     table = REPOSITORY / "docs/examples/penguins.csv"
     example = example.replace("docs/examples/penguins.csv", str(table))
-    accuracy = check_output(scripts / "python", "-I", "-W", "error", "-c", example, PATH="")
+    warnings = "-Werror", "-Wignore:the labels are predicted almost perfectly"  # which is true of the penguins
+    accuracy = check_output(scripts / "python", "-I", *warnings, "-c", example, PATH="")
     report = json.loads(check_output(scripts / "hogwild", "train", table, "--label=species", "--report=-"))
     assert float(accuracy) == pytest.approx(report["result"]["train_accuracy"], abs=0.003)
     code = "import hogwild, importlib.resources as r; assert (r.files(hogwild) / 'py.typed').is_file()"
