@@ -38,7 +38,7 @@ class Codec {
     if (ok()) require(predicate());
   }
 
-  /// Writes the constant `type` (a one-byte message tag), or reads it and rejects any other value.
+  /// Writes the constant `type`, such as a message tag, or reads it and rejects any other value.
   void tag(auto type) {
     auto found = type;
     fixed(found);

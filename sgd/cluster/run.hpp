@@ -266,6 +266,8 @@ class Run {
     std::unique_ptr<TrainingMode> training_mode;
     /// True if a peer has history rows or a final record to fetch.
     bool needs_report = false;
+    /// True once a brief report has referred to a model that this member does not have.
+    bool needs_full_report = false;
     std::map<DataSplit, RowDownload> downloads;
     std::map<TransferKind, Body> row_files;  ///< See offer_data().
     std::set<RunId> ignored_runs;            ///< The runs that `run_ignored` has reported.
@@ -349,10 +351,10 @@ class Run {
   void on_snapshot(FetchResult fetched, Instant now, RunOutbox& out);
   void on_snapshot_failed(PeerId from, Instant now);
   void catch_up(Snapshot& snapshot, PeerId from, Instant now, RunOutbox& out);
-  void on_report(FetchResult fetched, Instant now, RunOutbox& out);
+  void on_report(TransferKind kind, FetchResult fetched, Instant now, RunOutbox& out);
   void serve_readers(Instant now, RunOutbox& out);
   void encode_snapshot_for_readers(Instant now, RunOutbox& out);
-  void encode_report_for_readers(Instant now, RunOutbox& out);
+  void encode_report_for_readers(TransferKind kind, Instant now, RunOutbox& out);
   /// Gives the Donor of `kind` the result of `encoder`, which runs in a job if it `has_model` and
   /// the model is large.
   void start_encoding(TransferKind kind, bool has_model, std::function<Bytes()> encoder,

@@ -69,8 +69,10 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
       return run_->termination.needs_report_from(peer.heartbeat) ||
              (!final_record() && running && running->history_size > history().size());
     });
+    const bool has_model = run_->finish().finished_model() && !run_->needs_full_report;
+    const TransferKind kind = has_model ? TransferKind::kBriefReport : TransferKind::kReport;
     if (!donors.empty())
-      return FetchTarget{{TransferKind::kReport, run}, std::move(donors), /*is_for_all=*/true};
+      return FetchTarget{{kind, run}, std::move(donors), /*is_for_all=*/true};
   }
   if (auto donors = run_->find_members_ahead_in_finish(); !donors.empty())
     return FetchTarget{{TransferKind::kReport, run}, std::move(donors), /*is_for_all=*/true};
@@ -86,7 +88,7 @@ void Run::fetch_missing_state(Instant now, RunOutbox& out) {
   const TransferKind kind = target->request.kind;
   if (kind == TransferKind::kSnapshot) return on_snapshot(std::move(*fetched), now, out);
   if (!fetched->is_complete) return;
-  if (kind == TransferKind::kReport) return on_report(std::move(*fetched), now, out);
+  if (is_report(kind)) return on_report(kind, std::move(*fetched), now, out);
   on_reading_rules(std::move(*fetched), now, out);
 }
 
@@ -133,12 +135,16 @@ void Run::catch_up(Snapshot& snapshot, PeerId from, Instant now, RunOutbox& out)
 }
 
 // No other run is entered while an input job runs.
-void Run::on_report(FetchResult fetched, Instant now, RunOutbox& out) {
-  auto read = [chunks = std::move(fetched.chunks), spec = run_->shared_spec()]() mutable {
-    return decode<RunReport>(concatenate(std::move(chunks)), *spec);
+void Run::on_report(TransferKind kind, FetchResult fetched, Instant now, RunOutbox& out) {
+  auto read = [chunks = std::move(fetched.chunks), spec = run_->shared_spec(), known = run_->finish().finished_model()]() mutable {
+    return decode<RunReport>(concatenate(std::move(chunks)), *spec, known);
   };
-  const auto use = [this, from = fetched.from](std::optional<RunReport> report, Instant at,
+  const auto use = [this, kind, from = fetched.from](std::optional<RunReport> report, Instant at,
                                                RunOutbox& later) {
+    if (!report && kind == TransferKind::kBriefReport) {
+      run_->needs_full_report = true;
+      return;
+    }
     if (!report) {
       later.events.push_back(notice::InvalidObject{from, "result"});
       return local_.peers().record_response(from, false, at);
@@ -184,8 +190,8 @@ void Run::serve_readers(Instant now, RunOutbox& out) {
       donor.set_copy(encode(reading_rules()), now);
     } else if (!run_ || next_run_) {
       donor.set_copy({}, now);
-    } else if (kind == TransferKind::kReport) {
-      encode_report_for_readers(now, out);
+    } else if (is_report(kind)) {
+      encode_report_for_readers(kind, now, out);
     } else {
       encode_snapshot_for_readers(now, out);
     }
@@ -204,12 +210,13 @@ void Run::encode_snapshot_for_readers(Instant now, RunOutbox& out) {
   start_encoding(TransferKind::kSnapshot, /*has_model=*/true, std::move(encoder), now, out);
 }
 
-void Run::encode_report_for_readers(Instant now, RunOutbox& out) {
+void Run::encode_report_for_readers(TransferKind kind, Instant now, RunOutbox& out) {
   const auto& record = final_record();
   const RunReport report{history(), record, record ? nullptr : run_->finish().saved()};
   const bool has_model = report.finish || (record && record->result.solution);
-  auto encoder = [report, spec = run_->shared_spec()] { return encode(report, *spec); };
-  start_encoding(TransferKind::kReport, has_model, std::move(encoder), now, out);
+  const auto known = record && kind == TransferKind::kBriefReport ? record->result.solution : nullptr;
+  auto encoder = [report, known, spec = run_->shared_spec()] { return encode(report, *spec, known); };
+  start_encoding(kind, has_model, std::move(encoder), now, out);
 }
 
 void Run::start_encoding(TransferKind kind, bool has_model, std::function<Bytes()> encoder,

@@ -52,6 +52,11 @@ void check_same_quality(const sgd::EvaluationReport& result, const sgd::Evaluati
   BOOST_TEST(result.test_loss == expected.test_loss, boost::test_tools::tolerance(tolerance));
 }
 
+/// Returns false for a chunk of the body of a TCP request or response.
+bool has_envelope(const Bytes& message) {
+  return message[0] == std::byte{'h'} && message[1] == std::byte{'w'};
+}
+
 void await_sum(SimCluster& cluster, std::size_t number) {
   require_within(cluster, 100s, [&] { return cluster.started_sums() >= number; });
 }
@@ -152,13 +157,26 @@ BOOST_AUTO_TEST_CASE(the_busiest_link_does_not_grow_with_the_cluster) {
     await_sum(cluster, 1);
     std::vector<std::size_t> bytes(nodes);
     cluster.intercept = [&](std::size_t to, Bytes& message) {
-      const bool has_envelope = message[0] == std::byte{'h'} && message[1] == std::byte{'w'};
-      if (!has_envelope) bytes[to] += message.size();
+      if (!has_envelope(message)) bytes[to] += message.size();
     };
     await_sum(cluster, 5);
     return static_cast<double>(std::ranges::max(bytes));
   };
   BOOST_TEST(find_max_bytes(32) < 1.3 * find_max_bytes(8));
+}
+
+BOOST_AUTO_TEST_CASE(the_finished_model_reaches_each_member_once) {
+  SimOptions options = make_finished_job(Division::kSplit);
+  options.features = 20'000;
+  StartedCluster cluster(options);
+  require_within(cluster, 100s, [&] { return cluster.last_sum().model != nullptr; });
+  std::vector<std::size_t> bytes(options.expect);
+  cluster.intercept = [&](std::size_t to, Bytes& message) {
+    if (!has_envelope(message)) bytes[to] += message.size();
+  };
+  const auto model = require_finish(cluster).solution;
+  const std::size_t head_bytes = sizeof(double) * model->expansion->head.size();
+  BOOST_TEST(std::ranges::max(bytes) <= 24 * model->weights.w.size() + head_bytes);
 }
 
 BOOST_AUTO_TEST_CASE(a_successor_continues_the_finish_of_a_hinge) {
@@ -324,8 +342,7 @@ BOOST_AUTO_TEST_CASE(an_answer_that_is_not_finite_is_asked_for_again) {
           is_declared && faults == 3 && (!pass || pass->kind == sgd::PassKind::kGradient);
       unsigned left = faults;
       cluster.intercept = [&, declares = is_declared](std::size_t to, Bytes& message) {
-        const bool has_envelope = message[0] == std::byte{'h'} && message[1] == std::byte{'w'};
-        if (to != leader || has_envelope || left == 0) return;
+        if (to != leader || has_envelope(message) || left == 0) return;
         --left;
         std::fill_n(message.begin() + 15, 16, std::byte{0xff});
         if (declares) message.back() = std::byte{0};

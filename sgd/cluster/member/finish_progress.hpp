@@ -36,6 +36,11 @@ class FinishProgress {
   [[nodiscard]] std::uint64_t saved_pass() const { return saved_ ? saved_->passes() : 0; }
   /// Returns the last pass that this member has worked on, or 0.
   [[nodiscard]] std::uint64_t last_pass() const { return last_ ? last_->passes() : 0; }
+  /// Returns the model that the final record will most likely have, or null if there is none yet.
+  [[nodiscard]] std::shared_ptr<const Solution> finished_model() const {
+    if (last_pass() > 0 && last_->model) return last_->model;
+    return saved_ ? saved_->model : nullptr;
+  }
 
  private:
   std::shared_ptr<const ReduceRequest> last_;

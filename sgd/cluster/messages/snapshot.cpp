@@ -4,6 +4,7 @@
 #include <cmath>
 #include <numeric>
 
+#include "sgd/base/block_hash.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
@@ -178,13 +179,16 @@ static void code(Codec& codec, std::shared_ptr<const Record>& shared, const auto
   code(codec, const_cast<Record&>(*shared), context...);  // A writing Codec only reads it.
 }
 
-void code(Codec& codec, EvaluationReport& result, const RunSpec& spec) {
+void code(Codec& codec, EvaluationReport& result, const RunSpec& spec, const std::shared_ptr<const Solution>& known) {
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.test_rmse,
               result.test_r2, result.train_loss, result.train_accuracy, result.train_rmse);
-  bool has_solution = result.solution != nullptr;
-  codec.flags(result.has_diverged, result.is_checked, result.lacks_memory, has_solution,
+  bool has_known_model = known && result.solution == known;
+  bool has_other_model = result.solution && !has_known_model;
+  codec.flags(result.has_diverged, result.is_checked, result.lacks_memory, has_known_model, has_other_model,
               result.contradicts_init);
-  if (has_solution) code(codec, result.solution, spec);
+  codec.check([&] { return !has_known_model || (known && !has_other_model); });
+  if (has_known_model && codec.is_reading()) result.solution = known;
+  if (has_other_model) code(codec, result.solution, spec);
   code(codec, result.metrics, spec);
   codec.list(result.column_shares, kMaxColumnShares);
 }
@@ -202,11 +206,11 @@ static void code(Codec& codec, RunMember& member) {
   codec.array(member.name, kMaxMemberNameBytes);
 }
 
-static void code(Codec& codec, FinalRecord& record, const RunSpec& spec) {
+static void code(Codec& codec, FinalRecord& record, const RunSpec& spec, const std::shared_ptr<const Solution>& known) {
   codec.fixed(record.run, record.leader, record.applied_hash, record.digest);
   codec.counter(record.updates);
   code(codec, record.stop);
-  code(codec, record.result, spec);
+  code(codec, record.result, spec, known);
   codec.list(record.history, kMaxHistoryPoints);
   codec.counter(record.closed_epochs);
   codec.list(record.shards, kMaxInitialMembers);
@@ -251,7 +255,7 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
   code_finish(codec, state.finish, spec);
   if (state.finish)  // A writing Codec only reads the steps.
     code(codec, const_cast<RecordedSteps&>(state.finish->steps), measure_problem(spec));
-  if (state.final_record) code(codec, *state.final_record, spec);
+  if (state.final_record) code(codec, *state.final_record, spec, state.finish ? state.finish->model : nullptr);
   if (state.commit) code(codec, *state.commit);
   codec.check([&] {
     return state.elapsed_s >= 0 && state.elapsed_s < kMaxRunSeconds &&
@@ -259,10 +263,13 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
   });
 }
 
-void code(Codec& codec, RunReport& report, const RunSpec& spec) {
+void code(Codec& codec, RunReport& report, const RunSpec& spec, const std::shared_ptr<const Solution>& known) {
   codec.list(report.history, kMaxHistoryPoints);
   codec.flags(report.final_record);
-  if (report.final_record) code(codec, *report.final_record, spec);
+  if (report.final_record) {
+    code(codec, *report.final_record, spec, known);
+    if (known && report.final_record->result.solution == known) codec.tag(hash_chunk(encode(*known, spec)));
+  }
   code_finish(codec, report.finish, spec);
 }
 

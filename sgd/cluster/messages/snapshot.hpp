@@ -139,11 +139,12 @@ struct RunReport {
 /// or digests in the message do not match the run's spec.
 void code(Codec& codec, Snapshot& snapshot);
 /// Encodes or decodes `report`, depending on the direction of `codec`. Decoding fails if it does
-/// not match the run that `spec` describes.
-void code(Codec& codec, RunReport& report, const RunSpec& spec);
+/// not match the run that `spec` describes. If the final record has the model `known`, only its hash
+/// is sent, and decoding fails unless the receiver passes an equal model.
+void code(Codec& codec, RunReport& report, const RunSpec& spec, const std::shared_ptr<const Solution>& known = nullptr);
 /// Encodes or decodes all fields of `result` except its number, depending on the direction of
-/// `codec`. Decoding fails if it does not match the run that `spec` describes.
-void code(Codec& codec, EvaluationReport& result, const RunSpec& spec);
+/// `codec`. Decoding fails if it does not match the run that `spec` describes. The model `known`, which both ends have, is left out.
+void code(Codec& codec, EvaluationReport& result, const RunSpec& spec, const std::shared_ptr<const Solution>& known = nullptr);
 /// Encodes or decodes `shares`. The receiver must check that it reads the partitions of the first.
 void code(Codec& codec, Subtree& shares);
 /// Encodes or decodes `request`, which must suit `format`.

@@ -264,6 +264,23 @@ BOOST_AUTO_TEST_CASE(a_run_report_round_trips) {
   BOOST_TEST(!got.final_record);
 }
 
+BOOST_AUTO_TEST_CASE(a_brief_report_is_accepted_only_with_the_model_that_it_refers_to) {
+  const auto [spec, state] = full_snapshot();
+  Solution model;
+  model.weights.w.assign(spec.layout().sum_count(), 0.5);
+  model.weights.bias.resize(spec.layout().outputs());
+  RunReport sent{state.history, state.final_record};
+  const auto& original = sent.final_record.value().result.solution = std::make_shared<Solution>(model);
+  const Bytes brief = encode(sent, spec, original);
+  BOOST_TEST(brief.size() < encode(sent, spec).size());
+
+  const auto copy = std::make_shared<const Solution>(model);
+  BOOST_TEST((decode<RunReport>(brief, spec, copy).value().final_record->result.solution == copy));
+  BOOST_TEST(!decode<RunReport>(brief, spec));
+  model.weights.w.back() = 0.25;
+  BOOST_TEST(!decode<RunReport>(brief, spec, std::make_shared<const Solution>(model)));
+}
+
 BOOST_AUTO_TEST_CASE(a_snapshot_holds_the_largest_values_that_options_and_data_can_give) {
   BOOST_TEST(!is_refused([](Snapshot& s) {
     RunSettings& settings = s.spec.settings;
