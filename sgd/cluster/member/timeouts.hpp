@@ -126,6 +126,9 @@ inline constexpr std::chrono::seconds kMinReduceStragglerWait{1};
 inline constexpr std::chrono::seconds kInterruptedReduceTimeout{3};
 /// The wait for the others to confirm the final state, which may take a snapshot. Extended.
 inline constexpr std::chrono::seconds kMaxConfirmationWait{15};
+/// The silence after which a member first asks another donor for the result. It doubles each time,
+/// for slow links. Two donors may stall before the others stop waiting for this member.
+inline constexpr std::chrono::seconds kMinReportPatience = kMaxConfirmationWait / 4;
 /// A confirmed member's wait for a member without a run to join. A short run may end before that
 /// member has learned of it. Extended.
 inline constexpr std::chrono::seconds kMaxJoinWait{2};

@@ -105,8 +105,12 @@ std::optional<FetchResult> Fetcher::fetch(const FetchTarget& target, Instant now
   // A small object is progress only if it can be used, which ends the wait anyway.
   if (bytes >= kMaxChunkBytes && exchange_->active_at() > local_.waits().progress_at())
     local_.waits().note_progress(now);
-  const bool is_over = has_ended(*exchange_, now);
-  local_.ticks().wake_at(is_over ? now : exchange_->active_at() + kStallDelay);
+  const bool is_urgent = is_report(request_.kind) && target.donors.size() > 1;
+  const Instant stalls_at = exchange_->active_at() + (is_urgent ? report_patience_ : kStallDelay);
+  if (is_urgent && now >= stalls_at)
+    report_patience_ = std::min<std::chrono::nanoseconds>(2 * report_patience_, kStallDelay);
+  const bool is_over = exchange_->is_closed() || now >= stalls_at;
+  local_.ticks().wake_at(is_over ? now : stalls_at);
   if (!is_over && (!is_row_file || bytes == 0)) return std::nullopt;
 
   FetchResult result{donor_, bytes, exchange_->take_chunks(), exchange_->has_arrived()};

@@ -108,6 +108,7 @@ class Fetcher {
   PeerId donor_ = 0;
   std::shared_ptr<Exchange> exchange_;
   Instant next_start_at_{};
+  std::chrono::nanoseconds report_patience_ = kMinReportPatience;
   std::size_t known_donors_ = 0;
   Instant spread_at_{};  ///< When `known_donors_` last rose.
 };

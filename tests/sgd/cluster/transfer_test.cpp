@@ -55,6 +55,21 @@ BOOST_FIXTURE_TEST_CASE(only_a_donor_without_progress_is_replaced, FetchFixture)
   BOOST_TEST(out.requests.at(1).to != out.requests.at(0).to);
 }
 
+BOOST_FIXTURE_TEST_CASE(two_stalled_donors_of_the_result_are_replaced_while_the_others_still_wait, FetchFixture) {
+  const auto fetch_for = [&](std::chrono::seconds time) {
+    for (const Instant end = now + time; now < end; now += 100ms) fetch(TransferKind::kReport);
+  };
+  fetch_for(kMaxConfirmationWait - 1s);
+  BOOST_TEST(out.requests.size() == 3U);
+  BOOST_TEST(out.requests.at(1).to != out.requests.at(0).to);
+  // If all donors are slow, one of them gets the usual time in the end.
+  fetch_for(60s);
+  const std::size_t requests = out.requests.size();
+  last_exchange().receive(Bytes(1), now);
+  fetch_for(kStallDelay - 1s);
+  BOOST_TEST(out.requests.size() == requests);
+}
+
 BOOST_FIXTURE_TEST_CASE(a_request_to_a_departed_member_is_abandoned, FetchFixture) {
   BOOST_TEST(!fetch());
   local.peers().set_members({}, now);
