@@ -71,8 +71,7 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
     });
     const bool has_model = run_->finish().finished_model() && !run_->needs_full_report;
     const TransferKind kind = has_model ? TransferKind::kBriefReport : TransferKind::kReport;
-    if (!donors.empty())
-      return FetchTarget{{kind, run}, std::move(donors), /*is_for_all=*/true};
+    if (!donors.empty()) return FetchTarget{{kind, run}, std::move(donors), /*is_for_all=*/true};
   }
   if (auto donors = run_->find_members_ahead_in_finish(); !donors.empty())
     return FetchTarget{{TransferKind::kReport, run}, std::move(donors), /*is_for_all=*/true};
@@ -136,11 +135,12 @@ void Run::catch_up(Snapshot& snapshot, PeerId from, Instant now, RunOutbox& out)
 
 // No other run is entered while an input job runs.
 void Run::on_report(TransferKind kind, FetchResult fetched, Instant now, RunOutbox& out) {
-  auto read = [chunks = std::move(fetched.chunks), spec = run_->shared_spec(), known = run_->finish().finished_model()]() mutable {
+  auto read = [chunks = std::move(fetched.chunks), spec = run_->shared_spec(),
+               known = run_->finish().finished_model()]() mutable {
     return decode<RunReport>(concatenate(std::move(chunks)), *spec, known);
   };
   const auto use = [this, kind, from = fetched.from](std::optional<RunReport> report, Instant at,
-                                               RunOutbox& later) {
+                                                     RunOutbox& later) {
     if (!report && kind == TransferKind::kBriefReport) {
       run_->needs_full_report = true;
       return;
@@ -214,8 +214,11 @@ void Run::encode_report_for_readers(TransferKind kind, Instant now, RunOutbox& o
   const auto& record = final_record();
   const RunReport report{history(), record, record ? nullptr : run_->finish().saved()};
   const bool has_model = report.finish || (record && record->result.solution);
-  const auto known = record && kind == TransferKind::kBriefReport ? record->result.solution : nullptr;
-  auto encoder = [report, known, spec = run_->shared_spec()] { return encode(report, *spec, known); };
+  const auto known =
+      record && kind == TransferKind::kBriefReport ? record->result.solution : nullptr;
+  auto encoder = [report, known, spec = run_->shared_spec()] {
+    return encode(report, *spec, known);
+  };
   start_encoding(kind, has_model, std::move(encoder), now, out);
 }
 

@@ -257,7 +257,7 @@ void code(Codec& codec, RunSpec& spec) {
   code_job(codec, spec.job);
   code(codec, spec.reading);
   code(codec, spec.constants);
-  codec.counter(spec.nonzeros);
+  codec.counter(spec.nonzeros, spec.reading_time_ms);
   codec.array(spec.initial_members, kMaxInitialMembers);
   code(codec, spec.recipe);
   codec.array(spec.feature_names, Codec::kAnySize);

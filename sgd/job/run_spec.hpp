@@ -155,6 +155,8 @@ struct RunSpec {
   JobStatement job{};  ///< The job as it was stated, against which later members are checked.
   ReadingRules reading{};
   std::uint64_t nonzeros = 0;  ///< The number of values in all training rows.
+  /// The time that the members took to read the segments of --split, added up over the members.
+  std::uint64_t reading_time_ms = 0;
 
   /// Returns the share of the training rows on which λ is chosen, or 0 if it needs none.
   [[nodiscard]] double validation_share() const;

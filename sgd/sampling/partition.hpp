@@ -38,6 +38,8 @@ struct Partition {
   /// The key of the member that has read the segment for the statistics, or 0.
   std::uint64_t parsed_by = 0;
 
+  /// Returns a measure of the work on this partition, by which to compare it with the run's others.
+  [[nodiscard]] std::uint64_t size() const { return bytes > 0 ? bytes : rows; }
   friend bool operator==(const Partition&, const Partition&) = default;
 };
 

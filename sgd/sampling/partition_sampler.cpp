@@ -115,8 +115,7 @@ std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
                                          const MemberKeys& members) {
   assert(!members.empty() || partitions.empty());
   std::vector<std::uint64_t> sizes;
-  for (const Partition& partition : partitions)
-    sizes.push_back(partition.bytes > 0 ? partition.bytes : partition.rows);
+  for (const Partition& partition : partitions) sizes.push_back(partition.size());
   std::vector<std::size_t> largest_first(sizes.size());
   std::iota(largest_first.begin(), largest_first.end(), std::size_t{0});
   std::ranges::sort(largest_first, std::ranges::greater{},

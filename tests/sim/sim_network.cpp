@@ -157,6 +157,7 @@ Duration SimCluster::serve_tcp_request(const std::shared_ptr<TcpRequest>& rpc, s
 
 void SimCluster::send_tcp_message(std::size_t from, std::size_t to, std::size_t bytes,
                                   Duration delay, std::function<void()> on_arrival) {
+  delay += node(from).tcp_delay + node(to).tcp_delay;
   const Instant departure = hosts_[from].uplink.send_tcp_message(bytes, now(), options_.limits);
   schedule(
       departure - now() + delay, [this, to, bytes, on_arrival = std::move(on_arrival)]() mutable {

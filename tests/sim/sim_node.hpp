@@ -58,7 +58,8 @@ struct SimOptions {
   std::chrono::milliseconds loss_interval{200};
   std::chrono::milliseconds evaluation_time{3};
   std::chrono::milliseconds final_evaluation_time{3};
-  std::chrono::milliseconds sum_time{1};  ///< The time for a node's part of a sum.
+  std::chrono::milliseconds statistics_time{100};  ///< The minimum time to summarize a share.
+  std::chrono::milliseconds sum_time{1};           ///< The time for a node's part of a sum.
   /// The extra delay of TCP responses of 1 kB or more.
   std::chrono::milliseconds transfer_time{0};
   std::size_t nodes_with_test_data = 1000;  ///< Nodes from this index on have no test data.
@@ -167,6 +168,7 @@ class SimNode {
   bool is_disk_full = false;   ///< True if downloads cannot be stored.
   bool hangs_in_sums = false;  ///< True if the node responds, but never completes a sum.
   Duration sum_delay{0};       ///< Is added to SimOptions::sum_time.
+  Duration tcp_delay{0};       ///< Delays each TCP message that the node sends or receives.
 
   // Observations, for tests to check.
   std::uint64_t trained_updates = 0;  ///< The rows that the worker trained on, published or not.

@@ -344,7 +344,7 @@ BOOST_AUTO_TEST_CASE(an_answer_that_is_not_finite_is_asked_for_again) {
       cluster.intercept = [&, declares = is_declared](std::size_t to, Bytes& message) {
         if (to != leader || has_envelope(message) || left == 0) return;
         --left;
-        std::fill_n(message.begin() + 15, 16, std::byte{0xff});
+        std::fill_n(message.begin() + 20 + sizeof(sgd::ShareTime), 16, std::byte{0xff});
         if (declares) message.back() = std::byte{0};
       };
       require_consistent_result(cluster, 20s);
@@ -372,9 +372,9 @@ BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_of_the_finish_once_it_is_fast_enou
   joiner.sum_delay = 10s;  // It parses its share.
   await_sum(cluster, 3);
   require_within(cluster, 9s, [&] { return cluster.started_sums() == 6; });
-  joiner.sum_delay = 1s;
+  joiner.sum_delay = 500ms;
   await_sum(cluster, 14);
-  cluster.run_for(2s);
+  cluster.run_for(1500ms);
   BOOST_TEST(cluster.started_sums() == 14U);  // This sum waits for the joiner.
   joiner.sum_delay = cluster.options().sum_time = options.sum_time = 0s;
   check_same_quality(require_finish(cluster), finish_undisturbed(options), 1e-6);
@@ -387,6 +387,62 @@ BOOST_AUTO_TEST_CASE(a_slow_member_does_not_hold_up_the_sums_of_rows_that_all_ha
     require_consistent_result(cluster, 10s);
     require_finish(cluster);
   }
+}
+
+/// Returns a job on divided rows with dozens of passes of a second.
+SimOptions make_shared_finish(std::uint32_t nodes, std::uint64_t seed) {
+  SimOptions options = make_finished_job(Division::kSplit, nodes);
+  options.seed = seed;
+  options.features = 2'000;
+  options.sum_time = 1s;
+  return options;
+}
+
+BOOST_AUTO_TEST_CASE(a_member_with_a_slow_cpu_or_link_loses_its_rows_at_any_place_in_the_tree) {
+  for (const std::uint64_t seed : seeds_to_run(24)) {
+    BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {
+      std::mt19937_64 random(seed);
+      const std::uint32_t nodes = seed % 2 == 0 ? 4 : 10;
+      StartedCluster cluster(make_shared_finish(nodes, seed));
+      await_sum(cluster, 2);
+      const std::size_t victim = random() % nodes;
+      if (seed % 3 == 0 && victim != cluster.leader()) {
+        cluster.node(victim).tcp_delay = 700ms;
+      } else {
+        cluster.node(victim).sum_delay = 1s * (2 + random() % 3);
+      }
+      await_sum(cluster, 13);
+      require_within(cluster, 4 * 1300ms, [&] { return cluster.started_sums() == 17; });
+      cluster.options().sum_time = 0s;
+      BOOST_TEST(cluster.warnings("slow_node").size() == 1U);
+      require_finish(cluster);
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_slow_member_gets_its_rows_back_if_the_others_die) {
+  StartedCluster cluster(make_shared_finish(3, 1));
+  await_sum(cluster, 2);
+  const std::size_t leader = *cluster.leader();
+  cluster.node(leader).sum_delay = 2s;
+  require_within(cluster, 20s, [&] { return !cluster.warnings("slow_node").empty(); });
+  for (const std::size_t node : cluster.up_nodes()) {
+    if (node != leader) cluster.crash(node);
+  }
+  cluster.node(leader).sum_delay = cluster.options().sum_time = 0s;
+  require_finish(cluster);
+}
+
+BOOST_AUTO_TEST_CASE(rows_stay_with_a_slow_member_while_reading_them_would_cost_more) {
+  SimOptions options = make_shared_finish(4, 1);
+  options.statistics_time = 25s;
+  StartedCluster cluster(options);
+  await_sum(cluster, 2);
+  cluster.node((*cluster.leader() + 1) % cluster.size()).sum_delay = 1500ms;
+  await_sum(cluster, 8);
+  BOOST_TEST(cluster.warnings("slow_node").empty());
+  await_sum(cluster, 18);
+  BOOST_TEST(cluster.warnings("slow_node").size() == 1U);
 }
 
 BOOST_AUTO_TEST_CASE(a_stop_on_any_node_or_a_signal_to_all_interrupts_a_sum) {

@@ -179,13 +179,14 @@ static void code(Codec& codec, std::shared_ptr<const Record>& shared, const auto
   code(codec, const_cast<Record&>(*shared), context...);  // A writing Codec only reads it.
 }
 
-void code(Codec& codec, EvaluationReport& result, const RunSpec& spec, const std::shared_ptr<const Solution>& known) {
+void code(Codec& codec, EvaluationReport& result, const RunSpec& spec,
+          const std::shared_ptr<const Solution>& known) {
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.test_rmse,
               result.test_r2, result.train_loss, result.train_accuracy, result.train_rmse);
   bool has_known_model = known && result.solution == known;
   bool has_other_model = result.solution && !has_known_model;
-  codec.flags(result.has_diverged, result.is_checked, result.lacks_memory, has_known_model, has_other_model,
-              result.contradicts_init);
+  codec.flags(result.has_diverged, result.is_checked, result.lacks_memory, has_known_model,
+              has_other_model, result.contradicts_init);
   codec.check([&] { return !has_known_model || (known && !has_other_model); });
   if (has_known_model && codec.is_reading()) result.solution = known;
   if (has_other_model) code(codec, result.solution, spec);
@@ -206,7 +207,8 @@ static void code(Codec& codec, RunMember& member) {
   codec.array(member.name, kMaxMemberNameBytes);
 }
 
-static void code(Codec& codec, FinalRecord& record, const RunSpec& spec, const std::shared_ptr<const Solution>& known) {
+static void code(Codec& codec, FinalRecord& record, const RunSpec& spec,
+                 const std::shared_ptr<const Solution>& known) {
   codec.fixed(record.run, record.leader, record.applied_hash, record.digest);
   codec.counter(record.updates);
   code(codec, record.stop);
@@ -255,7 +257,8 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
   code_finish(codec, state.finish, spec);
   if (state.finish)  // A writing Codec only reads the steps.
     code(codec, const_cast<RecordedSteps&>(state.finish->steps), measure_problem(spec));
-  if (state.final_record) code(codec, *state.final_record, spec, state.finish ? state.finish->model : nullptr);
+  if (state.final_record)
+    code(codec, *state.final_record, spec, state.finish ? state.finish->model : nullptr);
   if (state.commit) code(codec, *state.commit);
   codec.check([&] {
     return state.elapsed_s >= 0 && state.elapsed_s < kMaxRunSeconds &&
@@ -263,12 +266,14 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
   });
 }
 
-void code(Codec& codec, RunReport& report, const RunSpec& spec, const std::shared_ptr<const Solution>& known) {
+void code(Codec& codec, RunReport& report, const RunSpec& spec,
+          const std::shared_ptr<const Solution>& known) {
   codec.list(report.history, kMaxHistoryPoints);
   codec.flags(report.final_record);
   if (report.final_record) {
     code(codec, *report.final_record, spec, known);
-    if (known && report.final_record->result.solution == known) codec.tag(hash_chunk(encode(*known, spec)));
+    if (known && report.final_record->result.solution == known)
+      codec.tag(hash_chunk(encode(*known, spec)));
   }
   code_finish(codec, report.finish, spec);
 }
@@ -338,8 +343,21 @@ void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
   codec.tag(static_cast<std::uint8_t>(has_finite_sums(answer)));
 }
 
+static void code_seconds(Codec& codec, float& seconds) {
+  codec.fixed(seconds);
+  codec.check([&] { return seconds >= 0 && seconds < kMaxRunSeconds; });
+}
+
+static void code(Codec& codec, ShareTime& time) {
+  codec.fixed(time.member, time.parent);
+  code_seconds(codec, time.computing_s);
+  code_seconds(codec, time.transfer_s);
+}
+
 void code(Codec& codec, PartialSum& sum, const ReduceRequest& request, const ReduceFormat& format) {
   code(codec, sum.covered);
+  codec.list(sum.times, kMaxRunMembers);
+  code_seconds(codec, sum.elapsed_s);
   code(codec, sum.sums, request, format);
 }
 

@@ -85,10 +85,20 @@ struct ReduceTask {
   ReduceRequest request;
 };
 
+/// The time that one member took for its share of a sum, without its waits for other members.
+struct ShareTime {
+  PeerId member = 0;
+  PeerId parent = 0;  ///< The member that has asked it, or 0 if the root has.
+  float computing_s = 0;
+  float transfer_s = 0;  ///< The time in which its task and its answer were coded or under way.
+};
+
 /// The response to a ReduceTask, which lacks the shares of members that have failed.
 struct PartialSum {
   PartitionSet covered;
   ReduceAnswer sums;
+  std::vector<ShareTime> times{};
+  float elapsed_s = 0;  ///< The time from the decoded task to the total.
 };
 
 /// A name that has entered a run, and the last known state of its process; see Attendance.
@@ -139,12 +149,15 @@ struct RunReport {
 /// or digests in the message do not match the run's spec.
 void code(Codec& codec, Snapshot& snapshot);
 /// Encodes or decodes `report`, depending on the direction of `codec`. Decoding fails if it does
-/// not match the run that `spec` describes. If the final record has the model `known`, only its hash
-/// is sent, and decoding fails unless the receiver passes an equal model.
-void code(Codec& codec, RunReport& report, const RunSpec& spec, const std::shared_ptr<const Solution>& known = nullptr);
+/// not match the run that `spec` describes. If the final record has the model `known`, only its
+/// hash is sent, and decoding fails unless the receiver passes an equal model.
+void code(Codec& codec, RunReport& report, const RunSpec& spec,
+          const std::shared_ptr<const Solution>& known = nullptr);
 /// Encodes or decodes all fields of `result` except its number, depending on the direction of
-/// `codec`. Decoding fails if it does not match the run that `spec` describes. The model `known`, which both ends have, is left out.
-void code(Codec& codec, EvaluationReport& result, const RunSpec& spec, const std::shared_ptr<const Solution>& known = nullptr);
+/// `codec`. Decoding fails if it does not match the run that `spec` describes. The model `known`,
+/// which both ends have, is left out.
+void code(Codec& codec, EvaluationReport& result, const RunSpec& spec,
+          const std::shared_ptr<const Solution>& known = nullptr);
 /// Encodes or decodes `shares`. The receiver must check that it reads the partitions of the first.
 void code(Codec& codec, Subtree& shares);
 /// Encodes or decodes `request`, which must suit `format`.

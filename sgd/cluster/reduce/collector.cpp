@@ -65,9 +65,10 @@ struct ReduceCollector::Reduction {
   std::multiset<PeerId> asked{};  ///< The members of all branches that have not ended.
   std::map<PeerId, Activity> activities{};
   std::size_t started_branches = 0;
-  /// The time in which half of the branches were computed.
-  std::optional<std::chrono::nanoseconds> median_time{};
+  /// The time in which half of the branches were computed, or for which a bypassed one was awaited.
+  std::optional<std::chrono::nanoseconds> usual_time{};
   Instant next_bypass_at{};
+  std::vector<ShareTime> bypassed{};  ///< The time that each bypassed member had taken until then.
   std::map<PeerId, Instant> first_failure_at{};
   std::chrono::nanoseconds failing_time{};
 
@@ -84,6 +85,7 @@ void ReduceCollector::reset(ReduceFormat format, ReduceOwners owners) {
   format_ = std::move(format);
   owners_ = std::move(owners);
   unreached_.clear();
+  pace_ = PaceMonitor(local_.id());
 }
 
 void ReduceCollector::start(std::shared_ptr<const ReduceRequest> request) {
@@ -105,11 +107,17 @@ std::optional<ReduceAnswer> ReduceCollector::on_tick(const std::vector<PeerId>& 
   owners_.set_readers(readers);
   TreeSum& sum = reduction_->sum;
   for (const Branch& branch : sum.branches()) watch_progress(branch, now);
-  if (format_.spec && !is_reproducible()) bypass_stragglers(now);
+  const bool adapts_to_speed = format_.spec && !is_reproducible();
+  if (adapts_to_speed) bypass_stragglers(now);
   review_branches(now);
   for (const BranchResult& result : sum.on_tick(now, out)) on_branch_ended(result, now);
-  if (sum.is_idle() && reduction_->unassigned.empty())
-    return std::exchange(reduction_, nullptr)->sum.take_total().sums;
+  if (sum.is_idle() && reduction_->unassigned.empty()) {
+    PartialSum total = sum.take_total();
+    if (adapts_to_speed && sum.request()->kind == ReduceKind::kPass)
+      relieve_slow_members(std::move(total.times), out);
+    reduction_.reset();
+    return std::move(total.sums);
+  }
   assign_partitions(readers, now, out);
   for (const Branch& branch : sum.branches()) sum.send_task(branch, out);
   for (const auto& [member, trial] : trials_) sum.send_task(trial, out);
@@ -281,16 +289,44 @@ void ReduceCollector::bypass_stragglers(Instant now) {
     if (!branch.is_computed()) computing.push_back(&branch);
   }
   if (computing.empty() || 2 * computing.size() > reduction_->started_branches) return;
-  if (!reduction_->median_time) reduction_->median_time = now - computing.front()->started_at;
+  if (!reduction_->usual_time) reduction_->usual_time = now - computing.front()->started_at;
   const auto limit = std::max(local_.timeouts().extended(kMinReduceStragglerWait),
-                              kMaxSlowdown * *reduction_->median_time);
-  std::set<PeerId> slow;
+                              kMaxSlowdown * *reduction_->usual_time);
+  std::set<PeerId> overdue;
+  Instant asked_at{};
   for (const Branch* branch : computing) {
-    if (now - branch->started_at > limit) slow.merge(find_working_members(*branch));
+    if (now - branch->started_at <= limit) continue;
+    overdue.merge(find_working_members(*branch));
+    asked_at = std::max(asked_at, branch->started_at);
   }
-  if (slow.empty() || now < reduction_->next_bypass_at) return;
-  reduction_->next_bypass_at = now + limit;
-  owners_.bypass_if_loaded(slow);
+  if (overdue.empty() || now < reduction_->next_bypass_at) return;
+  reduction_->next_bypass_at = now + kMinReduceStragglerWait;
+
+  const std::optional<double> move_s = owners_.estimate_move_s(overdue);
+  if (!move_s) return;
+  const PaceMonitor::Loads loads = owners_.compute_loads();
+  const double usual_s = std::chrono::duration<double>(*reduction_->usual_time).count();
+  const double waited_s = seconds_between(asked_at, now);
+  for (const PeerId member : overdue) {
+    // The member may be reading these rows itself, so that time gets the same allowance.
+    if (waited_s < kMaxSlowdown * (usual_s * compute_overload(loads, member) + *move_s)) continue;
+    owners_.set_suspect(member, true);
+    reduction_->bypassed.push_back({.member = member, .computing_s = static_cast<float>(waited_s)});
+    reduction_->usual_time =
+        now - asked_at;  // If the rows are the cause, the next owner ends them.
+  }
+}
+
+void ReduceCollector::relieve_slow_members(std::vector<ShareTime> times, RunOutbox& out) {
+  std::ranges::copy(reduction_->bypassed, std::back_inserter(times));
+  for (const auto& [member, lost_s] : pace_.add(times, owners_.compute_loads())) {
+    const std::optional<double> move_s = owners_.estimate_move_s({member});
+    if (!move_s || lost_s < *move_s || !owners_.try_relieve(member)) continue;
+    trials_.erase(member);
+    out.warn("slow_node",
+             {{"node", member},
+              {"reason", "it delays the exact passes, so the other nodes take over its rows"}});
+  }
 }
 
 void ReduceCollector::review_branches(Instant now) {

@@ -9,9 +9,13 @@
 // its reduction, so unlike in an all-reduce, no member has state to recover.
 // Source: treeAggregate of Apache Spark.
 //
-// A member that fails or is slow loses its partitions to other readers. It still gets its task, but
-// as a *trial*, for which no reduction waits. Once it answers a trial, it has its partitions back.
-// So a joiner parses its share while the previous owners go on summing it.
+// A member that fails or is overdue loses its partitions to other readers. It still gets its task,
+// but as a *trial*, for which no reduction waits. Once it answers a trial, it has its partitions
+// back. So a joiner parses its share while the previous owners go on summing it.
+//
+// A member that stays slow loses its partitions for good, as after its death, once the wait for it
+// has cost more than reading them elsewhere will. However many passes remain, that loses at most
+// twice as much as the better choice. Source: the ski rental rule (Karlin et al., 1988).
 
 #include <chrono>
 #include <map>
@@ -21,6 +25,7 @@
 #include <vector>
 
 #include "sgd/cluster/reduce/owners.hpp"
+#include "sgd/cluster/reduce/pace_monitor.hpp"
 #include "sgd/cluster/reduce/server.hpp"
 
 namespace hogwild::sgd {
@@ -73,6 +78,7 @@ class ReduceCollector {
   [[nodiscard]] std::set<PeerId> find_working_members(const Branch& branch) const;
   void watch_progress(const Branch& branch, Instant now);
   void bypass_stragglers(Instant now);
+  void relieve_slow_members(std::vector<ShareTime> times, RunOutbox& out);
   void review_branches(Instant now);
   void on_branch_ended(const BranchResult& result, Instant now);
 
@@ -80,6 +86,7 @@ class ReduceCollector {
   ReduceServer& server_;
   ReduceFormat format_;
   ReduceOwners owners_;
+  PaceMonitor pace_{local_.id()};
   std::shared_ptr<Reduction> reduction_;  ///< Null between two reductions.
   std::map<PeerId, Branch> trials_;       ///< A trial may outlast its reduction.
   std::set<PeerId> unreached_;  ///< The members from which another parent once got no answer.

@@ -26,8 +26,10 @@ ReduceOwners::ReduceOwners(const LocalMember& local, const RunSpec& spec)
     : local_(&local),
       partitions_(spec.partitions()),
       has_run_(true),
-      must_parse_(spec.is_read_in_parts()),
       initial_members_(spec.initial_members) {
+  double bytes = 0;
+  for (const Partition& partition : partitions_) bytes += static_cast<double>(partition.bytes);
+  if (bytes > 0) reading_s_per_byte_ = 1e-3 * static_cast<double>(spec.reading_time_ms) / bytes;
   if (spec.settings.divides_rows()) return;
   max_owners_ = count_useful_members(measure_problem(spec));
 }
@@ -68,16 +70,39 @@ std::uint64_t ReduceOwners::find_name_key(PeerId member) const {
   return peer != nullptr ? peer->name_key : local_->options().name_key;
 }
 
-void ReduceOwners::bypass_if_loaded(const std::set<PeerId>& slow) {
-  std::set<PeerId> avoided = suspects_;
-  avoided.insert(slow.begin(), slow.end());
-  std::vector<PeerId> next = divide(avoided);
-  for (std::uint32_t i = 0; i < next.size(); ++i) {
-    if (!slow.contains(owners_[i])) continue;
-    if (avoided.contains(next[i]) || (must_parse_ && !loaded_.contains({next[i], i}))) return;
+bool ReduceOwners::try_relieve(PeerId member) {
+  const auto is_relieved = [this](PeerId id) { return relieved_.contains(id); };
+  if (std::ranges::count_if(readers_, is_relieved) >= std::ssize(readers_) / 2) return false;
+  relieved_.insert(member);
+  suspects_.erase(member);
+  owners_ = divide(suspects_);
+  return true;
+}
+
+std::map<PeerId, double> ReduceOwners::compute_loads() const {
+  std::map<PeerId, double> loads;
+  double total = 0;
+  for (std::size_t i = 0; i < owners_.size(); ++i) {
+    loads[owners_[i]] += static_cast<double>(partitions_[i].size());
+    total += static_cast<double>(partitions_[i].size());
   }
-  suspects_ = std::move(avoided);
-  owners_ = std::move(next);
+  for (auto& [member, load] : loads) load /= total;
+  return loads;
+}
+
+std::optional<double> ReduceOwners::estimate_move_s(const std::set<PeerId>& members) const {
+  std::set<PeerId> avoided = suspects_;
+  avoided.insert(members.begin(), members.end());
+  const std::vector<PeerId> next = divide(avoided);
+  std::map<PeerId, std::uint64_t> unread_bytes;
+  std::uint64_t max_bytes = 0;
+  for (std::uint32_t i = 0; i < next.size(); ++i) {
+    if (!members.contains(owners_[i])) continue;
+    if (avoided.contains(next[i]) || relieved_.contains(next[i])) return std::nullopt;
+    if (!loaded_.contains({next[i], i}))
+      max_bytes = std::max(max_bytes, unread_bytes[next[i]] += partitions_[i].bytes);
+  }
+  return reading_s_per_byte_ * static_cast<double>(max_bytes);
 }
 
 std::map<PeerId, PartitionSet> ReduceOwners::find_lost_shares() const {
@@ -93,18 +118,22 @@ std::map<PeerId, PartitionSet> ReduceOwners::find_lost_shares() const {
 std::vector<PeerId> ReduceOwners::divide(const std::set<PeerId>& avoided) const {
   std::vector<PeerId> owners(partitions_.size());
   if (readers_.empty()) return owners;
+  const auto rank = [&](PeerId id) {
+    return std::pair(avoided.contains(id), relieved_.contains(id));
+  };
   if (partitions_.front().shard) {
     std::map<std::optional<ShardKey>, PeerId> holders;
     for (const PeerId id : readers_) {
       PeerId& holder = holders[local_->find_shard(id)];
-      if (holder == 0 || !avoided.contains(id)) holder = id;
+      if (holder == 0 || rank(id) <= rank(holder)) holder = id;
     }
     for (std::size_t i = 0; i < owners.size(); ++i) owners[i] = holders[partitions_[i].shard];
     return owners;
   }
-  std::vector<PeerId> trusted = readers_;
-  std::erase_if(trusted, [&](PeerId id) { return avoided.contains(id); });
-  const auto members = choose_by_key(trusted.empty() ? readers_ : trusted);
+  const auto best = rank(std::ranges::min(readers_, {}, rank));
+  std::vector<PeerId> preferred = readers_;
+  std::erase_if(preferred, [&](PeerId id) { return rank(id) != best; });
+  const auto members = choose_by_key(std::move(preferred));
   const auto keys = members | std::views::keys;
   std::ranges::transform(assign_owners(partitions_, MemberKeys(keys.begin(), keys.end())),
                          owners.begin(), [&](std::uint64_t key) { return members.at(key); });

@@ -11,7 +11,8 @@
 namespace hogwild::sgd {
 
 /// Decides which member sums each partition. Without faults, that is its owner by assign_owners().
-/// A *suspect*, which has failed or was slow, gets only partitions that no other member can read.
+/// A *suspect*, which has failed or is overdue, gets only partitions that no other member can read.
+/// A *relieved* member was slow for long, and gets partitions only if all others are suspects.
 ///
 /// Thread safety: network thread only.
 class ReduceOwners {
@@ -27,8 +28,9 @@ class ReduceOwners {
   void set_suspect(PeerId member, bool is_suspect);
   /// Records that `member` has parsed `partitions`. Before a run, it thereby becomes their owner.
   void note_loaded(PeerId member, const PartitionSet& partitions);
-  /// Makes suspects of the `slow` members, if the next owners of their partitions have loaded them.
-  void bypass_if_loaded(const std::set<PeerId>& slow);
+  /// Moves the partitions of `member` to the others for good. Returns false instead if more than
+  /// half of the readers would then be idle, as after noise that has visited each in turn.
+  [[nodiscard]] bool try_relieve(PeerId member);
 
   [[nodiscard]] const std::vector<Partition>& partitions() const { return partitions_; }
   /// Returns the member that should sum the partition `index`, or 0 if it has no reader.
@@ -36,6 +38,11 @@ class ReduceOwners {
   [[nodiscard]] bool is_suspect(PeerId member) const { return suspects_.contains(member); }
   /// Returns the partitions that each suspect has lost to other members.
   [[nodiscard]] std::map<PeerId, PartitionSet> find_lost_shares() const;
+  /// Returns the fraction of all rows that each owner has.
+  [[nodiscard]] std::map<PeerId, double> compute_loads() const;
+  /// Returns the seconds in which the others would read the partitions of `members`, or nothing if
+  /// they cannot take them over.
+  [[nodiscard]] std::optional<double> estimate_move_s(const std::set<PeerId>& members) const;
 
  private:
   [[nodiscard]] std::uint64_t find_name_key(PeerId member) const;
@@ -46,12 +53,13 @@ class ReduceOwners {
   const LocalMember* local_;
   std::vector<Partition> partitions_;
   bool has_run_ = false;
-  bool must_parse_ = true;  ///< True if the first access to a partition is expensive.
+  double reading_s_per_byte_ = 0;          ///< The cost of a member's first access to a segment.
   std::optional<std::size_t> max_owners_;  ///< Set if all members train on all rows.
   std::vector<PeerId> initial_members_;
   std::vector<PeerId> given_readers_;  ///< The argument of set_readers().
   std::vector<PeerId> readers_;  ///< This member, and then the others in the order of succession.
   std::set<PeerId> suspects_;
+  std::set<PeerId> relieved_;
   std::vector<PeerId> owners_ = std::vector<PeerId>(partitions_.size());  ///< divide(suspects_)
   std::set<std::pair<PeerId, std::uint32_t>>
       loaded_;  ///< Members, and partitions that they parsed.

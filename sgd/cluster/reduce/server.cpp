@@ -40,6 +40,7 @@ struct ReduceServer::Task {
   std::shared_ptr<Exchange> exchange;
   bool has_started = false;
   std::optional<TreeSum> sum;  ///< Set from the decoding of the task until its total is known.
+  Instant decoded_at{};
 };
 
 struct ReduceServer::Computation : OwnAnswer {
@@ -89,7 +90,7 @@ void ReduceServer::on_tick(Instant now, RunOutbox& out) {
       decode_task(parent, out);
     } else if (task->sum) {
       task->sum->on_tick(now, out);
-      if (task->sum->is_idle()) respond(parent, out);
+      if (task->sum->is_idle()) respond(parent, now, out);
     }
   }
   compute_next(now, out);
@@ -110,6 +111,7 @@ void ReduceServer::decode_task(PeerId parent, RunOutbox& out) {
 
 void ReduceServer::start_task(PeerId parent, ReduceTask decoded, Instant now, RunOutbox& out) {
   const auto request = std::make_shared<const ReduceRequest>(std::move(decoded.request));
+  tasks_.at(parent)->decoded_at = now;
   TreeSum& sum = tasks_.at(parent)->sum.emplace(local_, format_, request);
   Subtree& shares = decoded.shares;
   sum.add({{shares.front()}, now, start_computation(parent, shares.front().partitions, request)});
@@ -120,9 +122,11 @@ void ReduceServer::start_task(PeerId parent, ReduceTask decoded, Instant now, Ru
     sum.add(sum.connect(std::move(subtree), now, out));
 }
 
-void ReduceServer::respond(PeerId parent, RunOutbox& out) {
+void ReduceServer::respond(PeerId parent, Instant now, RunOutbox& out) {
   const std::shared_ptr<Task>& task = tasks_.at(parent);
-  auto write = [total = task->sum->take_total(), request = task->sum->request(),
+  PartialSum sum = task->sum->take_total();
+  sum.elapsed_s = static_cast<float>(seconds_between(task->decoded_at, now));
+  auto write = [total = std::move(sum), request = task->sum->request(),
                 format = format_]() mutable {
     merge_statistics(total.sums.summaries);
     return encode(total, *request, format);

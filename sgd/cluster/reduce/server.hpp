@@ -41,7 +41,7 @@ class ReduceServer {
 
   void decode_task(PeerId parent, RunOutbox& out);
   void start_task(PeerId parent, ReduceTask decoded, Instant now, RunOutbox& out);
-  void respond(PeerId parent, RunOutbox& out);
+  void respond(PeerId parent, Instant now, RunOutbox& out);
   void compute_next(Instant now, RunOutbox& out);
   void compute_reduction(const std::shared_ptr<Computation>& work, RunOutbox& out);
   void compute_statistics(Computation& work, RunOutbox& out);

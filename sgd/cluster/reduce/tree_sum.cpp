@@ -13,7 +13,25 @@ struct BranchAnswer {
   Subtree shares;
   std::vector<Bytes> chunks;        ///< The response of a child.
   std::optional<ReduceAnswer> own;  ///< The answer of this member.
+  float elapsed_s;                  ///< See Branch::waited_s.
 };
+
+/// Appends the times of the `added` shares of `answer`, whose content is `sum`, to `times`.
+void append_times(const BranchAnswer& answer, const PartialSum& sum, const Subtree& added,
+                  std::vector<ShareTime>& times) {
+  const PeerId child = answer.shares.front().member;
+  if (answer.own) return times.push_back({.member = child, .computing_s = answer.elapsed_s});
+  for (const Share& share : added) {
+    const auto reported = std::ranges::find(sum.times, share.member, &ShareTime::member);
+    if (reported == sum.times.end()) continue;
+    ShareTime& time = times.emplace_back(*reported);
+    if (time.member == child) {
+      time.transfer_s = std::max(0.0F, answer.elapsed_s - sum.elapsed_s);
+    } else if (time.parent == 0) {
+      time.parent = child;
+    }
+  }
+}
 
 }  // namespace
 
@@ -22,6 +40,12 @@ bool Branch::has_failed(const Peers& peers, Instant now) const {
   if (own) return own->is_done;
   if (!peers.contains(member())) return true;
   return is_computed() ? has_ended(*exchange, now) : exchange->is_closed();
+}
+
+void Branch::update_wait(Instant now) {
+  if (waits_since) waited_s += seconds_between(*waits_since, now);
+  const bool is_waiting = !is_answered() && (own || exchange->has_room());
+  waits_since = is_waiting ? std::optional(now) : std::nullopt;
 }
 
 std::vector<Subtree> split_into_subtrees(std::span<const Share> shares, std::size_t count) {
@@ -61,6 +85,7 @@ struct TreeSum::State {
         (!answer.own && is_valid && !is_valid(result.added, sum->sums)))
       return {{}, answer.shares};
     total.sums.add(std::move(sum->sums));
+    append_times(answer, *sum, result.added, total.times);
     std::ranges::copy(covered, std::back_inserter(total.covered.indices));
     return result;
   }
@@ -116,13 +141,14 @@ std::vector<BranchResult> TreeSum::on_tick(Instant now, RunOutbox& out) {
   }
   // Only the answers that are next to be added are read in full, which limits the memory. The
   // statistics are all kept anyway.
-  for (std::size_t position = adding_; const Branch& branch : branches_) {
+  for (std::size_t position = adding_; Branch & branch : branches_) {
     if (branch.own) continue;
     send_task(branch, out);
     const bool is_next = position++ < kMaxHeldAnswers || !state_->format.spec;
     branch.exchange->set_capacity(is_next ? Exchange::kMaxCapacity : kMaxChunkBytes, now);
     if (branch.is_answered()) peers.record_response(branch.member(), true, now);
   }
+  for (Branch& branch : branches_) branch.update_wait(now);
   add_answers(out);
   return results;
 }
@@ -134,7 +160,8 @@ void TreeSum::add_answers(RunOutbox& out) {
   for (Branch& branch : std::span(branches_.begin(), end)) {
     answers.push_back({std::move(branch.shares),
                        branch.own ? std::vector<Bytes>() : branch.exchange->take_chunks(),
-                       branch.own ? std::move(branch.own->answer) : std::nullopt});
+                       branch.own ? std::move(branch.own->answer) : std::nullopt,
+                       static_cast<float>(branch.waited_s)});
   }
   branches_.erase(branches_.begin(), end);
   adding_ = answers.size();

@@ -22,6 +22,9 @@ struct Branch {
   Instant started_at;
   std::shared_ptr<OwnAnswer> own{};      ///< Set for this member's share.
   std::shared_ptr<Exchange> exchange{};  ///< Set for a child.
+  /// The time for which the answer was awaited, without the time for which it was held back.
+  double waited_s = 0;
+  std::optional<Instant> waits_since = started_at;  ///< The end of `waited_s`, while it grows.
 
   [[nodiscard]] PeerId member() const { return shares.front().member; }
   [[nodiscard]] bool is_answered() const {
@@ -32,6 +35,8 @@ struct Branch {
     return is_answered() || (exchange && exchange->buffered_bytes() > 0);
   }
   [[nodiscard]] bool has_failed(const Peers& peers, Instant now) const;
+  /// Brings `waited_s` up to date. Call it after each change of the exchange.
+  void update_wait(Instant now);
 };
 
 /// The shares of a Branch that has ended, in their original order.

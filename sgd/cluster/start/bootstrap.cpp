@@ -319,6 +319,10 @@ Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now, RunOut
   plan.id = RunId(local_.generate_id());
   plan.summaries = statistics_ ? statistics_->summaries : std::vector{data.summary};
   plan.partitions = collector_.partitions();
+  if (data.text_id != 0) {
+    const auto elapsed_ms = (now - reading_since_) / std::chrono::milliseconds(1);
+    plan.reading_time_ms = static_cast<std::uint64_t>(elapsed_ms) * plan.initial_members.size();
+  }
   return plan;
 }
 
@@ -363,6 +367,7 @@ std::optional<Wait> Bootstrap::await_statistics(const std::vector<PeerId>& reade
   std::vector<Partition> partitions = list_partitions(readers);
   if (partitions.empty()) return std::nullopt;
   if (std::exchange(partitions_, partitions) != partitions) {
+    reading_since_ = now;
     collector_.reset(ReduceFormat(), ReduceOwners(local_, std::move(partitions)));
     start_reduction(should_balance_reading(local_, readers.size()) ? ReduceKind::kReading
                                                                    : ReduceKind::kStatistics);

@@ -139,6 +139,7 @@ class Bootstrap {
   std::map<RunId, std::string> rejected_runs_;
   TakeoverTimer takeover_timer_;
   std::vector<Partition> partitions_;       ///< The last result of list_partitions().
+  Instant reading_since_{};                 ///< When the members were asked to read `partitions_`.
   std::optional<ReduceAnswer> statistics_;  ///< The total over `partitions_`.
   std::string common_recipe_;               ///< hash_recipe() of their recipe, if any.
   std::set<ShardKey> unfit_shards_;

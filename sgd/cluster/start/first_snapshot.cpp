@@ -27,6 +27,7 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   spec->creator_start_time = plan.creator_start_time;
   spec->job = plan.job;
   spec->reading = plan.reading;
+  spec->reading_time_ms = plan.reading_time_ms;
   auto planned = plan_job(std::move(*spec), plan.explicit_settings);
   if (!planned) return std::unexpected(planned.error());
   Snapshot snapshot{.spec = std::move(*planned), .state = {}};

@@ -23,6 +23,7 @@ struct RunPlan {
   ReadingRules reading{};
   std::vector<RunMember> members{};     ///< All members that have accepted the job.
   std::vector<Partition> partitions{};  ///< Those of the statistics, which say who has parsed them.
+  std::uint64_t reading_time_ms = 0;    ///< See RunSpec::reading_time_ms.
 };
 
 /// Builds the snapshot with which a new run begins. It merges the summaries, applies the defaults,

@@ -270,7 +270,8 @@ BOOST_AUTO_TEST_CASE(a_brief_report_is_accepted_only_with_the_model_that_it_refe
   model.weights.w.assign(spec.layout().sum_count(), 0.5);
   model.weights.bias.resize(spec.layout().outputs());
   RunReport sent{state.history, state.final_record};
-  const auto& original = sent.final_record.value().result.solution = std::make_shared<Solution>(model);
+  const auto& original = sent.final_record.value().result.solution =
+      std::make_shared<Solution>(model);
   const Bytes brief = encode(sent, spec, original);
   BOOST_TEST(brief.size() < encode(sent, spec).size());
 

@@ -55,7 +55,8 @@ BOOST_FIXTURE_TEST_CASE(only_a_donor_without_progress_is_replaced, FetchFixture)
   BOOST_TEST(out.requests.at(1).to != out.requests.at(0).to);
 }
 
-BOOST_FIXTURE_TEST_CASE(two_stalled_donors_of_the_result_are_replaced_while_the_others_still_wait, FetchFixture) {
+BOOST_FIXTURE_TEST_CASE(two_stalled_donors_of_the_result_are_replaced_while_the_others_still_wait,
+                        FetchFixture) {
   const auto fetch_for = [&](std::chrono::seconds time) {
     for (const Instant end = now + time; now < end; now += 100ms) fetch(TransferKind::kReport);
   };
