@@ -6,6 +6,7 @@
 #include <functional>
 #include <string_view>
 
+#include "daemon/os/exit_code.hpp"
 #include "sgd/base/mix64.hpp"
 
 namespace hogwild::daemon {
@@ -282,9 +283,11 @@ void NodeCore::route_membership(Instant now) {
     const sgd::PeerId id(member.short_id());
     const bool has_left = member.state == membership::MemberState::kLeft;
     if (member.is_self || !(member.is_live() || member.is_lost || has_left)) continue;
+    // The reason starts with the exit code. A fault of the machine counts like a death.
+    const bool has_failed =
+        !member.leave_reason.empty() && member.leave_reason.front() != std::byte{kFailed};
     members.push_back({id, member.profile.start_time_unix_ms, hash_member_name(member.profile.name),
-                       member.is_lost, has_left, member.profile.name,
-                       !member.leave_reason.empty()});
+                       member.is_lost, has_left, member.profile.name, has_failed});
   }
   call_run(now, &sgd::Run::set_members, members);
 }

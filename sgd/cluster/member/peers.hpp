@@ -32,7 +32,7 @@ struct MemberView {
   /// True if the member has left the cluster, or has been removed from it.
   bool has_left = false;
   std::string name{};
-  bool has_failed = false;  ///< True if the member has left because of an error or a refusal.
+  bool has_failed = false;  ///< True if the member was refused, or its input was invalid.
 };
 
 /// The protocol state that this member tracks for one other live member.
