@@ -73,7 +73,7 @@ sgd_control_sources = files(
   'data/features/input_schema.cpp',
   'data/features/table_file.cpp', 'data/features/table_stream.cpp',
   'data/formats/rcv1.cpp', 'data/formats/svmlight_source.cpp',
-  'data/io/archive.cpp', 'data/io/input_file.cpp', 'data/io/line_reader.cpp',
+  'data/io/archive.cpp', 'data/io/input_file.cpp', 'data/io/line_reader.cpp', 'data/io/storage_call.cpp',
   'data/parquet/parquet_table.cpp', 'data/parquet/python_process.cpp',
   'job/data_summary.cpp', 'job/defaults.cpp', 'job/exact_finish.cpp', 'job/hyperparameters.cpp',
   'job/stages/outcome.cpp', 'job/outlier_warning.cpp',

@@ -7,6 +7,7 @@
 #include <memory>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/load/input.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
@@ -199,32 +200,35 @@ int run_data(const Options& options) {
   std::optional<sgd::InputFormat> format = options.learn.from;
   if (!options.learn.recipe.empty()) {
     auto recipe = sgd::load_recipe(options.learn.recipe.string());
-    if (!recipe) return report_error("data", recipe.error().message(), kBadData);
+    if (!recipe)
+      return report_error("data", recipe.error().message(), to_exit_code(recipe.error()));
     format = format.value_or((*recipe)->format);
     reading.recipe = *recipe;
   }
-  const auto input = sgd::parse_data_source(options.data, format);
-  if (!input) return report_error("data", input.error(), kUsage);
+  const auto located = locate_input(options.data, format, sgd::DataSplit::kTrain);
+  if (!located) return report_error("data", located.error().message, located.error().exit_code);
+  const sgd::DataSource& input = located->source;
   const bool has_output = options.command != kDataInfoCommand;
   const auto output = OutputFile::open(has_output ? options.output : std::filesystem::path(),
                                        OutputFile::CompressionMode::kByExtension);
   if (!output) return report_error("data", output.error(), kFailed);
-  const auto fit = open_recipe_output(options, *input);
+  const auto fit = open_recipe_output(options, input);
   if (!fit) return report_error("data", fit.error(), kFailed);
 
-  const auto source = sgd::open_source(*input, reading);
-  if (!source) return report_error("data", source.error().message(), kBadData);
+  const auto source = open_input(*located, reading);
+  if (!source) return report_error("data", source.error().message(), to_exit_code(source.error()));
   if (!has_output) {
-    const auto facts = count_rows(**source, input->path, threads);
-    if (!facts) return report_error("data", facts.error().message(), kBadData);
+    const auto facts = count_rows(**source, input.path, threads);
+    if (!facts) return report_error("data", facts.error().message(), to_exit_code(facts.error()));
     print_findings((*source)->findings());
-    return print_info(input->name(), *facts, options.format == OutputFormat::kJson);
+    return print_info(input.name(), *facts, options.format == OutputFormat::kJson);
   }
   LoadDisplay display;
-  const auto batches = sgd::read_all_rows(**source, input->path, sgd::RowStore(limits),
+  const auto batches = sgd::read_all_rows(**source, input.path, sgd::RowStore(limits),
                                           {threads, display.progress()});
   display.finish();
-  if (!batches) return report_error("data", batches.error().message(), kBadData);
+  if (!batches)
+    return report_error("data", batches.error().message(), to_exit_code(batches.error()));
   print_findings((*source)->findings());
   const auto written = write_rows(*batches, (*source)->findings(), options, **output, fit->get());
   return written ? kDone : report_error("data", written.error(), kFailed);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/load/input.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
@@ -105,21 +106,24 @@ sgd::PredictionFormat select_prediction_format(const Options& options) {
 
 /// Predicts the rows of `input`, and prints the warnings. If the input has exactly one class that
 /// `recipe` lacks, appends its name to `classes`.
-sgd::Result<sgd::PredictionStats> predict_input(
-    const Options& options, const sgd::DataSource& input, const sgd::Predictor& predictor,
-    const sgd::SharedRecipe& recipe, std::optional<sgd::TableFormat> table,
-    const sgd::ByteSink& write, std::vector<std::string>& classes) {
+sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const LocatedInput& located,
+                                                const sgd::Predictor& predictor,
+                                                const sgd::SharedRecipe& recipe,
+                                                std::optional<sgd::TableFormat> table,
+                                                const sgd::ByteSink& write,
+                                                std::vector<std::string>& classes) {
+  const sgd::DataSource& input = located.source;
   const sgd::LinearModel& model = predictor.model();
   const bool is_converted = !options.learn.recipe.empty();
   // Text in another format would otherwise be reported as malformed.
   if (const auto valid = sgd::validate_input(model.input(), {}, is_converted);
       !valid && input.kind == sgd::DataSource::Kind::kSvmlight)
     return sgd::file_error(input.name(), valid.error());
-  const auto source = sgd::open_source(input, {.recipe = recipe,
-                                               .fitting = {.csv = options.learn.recipe_options.csv},
-                                               .use = sgd::TableUse::kPredict,
-                                               .keeps_records = table.has_value(),
-                                               .model_features = model.feature});
+  const auto source = open_input(located, {.recipe = recipe,
+                                           .fitting = {.csv = options.learn.recipe_options.csv},
+                                           .use = sgd::TableUse::kPredict,
+                                           .keeps_records = table.has_value(),
+                                           .model_features = model.feature});
   if (!source) return std::unexpected(source.error());
 
   // Keep the input's byte order mark, which Excel needs to detect UTF-8.
@@ -162,7 +166,7 @@ int run_predict(const Options& options) {
   auto model = sgd::load_model(options.model.string());
   if (!model) {
     return report_error("predict", model.error().message() + describe_swapped_arguments(options),
-                        kBadData);
+                        to_exit_code(model.error()));
   }
   if (options.learn.settings.threshold) {
     if (!model->can_have_threshold())
@@ -172,7 +176,8 @@ int run_predict(const Options& options) {
   const auto recipe = model->recipe ? std::make_shared<sgd::Recipe>(*model->recipe) : nullptr;
   if (recipe && !options.learn.recipe.empty()) {
     const auto given = sgd::load_recipe(options.learn.recipe.string());
-    if (!given) return report_error("predict", given.error().message(), kBadData);
+    if (!given)
+      return report_error("predict", given.error().message(), to_exit_code(given.error()));
     if (sgd::hash_recipe(*given) != sgd::hash_recipe(model->recipe)) {
       return report_error("predict", "--recipe: the model was trained with another one", kBadData);
     }
@@ -187,11 +192,12 @@ int run_predict(const Options& options) {
   // Standard input has no file extension. If the model was trained on CSV, assume CSV.
   const bool is_piped_table =
       options.data == "-" && recipe && recipe->format == sgd::InputFormat::kCsv;
-  const auto source = sgd::parse_data_source(
+  const auto located = locate_input(
       options.data,
       is_piped_table && !options.learn.from ? sgd::InputFormat::kCsv : options.learn.from,
       sgd::DataSplit::kTest);
-  if (!source) return report_error("predict", source.error(), kUsage);
+  if (!located) return report_error("predict", located.error().message, located.error().exit_code);
+  const sgd::DataSource& source = located->source;
   if (options.probabilities) {
     if (const auto valid = sgd::validate_probability_support(*model); !valid) {
       return report_error("predict", options.model.string() + ": " + valid.error(), kBadData);
@@ -203,12 +209,12 @@ int run_predict(const Options& options) {
   if (!report) return report_error("predict", report.error(), kFailed);
   // predict_source() checks numeric rows as they are read.
   if (const auto valid =
-          sgd::validate_input(model->input(), {source->format}, /*is_converted=*/true);
+          sgd::validate_input(model->input(), {source.format}, /*is_converted=*/true);
       !valid) {
-    return report_error("predict", source->path + ": " + valid.error(), kBadData);
+    return report_error("predict", source.path + ": " + valid.error(), kBadData);
   }
-  std::vector<std::string> classes = source->format ? recipe->classes : model->class_names;
-  const auto table = source->format && sgd::can_predict_table(*model)
+  std::vector<std::string> classes = source.format ? recipe->classes : model->class_names;
+  const auto table = source.format && sgd::can_predict_table(*model)
                          ? find_table_format(options.output)
                          : std::nullopt;
   const sgd::Predictor predictor(*model, classes);
@@ -220,14 +226,14 @@ int run_predict(const Options& options) {
   if (!output) return report_error("predict", output.error(), kFailed);
   sgd::WriteResult written;
   const auto write = [&](std::string_view lines) { return written = (*output)->write(lines); };
-  auto stats = predict_input(options, *source, predictor, recipe, table, write, classes);
+  auto stats = predict_input(options, *located, predictor, recipe, table, write, classes);
   if (stats) written = (*output)->commit();
   if (!written) return report_error("predict", written.error(), kFailed);
   if (!stats) {
     std::string message = stats.error().message();
-    if (source->kind == sgd::DataSource::Kind::kSvmlight && recipe)
+    if (source.kind == sgd::DataSource::Kind::kSvmlight && recipe)
       message += "; for a table add --from csv, for lines of text --from text";
-    return report_error("predict", message, kBadData);
+    return report_error("predict", message, to_exit_code(stats.error()));
   }
   return report_metrics(options, predictor, std::move(*stats), classes, report->get());
 }

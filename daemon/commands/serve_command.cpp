@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/load/data_failure.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/logging.hpp"
@@ -19,7 +20,7 @@ int run_serve(const Options& options) {
   const auto log = Logging::open(options.log);
   if (!log) return report_error("serve", log.error(), kUsage);
   auto model = load_served_model(options.model);
-  if (!model) return report_error("serve", model.error().message(), kBadData);
+  if (!model) return report_error("serve", model.error().message(), to_exit_code(model.error()));
   warn_if_not_private(options.http_key, **log);
   if (!options.http_key.empty()) protect_secrets();
   ModelServer server(options, std::move(*model), **log);

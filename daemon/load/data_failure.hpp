@@ -28,9 +28,15 @@ using DataResult = std::expected<T, DataFailure>;
   return std::unexpected(DataFailure{exit_code, std::move(message)});
 }
 
-/// Converts `error` to a DataFailure with exit code 3 (bad data).
+/// Returns the exit code for `error`. Supervisors restart a node after kFailed, and give up after
+/// kBadData.
+[[nodiscard]] inline int to_exit_code(const sgd::DataError& error) {
+  return error.cause == sgd::DataError::Cause::kUnreadable ? kFailed : kBadData;
+}
+
+/// Converts `error` to a DataFailure with the exit code for its cause.
 [[nodiscard]] inline std::unexpected<DataFailure> bad_data(const sgd::DataError& error) {
-  return std::unexpected(DataFailure{kBadData, error.message(), error});
+  return std::unexpected(DataFailure{to_exit_code(error), error.message(), error});
 }
 
 }  // namespace hogwild::daemon

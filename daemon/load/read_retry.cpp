@@ -1,11 +1,14 @@
 #include "daemon/load/read_retry.hpp"
 
-#include <absl/cleanup/cleanup.h>
-
 #include <algorithm>
-#include <optional>
+#include <atomic>
+#include <future>
 #include <thread>
 #include <utility>
+
+#include "daemon/log/errors.hpp"
+#include "daemon/os/clocks.hpp"
+#include "sgd/data/io/storage_call.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -13,41 +16,76 @@ namespace {
 /// The first delay before a retry, and the interval at which a waiting thread polls for its stop.
 constexpr std::chrono::milliseconds kMinReadRetryDelay{20};
 constexpr std::chrono::milliseconds kMaxReadRetryDelay{2000};
+/// The CPU time that counts as progress. The timers of an idle Parquet reader use less.
+constexpr std::chrono::milliseconds kMinReadCpuTime{5};
+
+constinit std::atomic<int> detached_read_count = 0;
 
 }  // namespace
 
-sgd::Result<sgd::Batches> read_with_retries(const std::function<sgd::Result<sgd::Batches>()>& read,
-                                            const ReadHandlers& handlers,
-                                            const sgd::CancelCheck& is_cancelled,
-                                            std::chrono::milliseconds timeout) {
-  using std::chrono::steady_clock;
-  const auto should_stop = [&] { return is_cancelled && is_cancelled(); };
-  std::optional<steady_clock::time_point> deadline;  // Set once the wait has begun.
-  const absl::Cleanup end_wait = [&] {
-    if (deadline) handlers.on_wait_ended();
-  };
-  std::chrono::milliseconds delay = kMinReadRetryDelay;
-  bool was_invalid = false;
-  for (;;) {
-    auto rows = read();
-    if (rows || should_stop()) return rows;
-    if (rows.error().cause != sgd::DataError::Cause::kUnreadable) {
-      if (std::exchange(was_invalid, true)) return rows;
+void warn_of_retries(const sgd::DataError& error) {
+  report_data_warning(error.message() + "; retrying for a minute");
+}
+
+void ReadRetry::note_progress() {
+  if (std::exchange(waiting_since_, {})) handlers_.on_wait_ended();
+}
+
+bool ReadRetry::back_off(const sgd::DataError& error) {
+  const auto should_stop = [this] { return is_cancelled_ && is_cancelled_(); };
+  if (error.cause != sgd::DataError::Cause::kUnreadable || should_stop()) return false;
+  const auto now = std::chrono::steady_clock::now();
+  if (!waiting_since_) {
+    handlers_.on_wait_started(error);
+    waiting_since_ = now;
+  }
+  const auto waited = now - *waiting_since_;
+  if (waited >= timeout_) return false;
+  const auto next_attempt_at = now + std::min<std::chrono::nanoseconds>(waited, kMaxReadRetryDelay);
+  do {
+    std::this_thread::sleep_for(kMinReadRetryDelay);
+    if (should_stop()) return false;
+  } while (std::chrono::steady_clock::now() < next_attempt_at);
+  return true;
+}
+
+std::optional<StallDetector::Stall> StallDetector::poll() {
+  const auto earlier = std::exchange(calls_, {});
+  std::optional<Stall> longest;
+  has_seen_progress_ = false;
+  for (const sgd::StorageCall::Pending& call : sgd::StorageCall::list_pending()) {
+    Observation& seen = calls_[call.id] = {read_clock(call.cpu_clock)};
+    const auto before = earlier.find(call.id);
+    if (before == earlier.end()) continue;
+    if (seen.cpu_time - before->second.cpu_time >= kMinReadCpuTime) {
+      has_seen_progress_ = true;
       continue;
     }
-    was_invalid = false;
-    const auto now = steady_clock::now();
-    if (!deadline) {
-      handlers.on_wait_started(rows.error());
-      deadline = now + timeout;
-    }
-    if (now >= *deadline) return rows;
-    while (steady_clock::now() < now + delay) {
-      if (should_stop()) return rows;
-      std::this_thread::sleep_for(kMinReadRetryDelay);
-    }
-    delay = std::min(2 * delay, kMaxReadRetryDelay);
+    seen = before->second;
+    ++seen.stalled_for;
+    if (!longest || seen.stalled_for > longest->duration) longest = {call.file, seen.stalled_for};
   }
+  return longest;
 }
+
+std::optional<sgd::Result<sgd::Batches>> read_detached(DetachedRead read,
+                                                       const sgd::CancelCheck& should_abandon) {
+  std::packaged_task<sgd::Result<sgd::Batches>(const sgd::CancelCheck&)> task(std::move(read));
+  auto result = task.get_future();
+  std::jthread thread([task = std::move(task)](const std::stop_token& stop) mutable {
+    std::exchange(task, {})([&stop] { return stop.stop_requested(); });
+    --detached_read_count;
+  });
+  ++detached_read_count;
+  while (result.wait_for(kMinReadRetryDelay) != std::future_status::ready) {
+    if (!should_abandon()) continue;
+    thread.request_stop();
+    thread.detach();
+    return std::nullopt;
+  }
+  return result.get();
+}
+
+bool has_detached_reads() { return detached_read_count > 0; }
 
 }  // namespace hogwild::daemon

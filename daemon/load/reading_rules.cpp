@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "daemon/load/input.hpp"
 #include "daemon/options/option_table.hpp"
 #include "sgd/base/block_hash.hpp"
 #include "sgd/data/data_source.hpp"
@@ -20,7 +21,7 @@ sgd::ReadingRules state_reading_rules(const NodeOptions& options, const JobInput
 }
 
 DataResult<LearnOptions> apply_reading_rules(const sgd::ReadingRules& rules, const NodeOptions& own,
-                                             JobInputs& inputs) {
+                                             JobInputs& inputs, const ReadHandlers& handlers) {
   Options options;
   LearnOptions& learn = options.learn = own.learn;
   for (const auto& [name, value] : rules.options) {
@@ -32,8 +33,11 @@ DataResult<LearnOptions> apply_reading_rules(const sgd::ReadingRules& rules, con
     if (name == "loss") learn.settings.is_loss_automatic = false;
   }
   learn.settings.holdout = learn.holdout_fraction().value_or(0);
-  const auto source = sgd::parse_data_source(learn.train, learn.from);
-  if (inputs.recipe || !rules.recipe || !source || !source->format) return learn;
+  if (inputs.recipe || !rules.recipe || learn.train.empty()) return learn;
+  const auto input = locate_input(learn.train, learn.from, sgd::DataSplit::kTrain,
+                                  inputs.was_train_present, handlers);
+  if (!input) return std::unexpected(input.error());
+  if (!input->source.format) return learn;
   if (const auto name = find_conflicting_option(rules.recipe, nullptr, learn); !name.empty())
     return data_failure(kRefused, fmt::format("the job has another {0}; omit {0}", name));
   inputs.recipe = rules.recipe;

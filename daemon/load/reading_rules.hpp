@@ -1,5 +1,6 @@
 #pragma once
 
+#include "daemon/load/read_retry.hpp"
 #include "daemon/load/warm_start.hpp"
 #include "sgd/job/statement.hpp"
 
@@ -14,6 +15,7 @@ namespace hogwild::daemon {
 /// kRefused if a rule is invalid, or if an option contradicts the recipe.
 [[nodiscard]] DataResult<LearnOptions> apply_reading_rules(const sgd::ReadingRules& rules,
                                                            const NodeOptions& own,
-                                                           JobInputs& inputs);
+                                                           JobInputs& inputs,
+                                                           const ReadHandlers& handlers = {});
 
 }  // namespace hogwild::daemon

@@ -2,48 +2,18 @@
 
 #include <algorithm>
 #include <array>
-#include <fstream>
 #include <numeric>
 #include <optional>
 #include <ranges>
 #include <vector>
 
 #include "daemon/os/memory_limits.hpp"
-#include "sgd/base/block_hash.hpp"
+#include "sgd/base/mix64.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/io/line_reader.hpp"
 
 namespace hogwild::daemon {
 namespace {
-
-/// Returns a hash of evenly spaced blocks of `path`, from its first to its last byte, of up to
-/// `max_bytes` in all. Of a compressed file it takes only the end, which usually has a checksum,
-/// because the header may have a name and a time.
-std::uint64_t hash_blocks(const std::string& path, std::uint64_t max_bytes) {
-  constexpr std::uint64_t kBlockBytes = 16'384;
-  constexpr std::uint64_t kTrailerBytes = 8;
-  const std::uint64_t size = sgd::regular_file_size(path);
-  const bool is_compressed = sgd::is_compressed_file(path);
-  std::string block(std::min(size, is_compressed ? kTrailerBytes : kBlockBytes), '\0');
-  const std::uint64_t steps = is_compressed ? 0 : std::min(size, max_bytes) / kBlockBytes;
-  const std::uint64_t last = size - block.size();
-  std::ifstream file(path, std::ios::binary);
-  std::uint64_t hash = 0;
-  for (std::uint64_t i = 0; i <= steps; ++i) {
-    file.seekg(static_cast<std::streamoff>(i == steps ? last : last * i / steps));
-    file.read(block.data(), std::ssize(block));
-    hash = sgd::mix64(hash) + sgd::hash_chunk(block);
-  }
-  return hash;
-}
-
-sgd::InputVersion identify_files(const std::vector<std::string>& files) {
-  constexpr std::uint64_t kSampleBytes = 4 << 20;
-  std::uint64_t hash = 0;
-  for (const std::string& file : files)
-    hash = sgd::mix64(hash) + hash_blocks(file, kSampleBytes / files.size());
-  return {hash, sgd::find_last_change_ms(files)};
-}
 
 sgd::StorageLimits find_split_limits(const ReadHandlers& handlers) {
   sgd::StorageLimits limits = find_storage_limits();
@@ -75,8 +45,7 @@ class SplitSegments::Encoder {
     Slot& slot = slots_[index];
     const std::lock_guard lock(slot.mutex);
     if (slot.encoded) return *slot.encoded;
-    auto batches = read_with_retries([&] { return files_->take(slot.summary, is_cancelled); },
-                                     files_->handlers_, is_cancelled);
+    auto batches = files_->take(slot.summary, is_cancelled);
     if (!batches) return std::unexpected(batches.error());
     // A segment gets its share of the memory, because this node may have to take over all others,
     // or share its host with their nodes.
@@ -114,23 +83,18 @@ SplitSegments::SplitSegments(std::unique_ptr<sgd::Source> source, std::string na
       threads_(threads),
       handlers_(std::move(handlers)),
       store_(find_split_limits(handlers_)),
-      total_bytes_(std::reduce(source_->segment_bytes().begin(), source_->segment_bytes().end())) {}
+      total_bytes_(std::reduce(source_->segment_bytes().begin(), source_->segment_bytes().end())),
+      read_mutexes_(source_->segment_bytes().size()) {}
 
 void SplitSegments::describe(sgd::LocalData& data) const {
-  std::vector<std::string> files;
-  for (const std::string& file : sgd::list_source_files(name_)) {
-    files.push_back(file);
-    if (sgd::has_weight_file(file)) files.push_back(file + std::string(sgd::kWeightSuffix));
-  }
-  const std::optional<sgd::InputVersion>& parquet = source_->findings().version;
-  // Usually only one node reads a segment, so sizes alone would let other files pass.
-  auto [hash, changed_unix_ms] = parquet ? *parquet : identify_files(files);
+  auto [hash, changed_unix_ms] = source_->findings().version.value();
   data.segment_bytes = source_->segment_bytes();
   for (const std::uint64_t bytes : data.segment_bytes) hash = sgd::mix64(hash + bytes);
   data.text_id = hash % sgd::ByteReader::kMaxCounter + 1;
   data.text_changed_unix_ms = changed_unix_ms;
   // The threads can share a segment of plain text, but only one can decompress a file.
-  if (parquet || std::ranges::any_of(files, sgd::is_compressed_file))
+  const std::vector<std::string> files = sgd::list_source_files(name_);
+  if (sgd::is_parquet(files.front()) || std::ranges::any_of(files, sgd::is_compressed_file))
     data.parallel_segments = threads_;
 }
 
@@ -213,9 +177,24 @@ sgd::Result<sgd::Batches> SplitSegments::take(const sgd::SegmentSummary& expecte
   if (kept && kept.mapped().summary.fingerprint == expected.fingerprint)
     return std::move(kept.mapped().batches);
   lock.unlock();
+  const auto read = [self = shared_from_this(), expected](const sgd::CancelCheck& is_abandoned) {
+    return self->read_verified(expected, is_abandoned);
+  };
+  auto batches = read_detached(read, [&] {
+    return (is_cancelled && is_cancelled()) || (handlers_.has_given_up && handlers_.has_given_up());
+  });
+  if (batches) return std::move(*batches);
+  return std::unexpected(sgd::DataError{.file = name_,
+                                        .reason = "reading was cancelled",
+                                        .cause = sgd::DataError::Cause::kUnreadable});
+}
+
+sgd::Result<sgd::Batches> SplitSegments::read_verified(const sgd::SegmentSummary& expected,
+                                                       const sgd::CancelCheck& is_cancelled) {
+  const std::lock_guard lock(read_mutexes_[expected.index]);
   sgd::RowStore store = store_.share(0.5 / threads_);
-  auto segments =
-      sgd::read_segments(*source_, {&expected.index, 1}, store, {.is_cancelled = is_cancelled});
+  auto segments = sgd::read_segments(*source_, {&expected.index, 1}, store,
+                                     {.is_cancelled = is_cancelled, .is_verified = true});
   if (!segments) return std::unexpected(segments.error());
   if (sgd::compute_fingerprint(segments->front(), 1) != expected.fingerprint)
     return mismatch_error(segments->front());

@@ -6,6 +6,7 @@
 #include <mutex>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "daemon/load/read_retry.hpp"
 #include "sgd/job/local_data.hpp"
@@ -21,7 +22,8 @@ namespace hogwild::daemon {
 /// Thread safety: calls must not overlap, but any thread may use the rows of encode().
 class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
  public:
-  /// `name` is the DATA argument of `source`. `handlers` hear of problems during training.
+  /// `source` is from open_input(), and `name` is its DATA argument. `handlers` hear of problems
+  /// during training.
   SplitSegments(std::unique_ptr<sgd::Source> source, std::string name, unsigned threads,
                 ReadHandlers handlers);
 
@@ -57,6 +59,9 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
   /// Removes and returns the kept batches of `expected`, or else reads them.
   [[nodiscard]] sgd::Result<sgd::Batches> take(const sgd::SegmentSummary& expected,
                                                const sgd::CancelCheck& is_cancelled);
+  /// Reads the segment `expected`, and checks its fingerprint.
+  [[nodiscard]] sgd::Result<sgd::Batches> read_verified(const sgd::SegmentSummary& expected,
+                                                        const sgd::CancelCheck& is_cancelled);
   [[nodiscard]] std::unexpected<sgd::DataError> mismatch_error(const sgd::Batches& batches) const;
 
   std::unique_ptr<sgd::Source> source_;
@@ -65,6 +70,7 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
   ReadHandlers handlers_;
   sgd::RowStore store_;
   std::uint64_t total_bytes_;
+  std::vector<std::mutex> read_mutexes_;  ///< One per segment, as an abandoned read may still run.
 
   std::mutex mutex_;                           ///< Guards `kept_`.
   std::map<std::uint32_t, KeptSegment> kept_;  ///< The segments that await encoding, by index.

@@ -8,7 +8,6 @@
 #include <cassert>
 #include <cmath>
 #include <expected>
-#include <filesystem>
 
 #include "sgd/base/block_hash.hpp"
 #include "sgd/data/features/feature_names.hpp"
@@ -26,12 +25,6 @@ constexpr const char* kChangedRowsMessage = "the rows have changed since they we
 
 double choose_memory_share(sgd::DataSplit split) {
   return split == sgd::DataSplit::kTrain ? 1.0 : kTestMemoryShare;
-}
-
-std::expected<sgd::DataSource, std::string> parse_input(const LearnOptions& learn,
-                                                        sgd::DataSplit split) {
-  return sgd::parse_data_source(split == sgd::DataSplit::kTrain ? learn.train : learn.test,
-                                learn.from, split);
 }
 
 /// Returns a note that names the guess behind the labels of `spec`, if any, and the option that
@@ -99,13 +92,10 @@ bool RowLoader::names_test_file() const {
 }
 
 bool RowLoader::can_divide() const {
-  const std::vector<std::string> files = sgd::list_source_files(learn_.train);
-  const auto is_regular = [](const std::string& file) {
-    std::error_code ignored;
-    return sgd::is_bucket_url(file) || std::filesystem::is_regular_file(file, ignored);
-  };
+  const LocatedInput& input = located_.at(sgd::DataSplit::kTrain);
+  if (input.files.empty()) return sgd::is_bucket_url(input.source.path);
   // Cutting large files adds at most as many segments again.
-  return files.size() <= sgd::kMaxTextSegments / 2 && std::ranges::all_of(files, is_regular);
+  return input.files.size() <= sgd::kMaxTextSegments / 2 && input.is_repeatable();
 }
 
 std::uint64_t RowLoader::compute_fingerprint(const sgd::Batches& batches) const {
@@ -131,6 +121,10 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
   description_.initial = inputs_.initial;
   if (inputs_.initial) trained_ = inputs_.initial->model.input();
   const sgd::RunSettings& settings = learn_.settings;
+  if (settings.is_split) {
+    if (const auto found = locate(sgd::DataSplit::kTrain); !found)
+      return std::unexpected(found.error());
+  }
   const bool divides = settings.is_split && context_.handlers && can_divide();
   if (const auto done = divides ? open_segments() : read_own_rows(); !done)
     return std::unexpected(done.error());
@@ -154,18 +148,30 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
   return std::move(*spec);
 }
 
+DataResult<void> RowLoader::locate(sgd::DataSplit split) {
+  const bool is_train = split == sgd::DataSplit::kTrain;
+  const bool was_present = located_.contains(split) ? located_.at(split).was_present
+                           : is_train               ? inputs_.was_train_present
+                                                    : inputs_.was_test_present;
+  auto input = locate_input(is_train ? learn_.train : learn_.test, learn_.from, split, was_present,
+                            handlers_);
+  if (!input) return std::unexpected(input.error());
+  located_[split] = std::move(*input);
+  return {};
+}
+
 DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit split,
                                                                 const sgd::SharedRecipe& recipe,
                                                                 bool is_divided) {
   const bool is_train = split == sgd::DataSplit::kTrain;
-  const auto input = parse_input(learn_, split);
-  if (!input) return data_failure(kUsage, input.error());
-  const bool is_table = input->kind == sgd::DataSource::Kind::kCsvOrText;
+  LocatedInput& located = located_.at(split);
+  const sgd::DataSource& input = located.source;
+  const bool is_table = input.kind == sgd::DataSource::Kind::kCsvOrText;
   if (is_table && !recipe && (trained_ || !is_train)) {
     return bad_data(
-        {.file = input->path,
+        {.file = input.path,
          .reason =
-             sgd::validate_input(trained_.value_or(sgd::InputSchema()), {input->format}).error()});
+             sgd::validate_input(trained_.value_or(sgd::InputSchema()), {input.format}).error()});
   }
   sgd::SourceOptions options{.is_divided = is_divided,
                              .recipe = recipe,
@@ -175,15 +181,17 @@ DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit s
                              .threads = learn_.threads,
                              .create_file = limits_.create_file};
   options.fitting.holdout = find_holdout(learn_.settings);
-  auto source = sgd::open_source(*input, options);
+  auto source = open_input(located, options, handlers_);
   if (!source) return explain(source.error(), split);
+  located.was_present = true;
   return std::move(*source);
 }
 
 DataResult<sgd::Batches> RowLoader::read(sgd::DataSplit split, sgd::SharedRecipe recipe) {
+  if (const auto found = locate(split); !found) return std::unexpected(found.error());
   const auto source = open_source(split, recipe, /*is_divided=*/false);
   if (!source) return std::unexpected(source.error());
-  auto batches = sgd::read_all_rows(**source, parse_input(learn_, split)->path,
+  auto batches = sgd::read_all_rows(**source, located_.at(split).source.path,
                                     sgd::RowStore(limits_).share(choose_memory_share(split)),
                                     {learn_.threads, context_.progress});
   if (!batches) return explain(batches.error(), split);
@@ -307,7 +315,7 @@ DataResult<void> RowLoader::identify_test_rows(const sgd::SharedRecipe& recipe,
 // A table needs no such check, because its columns are matched by name.
 DataResult<void> RowLoader::validate_schema(const sgd::InputSchema& given, sgd::DataSplit split,
                                             const sgd::SharedRecipe& recipe) {
-  const sgd::DataSource input = parse_input(learn_, split).value();
+  const sgd::DataSource& input = located_.at(split).source;
   const auto trained = recipe ? sgd::InputSchema{recipe->format} : trained_;
   if (!trained || input.kind == sgd::DataSource::Kind::kCsvOrText) return {};
   // Without --train, the fingerprint of the run's test rows vouches for the conversion.
@@ -341,8 +349,8 @@ void RowLoader::add_warning(const std::string& text) {
 
 std::unexpected<DataFailure> RowLoader::explain(const sgd::DataError& error,
                                                 sgd::DataSplit split) const {
-  return std::unexpected(
-      DataFailure{kBadData, sgd::explain_error(error, parse_input(learn_, split).value()), error});
+  return std::unexpected(DataFailure{to_exit_code(error),
+                                     sgd::explain_error(error, located_.at(split).source), error});
 }
 
 // ── Summarizing and deciding ──

@@ -10,6 +10,7 @@
 //   without rows   nothing                the creator of the run  downloads the encoded rows
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -17,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/load/input.hpp"
 #include "daemon/load/segments.hpp"
 #include "daemon/load/warm_start.hpp"
 #include "daemon/os/memory_limits.hpp"
@@ -68,7 +70,7 @@ struct LoadContext {
 /// Takes the rows that a command line names from their source to the learner.
 ///
 /// Its steps block on the disk. They fail with exit code 2 for a malformed source name or class
-/// weight, 3 for unusable rows or labels, and 1 for too little memory.
+/// weight, 3 for unusable rows or labels, and 1 for too little memory or a storage fault.
 /// Thread safety: calls must not overlap.
 class RowLoader {
  public:
@@ -105,6 +107,8 @@ class RowLoader {
   [[nodiscard]] std::uint64_t compute_fingerprint(const sgd::Batches& batches) const;
 
   // Reading.
+  /// Finds the files of `split` as they are now, and stores them in `located_`.
+  [[nodiscard]] DataResult<void> locate(sgd::DataSplit split);
   [[nodiscard]] DataResult<std::unique_ptr<sgd::Source>> open_source(
       sgd::DataSplit split, const sgd::SharedRecipe& recipe, bool is_divided);
   [[nodiscard]] DataResult<sgd::Batches> read(sgd::DataSplit split, sgd::SharedRecipe recipe);
@@ -131,6 +135,8 @@ class RowLoader {
   const LearnOptions learn_;
   const JobInputs inputs_;
   const LoadContext context_;
+  const ReadHandlers handlers_ = context_.handlers.value_or(ReadHandlers());
+  std::map<sgd::DataSplit, LocatedInput> located_;
   TrainingData data_;
   sgd::LocalData& description_ = data_.description;
   sgd::StorageLimits limits_ = find_storage_limits();

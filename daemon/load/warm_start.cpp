@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "daemon/load/input.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/learn/rule/loss.hpp"
@@ -75,8 +76,12 @@ std::string_view find_conflicting_option(const sgd::SharedRecipe& recipe,
 
 DataResult<JobInputs> load_job_inputs(LearnOptions& learn, const ExplicitOptions& given) {
   JobInputs inputs;
+  inputs.was_train_present = is_input_present(learn.train);
+  inputs.was_test_present = is_input_present(learn.test);
+  const ReadHandlers handlers;
   if (!learn.recipe.empty()) {
-    const auto recipe = sgd::load_recipe(learn.recipe.string());
+    const auto recipe =
+        ReadRetry(handlers).run([&] { return sgd::load_recipe(learn.recipe.string()); });
     if (!recipe) return bad_data(recipe.error());
     inputs.recipe = *recipe;
   }
@@ -84,8 +89,9 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, const ExplicitOptions
   const std::string path = learn.init.string();
   if (learn.settings.solver == sgd::SolverKind::kSgd)
     return init_failure(kUsage, path, "--solver sgd would forget its rows; omit --solver");
-  auto model = sgd::load_model(path);
-  if (!model) return data_failure(kBadData, "--init: " + model.error().message());
+  auto model = ReadRetry(handlers).run([&] { return sgd::load_model(path); });
+  if (!model)
+    return data_failure(to_exit_code(model.error()), "--init: " + model.error().message());
   if (const auto loss = learn.settings.given_loss();
       loss && (loss == sgd::Loss::kPoisson) != (model->loss == sgd::Loss::kPoisson)) {
     return init_failure(

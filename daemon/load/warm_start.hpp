@@ -16,6 +16,9 @@ struct JobInputs {
   sgd::SharedRecipe recipe{};  ///< From --recipe, or else from the --init model.
   /// The rows that `hogwild local` loaded before it forked its nodes, which thus share their pages.
   std::shared_ptr<const TrainingData> loaded{};
+  /// True if the files were there at the start, which shows that their name is right.
+  bool was_train_present = false;
+  bool was_test_present = false;
 };
 
 /// Loads the --init model and the --recipe, if they are given.

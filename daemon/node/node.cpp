@@ -149,6 +149,7 @@ int Node::run() {
   services_.transport.start();
   services_.seeds.start();
   services_.wait_monitor.start();
+  services_.loader.start();
   wait_for_signal();
   if (!context_.run().options().reads_by_job) services_.loader.load();
   notify_systemd("READY=1\nSTATUS=" + context_.options.http_url());
@@ -159,7 +160,7 @@ int Node::run() {
     run_turn();
   } while (context_.io.run_one() > 0);
   // Threads that read data cannot be cancelled, so do not wait for them.
-  if (services_.loader.is_loading()) {
+  if (services_.loader.is_loading() || has_detached_reads()) {
     context_.log.drain();
     std::fflush(nullptr);
     ::_exit(context_.exit_code);

@@ -16,6 +16,7 @@
 //   network     the thread that calls Node::run(); it owns the core, and no other thread uses it
 //   workers     train on rows, and wake the network thread when they need more rows
 //   loader      reads a data set, one job at a time
+//   readers     each read one segment for another thread, which can abandon a read that hangs
 //   background  evaluates and writes models
 //   sum         computes this node's part of each sum over all partitions
 //   serving     computes predictions, and formats models for HTTP

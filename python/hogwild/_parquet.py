@@ -3,7 +3,8 @@
 sgd/data/parquet/python_process.hpp describes the transport. Requests and frames consist of fields between zero bytes:
 
     request                      frames of the response
-    open PATH...                 the CSV header; HASH CHANGED_MS SEGMENT_BYTES...; any warnings
+    open PATH...                 the CSV header; FILE...; HASH CHANGED_MS SEGMENT_BYTES...; any warnings
+    version                      HASH CHANGED_MS, as they are now
     sample KIND...               IS_COMPLETE IMPLIED_KIND...; chunks
     read SEGMENT THREADS KIND... chunks
 
@@ -19,8 +20,8 @@ import re
 import socket
 import struct
 import threading
-from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections import defaultdict, deque
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from fnmatch import fnmatchcase
@@ -33,7 +34,7 @@ from pyarrow import fs
 
 from ._csv import choose_kind, format_batch, format_header, has_infinity, is_supported, map_ahead
 
-_DATA, _END, _INVALID, _UNREADABLE = range(4)
+_DATA, _END, _INVALID, _UNREADABLE, _INACCESSIBLE = range(5)
 
 _MIB = 1 << 20
 _CONCURRENT_FILES = 8  # hides the latency of a bucket
@@ -49,6 +50,12 @@ _MAX_SCANNED_BYTES = _SAMPLE_PLACES * _CHUNK_BYTES
 
 # These formats list their current files in a log, which is in the directory of this name.
 _TABLE_LOGS = {"_delta_log": "Delta Lake", ".hoodie": "Hudi"}
+
+# pyarrow gives these answers of an object store neither a type nor an errno.
+_BUCKET_REFUSAL = re.compile(
+    r"Bucket '.*' not found|NO_SUCH_BUCKET|InvalidBucketName|ACCESS_DENIED|INVALID_ACCESS_KEY_ID"
+    r"|SIGNATURE_DOES_NOT_MATCH|PERMISSION_DENIED|UNAUTHENTICATED|HTTP status (301|40[0134])"
+)
 
 Frames = Iterator[bytes | pa.Buffer]
 Kinds = Mapping[str, str]
@@ -66,6 +73,29 @@ def _blame(name: str) -> Iterator[None]:
         raise FileError(name) from error
 
 
+def _classify(error: BaseException) -> int:
+    """Return the type of the frame that reports `error`."""
+    if not isinstance(error, (OSError, MemoryError)):
+        return _INVALID
+    is_missing = isinstance(error, (FileNotFoundError, NotADirectoryError, PermissionError))
+    return _INACCESSIBLE if is_missing or _BUCKET_REFUSAL.search(str(error)) else _UNREADABLE
+
+
+class _ObservedFile:
+    """Wraps an open file, and records whether a read has failed."""
+
+    def __init__(self, source: pa.NativeFile) -> None:
+        self._source, self.has_failed = source, False
+        self.seek, self.tell, self.close, self.closed = source.seek, source.tell, source.close, False
+
+    def read(self, size: int | None = None) -> bytes:
+        try:
+            return self._source.read(size)
+        except OSError:
+            self.has_failed = True
+            raise
+
+
 def _join(*fields: object) -> bytes:
     return os.fsencode("\0".join(map(str, fields)))
 
@@ -77,7 +107,7 @@ class File:
         self.name, self._filesystem, self._path = name, filesystem, name.split("://", 1)[-1]
         with _blame(name):
             self.size, self.changed_ns = self._stat()
-            with filesystem.open_input_file(self._path) as source:
+            with self._open(pq.ParquetFile) as source:
                 parquet = pq.ParquetFile(source)
                 # The footer has the sizes and the ranges of the columns.
                 source.seek(max(0, source.size() - _HASHED_BYTES))
@@ -91,28 +121,58 @@ class File:
             raise FileNotFoundError("no such file")
         return info.size, info.mtime_ns
 
+    @contextmanager
+    def _open(self, decode: Callable[[pa.NativeFile], object]) -> Iterator[pa.NativeFile]:
+        """Open the file. pyarrow raises OSError for damaged content too, which this turns into ValueError.
+
+        To tell the two apart, `decode` repeats the work on an observed file, which is too slow for every read.
+        """
+        with self._filesystem.open_input_file(self._path) as source:
+            try:
+                yield source
+            except OSError:
+                observed = _ObservedFile(source)
+                try:
+                    decode(pa.PythonFile(observed, mode="r"))
+                except OSError as error:
+                    if not observed.has_failed:
+                        raise ValueError(str(error)) from error
+                raise
+
+    def refresh(self) -> "File":
+        """Return the file as it is now."""
+        with _blame(self.name):
+            is_same = self._stat() == (self.size, self.changed_ns)
+        return self if is_same else File(self._filesystem, self.name)
+
     def read(self, group: int, kinds: Kinds, batch_rows: int, is_whole: bool) -> Iterator[pa.RecordBatch]:
         """Yield the needed columns of a row group. If `is_whole`, fetch them at once, which takes fewer requests."""
         columns = [name for name, type_ in self.types.items() if _is_needed(kinds.get(name, "ignored"), type_)]
-        with _blame(self.name), self._filesystem.open_input_file(self._path) as source:
+
+        def decode(source: pa.NativeFile, pre_buffer: bool = False) -> Iterator[pa.RecordBatch]:
             parquet = pq.ParquetFile(
                 source,
                 metadata=self.metadata,
-                pre_buffer=is_whole,
+                pre_buffer=pre_buffer,
                 buffer_size=_MIB // 4,
                 coerce_int96_timestamp_unit="us",  # nanoseconds overflow after the year 2262
                 page_checksum_verification=True,
             )
+            yield from parquet.iter_batches(batch_rows, [group], columns, use_threads=False)
+
+        with _blame(self.name), self._open(lambda again: deque(decode(again), maxlen=0)) as source:
             missing_rows = self.metadata.row_group(group).num_rows
-            try:
-                for batch in parquet.iter_batches(batch_rows, [group], columns, use_threads=False):
-                    missing_rows -= len(batch)
-                    yield batch
-            finally:  # a change also explains any other error
-                if self._stat() != (self.size, self.changed_ns):
-                    raise ValueError("the file has changed since it was opened; the files must not change")
+            for batch in decode(source, pre_buffer=is_whole):
+                missing_rows -= len(batch)
+                yield batch
             if missing_rows:
                 raise ValueError(f"row group {group + 1} has another number of rows than the footer states")
+
+
+def _compute_version(files: list[File]) -> tuple[int, int]:
+    """Return a hash that is equal for copies of `files`, and the time of their last change in milliseconds."""
+    digest = hashlib.sha256(b"".join(file.digest for file in files))
+    return int(digest.hexdigest()[:16], 16), max(0, *(file.changed_ns // 10**6 for file in files))
 
 
 def _is_needed(kind: str, type_: pa.DataType) -> bool:
@@ -194,9 +254,12 @@ def _reject_versioned_table(filesystem: fs.FileSystem, file: str) -> None:
     root = next(parent for parent in path.parents if "=" not in parent.name)
 
     def list_names(directory: PurePosixPath) -> list[str]:
-        with suppress(OSError):  # it may not exist, or the permissions may cover only the data
+        try:
             return [entry.base_name for entry in filesystem.get_file_info(fs.FileSelector(str(directory)))]
-        return []
+        except OSError as error:
+            if _classify(error) == _UNREADABLE:
+                raise
+            return []  # it may not exist, or the permissions may cover only the data
 
     formats = [_TABLE_LOGS[name] for name in list_names(root) if name in _TABLE_LOGS]
     if root.name == "data" and any(".metadata.json" in name for name in list_names(root.parent / "metadata")):
@@ -264,9 +327,11 @@ class Table:
     def open(self, *paths: str) -> Frames:
         """Read the footers. The table has the columns of all files, except the unnamed index that pandas stores."""
         filesystem, names = _list_bucket(paths[0]) if "://" in paths[0] else (fs.LocalFileSystem(), paths)
+        if len(paths) > 1:  # the files that an earlier reader has listed
+            names = paths
         _reject_versioned_table(filesystem, names[0])
         with ThreadPoolExecutor(_CONCURRENT_FILES) as pool:
-            files = list(pool.map(lambda name: File(filesystem, name), names))
+            files = self._files = list(pool.map(lambda name: File(filesystem, name), names))
         types = {name: type_ for file in files for name, type_ in file.types.items()}
         self._columns = [name for name in types if not name.startswith("__index_level_")]
         self._groups = [group for file in files for group in _list_row_groups(file)]
@@ -274,9 +339,9 @@ class Table:
         self._segments = [self._groups[first : first + step] for first in range(0, len(self._groups), step)]
 
         yield format_header(self._columns)
+        yield _join(*names)
         yield _join(
-            int(hashlib.sha256(b"".join(file.digest for file in files)).hexdigest()[:16], 16),
-            max(0, *(file.changed_ns // 10**6 for file in files)),
+            *_compute_version(files),
             *(sum(group.stored_bytes for group in segment) for segment in self._segments),
         )
         for name in self._columns:
@@ -287,6 +352,11 @@ class Table:
                     f'column "{name}" is not in {len(lacking)} of {len(files)} files, such as {lacking[0]}; '
                     "its values count as missing there"
                 )
+
+    def version(self) -> Frames:
+        """Look at the files again, so that the program can tell whether they have changed."""
+        with ThreadPoolExecutor(_CONCURRENT_FILES) as pool:
+            yield _join(*_compute_version(list(pool.map(File.refresh, self._files))))
 
     def sample(self, *declared: str) -> Frames:
         """Read all of a small table, or else parts of evenly spaced row groups, including the first and the last."""
@@ -332,7 +402,7 @@ def _answer(table: Table, connection: socket.socket) -> None:
         except Exception as error:
             file, cause = (error, error.__cause__) if isinstance(error, FileError) else ("", error)
             reason = " ".join(str(cause).split()) or repr(cause)
-            send(_UNREADABLE if isinstance(cause, OSError) else _INVALID, _join(file, reason))
+            send(_classify(cause), _join(file, reason))
 
 
 def serve() -> None:

@@ -35,7 +35,8 @@ namespace hogwild::sgd {
 struct DataError {
   /// Identifies the errors that callers treat specially, so that they need not inspect `reason`.
   /// kUnreadable is a fault of the system and not of the content, so a later attempt may succeed.
-  enum class Cause { kOther, kMissingLabel, kSvmlightSyntax, kNoRows, kUnreadable };
+  /// kInaccessible is a file that is missing or forbidden, as after a mistake in its name.
+  enum class Cause { kOther, kMissingLabel, kSvmlightSyntax, kNoRows, kUnreadable, kInaccessible };
 
   std::string file{};
   std::uint64_t line = 0;    ///< 1-based; 0 if the error concerns the whole file

@@ -44,6 +44,8 @@ class OrderedTicket {
 
   /// Returns the 0-based index of the thread that processes this item.
   [[nodiscard]] std::size_t thread() const { return thread_; }
+  /// Returns the 0-based position of this item in its stream.
+  [[nodiscard]] std::uint32_t position() const { return position_; }
   /// Blocks until all earlier items have finished. Returns false if an item failed.
   [[nodiscard]] bool wait() const;
 

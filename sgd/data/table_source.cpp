@@ -77,6 +77,7 @@ class TableSource final : public Source {
   }
 
   Result<bool> confirm() override {
+    if (needs_sample_) return revise_recipe();
     TableStats stats;
     for (Segment& segment : segments_) stats.merge(std::exchange(segment.stats, {}));
     if (fitter_) {
@@ -89,6 +90,10 @@ class TableSource final : public Source {
     warn_of_syntax();
     warn_of_values(stats);
     return true;
+  }
+
+  Result<InputVersion> fetch_version() const override {
+    return parquet_ ? parquet_->fetch_version() : Source::fetch_version();
   }
 
   DataError no_rows_error(const std::string& name) const override {
@@ -158,7 +163,8 @@ class TableSource final : public Source {
     auto rows = parquet_->read(index, *recipe_, options_.keeps_records, options.threads);
     const auto next = [&] { return parquet_->next_chunk(rows); };
     const Result<void> done = convert_chunks(next, {}, segments_[index], options.threads, sink);
-    if (options.progress != nullptr) options.progress->bytes += segment_bytes()[index];
+    if (options.progress != nullptr && rows.status())
+      options.progress->bytes += segment_bytes()[index];
     return done ? rows.status() : done;
   }
 
@@ -215,8 +221,15 @@ class TableSource final : public Source {
     if (++passes_ == kMaxPasses)
       return file_error(input_.name,
                         "the rows differ each time they are read; the files must not change");
+    needs_sample_ = true;
+    return revise_recipe();
+  }
+
+  /// Completes a correction of the recipe. Returns false, like confirm().
+  Result<bool> revise_recipe() {
     const auto sample = read_sample();  // Reading it again saves its memory during the pass.
     if (!sample) return std::unexpected(sample.error());
+    needs_sample_ = false;
     if (auto listed = fitter_->observe_sample(*sample, options_.threads); !listed)
       return std::unexpected(listed.error());
     use_recipe(std::make_shared<const Recipe>(fitter_->recipe()));
@@ -253,7 +266,9 @@ class TableSource final : public Source {
   /// these.
   Result<SharedFile> find_first_header(std::size_t file) {
     for (std::size_t earlier = 0; earlier < file; ++earlier) {
-      if (regular_file_size(input_.files[earlier].path) == 0) continue;
+      const auto stamp = stamp_file(input_.files[earlier].path);
+      if (!stamp) return std::unexpected(stamp.error());
+      if (!stamp->is_regular || stamp->bytes == 0) continue;
       if (auto found = inspect(earlier); !found || !(*found)->names.empty()) return found;
     }
     return nullptr;
@@ -308,7 +323,8 @@ class TableSource final : public Source {
   std::optional<ParquetTable> parquet_;
   std::optional<RecipeFitter> fitter_;  ///< Set while the rows may still correct the recipe.
   int passes_ = 0;
-  SharedRecipe recipe_;  ///< The recipe of `converter_`.
+  bool needs_sample_ = false;  ///< True while a correction of the recipe awaits the sample.
+  SharedRecipe recipe_;        ///< The recipe of `converter_`.
   std::optional<RowConverter> converter_;
 
   std::mutex mutex_;  ///< Guards the changes that read() makes to the members below.

@@ -34,23 +34,30 @@ std::string_view split_name(sgd::DataSplit split) {
 
 void DataLoader::load(const sgd::ReadingRules& rules) {
   assert(!is_loading());
-  JobInputs inputs = inputs_;
-  const auto learn = apply_reading_rules(rules, context_.options, inputs);
-  if (!learn) return reject_data(learn.error());
   data_.reset();
-  rows_.emplace(*learn, inputs, LoadContext{&progress_, read_monitor_.make_handlers()});
-  if (learn->train.empty() || context_.options.mode == NodeMode::kIdle) {
+  // With training data, this looks at their files, which the network thread must not do.
+  auto create_loader = [this, rules, options = context_.options, inputs = inputs_,
+                        handlers = read_monitor_.make_handlers()]() mutable -> DataResult<void> {
+    const auto learn = apply_reading_rules(rules, options, inputs, handlers);
+    if (!learn) return std::unexpected(learn.error());
+    rows_.emplace(*learn, inputs, LoadContext{&progress_, handlers});
+    return {};
+  };
+  if (context_.options.learn.train.empty() || context_.options.mode == NodeMode::kIdle) {
+    if (const auto created = create_loader(); !created) return reject_data(created.error());
     // Test data without training data are loaded later, once the run's recipe is known.
     return context_.call_run(&sgd::Run::on_data_loaded, sgd::LocalData{});
   }
-  start_loading([](RowLoader& rows) -> DataResult<void> {
-    if (const auto opened = rows.open(); !opened) return std::unexpected(opened.error());
+  steps_.emplace_back([this, create_loader]() mutable -> DataResult<void> {
+    if (auto created = create_loader(); !created) return created;
+    if (const auto opened = rows_->open(); !opened) return std::unexpected(opened.error());
     return {};
   });
+  run_next_step();
 }
 
 void DataLoader::start_loading(LoadStep step) {
-  steps_.push_back(std::move(step));
+  steps_.emplace_back([this, step = std::move(step)] { return step(rows_.value()); });
   run_next_step();
 }
 
@@ -60,7 +67,7 @@ void DataLoader::run_next_step() {
   log_progress(*loading_since_);
   load_thread_ = std::jthread([this, step = std::move(steps_.front())] {
     const auto load = [&]() -> DataResult<TrainingData> {
-      if (const auto done = step(*rows_); !done) return std::unexpected(done.error());
+      if (const auto done = step(); !done) return std::unexpected(done.error());
       return rows_->take_data();
     };
     context_.run_and_post_result(load, [this](auto loaded) {

@@ -26,6 +26,8 @@ class DataLoader {
   DataLoader(NodeContext& context, JobInputs inputs)
       : context_(context), inputs_(std::move(inputs)) {}
 
+  /// Starts to watch for reads that hang.
+  void start() { read_monitor_.poll(); }
   /// Starts to load --train and --test, as a joiner by the `rules` of its job, and notifies the run
   /// when they are ready. If the data are invalid, the node leaves. REQUIRES: !is_loading().
   void load(const sgd::ReadingRules& rules = {});
@@ -55,7 +57,7 @@ class DataLoader {
   [[nodiscard]] bool is_fetching() const;
   /// Returns the progress counters of loading, which any thread may read.
   [[nodiscard]] const sgd::LoadProgress& progress() const { return progress_; }
-  /// Returns the monitor of the rows that are read lazily, during training.
+  /// Returns the monitor of this node's reads.
   [[nodiscard]] const ReadMonitor& read_monitor() const { return read_monitor_; }
 
  private:
@@ -88,7 +90,7 @@ class DataLoader {
   std::shared_ptr<const TrainingData> data_;
   sgd::LoadProgress progress_;     ///< Written by the loader thread.
   std::optional<RowLoader> rows_;  ///< Only the loader thread uses it, after load().
-  std::deque<LoadStep> steps_;     ///< The steps that have not started yet.
+  std::deque<std::function<DataResult<void>()>> steps_;  ///< The steps that have not started yet.
   std::jthread load_thread_;
   std::optional<Instant> loading_since_;
   std::array<std::optional<SplitDownload>, 2> downloads_;  ///< Indexed by split: train, test.

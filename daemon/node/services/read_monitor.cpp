@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "daemon/os/exit_code.hpp"
+#include "daemon/load/data_failure.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/task.hpp"
 
@@ -22,6 +22,7 @@ ReadHandlers ReadMonitor::make_handlers() {
     post_task(io, [this, error] { on_failure(error); });
     throw sgd::UnreadableRows();
   };
+  handlers.has_given_up = [flag = has_given_up_] { return flag->load(); };
   // The reserve is for copies of the model, and for parsing the next segments.
   const std::uint64_t reserve = available_memory_bytes() / 3;
   handlers.on_disk_full = [this, &io, reserve](const std::string& reason, std::uint64_t bytes) {
@@ -30,6 +31,27 @@ ReadHandlers ReadMonitor::make_handlers() {
     return is_kept;
   };
   return handlers;
+}
+
+void ReadMonitor::poll() {
+  constexpr std::chrono::seconds kMinReportedStall{10};
+  context_.schedule(std::chrono::seconds(1), [this] { poll(); });
+  // Nobody waits for a node that has always been alone, so it may wait for a slow pipe.
+  is_member_ |= !context_.is_alone() || context_.run().joined() != nullptr;
+  if (!is_member_) return;
+  const auto stall = stalls_.poll();
+  if (context_.is_leaving && (stall || unreadable_file_)) *has_given_up_ = true;
+  // A node that has the result needs no rows any more.
+  if (!stall || stall->duration < kMinReportedStall || context_.run().phase() == sgd::Phase::kDone)
+    return stalled_file_.reset();
+  const sgd::DataError error{.file = stall->file,
+                             .reason = "the read makes no progress",
+                             .cause = sgd::DataError::Cause::kUnreadable};
+  if (!std::exchange(stalled_file_, error.message())) {
+    context_.log.warning("file_unreadable",
+                         {{"reason", *stalled_file_}, {"hint", "this node waits for a minute"}});
+  }
+  if (stall->duration >= kStorageTimeout) on_failure(error);
 }
 
 void ReadMonitor::on_wait_started(const sgd::DataError& error) {
@@ -58,8 +80,7 @@ void ReadMonitor::on_disk_full(const std::string& reason, bool is_kept) {
 void ReadMonitor::on_failure(const sgd::DataError& error) {
   if (context_.is_leaving) return;
   context_.log.log_sensitive(LogLevel::kMinimal, "data_unusable", "reason", error.message());
-  const bool is_unreadable = error.cause == sgd::DataError::Cause::kUnreadable;
-  context_.leave(is_unreadable ? kFailed : kBadData, redact_data_error(error));
+  context_.leave(to_exit_code(error), redact_data_error(error));
 }
 
 }  // namespace hogwild::daemon

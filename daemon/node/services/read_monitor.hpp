@@ -1,6 +1,8 @@
 #pragma once
 
+#include <atomic>
 #include <cstddef>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -10,9 +12,9 @@
 
 namespace hogwild::daemon {
 
-/// Handles problems with rows that are read lazily, during training: it reports a file that the
-/// workers wait for, decides where rows go if the disk is full, and makes the node leave if the
-/// rows cannot be used. The thread that needed the rows then gets sgd::UnreadableRows.
+/// Handles a node's problems with reading: it reports a file that the node waits for, decides where
+/// rows go if the disk is full, and makes the node leave if a read hangs or if rows that it reads
+/// during training cannot be used. The thread that needed them then gets sgd::UnreadableRows.
 ///
 /// Thread safety: network thread only. Its ReadHandlers may be called from any thread.
 class ReadMonitor {
@@ -23,10 +25,14 @@ class ReadMonitor {
 
   /// Returns the callbacks by which a RowLoader reports to this monitor.
   [[nodiscard]] ReadHandlers make_handlers();
-  /// Returns the file that a worker waits for, with the system's error, or nullopt if none waits.
-  [[nodiscard]] const std::optional<std::string>& unreadable_file() const {
-    return unreadable_file_;
+  /// Looks for reads that hang, now and then once per second.
+  void poll();
+  /// Returns the file that a thread waits for, with the reason, or nullopt if none waits.
+  [[nodiscard]] std::optional<std::string> unreadable_file() const {
+    return unreadable_file_ ? unreadable_file_ : stalled_file_;
   }
+  /// Returns true if a long read, such as one of the Parquet reader, has just made progress.
+  [[nodiscard]] bool has_seen_progress() const { return stalls_.has_seen_progress(); }
 
  private:
   void on_wait_started(const sgd::DataError& error);
@@ -37,6 +43,10 @@ class ReadMonitor {
   NodeContext& context_;
   std::size_t waiting_threads_ = 0;
   std::optional<std::string> unreadable_file_;
+  StallDetector stalls_;
+  std::optional<std::string> stalled_file_;
+  bool is_member_ = false;  ///< True once the node has had a peer or a run.
+  std::shared_ptr<std::atomic<bool>> has_given_up_ = std::make_shared<std::atomic<bool>>(false);
   bool has_warned_of_disk_ = false;
   bool has_warned_of_memory_ = false;
 };

@@ -64,7 +64,7 @@ std::string WaitMonitor::describe_join_failure() const {
 std::optional<WaitStatus> WaitMonitor::status() const {
   using Reason = http::WaitReason;
   const sgd::Run& run = context_.run();
-  if (const auto& file = loader_.read_monitor().unreadable_file())
+  if (const auto file = loader_.read_monitor().unreadable_file())
     return WaitStatus{Reason::kFile, "a training file; " + *file};
   if (run.joined() == nullptr && loader_.is_loading()) {
     const std::string percent = format_percent_loaded(loader_.progress());
@@ -95,7 +95,8 @@ void WaitMonitor::report_progress(Instant now) {
   const auto cpu_time = cpu_time_of_other_threads();
   const std::uint64_t bytes = loader_.progress().bytes.load();
   const bool has_computed = cpu_time - std::exchange(cpu_time_, cpu_time) >= kMinBusyTime;
-  const bool has_read = bytes != std::exchange(bytes_read_, bytes);
+  const bool has_read =
+      bytes != std::exchange(bytes_read_, bytes) || loader_.read_monitor().has_seen_progress();
   const bool has_work = loader_.is_loading() || context_.run_status().has_background_work;
   if (has_read || (has_computed && has_work)) context_.run().note_progress(now);
 }

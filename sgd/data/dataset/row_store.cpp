@@ -11,6 +11,8 @@
 #include <mutex>
 #include <span>
 
+#include "sgd/data/io/storage_call.hpp"
+
 namespace hogwild::sgd {
 
 /// Hands out pages of large mappings. A mapping for each batch would get no huge pages, and Linux
@@ -37,6 +39,7 @@ class RowStore::Arena {
   std::shared_ptr<void> allocate_in_file(std::size_t bytes) {
     bytes = round_to_pages(bytes);
     const std::lock_guard lock(mutex_);
+    const StorageCall call(limits_.directory);
     if (file_ < 0) file_ = limits_.create_file();
     // Reserve the disk space now: writing to a mapped page on a full disk would raise SIGBUS.
     const auto offset = static_cast<off_t>(file_bytes_);

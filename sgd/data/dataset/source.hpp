@@ -35,7 +35,7 @@ struct SourceFindings {
   std::vector<std::string> summary{};          ///< Lines for the user that list the columns.
   std::vector<std::string> warnings{};         ///< Lines for the user about possible mistakes.
   std::vector<std::string> unknown_classes{};  ///< Sorted labels to predict that `recipe` lacks.
-  std::optional<InputVersion> version{};       ///< Set for Parquet, whose files may be in a bucket.
+  std::optional<InputVersion> version{};       ///< Set for Parquet and for divided inputs.
 };
 
 /// The resources for reading rows.
@@ -43,6 +43,8 @@ struct ReadOptions {
   unsigned threads = 1;
   LoadProgress* progress = nullptr;
   CancelCheck is_cancelled{};
+  /// True if the caller compares the rows with a fingerprint, so the times of files do not matter.
+  bool is_verified = false;
 };
 
 /// A callback for the batches of one segment. Calls overlap until they wait for the ticket, and
@@ -61,7 +63,7 @@ class Source {
   /// Returns the size of each segment in bytes, or 0 where it is unknown.
   [[nodiscard]] const std::vector<std::uint64_t>& segment_bytes() const { return segment_bytes_; }
   /// Returns the findings so far. confirm() completes them.
-  [[nodiscard]] SourceFindings& findings() { return findings_; }
+  [[nodiscard]] virtual SourceFindings& findings() { return findings_; }
 
   /// Validates the rows of `segment` and passes them to `sink`. Returns the earliest error,
   /// whatever the number of threads. Different segments may be read concurrently.
@@ -69,7 +71,10 @@ class Source {
                                           const BatchSink& sink) = 0;
   /// Checks the guesses of this source against the segments that were read since the last call.
   /// Returns false if it has corrected a guess, so that these segments must be read again.
+  /// After a fault of the storage, the call may be repeated.
   [[nodiscard]] virtual Result<bool> confirm() { return true; }
+  /// Returns the current version of files in a bucket, which only their source can reach.
+  [[nodiscard]] virtual Result<InputVersion> fetch_version() const { return InputVersion{}; }
   /// Returns the error for an input called `name` that has turned out to have no rows.
   [[nodiscard]] virtual DataError no_rows_error(const std::string& name) const {
     return empty_input_error(name, "no rows; expected at least one");

@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <filesystem>
 #include <system_error>
 #include <utility>
 
@@ -117,7 +116,9 @@ Result<void> sample_file(const std::string& path, const std::shared_ptr<const Ta
       if (auto chunk = reader.next()) sample.chunks.push_back(std::move(*chunk));
     }
     // The pass over all rows reports errors in the middle of a file, with their true lines.
-    if (is_prefix && !reader.status()) return reader.status();
+    if (!reader.status() &&
+        (is_prefix || reader.status().error().cause != DataError::Cause::kOther))
+      return reader.status();
     if (is_compressed) break;
   }
   return {};
@@ -199,8 +200,9 @@ TableInput::TableInput(std::string path) : name(std::move(path)) {
 
 Result<void> TableInput::make_seekable(const TempFileFactory& create_file) {
   for (File& file : files) {
-    std::error_code ignored;
-    if (file.path != "-" && std::filesystem::is_regular_file(file.path, ignored)) continue;
+    const auto stamp = stamp_file(file.path);
+    if (!stamp) return std::unexpected(stamp.error());
+    if (file.path != "-" && stamp->is_regular) continue;
     InputFile pipe(file.path);
     Array<char> buffer(kMaxCompleteBytes / 4);
     const auto fill = [&] { return std::as_bytes(buffer.span().first(pipe.read(buffer.span()))); };

@@ -126,11 +126,8 @@ class RowFileSource final : public Source {
       if (!batch) return std::unexpected(batch.error());
       return sink(std::move(*batch), ticket);
     };
-    const auto done = parallel_for_ranges_ordered(first_blocks_[segment + 1] - first, 1,
-                                                  options.threads, deliver);
-    // The blocks of a file that is being overwritten may each be valid, but not belong together.
-    if (done && file.has_changed()) return file_error(path_, "changed while it was read");
-    return done;
+    return parallel_for_ranges_ordered(first_blocks_[segment + 1] - first, 1, options.threads,
+                                       deliver);
   }
 
  private:

@@ -16,15 +16,23 @@
 #include <utility>
 
 #include "sgd/data/io/file_type.hpp"
+#include "sgd/data/io/storage_call.hpp"
 
 namespace hogwild::sgd {
 
 namespace {
 
-constexpr DataError::Cause kUnreadable = DataError::Cause::kUnreadable;
+// A mount that is gone leaves an empty directory.
+std::unexpected<DataError> directory_error(const std::string& path) {
+  return std::unexpected(DataError{
+      .file = path,
+      .reason = "is a directory; expected a file, or for DATA a directory that contains files",
+      .cause = DataError::Cause::kInaccessible});
+}
 
-std::string describe_read_error() {
-  return "cannot be read: " + std::generic_category().message(errno);
+int note_glob_error(const char* directory, int number) {
+  note_storage_fault(directory, number);
+  return 0;
 }
 
 bool is_hidden_name(const std::filesystem::path& name) {
@@ -35,12 +43,13 @@ bool is_hidden_name(const std::filesystem::path& name) {
 /// unreadable directories count as files, so that reading them reports the error.
 void append_files(const std::filesystem::path& path, std::vector<std::string>& files) {
   std::error_code error;
-  const std::filesystem::directory_iterator entries(path, error);
-  if (error) files.push_back(path);
-  for (const auto& entry : entries) {
-    if (!is_hidden_name(entry.path().filename()) && !entry.is_other(error))
-      append_files(entry.path(), files);
+  for (std::filesystem::directory_iterator entry(path, error), end; !error && entry != end;
+       entry.increment(error)) {
+    if (!is_hidden_name(entry->path().filename()) && !entry->is_other(error))
+      append_files(entry->path(), files);
   }
+  if (error) files.push_back(path);
+  note_storage_fault(path, error.value());
 }
 
 }  // namespace
@@ -58,11 +67,14 @@ std::vector<std::string> list_files(const std::string& path) {
   namespace fs = std::filesystem;
   std::vector<std::string> files;
   std::error_code error;
-  if (fs::is_directory(path, error)) {
+  const StorageCall call(path);
+  const fs::file_status status = fs::status(path, error);
+  note_storage_fault(path, error.value());
+  if (fs::is_directory(status)) {
     append_files(path, files);
-  } else if (path != "-" && !fs::exists(path, error)) {
+  } else if (path != "-" && !fs::exists(status)) {
     glob_t found{};
-    if (glob(path.c_str(), 0, nullptr, &found) == 0) {
+    if (glob(path.c_str(), 0, note_glob_error, &found) == 0) {
       const auto count_hidden = [](const fs::path& names) {
         return std::ranges::count_if(names, is_hidden_name);
       };
@@ -83,12 +95,18 @@ std::vector<std::string> list_files(const std::string& path) {
 
 bool has_weight_file(const std::string& file) {
   std::error_code error;
-  return exists(std::filesystem::symlink_status(file + std::string(kWeightSuffix), error));
+  const std::string path = file + std::string(kWeightSuffix);
+  const StorageCall call(path);
+  const auto status = std::filesystem::symlink_status(path, error);
+  note_storage_fault(path, error.value());
+  return exists(status);
 }
 
 std::uint64_t regular_file_size(const std::string& file) {
   std::error_code error;
+  const StorageCall call(file);
   const auto size = std::filesystem::file_size(file, error);
+  note_storage_fault(file, error.value());
   return error ? 0 : size;
 }
 
@@ -107,44 +125,40 @@ std::string read_file_prefix(const std::string& path, std::size_t size) {
 }
 
 InputFile::InputFile(std::string path, LoadProgress* progress)
-    : name_(std::move(path)),
-      progress_(progress),
-      descriptor_(name_ == "-" ? STDIN_FILENO : ::open(name_.c_str(), O_RDONLY | O_CLOEXEC)) {
+    : name_(std::move(path)), progress_(progress) {
+  const StorageCall call(name_);
+  descriptor_ = name_ == "-" ? STDIN_FILENO : ::open(name_.c_str(), O_RDONLY | O_CLOEXEC);
   struct stat file {};
   if (descriptor_ < 0 || fstat(descriptor_, &file) != 0) {
-    fail("cannot be opened: " + std::generic_category().message(errno), kUnreadable);
+    fail_with_errno("opened");
   } else if (S_ISDIR(file.st_mode)) {
-    fail("is a directory; expected a file, or for DATA a directory that contains files");
+    status_ = directory_error(name_);
   } else if (S_ISREG(file.st_mode)) {
     const auto size = static_cast<std::size_t>(file.st_size);
     if (progress_ != nullptr && name_ == "-") progress_->total_bytes += size;
     if (name_ != "-") size_ = size;
-    modified_ = file.st_mtim;
   }
 }
 
 InputFile::~InputFile() {
+  const StorageCall call(name_);
   if (descriptor_ > STDIN_FILENO) close(descriptor_);
 }
 
-void InputFile::fail(std::string reason, DataError::Cause cause) {
-  if (!status_) return;
-  status_ = std::unexpected(DataError{.file = name_, .reason = std::move(reason), .cause = cause});
+void InputFile::fail(std::string reason) {
+  if (status_) status_ = file_error(name_, std::move(reason));
 }
 
-bool InputFile::has_changed() const {
-  struct stat now {};
-  return fstat(descriptor_, &now) != 0 || now.st_mtim.tv_sec != modified_.tv_sec ||
-         now.st_mtim.tv_nsec != modified_.tv_nsec;
+void InputFile::fail_with_errno(const char* action) {
+  if (status_) status_ = std::unexpected(make_storage_error(name_, action, errno));
 }
 
 Result<void> InputFile::read_at(std::uint64_t position, std::span<std::byte> buffer) const {
   while (status_ && !buffer.empty()) {
+    const StorageCall call(name_);
     const ssize_t got = TEMP_FAILURE_RETRY(
         pread(descriptor_, buffer.data(), buffer.size(), static_cast<off_t>(position)));
-    if (got < 0)
-      return std::unexpected(
-          DataError{.file = name_, .reason = describe_read_error(), .cause = kUnreadable});
+    if (got < 0) return std::unexpected(make_storage_error(name_, "read", errno));
     if (got == 0) return file_error(name_, "the file is truncated");
     buffer = buffer.subspan(static_cast<std::size_t>(got));
     position += static_cast<std::uint64_t>(got);
@@ -157,9 +171,10 @@ std::uint64_t InputFile::find_line_start(std::uint64_t offset) {
   if (offset == 0) return 0;
   for (--offset;;) {
     char page[4096];
+    const StorageCall call(name_);
     const ssize_t got =
         TEMP_FAILURE_RETRY(pread(descriptor_, page, sizeof page, static_cast<off_t>(offset)));
-    if (got < 0) fail(describe_read_error(), kUnreadable);
+    if (got < 0) fail_with_errno("read");
     if (got <= 0) return offset;
     const std::string_view bytes(page, static_cast<std::size_t>(got));
     if (bytes.contains('\n')) return offset + bytes.find('\n') + 1;
@@ -192,8 +207,7 @@ void InputFile::consume(std::size_t count) {
 void InputFile::seek(std::uint64_t position) {
   unread_ = {};
   read_bytes_ = position;
-  if (lseek(descriptor_, static_cast<off_t>(position), SEEK_SET) < 0)
-    fail(describe_read_error(), kUnreadable);
+  if (lseek(descriptor_, static_cast<off_t>(position), SEEK_SET) < 0) fail_with_errno("read");
 }
 
 std::size_t InputFile::read(std::span<char> buffer) {
@@ -206,9 +220,10 @@ std::size_t InputFile::read(std::span<char> buffer) {
 
 std::size_t InputFile::read_file(std::span<char> buffer) {
   if (!status_) return 0;
+  const StorageCall call(name_);
   const std::size_t wanted = std::min<std::uint64_t>(buffer.size(), remaining_);
   const ssize_t got = TEMP_FAILURE_RETRY(::read(descriptor_, buffer.data(), wanted));
-  if (got < 0) fail(describe_read_error(), kUnreadable);
+  if (got < 0) fail_with_errno("read");
   struct stat now {};
   if (got == 0 && fstat(descriptor_, &now) == 0 && std::cmp_less(now.st_size, size_)) {
     fail("became shorter while it was read");
@@ -220,15 +235,25 @@ std::size_t InputFile::read_file(std::span<char> buffer) {
   return count;
 }
 
-std::uint64_t find_last_change_ms(const std::vector<std::string>& files) {
-  std::int64_t last = 0;
-  for (const std::string& file : files) {
-    struct stat status {};
-    if (::stat(file.c_str(), &status) == 0)
-      last = std::max<std::int64_t>(
-          last, status.st_ctim.tv_sec * 1000 + status.st_ctim.tv_nsec / 1'000'000);
-  }
-  return static_cast<std::uint64_t>(last);
+Result<FileStamp> stamp_file(const std::string& path) {
+  const StorageCall call(path);
+  struct stat file {};
+  const bool is_readable = path == "-"
+                               ? ::fstat(STDIN_FILENO, &file) == 0
+                               : ::stat(path.c_str(), &file) == 0 &&
+                                     ::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) == 0;
+  if (!is_readable) return std::unexpected(make_storage_error(path, "opened", errno));
+  if (S_ISDIR(file.st_mode)) return directory_error(path);
+  const auto to_ns = [](const timespec& time) {
+    return static_cast<std::uint64_t>(time.tv_sec) * 1'000'000'000 +
+           static_cast<std::uint64_t>(time.tv_nsec);
+  };
+  return FileStamp{path, S_ISREG(file.st_mode), static_cast<std::uint64_t>(file.st_size),
+                   to_ns(file.st_mtim), to_ns(file.st_ctim) / 1'000'000};
+}
+
+std::unexpected<DataError> changed_file_error(const std::string& file) {
+  return file_error(file, "has changed since it was opened; the files must not change");
 }
 
 }  // namespace hogwild::sgd

@@ -20,7 +20,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <ctime>
 #include <limits>
 #include <span>
 #include <string>
@@ -48,9 +47,20 @@ inline constexpr std::string_view kWeightSuffix = ".weight";
 /// in a bucket.
 [[nodiscard]] bool is_parquet(const std::string& file);
 
-/// Returns when any of `files` last changed, as Unix time in milliseconds. Ignores
-/// missing files.
-[[nodiscard]] std::uint64_t find_last_change_ms(const std::vector<std::string>& files);
+/// The state of a file at one time.
+struct FileStamp {
+  std::string path;
+  bool is_regular;
+  std::uint64_t bytes;
+  std::uint64_t modified_ns;      ///< Only for comparison with another stamp.
+  std::uint64_t changed_unix_ms;  ///< Also advances if the file is replaced by an older one.
+};
+
+/// Returns the state of `path`, where "-" means standard input. Fails where InputFile would fail to
+/// open it, but opens nothing.
+[[nodiscard]] Result<FileStamp> stamp_file(const std::string& path);
+/// Returns the error for a `file` that has changed while it was in use.
+[[nodiscard]] std::unexpected<DataError> changed_file_error(const std::string& file);
 
 /// Returns true if `FILE.weight` exists, even if it is unreadable or a broken link.
 [[nodiscard]] bool has_weight_file(const std::string& file);
@@ -80,8 +90,6 @@ class InputFile {
   InputFile& operator=(const InputFile&) = delete;
   ~InputFile();
 
-  /// Returns true if the file has been written to since it was opened.
-  [[nodiscard]] bool has_changed() const;
   /// Fills `buffer` from the byte `position` on, or fails. Any thread may call this.
   [[nodiscard]] Result<void> read_at(std::uint64_t position, std::span<std::byte> buffer) const;
   /// Returns the offset of the first line that starts at or after `offset`, or the file's end.
@@ -99,7 +107,7 @@ class InputFile {
   /// Fills `buffer` and returns its size, or a smaller count at the end of the input or on error.
   [[nodiscard]] std::size_t read(std::span<char> buffer);
   /// Records an error, which ends the input. Only the first error is kept.
-  void fail(std::string reason, DataError::Cause cause = DataError::Cause::kOther);
+  void fail(std::string reason);
 
   /// Returns the number of bytes consumed so far.
   [[nodiscard]] std::uint64_t offset() const { return read_bytes_ - unread_.size(); }
@@ -109,14 +117,15 @@ class InputFile {
 
  private:
   [[nodiscard]] std::size_t read_file(std::span<char> buffer);
+  /// Records the error in `errno` like fail(); see make_storage_error() for `action`.
+  void fail_with_errno(const char* action);
 
   // Fixed after construction.
   std::string name_;
   LoadProgress* progress_;
-  int descriptor_;
+  int descriptor_ = -1;
   /// The size of a regular file, else 0. It is also 0 for standard input, which may start mid-file.
   std::size_t size_ = 0;
-  std::timespec modified_{};
 
   std::vector<char> buffer_;
   std::string_view unread_;  ///< the peeked but unconsumed bytes in buffer_

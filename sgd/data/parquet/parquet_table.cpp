@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <cerrno>
 #include <cstring>
 #include <system_error>
 
@@ -21,31 +22,70 @@ std::uint64_t take_number_field(std::string_view& frame) {
 
 }  // namespace
 
-Result<std::vector<std::uint64_t>> ParquetTable::open(SourceFindings& findings) {
-  if (const int error = process_.start(kParquetProgram); error != 0) {
-    return file_error(input_.name,
-                      fmt::format("Parquet needs python3, which cannot be started: {}; install "
-                                  "Python, and then: python3 -m pip install 'pyarrow>=18'",
-                                  std::generic_category().message(error)));
+Result<ParquetTable::Reader> ParquetTable::start_reader(const std::string& files) const {
+  Reader reader{std::make_shared<PythonProcess>(input_.name)};
+  if (const int error = reader.process->start(kParquetProgram); error != 0) {
+    auto failure = file_error(
+        input_.name, fmt::format("Parquet needs python3, which cannot be started: {}; install "
+                                 "Python, and then: python3 -m pip install 'pyarrow>=18'",
+                                 std::generic_category().message(error)));
+    if (error != ENOENT && error != EACCES && error != ENOEXEC)
+      failure.error().cause = DataError::Cause::kUnreadable;
+    return failure;
   }
-  std::string request = "open";
-  for (const TableInput::File& file : input_.files) request += '\0' + file.path;
-  PythonProcess::Response response = process_.request(request);
+  PythonProcess::Response response = reader.process->request("open" + ('\0' + files));
   const auto header = response.next();
+  const auto names = response.next();
   const auto layout = response.next();
-  while (const auto warning = response.next()) findings.warnings.emplace_back(warning->view());
+  while (const auto warning = response.next()) reader.warnings.emplace_back(warning->view());
   if (!response.status()) return std::unexpected(response.status().error());
 
-  auto columns = inspect_table({}, header.value().view(), /*is_whole=*/true,
+  reader.header = header.value().view();
+  reader.files = names.value().view();
+  std::string_view fields = layout.value().view();
+  reader.version = {take_number_field(fields), take_number_field(fields)};
+  while (!fields.empty()) reader.segment_bytes.push_back(take_number_field(fields));
+  return reader;
+}
+
+PythonProcess::Response ParquetTable::send(std::string_view request) const {
+  const std::lock_guard lock(mutex_);
+  if (reader_.process->has_ended()) {
+    auto next = start_reader(reader_.files);
+    if (next && (next->version.hash != reader_.version.hash || next->header != reader_.header ||
+                 next->segment_bytes != reader_.segment_bytes))
+      next = changed_file_error(input_.name);
+    if (!next) return PythonProcess::Response(next.error());
+    reader_ = std::move(*next);
+  }
+  return reader_.process->request(request);
+}
+
+Result<std::vector<std::uint64_t>> ParquetTable::open(SourceFindings& findings) {
+  std::string files;
+  for (const TableInput::File& file : input_.files) files += '\0' + file.path;
+  auto reader = start_reader(files.substr(1));
+  if (!reader) return std::unexpected(reader.error());
+  reader_ = std::move(*reader);
+
+  TextBuffer header;  // The parser needs its padding.
+  header.append(reader_.header);
+  auto columns = inspect_table({}, header.view(), /*is_whole=*/true,
                                {.csv = {.delimiter = ',', .quoting = Quoting::kStandard}});
   if (!columns) return file_error(input_.name, columns.error().reason);
   columns_ = std::move(*columns);
   columns_.is_one_of_several = true;
-  std::string_view fields = layout.value().view();
-  findings.version = {take_number_field(fields), take_number_field(fields)};
-  std::vector<std::uint64_t> sizes;
-  while (!fields.empty()) sizes.push_back(take_number_field(fields));
-  return sizes;
+  std::ranges::copy(reader_.warnings, std::back_inserter(findings.warnings));
+  findings.version = reader_.version;
+  return reader_.segment_bytes;
+}
+
+Result<InputVersion> ParquetTable::fetch_version() const {
+  PythonProcess::Response response = send("version");
+  const auto version = response.next();
+  if (!response.status()) return std::unexpected(response.status().error());
+  std::string_view fields = version.value().view();
+  return InputVersion{take_number_field(fields), take_number_field(fields)};
 }
 
 Result<TableSample> ParquetTable::sample(std::vector<DeclaredColumn>& declared) const {
@@ -54,7 +94,7 @@ Result<TableSample> ParquetTable::sample(std::vector<DeclaredColumn>& declared) 
     const auto found = std::ranges::find(declared, name, &DeclaredColumn::name);
     request += '\0' + (found == declared.end() ? "" : enum_name(kColumnKindNames, found->kind));
   }
-  PythonProcess::Response response = process_.request(request);
+  PythonProcess::Response response = send(request);
   const auto kinds = response.next();
   TableSample sample;
   while (auto chunk = next_chunk(response)) sample.chunks.push_back(std::move(*chunk));
@@ -89,7 +129,7 @@ PythonProcess::Response ParquetTable::read(std::size_t segment, const Recipe& re
   }
   std::string request = fmt::format("read{0}{1}{0}{2}", '\0', segment, threads);
   for (const std::string& kind : kinds) request += '\0' + kind;
-  return process_.request(request);
+  return send(request);
 }
 
 std::optional<TableChunk> ParquetTable::next_chunk(PythonProcess::Response& rows) const {

@@ -11,6 +11,8 @@
 #include <cstring>
 #include <system_error>
 
+#include "sgd/data/io/storage_call.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
@@ -73,15 +75,17 @@ int PythonProcess::start(std::string_view program) {
 
 PythonProcess::~PythonProcess() {
   if (!pid_) return;
+  const StorageCall call(input_, pid_);
   ::kill(*pid_, SIGKILL);
   TEMP_FAILURE_RETRY(::waitpid(*pid_, nullptr, 0));
 }
 
 PythonProcess::Response PythonProcess::request(std::string_view message) const {
+  const StorageCall call(input_, pid_);
   Response response(*this);
   // Our copy of their end must be closed before we send, or a dead child would block us.
   if (Descriptor theirs; !connect(response.socket_, theirs)) {
-    response.status_ = file_error(input_, std::generic_category().message(errno));
+    response.status_ = std::unexpected(make_storage_error(input_, "read", errno));
   } else if (!send_descriptor(control_.number, theirs.number)) {
     response.status_ = ended_early_error();
   }
@@ -93,10 +97,21 @@ PythonProcess::Response PythonProcess::request(std::string_view message) const {
 }
 
 std::unexpected<DataError> PythonProcess::ended_early_error() const {
+  // The signal bounds the wait, and does not change the status of a child that is exiting.
+  ::kill(*pid_, SIGKILL);
+  siginfo_t end{};
+  TEMP_FAILURE_RETRY(::waitid(P_PID, static_cast<id_t>(*pid_), &end, WEXITED | WNOWAIT));
+  has_ended_ = true;
+  if (end.si_code != CLD_EXITED || end.si_status > 128) {  // A shell reports a signal like this.
+    return std::unexpected(
+        DataError{.file = input_,
+                  .reason = "the reader has ended early: it was killed, perhaps for lack of memory",
+                  .cause = DataError::Cause::kUnreadable});
+  }
   char tail[1024];
   const off_t first = std::max<off_t>(0, ::lseek(messages_.number, 0, SEEK_END) - std::ssize(tail));
   const ssize_t size = ::pread(messages_.number, tail, sizeof tail, first);
-  std::string reason = "it was killed, perhaps for lack of memory";
+  std::string reason = "exit code " + std::to_string(end.si_status);
   for (std::string_view lines(tail, tail + std::max<ssize_t>(size, 0)); !lines.empty();)
     reason = take_line(lines);
   return file_error(input_, "the reader has ended early: " + reason);
@@ -104,6 +119,7 @@ std::unexpected<DataError> PythonProcess::ended_early_error() const {
 
 std::optional<TextBuffer> PythonProcess::Response::next() {
   if (is_at_end_ || !status_) return std::nullopt;
+  const StorageCall call(process_->input_, process_->pid_);
   struct {
     FrameType type;
     std::uint64_t size;
@@ -113,15 +129,17 @@ std::optional<TextBuffer> PythonProcess::Response::next() {
       transfer_all(::recv, socket_.number, reinterpret_cast<char*>(&header), sizeof header);
   if (has_header) frame.resize(header.size);
   if (!has_header || !transfer_all(::recv, socket_.number, frame.data(), frame.size())) {
-    status_ = process_.ended_early_error();
+    status_ = process_->ended_early_error();
   } else if (header.type == FrameType::kData) {
     return frame;
   } else if (header.type != FrameType::kEnd) {
     std::string_view reason = frame.view();
     const std::string file(take_until(reason, '\0'));
-    status_ = file_error(file.empty() ? process_.input_ : file, std::string(reason));
+    status_ = file_error(file.empty() ? process_->input_ : file, std::string(reason));
     if (header.type == FrameType::kUnreadable)
       status_.error().cause = DataError::Cause::kUnreadable;
+    if (header.type == FrameType::kInaccessible)
+      status_.error().cause = DataError::Cause::kInaccessible;
   }
   is_at_end_ = true;
   return std::nullopt;

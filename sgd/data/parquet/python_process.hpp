@@ -3,6 +3,8 @@
 #include <sys/types.h>
 #include <unistd.h>
 
+#include <atomic>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -19,7 +21,7 @@ namespace hogwild::sgd {
 /// request. So requests run concurrently, and closing a socket cancels one. A response is a
 /// sequence of frames: a FrameType and a length, each of 64 bits, and then that many bytes.
 /// Thread safety: after start(), request() may be called concurrently.
-class PythonProcess {
+class PythonProcess : public std::enable_shared_from_this<PythonProcess> {
   /// Owns a file descriptor.
   struct Descriptor {
     int number = -1;
@@ -32,9 +34,12 @@ class PythonProcess {
   };
 
  public:
-  /// The frames that answer one request. It must not outlive its process.
+  /// The frames that answer one request.
   class Response {
    public:
+    /// Creates the response to a request that could not be sent.
+    explicit Response(DataError error) : status_(std::unexpected(std::move(error))) {}
+
     /// Returns the next frame of data, or nullopt at the end or after an error.
     [[nodiscard]] std::optional<TextBuffer> next();
     /// Returns the error of the child. A response that just breaks off is an error too.
@@ -43,11 +48,11 @@ class PythonProcess {
    private:
     friend PythonProcess;
     /// The last frame is kEnd, or an error with a file name, a zero byte and the reason.
-    enum class FrameType : std::uint64_t { kData, kEnd, kInvalid, kUnreadable };
+    enum class FrameType : std::uint64_t { kData, kEnd, kInvalid, kUnreadable, kInaccessible };
 
-    explicit Response(const PythonProcess& process) : process_(process) {}
+    explicit Response(const PythonProcess& process) : process_(process.shared_from_this()) {}
 
-    const PythonProcess& process_;
+    std::shared_ptr<const PythonProcess> process_;
     Descriptor socket_;
     bool is_at_end_ = false;
     Result<void> status_;
@@ -60,7 +65,10 @@ class PythonProcess {
   /// Runs the source code `program` with the `python3` on the PATH. Returns 0, or an errno value.
   [[nodiscard]] int start(std::string_view program);
   /// Sends `message` to the child. The response reports any failure.
+  /// REQUIRES: a std::shared_ptr owns this process.
   [[nodiscard]] Response request(std::string_view message) const;
+  /// Returns true if a request has found that the child has ended.
+  [[nodiscard]] bool has_ended() const { return has_ended_; }
 
  private:
   [[nodiscard]] static bool connect(Descriptor& ours, Descriptor& theirs);
@@ -68,6 +76,7 @@ class PythonProcess {
 
   std::string input_;
   std::optional<pid_t> pid_;
+  mutable std::atomic<bool> has_ended_ = false;
   Descriptor control_;
   Descriptor messages_;  ///< An anonymous file with the child's standard error.
 };

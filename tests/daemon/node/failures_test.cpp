@@ -8,6 +8,8 @@
 
 #include "daemon/load/read_retry.hpp"
 #include "daemon/node/context/failure_report.hpp"
+#include "daemon/os/clocks.hpp"
+#include "sgd/data/io/storage_call.hpp"
 #include "sgd/data/training/training_rows.hpp"
 
 namespace hogwild::daemon {
@@ -39,7 +41,7 @@ struct FlakyFile {
     };
     const ReadHandlers handlers{.on_wait_started = [this](const sgd::DataError&) { waits += '('; },
                                 .on_wait_ended = [this] { waits += ')'; }};
-    return read_with_retries(attempt, handlers, is_cancelled, timeout);
+    return ReadRetry(handlers, is_cancelled, timeout).run(attempt);
   }
 };
 
@@ -63,7 +65,7 @@ BOOST_AUTO_TEST_CASE(missing_or_malformed_failure_report_is_ignored) {
 
 BOOST_AUTO_TEST_CASE(unreadable_file_is_retried_until_it_is_back_or_the_wait_ends) {
   using enum sgd::DataError::Cause;
-  FlakyFile returning{{kOther, kUnreadable, kUnreadable, kOther}};
+  FlakyFile returning{{kUnreadable, kUnreadable}};
   BOOST_TEST(returning.read(1min).has_value());
   BOOST_TEST(returning.waits == "()");
 
@@ -75,9 +77,30 @@ BOOST_AUTO_TEST_CASE(unreadable_file_is_retried_until_it_is_back_or_the_wait_end
   BOOST_TEST(!cancelled.read(1min, [&] { return !cancelled.waits.empty(); }).has_value());
   BOOST_TEST(cancelled.reads == 1U);
 
-  FlakyFile invalid{{kOther, kOther}};
-  BOOST_TEST(!invalid.read(1min).has_value());
-  BOOST_TEST(invalid.waits == "");
+  for (const auto cause : {kOther, kInaccessible}) {
+    FlakyFile invalid{{cause}};
+    BOOST_TEST(to_exit_code(invalid.read(1min).error()) == kBadData);
+    BOOST_TEST(invalid.waits == "");
+  }
+}
+
+BOOST_AUTO_TEST_CASE(storage_call_stalls_until_it_computes_or_ends_whatever_other_calls_do) {
+  StallDetector detector;
+  {
+    const sgd::StorageCall stuck("stuck");
+    BOOST_TEST(!detector.poll().has_value());
+    for (const auto expected : {1s, 2s}) {
+      const sgd::StorageCall brief("brief");
+      const auto stall = detector.poll().value();
+      BOOST_CHECK(stall.file == "stuck" && stall.duration == expected);
+    }
+    const auto start = read_clock(CLOCK_THREAD_CPUTIME_ID);
+    while (read_clock(CLOCK_THREAD_CPUTIME_ID) < start + 10ms) continue;
+    BOOST_TEST(!detector.poll().has_value());
+    BOOST_TEST(detector.has_seen_progress());
+    BOOST_CHECK(detector.poll().value().duration == 1s);
+  }
+  BOOST_TEST(!detector.poll().has_value());
 }
 
 BOOST_AUTO_TEST_CASE(segment_without_room_on_disk_stays_in_memory_or_is_read_again) {

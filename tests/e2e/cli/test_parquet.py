@@ -12,6 +12,7 @@ import uuid
 import pytest
 
 from support import ENDLESS, SIGKILL, clean_environment, hogwild, trained, wait_until
+from support.process import find_reader
 from support.s3 import needs_s3, s3_server
 
 pa = pytest.importorskip("pyarrow")
@@ -44,12 +45,6 @@ def predict_table(model, data):
     hogwild("predict", model, data, "--output", "predicted.csv")
     with open("predicted.csv", newline="") as file:
         return list(csv.DictReader(file))
-
-
-def find_reader(process):
-    tasks = pathlib.Path(f"/proc/{process.pid}/task")
-    (child,) = "".join(path.read_text() for path in tasks.glob("*/children")).split()
-    return int(child)
 
 
 def test_a_lake_is_trained_on_tested_continued_and_predicted():
@@ -157,19 +152,16 @@ def test_a_missing_reader_is_named_with_the_command_that_installs_it(swarm):
     hogwild("data", "info", "lake", env=clean_environment(PYTHONPATH=""))  # the working directory is not searched
 
 
-@pytest.mark.parametrize(("fault", "message"), [("kill", "has ended early"), ("rewrite", "has changed")])
-def test_a_fault_in_the_middle_is_an_error_and_no_shorter_table(swarm, fault, message):
+def test_a_reader_that_is_killed_within_a_row_group_neither_loses_nor_repeats_a_row(swarm):
     hogwild("train", swarm.write("a.csv", "x,label\n" + "0.5,no\n1.5,yes\n" * 50), "--model", "a.model")
-    for day in range(2):
-        write(f"days/{day}.parquet", {"x": [0.5] * 500_000})
-    process = swarm.spawn("predict", "a.model", "days")
-    process.stdout.read(1)  # the full pipe now holds the program in the first file
-    if fault == "kill":
-        os.kill(find_reader(process), SIGKILL)
-    else:
-        write("days/1.parquet", {"x": [1.5] * 500_000})
-    assert message in str(process.communicate()[1])
-    assert process.returncode == 3
+    values = random.Random(0).choices([0.5, 1.5], k=1_000_000)
+    write("a.parquet", {"x": values})
+    process = swarm.spawn("predict", "a.model", "a.parquet", "--threads", 2)
+    start = process.stdout.read(1)  # the full pipe now holds the program in the first chunks
+    os.kill(find_reader(process), SIGKILL)
+    assert (start + process.stdout.read()).split() == ["yes" if value > 1 else "no" for value in values]
+    assert "has ended early" in process.stderr.read()
+    assert process.wait() == 0
 
 
 def test_the_sample_reaches_the_end_of_a_sorted_row_group(swarm):

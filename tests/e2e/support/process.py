@@ -100,6 +100,13 @@ def trained(*arguments):
     return json.loads(hogwild("train", *arguments, "--report", "-").stdout)
 
 
+def find_reader(process):
+    """Returns the process id of the Parquet reader, which must be the only child of `process`."""
+    tasks = pathlib.Path(f"/proc/{process.pid}/task")
+    (child,) = "".join(path.read_text() for path in tasks.glob("*/children")).split()
+    return int(child)
+
+
 def shell(command):
     """Runs a shell command, which must succeed, and returns its output."""
     completed = subprocess.run(

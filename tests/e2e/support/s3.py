@@ -2,6 +2,7 @@
 
 import contextlib
 import importlib.util
+import threading
 
 import pytest
 
@@ -9,14 +10,25 @@ needs_s3 = pytest.mark.skipif(not importlib.util.find_spec("moto"), reason="need
 
 
 @contextlib.contextmanager
-def s3_server():
-    """Runs a server with the bucket `lake`, points the environment at it, and yields boto3's Bucket."""
-    import boto3
-    from moto.server import ThreadedMotoServer
+def s3_server(is_away=lambda headers: False):
+    """Runs a server with the bucket `lake`, points the environment at it, and yields boto3's Bucket.
 
-    server = ThreadedMotoServer("127.0.0.1", port=0, verbose=False)
-    server.start()
-    url = "http://{}:{}".format(*server.get_host_and_port())
+    The server answers 503 if `is_away` returns true for the headers of a request.
+    """
+    import boto3
+    from moto.server import DomainDispatcherApplication, create_backend_app
+    from werkzeug import Request, Response
+    from werkzeug.serving import make_server
+
+    moto = DomainDispatcherApplication(create_backend_app)
+
+    def answer(environ, start_response):
+        application = Response(status=503) if is_away(Request(environ).headers) else moto
+        return application(environ, start_response)
+
+    server = make_server("127.0.0.1", 0, answer, threaded=True)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    url = f"http://127.0.0.1:{server.port}"
     try:
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("AWS_ENDPOINT_URL", url)
@@ -25,4 +37,4 @@ def s3_server():
             patch.setenv("AWS_SECRET_ACCESS_KEY", "test")
             yield boto3.resource("s3").create_bucket(Bucket="lake")
     finally:
-        server.stop()
+        server.shutdown()

@@ -99,20 +99,15 @@ BOOST_AUTO_TEST_CASE(every_truncation_and_every_flipped_bit_is_detected) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_file_that_is_cut_or_rewritten_while_it_is_read_is_an_error) {
+BOOST_AUTO_TEST_CASE(a_file_that_is_cut_while_it_is_read_is_an_error) {
   const std::string bytes = to_row_file(to_batches(synthetic_rows(1000)));
-  for (const std::string& changed : {bytes.substr(0, 70), bytes}) {
-    const std::string path = write_file("f.hwd", bytes);
-    std::filesystem::last_write_time(
-        path, std::filesystem::last_write_time(path) - std::chrono::hours(1));
-    const auto done =
-        valid(open_row_file(path))->read(0, {}, [&](const Dataset&, const OrderedTicket&) {
-          write_file("f.hwd", changed);
-          return Result<void>();
-        });
-    BOOST_TEST(error_message(done).ends_with(changed == bytes ? "changed while it was read"
-                                                              : "truncated"));
-  }
+  const std::string path = write_file("f.hwd", bytes);
+  const auto done =
+      valid(open_row_file(path))->read(0, {}, [&](const Dataset&, const OrderedTicket&) {
+        write_file("f.hwd", bytes.substr(0, 70));
+        return Result<void>();
+      });
+  BOOST_TEST(error_message(done).ends_with("truncated"));
 }
 
 BOOST_AUTO_TEST_CASE(invalid_contents_are_rejected_even_without_checksums) {

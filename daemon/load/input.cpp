@@ -1,0 +1,272 @@
+#include "daemon/load/input.hpp"
+
+#include <algorithm>
+#include <mutex>
+#include <utility>
+
+#include "sgd/base/block_hash.hpp"
+#include "sgd/base/mix64.hpp"
+#include "sgd/data/io/line_reader.hpp"
+#include "sgd/data/io/storage_call.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+using ErrorCause = sgd::DataError::Cause;
+
+/// Returns `result`, in which a missing file is a fault of the storage if it `was_present`.
+sgd::Result<void> blame_storage(sgd::Result<void> result, bool was_present) {
+  if (!result && was_present && result.error().cause == ErrorCause::kInaccessible)
+    result.error().cause = ErrorCause::kUnreadable;
+  return result;
+}
+
+/// Runs `step`, and fails if one of its probes has taken a fault of the storage for an answer.
+sgd::Result<void> check_probes(const std::function<sgd::Result<void>()>& step) {
+  sgd::take_storage_fault();
+  const sgd::Result<void> result = step();
+  if (const auto fault = sgd::take_storage_fault()) return std::unexpected(*fault);
+  return result;
+}
+
+sgd::Result<void> stamp_files(LocatedInput& input) {
+  using enum sgd::DataSource::Kind;
+  const sgd::DataSource& source = input.source;
+  input.files.clear();
+  if (source.kind == kSynthetic || source.kind == kLyrl2004 || sgd::is_bucket_url(source.path))
+    return {};
+  std::vector<std::string> paths;
+  for (const std::string& path : sgd::list_source_files(source.text)) {
+    paths.push_back(path);
+    if (source.kind == kSvmlight && sgd::has_weight_file(path))
+      paths.push_back(path + std::string(sgd::kWeightSuffix));
+  }
+  for (const std::string& path : paths) {
+    auto stamp = sgd::stamp_file(path);
+    if (!stamp) return std::unexpected(stamp.error());
+    input.files.push_back(std::move(*stamp));
+  }
+  input.was_present = true;
+  return {};
+}
+
+/// Returns a hash of evenly spaced blocks of `file`, from its first to its last byte. It is one of
+/// `file_count` files that share the sample. Of a compressed file it takes only the end, which
+/// usually has a checksum, because the header may have a name and a time.
+sgd::Result<std::uint64_t> hash_sample(const sgd::FileStamp& file, std::size_t file_count) {
+  constexpr std::uint64_t kSampleBytes = 4 << 20;
+  constexpr std::uint64_t kBlockBytes = 16'384;
+  constexpr std::uint64_t kTrailerBytes = 8;
+  const bool is_compressed = sgd::is_compressed_file(file.path);
+  std::vector<std::byte> block(std::min(file.bytes, is_compressed ? kTrailerBytes : kBlockBytes));
+  const std::uint64_t steps =
+      is_compressed ? 0 : std::min(file.bytes, kSampleBytes / file_count) / kBlockBytes;
+  const std::uint64_t last = file.bytes - block.size();
+  const sgd::InputFile reader(file.path);
+  std::uint64_t hash = 0;
+  for (std::uint64_t i = 0; i <= steps; ++i) {
+    if (const auto done = reader.read_at(i == steps ? last : last * i / steps, block); !done)
+      return std::unexpected(done.error());
+    hash = sgd::mix64(hash) + sgd::hash_chunk(block);
+  }
+  return hash;
+}
+
+/// Adds the rules of open_input() to the Source of any format.
+class GuardedSource final : public sgd::Source {
+ public:
+  GuardedSource(LocatedInput input, ReadHandlers handlers)
+      : input_(std::move(input)),
+        handlers_(std::move(handlers)),
+        is_repeatable_(input_.is_repeatable()) {}
+
+  sgd::Result<void> open(const sgd::SourceOptions& options) {
+    const auto open_once = [&]() -> sgd::Result<void> {
+      auto opened = sgd::open_source(input_.source, options);
+      if (!opened) return std::unexpected(opened.error());
+      source_ = std::move(*opened);
+      if (auto same = compare_files(); !same) return same;
+      return options.is_divided ? sample_files() : sgd::Result<void>();
+    };
+    const auto done = make_retry().run([&] { return diagnose(check_probes(open_once)); });
+    if (!done) return done;
+    input_.was_present = true;
+    may_accept_copies_ = options.is_divided;
+    if (sgd::is_bucket_url(input_.source.path)) bucket_version_ = findings().version;
+    for (const std::uint64_t bytes : source_->segment_bytes()) add_segment(bytes);
+    return {};
+  }
+
+  sgd::SourceFindings& findings() override { return source_->findings(); }
+
+  // Equal files give equal batches, so a further attempt skips those that the sink has.
+  sgd::Result<void> read(std::size_t segment, const sgd::ReadOptions& options,
+                         const sgd::BatchSink& sink) override {
+    ReadRetry retry = make_retry(options.is_cancelled);
+    std::uint32_t delivered = 0;
+    return retry.run([&]() -> sgd::Result<void> {
+      if (!options.is_verified) {
+        if (auto same = check_probes([this] { return accept_copies(); }); !same)
+          return blame_storage(same, input_.was_present);
+      }
+      const auto deliver = [&, first = delivered](sgd::Dataset batch,
+                                                  const sgd::OrderedTicket& ticket) {
+        if (ticket.position() < first) return sgd::Result<void>();
+        sgd::Result<void> taken = sink(std::move(batch), ticket);
+        if (taken && ticket.wait()) {
+          delivered = ticket.position() + 1;
+          retry.note_progress();
+        }
+        return taken;
+      };
+      const auto done = check_probes([&] { return source_->read(segment, options, deliver); });
+      if (options.is_cancelled && options.is_cancelled()) return done;
+      return diagnose(done, options.is_verified);
+    });
+  }
+
+  sgd::Result<bool> confirm() override {
+    return make_retry().run([this]() -> sgd::Result<bool> {
+      if (const auto same = compare_files(); !same) return std::unexpected(same.error());
+      const sgd::Result<bool> is_confirmed = source_->confirm();
+      if (is_confirmed) return is_confirmed;
+      return std::unexpected(diagnose(std::unexpected(is_confirmed.error())).error());
+    });
+  }
+
+  sgd::DataError no_rows_error(const std::string& name) const override {
+    const auto same = compare_files();
+    return same ? source_->no_rows_error(name) : same.error();
+  }
+
+ private:
+  [[nodiscard]] ReadRetry make_retry(const sgd::CancelCheck& is_cancelled = {}) const {
+    return ReadRetry(
+        handlers_, is_repeatable_ ? is_cancelled : [] { return true; });
+  }
+
+  /// Returns `result` with its true cause: a file that vanishes or changes can look invalid.
+  [[nodiscard]] sgd::Result<void> diagnose(sgd::Result<void> result,
+                                           bool is_verified = false) const {
+    result = blame_storage(std::move(result), input_.was_present);
+    if (result || result.error().cause == ErrorCause::kUnreadable) return result;
+    const sgd::Result<void> same = compare_files(/*ignores_time=*/is_verified);
+    return same ? result : same;
+  }
+
+  /// Fails if a file is missing, or has changed.
+  [[nodiscard]] sgd::Result<void> compare_files(bool ignores_time = false) const {
+    const std::lock_guard lock(mutex_);
+    for (const sgd::FileStamp& file : input_.files) {
+      if (!file.is_regular) continue;
+      const auto now = sgd::stamp_file(file.path);
+      if (!now) return blame_storage(std::unexpected(now.error()), input_.was_present);
+      if (now->bytes != file.bytes || (!ignores_time && now->modified_ns != file.modified_ns))
+        return sgd::changed_file_error(file.path);
+    }
+    if (!bucket_version_) return {};
+    const auto now = source_->fetch_version();
+    if (!now) return blame_storage(std::unexpected(now.error()), input_.was_present);
+    if (now->hash != bucket_version_->hash ||
+        (!ignores_time && now->changed_unix_ms != bucket_version_->changed_unix_ms))
+      return sgd::changed_file_error(input_.source.path);
+    return {};
+  }
+
+  // Usually only one node reads a segment, so sizes alone would let other files pass.
+  sgd::Result<void> sample_files() {
+    samples_.clear();
+    sgd::InputVersion version;
+    for (const sgd::FileStamp& file : input_.files) {
+      const auto hash = hash_sample(file, input_.files.size());
+      if (!hash) return std::unexpected(hash.error());
+      version.hash = sgd::mix64(version.hash) + samples_.emplace_back(*hash);
+      version.changed_unix_ms = std::max(version.changed_unix_ms, file.changed_unix_ms);
+    }
+    if (!findings().version) findings().version = version;
+    return {};
+  }
+
+  /// Adopts the times of files that were touched or copied again while the node waited for its
+  /// peers. No row has been read yet, so the test that the copy of a peer must pass is enough.
+  sgd::Result<void> accept_copies() {
+    const std::lock_guard lock(mutex_);
+    if (!may_accept_copies_) return {};
+    for (std::size_t i = 0; i < input_.files.size(); ++i) {
+      sgd::FileStamp& file = input_.files[i];
+      const auto now = sgd::stamp_file(file.path);
+      if (!now) return std::unexpected(now.error());
+      if (!now->is_regular || now->modified_ns == file.modified_ns) continue;
+      const auto hash = hash_sample(*now, input_.files.size());
+      if (!hash) return std::unexpected(hash.error());
+      if (now->bytes != file.bytes || *hash != samples_[i])
+        return sgd::changed_file_error(file.path);
+      file = *now;
+    }
+    if (bucket_version_) {
+      const auto now = source_->fetch_version();
+      if (!now) return std::unexpected(now.error());
+      if (now->hash != bucket_version_->hash) return sgd::changed_file_error(input_.source.path);
+      bucket_version_ = *now;
+    }
+    may_accept_copies_ = false;
+    return {};
+  }
+
+  LocatedInput input_;
+  const ReadHandlers handlers_;
+  const bool is_repeatable_;
+  std::unique_ptr<sgd::Source> source_;
+  std::vector<std::uint64_t> samples_;  ///< For each file of a divided input.
+
+  mutable std::mutex mutex_;  ///< Guards `input_.files` and the members below, after open().
+  std::optional<sgd::InputVersion> bucket_version_;
+  bool may_accept_copies_ = false;
+};
+
+}  // namespace
+
+bool LocatedInput::is_repeatable() const {
+  return std::ranges::all_of(
+      files, [](const sgd::FileStamp& file) { return file.is_regular && file.path != "-"; });
+}
+
+bool is_input_present(const std::string& text) {
+  const auto is_present = [](const std::string& file) { return sgd::stamp_file(file).has_value(); };
+  return !text.empty() && std::ranges::all_of(sgd::list_source_files(text), is_present);
+}
+
+DataResult<LocatedInput> locate_input(const std::string& text,
+                                      std::optional<sgd::InputFormat> format, sgd::DataSplit split,
+                                      bool was_present, const ReadHandlers& handlers) {
+  LocatedInput input{.source = {}, .was_present = was_present};
+  std::optional<std::string> usage_error;
+  const auto locate = [&]() -> sgd::Result<void> {
+    auto source = sgd::parse_data_source(text, format, split);
+    if (!source) {
+      usage_error = source.error();
+      return {};
+    }
+    input.source = std::move(*source);
+    return blame_storage(stamp_files(input), was_present);
+  };
+  bool is_retry = false;
+  const auto done = ReadRetry(handlers).run([&] {
+    const auto found = check_probes(locate);
+    // The files may have returned just after their format was guessed without them.
+    return std::exchange(is_retry, true) && found ? check_probes(locate) : found;
+  });
+  if (usage_error) return data_failure(kUsage, *usage_error);
+  if (!done) return bad_data(done.error());
+  return input;
+}
+
+sgd::Result<std::unique_ptr<sgd::Source>> open_input(LocatedInput input,
+                                                     const sgd::SourceOptions& options,
+                                                     ReadHandlers handlers) {
+  auto source = std::make_unique<GuardedSource>(std::move(input), std::move(handlers));
+  if (const auto opened = source->open(options); !opened) return std::unexpected(opened.error());
+  return source;
+}
+
+}  // namespace hogwild::daemon
