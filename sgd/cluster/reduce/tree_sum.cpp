@@ -141,7 +141,7 @@ std::vector<BranchResult> TreeSum::on_tick(Instant now, RunOutbox& out) {
   }
   // Only the answers that are next to be added are read in full, which limits the memory. The
   // statistics are all kept anyway.
-  for (std::size_t position = adding_; Branch & branch : branches_) {
+  for (std::size_t position = adding_; const Branch& branch : branches_) {
     if (branch.own) continue;
     send_task(branch, out);
     const bool is_next = position++ < kMaxHeldAnswers || !state_->format.spec;
