@@ -49,6 +49,7 @@ auto extract_outline(const Recipe& recipe) {
 struct PooledColumn {
   RecipeColumn column{.is_empty = true};
   double rows = 0;
+  double terms = 0;  ///< For a text column, the sum of the distinct terms of each sampled text.
   std::vector<std::string> id_hashes{};
 
   /// Adds a shard with `part_rows` rows. Returns false if it reads the column in another way.
@@ -69,6 +70,7 @@ struct PooledColumn {
     add_distinct(part.knots, column.knots);
     if (part.is_number() && !part.range) return true;  // No row with a weight has a value.
     rows += part_rows;
+    if (part.kind == ColumnKind::kText) terms += std::round(part.mean * part_rows);
     if (!part.range) return true;
     if (auto& zone = column.type.zone; zone && part.type.zone && zone->name != part.type.zone->name)
       zone = TimeZone();
@@ -157,17 +159,19 @@ std::expected<Recipe, std::string> merge_recipes(const std::vector<SharedRecipe>
   std::erase_if(all.classes, [&](const std::string& name) { return !seen.insert(name).second; });
   if (all.classes.size() > kMaxOutputs)
     return std::unexpected(fmt::format("the shards have more than {} classes", kMaxOutputs));
+  pool_terms(parts, all);
   for (RecipeColumn& column : all.columns) {
     PooledColumn& pool = pooled[column.name];
     // No shard has listed these categories, so all are hashed.
     if (pool.has_repeated_ids()) pool.column = {column.name, ColumnKind::kCategorical};
     column = std::move(pool.column);
     column.id_hashes.clear();
+    if (column.kind == ColumnKind::kText)
+      column.mean = pool.terms / static_cast<double>(all.document_count);
     thin_out(kMaxCategories, column.categories);  // The others are hashed.
     if (!has_splines || column.knots.size() < kMinKnots) column.knots.clear();
     thin_out(kMaxKnots, column.knots);
   }
-  pool_terms(parts, all);
   return all;
 }
 

@@ -94,7 +94,7 @@ struct RecipeColumn {
   /// In the proposal of a shard, for a column that would be categorical if its values repeated: the
   /// smallest hashes of its values, in ascending order. All shards thus sample the same values.
   std::vector<std::string> id_hashes{};
-  // The remaining fields apply only to numeric and date columns.
+  // The remaining fields are for numbers and dates. A text has `mean` distinct terms on average.
   double mean = 0.0;        ///< Subtracted from each value; 0 if most values are 0.
   double deviation = 0.0;   ///< 0 if the column was constant; see divisor().
   bool is_lenient = false;  ///< If true, unparsable values count as missing instead of as errors.
@@ -206,10 +206,10 @@ struct RecipeOptions {
 /// scale in the objective comes from fit_standardization(), as for every other format.
 ///
 /// A term's tf-idf weight is tf·(ln((1 + N)/(1 + df)) + 1), where df of the N sampled texts have
-/// the term. Lines of text get the features of scikit-learn's HashingVectorizer(alternate_sign=
-/// False, norm=None) and TfidfTransformer(), apart from the exceptions that Tokenizer lists.
-///
-/// A term with df = 0 does not count in the norm that divides the other terms. So it has no effect
+/// the term. The weights are divided by their norm. A new text has unseen words where a training
+/// text had rare ones, and that must neither weaken nor inflate its other words. So terms with
+/// df < 5 do not count in the norm. Repeated rows and hash collisions make rare terms look common,
+/// so the squared norm is also at least half the average of its column. A new term has no effect
 /// unless the model has a weight for it. It is not dropped, because it may occur in training rows
 /// outside the sample: later in the file, on another node, or under --init.
 ///

@@ -83,6 +83,11 @@ void archive_column(Archive& archive, RecipeColumn& column) {
   if (column.is_number()) archive_number_column(archive, column);
   if (column.kind == ColumnKind::kNumeric) archive_numeric_fields(archive, column);
   if (column.kind == ColumnKind::kDate) archive_date_fields(archive, column);
+  if (column.kind == ColumnKind::kText) {
+    constexpr double kMaxTerms = 1U << 24U;  // the most hash buckets
+    archive.field("mean", column.mean);
+    archive.check(column.mean >= 0.0 && column.mean <= kMaxTerms);
+  }
   if (column.kind == ColumnKind::kIgnored) archive.field("is_empty", column.is_empty);
   if (column.kind != ColumnKind::kCategorical) return;
   archive.field("has_all_categories", column.has_all_categories);

@@ -396,6 +396,7 @@ Result<void> RecipeFitter::observe_sample(const TableSample& sample, unsigned th
   stats_ = {};
   std::vector<std::uint32_t> frequency;
   std::uint64_t documents = 0;
+  std::vector<double> term_totals(recipe_.columns.size());
   // After a gap in the sample, the numbers of the rows are unknown, so other rows are skipped.
   HoldoutSelector held_out(options_.holdout.value_or(0.0));
   std::vector<ColumnValues> values(recipe_.columns.size());
@@ -407,27 +408,35 @@ Result<void> RecipeFitter::observe_sample(const TableSample& sample, unsigned th
     if (!converted || !ticket.wait()) return {};
     stats_.merge(std::move(converted->stats));
     for (std::size_t i = 0; i < values.size(); ++i) append_values(converted->values[i], values[i]);
-    for (const std::vector<std::uint32_t>& terms : converted->terms) {
+    for (std::size_t row = 0; row < converted->terms.size(); ++row) {
       if (held_out.select_next()) continue;
       ++documents;
-      if (!terms.empty()) frequency.resize(std::size_t{1} << recipe_.hash_bits);
+      const std::vector<std::uint32_t>& terms = converted->terms[row];
+      if (terms.empty()) continue;
+      frequency.resize(std::size_t{1} << recipe_.hash_bits);
       for (const std::uint32_t bucket : terms) ++frequency[bucket];
+      for (std::size_t i = 0; i < term_totals.size(); ++i) {
+        if (recipe_.columns[i].kind == ColumnKind::kText)
+          term_totals[i] += converted->values[i].term_counts[row];
+      }
     }
     return {};
   };
   const Result<void> observed =
       parallel_for_ranges_ordered(sample.chunks.size(), 1, threads, observe);
   if (!observed) return observed;
+  recipe_.document_count = std::max<std::uint64_t>(1, documents);
   parallel_for(values.size(), threads, [&](std::size_t i) {
     RecipeColumn& column = recipe_.columns[i];
     if (column.kind == ColumnKind::kNumeric)
       column.knots = choose_knots(std::move(values[i].numbers));
+    if (column.kind == ColumnKind::kText)
+      column.mean = term_totals[i] / static_cast<double>(recipe_.document_count);
     if (column.kind != ColumnKind::kCategorical) return;
     for (const std::string& known : column.categories) values[i].add_category(known);
     column.categories = choose_categories(values[i]);
     column.has_all_categories = sample.is_complete && column.categories.size() < kMaxCategories;
   });
-  recipe_.document_count = std::max<std::uint64_t>(1, documents);
   recipe_.document_frequency.clear();
   for (std::uint32_t bucket = 0; bucket < frequency.size(); ++bucket) {
     if (frequency[bucket] == 0) continue;

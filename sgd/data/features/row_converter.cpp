@@ -22,6 +22,13 @@ namespace {
 constexpr double kMaxStandardized = 1e18;
 /// A number is novel if it lies this many widths of the training range outside that range.
 constexpr double kNovelRangeWidths = 3.0;
+/// A term counts in the norm of a text if this many sampled texts have it. Higher values begin to
+/// cost accuracy on real texts.
+constexpr std::uint32_t kMinCommonFrequency = 5;
+/// The squared norm of a text is at least this share of the average. New words can then inflate an
+/// average text by at most √2. A share of 1 costs half a point of accuracy on WordNet's short
+/// texts.
+constexpr double kMinSquaredNormShare = 0.5;
 
 /// One nonzero of a row among the hashed features.
 struct HashedEntry {
@@ -151,14 +158,36 @@ float compute_idf(const Recipe& recipe, double frequency) {
   return static_cast<float>(std::log((1.0 + texts) / (1.0 + frequency)) + 1.0);
 }
 
-/// Returns the idf of each hash bucket of the sample, and 0 for the others. Is empty without text.
+/// Returns the idf of each hash bucket. Is empty without text.
 std::vector<float> tabulate_idf(const Recipe& recipe) {
   const bool has_text = recipe.format == InputFormat::kText || recipe.has_column(ColumnKind::kText);
   if (!has_text) return {};
-  std::vector<float> table(std::size_t{1} << recipe.hash_bits);
+  std::vector<float> table(std::size_t{1} << recipe.hash_bits, compute_idf(recipe, 0.0));
   for (const auto& [bucket, frequency] : recipe.document_frequency)
     table[bucket] = compute_idf(recipe, frequency);
   return table;
+}
+
+/// Returns the minimum norm of a text for each text column, or for lines of text. It
+/// uses only statistics that shards can pool.
+std::vector<float> compute_min_text_norms(const Recipe& recipe) {
+  double terms = 0.0;
+  double squares = 0.0;
+  for (const auto& [bucket, frequency] : recipe.document_frequency) {
+    terms += frequency;
+    if (frequency >= kMinCommonFrequency)
+      squares += frequency * std::pow(double{compute_idf(recipe, frequency)}, 2);
+  }
+  const auto estimate = [&](double terms_per_text) {
+    return static_cast<float>(
+        terms > 0.0 ? std::sqrt(kMinSquaredNormShare * terms_per_text * squares / terms) : 0.0);
+  };
+  if (recipe.format == InputFormat::kText)
+    return {estimate(terms / static_cast<double>(recipe.document_count))};
+  std::vector<float> norms;
+  for (const RecipeColumn& column : recipe.columns)
+    norms.push_back(column.kind == ColumnKind::kText ? estimate(column.mean) : 0.0F);
+  return norms;
 }
 
 bool is_far_outside(double value, NumberRange range) {
@@ -643,16 +672,20 @@ class RowConverter::ChunkConversion {
     sorter_.sort_and_sum(terms_);
     const std::vector<float>& idf = converter_.idf_;
     double squares = 0.0;
-    for (const auto [bucket, count] : terms_) squares += std::pow(double{count * idf[bucket]}, 2);
-    const auto length = static_cast<float>(std::sqrt(squares));
     for (auto& [bucket, value] : terms_) {
-      const bool is_sampled = idf[bucket] > 0.0F;
-      value *= is_sampled ? idf[bucket] : unsampled_idf_;
-      value /= is_sampled ? length : std::sqrt(length * length + value * value);
+      value *= idf[bucket];
+      squares += idf[bucket] <= max_common_idf_ ? std::pow(double{value}, 2) : 0.0;
     }
+    const float norm =
+        std::max(static_cast<float>(std::sqrt(squares)), converter_.min_text_norms_[bound.index]);
+    for (auto& [bucket, value] : terms_)
+      value /= idf[bucket] <= max_common_idf_ ? norm : std::sqrt(norm * norm + value * value);
     is_sorted_ &= hashed_.empty();
     hashed_.insert(hashed_.end(), terms_.begin(), terms_.end());
-    if (!options_.is_sample || !is_row_trained_on()) return;
+    if (!options_.is_sample) return;
+    if (!is_row_trained_on()) terms_.clear();
+    if (!out_.values.empty())
+      out_.values[bound.index].term_counts.push_back(static_cast<std::uint32_t>(terms_.size()));
     for (const HashedEntry term : terms_) out_.terms.back().push_back(term.bucket);
   }
 
@@ -720,7 +753,7 @@ class RowConverter::ChunkConversion {
   const Recipe& recipe_ = converter_.recipe_;
   const ConversionOptions& options_ = converter_.options_;
   const FeatureLayout& layout_ = converter_.layout_;
-  const float unsampled_idf_ = compute_idf(recipe_, 0.0);
+  const float max_common_idf_ = compute_idf(recipe_, kMinCommonFrequency);
   const TableChunk& chunk_;
   const TableFile& file_ = *chunk_.file;
   const FeatureNames* names_;
@@ -773,7 +806,11 @@ std::vector<std::string> choose_categories(const ColumnValues& values) {
 }
 
 RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& options)
-    : recipe_(recipe), options_(options), layout_(recipe), idf_(tabulate_idf(recipe)) {
+    : recipe_(recipe),
+      options_(options),
+      layout_(recipe),
+      idf_(tabulate_idf(recipe)),
+      min_text_norms_(compute_min_text_norms(recipe)) {
   for (const RecipeColumn& column : recipe.columns) categories_.emplace_back(column.categories);
   for (std::size_t i = 0; i < recipe.classes.size(); ++i)
     class_indices_.emplace(recipe.classes[i], i);

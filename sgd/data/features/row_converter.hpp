@@ -54,6 +54,8 @@ struct ColumnValues {
   std::vector<double> numbers{};
   std::string categories{};  ///< All values, concatenated.
   std::vector<std::uint32_t> category_sizes{};
+  /// For a text column, the distinct terms of each row. Parallel to ConvertedChunk::terms.
+  std::vector<std::uint32_t> term_counts{};
 
   void add_category(std::string_view value) {
     categories += value;
@@ -102,6 +104,7 @@ class RowConverter {
   ConversionOptions options_;
   FeatureLayout layout_;
   std::vector<float> idf_;                 ///< Per hash bucket. Empty if the recipe has no text.
+  std::vector<float> min_text_norms_;      ///< Per column; lines of text are one column.
   std::vector<bool> is_known_;             ///< Per feature. Empty unless categories are checked.
   std::vector<CategoryTable> categories_;  ///< Parallel to Recipe::columns.
   std::map<std::string_view, std::size_t, KeyLess> class_indices_;  ///< Into Recipe::classes.

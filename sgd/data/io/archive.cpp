@@ -16,7 +16,7 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr std::string_view kArchiveMagic = "hogwild model ";
-constexpr std::string_view kArchiveFirstLine = "hogwild model 3\n";
+constexpr std::string_view kArchiveFirstLine = "hogwild model 4\n";
 constexpr std::size_t kCrcBytes = 4;
 
 std::string compute_crc(std::string_view bytes) {

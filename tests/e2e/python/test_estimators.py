@@ -451,13 +451,16 @@ def test_divergence_raises_an_exception():
 def test_text_features_match_the_hashing_vectorizer(tmp_path):
     from sklearn.datasets import load_svmlight_file
     from sklearn.feature_extraction.text import HashingVectorizer, TfidfTransformer
-    from sklearn.pipeline import make_pipeline
 
-    texts = ["The cat sat; the cat ran.", "A dog sat", "Dogs and cats_2 ran, ran", "nothing of it", "x"]
+    texts = ["The cat sat; the cat ran.", "A dog sat", "Dogs and cats_2 ran, ran", "nothing of it", "x"] * 5
     raw, rows = tmp_path / "raw.txt", tmp_path / "rows.svm"
     raw.write_text("".join(f"1\t{text}\n" for text in texts))
     completed = run("data", "convert", "--from", "text", raw, rows)
     assert completed.returncode == 0, completed.stderr
-    terms = make_pipeline(HashingVectorizer(n_features=2**18, alternate_sign=False, norm=None), TfidfTransformer())
+    counts = HashingVectorizer(n_features=2**18, alternate_sign=False, norm=None).transform(texts)
+    tfidf = TfidfTransformer(norm=None).fit(counts)
+    terms = tfidf.transform(counts)
+    average = tfidf.transform(counts.sign()).power(2).sum() / len(texts)
+    norms = np.sqrt(np.maximum(np.ravel(terms.power(2).sum(axis=1)), average / 2))
     ours, _ = load_svmlight_file(str(rows), n_features=2**18, zero_based=False)
-    assert abs(ours - terms.fit_transform(texts)).max() < 1e-6
+    assert abs(ours - sparse.diags(1 / norms) @ terms).max() < 1e-6
