@@ -8,6 +8,13 @@ import pytest
 from release_support import check_output
 
 from support import REPOSITORY
+from support.environment import outside_access
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _outside_access():
+    with outside_access():
+        yield
 
 
 @pytest.fixture(scope="session")

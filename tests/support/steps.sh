@@ -110,11 +110,17 @@ for_sources() {
   find .ci run.sh bench daemon http manifests membership python sgd tests -type f | grep -E "$pattern" | xargs "$@"
 }
 
+# in_test_environment COMMAND...: runs the command with the assignments in $E2E_ENVIRONMENT.
+in_test_environment() {
+  # shellcheck disable=SC2086 # each word is an assignment
+  env ${E2E_ENVIRONMENT:-} "$@"
+}
+
 # meson_test DIRECTORY [MESON_TEST_OPTION...]: runs unit tests, and collects Boost.Test's report of each program.
 meson_test() {
   rm -f -- "$1"/meson-logs/*.boost.xml
   meson_status=0
-  meson test --print-errorlogs -C "$@" || meson_status=$?
+  in_test_environment meson test --print-errorlogs -C "$@" || meson_status=$?
   mv -- "$1"/meson-logs/*.boost.xml "$reports" && return "$meson_status"
 }
 
@@ -132,7 +138,7 @@ sanitize() {
 }
 
 run_pytest() {
-  "$venv/bin/python" -m pytest "--junitxml=$reports/pytest.xml" "$@"
+  in_test_environment "$venv/bin/python" -m pytest "--junitxml=$reports/pytest.xml" "$@"
 }
 
 # Runs pytest as the user $E2E_USER, who then can neither write to the checkout nor create a user namespace. Needs root.
@@ -143,7 +149,8 @@ run_pytest_unprivileged() {
   new_root=$(mktemp -d) && home=$(mktemp -d) && chown "$E2E_USER" "$home" || return
   pytest_status=0
   # shellcheck disable=SC2016 # the inner shell expands it
-  unshare --mount sh -c 'mount --rbind / "$0" && mount --bind -o ro . "$0/mnt" && exec chroot "$0" "$@"' "$new_root" \
+  in_test_environment \
+    unshare --mount sh -c 'mount --rbind / "$0" && mount --bind -o ro . "$0/mnt" && exec chroot "$0" "$@"' "$new_root" \
     setpriv --reuid "$E2E_USER" --regid "$(id -g "$E2E_USER")" --clear-groups \
     env --chdir=/mnt HOME="$home" USER="$E2E_USER" LOGNAME="$E2E_USER" PYTHONPYCACHEPREFIX="$home/bytecode" \
     PATH=/mnt/build/venv/bin:/usr/local/bin:/usr/bin:/bin \

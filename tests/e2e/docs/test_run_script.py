@@ -9,6 +9,7 @@ import subprocess
 import pytest
 
 from support import HOGWILD, LIMIT_SECONDS, REPOSITORY, TEST, TRAIN, clean_environment
+from support.environment import SETTINGS
 from support.terminal import Terminal
 from support.wordnet import INSTALLED_WORDNET, needs_wordnet
 
@@ -49,6 +50,13 @@ def copy_example(swarm):
 
 def run_example(swarm, *arguments, **overrides):
     return run_script(swarm, *arguments, script=copy_example(swarm), TRAIN="", TEST="", **overrides)
+
+
+def test_the_tests_hide_every_variable_of_the_script(swarm):
+    section = run_script(swarm, "--help").stdout.partition("Environment:")[2]
+    names = re.findall(r"(?m)(?:^ |,) ([A-Z_]{2,})\b", section)
+    assert {"TEST", "UPLOAD"} <= set(names)
+    assert [name for name in names if not SETTINGS.fullmatch(name)] == []
 
 
 def test_a_run_takes_its_settings_from_the_environment(swarm):

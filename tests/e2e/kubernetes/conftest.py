@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from support import HOGWILD, REPOSITORY
+from support.environment import get_caller_setting, outside_access
 
 KUBELAB = REPOSITORY / "tests" / "kubelab" / "kubelab.sh"
 KUBELAB_IMAGE = "hogwild:test"
@@ -57,6 +58,12 @@ def shared_kubelab():
                 check_output(KUBELAB, "down")
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _outside_access():
+    with outside_access():
+        yield
+
+
 @pytest.fixture(scope="session")
 def cluster():
     """Yields the cluster in KUBECONFIG, or kubelab if KUBECONFIG is not set."""
@@ -66,6 +73,6 @@ def cluster():
         return
     if not shutil.which("kubectl"):
         pytest.skip("kubectl is not installed")
-    if not os.environ.get("IMAGE"):
+    if not get_caller_setting("IMAGE"):
         pytest.skip("KUBECONFIG is set, but IMAGE is not; see tests/kubelab/README.md")
-    yield connect(os.environ["IMAGE"])
+    yield connect(get_caller_setting("IMAGE"))

@@ -12,6 +12,10 @@ import sys
 import tempfile
 import time
 
+from .environment import hide_caller_settings
+
+hide_caller_settings()
+
 REPOSITORY = pathlib.Path(__file__).resolve().parents[3]
 HOGWILD = pathlib.Path(os.environ.get("E2E_HOGWILD", REPOSITORY / "build" / "daemon" / "hogwild"))
 REAL_DATA = pathlib.Path(os.environ.get("E2E_DATA", "."))  # the folder of the data sets that `real_data` tests read
@@ -48,7 +52,7 @@ FILES = [
 
 
 def clean_environment(**overrides):
-    """Returns the environment for the program: without the user's HOGWILD_* settings, and with a fixed seed.
+    """Returns the environment for the program: without other HOGWILD_* settings, and with a fixed seed.
 
     Each test process has its own cluster name. Nodes keep probing the ports of dead members, and a test that runs in
     parallel may have taken those ports.
