@@ -13,6 +13,9 @@ TIER_OF_FOLDER = {"system": "system", "integration": "system", "kubernetes": "ku
 TIERS = {"default", "engines", "long", "real_data", *TIER_OF_FOLDER.values()}
 # These tiers compile the program, pull images or read large files. pytest.ini has the timeout of the other tiers.
 TIMEOUT_SECONDS_OF_TIER = {"kubernetes": 1800, "release": 3600, "long": 7200, "real_data": 7200}
+# An unexpected warning fails a test of the default tier. Deprecations depend on the versions of packages, and the
+# progress of SGD on the timing of threads, so those warnings are only shown.
+WARNING_FILTERS = ["error::UserWarning", "error::RuntimeWarning", "default:the training loss still falls"]
 
 
 @pytest.fixture
@@ -33,10 +36,12 @@ def pytest_configure(config):
 
 @pytest.hookimpl(tryfirst=True)  # must run before -m filters the tests
 def pytest_collection_modifyitems(items):
-    """Marks each test with its tier and that tier's timeout."""
+    """Marks each test with its tier, and with that tier's timeout and warning filters."""
     for item in items:
         tier = find_tier(item)
         item.add_marker(tier)
+        if tier == "default":  # Later filters take precedence, so a test's own must follow.
+            item.add_marker(pytest.mark.filterwarnings(*WARNING_FILTERS), append=False)
         if tier in TIMEOUT_SECONDS_OF_TIER and not item.get_closest_marker("timeout"):
             item.add_marker(pytest.mark.timeout(TIMEOUT_SECONDS_OF_TIER[tier]))
 

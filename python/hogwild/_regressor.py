@@ -99,9 +99,9 @@ class HogwildRegressor(RegressorMixin, LinearModel):
     --------
     >>> from hogwild import HogwildRegressor
     >>> from sklearn.datasets import make_regression
-    >>> X, y = make_regression(500, 5, random_state=0)
-    >>> round(HogwildRegressor(random_state=0).fit(X, y).score(X, y), 2)
-    1.0
+    >>> X, y = make_regression(500, 5, noise=30, random_state=0)
+    >>> round(HogwildRegressor(random_state=0).fit(X, y).score(X, y), 1)
+    0.9
     """
 
     loss: str = "squared_error"

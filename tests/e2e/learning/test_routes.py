@@ -303,6 +303,7 @@ def assert_same_fit(actual, expected, problem):
 
 @pytest.mark.parametrize("route", ROUTES)
 @pytest.mark.parametrize("problem", PROBLEMS.values(), ids=PROBLEMS)
+@pytest.mark.filterwarnings("ignore:.* far outside the training range")  # the rare columns of like_text
 def test_the_same_rows_give_the_same_model_on_every_route(problem, route):
     expected = ROUTES["train-csv"](problem)
     assert expected.settings["loss"] == ("logistic" if problem.classes else "squared")

@@ -25,6 +25,8 @@ def make_three_classes():
 
 
 ROWS, LABELS = make_three_classes()
+# For labels that follow from the rows without noise, which looks like a leak.
+has_exact_labels = pytest.mark.filterwarnings("ignore:the labels are predicted almost")
 
 
 @pytest.fixture
@@ -44,6 +46,8 @@ def waiting_node(swarm, monkeypatch):
     ],
     ids=repr,
 )
+@has_exact_labels
+@pytest.mark.filterwarnings("ignore:Skipping check check_")  # some need pandas or an array API
 def test_the_estimator_checks_of_scikit_learn_pass(estimator):
     from sklearn.utils.estimator_checks import check_estimator
 
@@ -59,6 +63,7 @@ def test_the_regressor_matches_least_squares():
     assert ours > theirs - 0.01
 
 
+@has_exact_labels
 def test_replaces_the_classifier_of_a_text_pipeline():
     from joblib import parallel_backend
     from sklearn.feature_extraction.text import TfidfVectorizer
@@ -154,7 +159,8 @@ def test_a_warm_start_drops_class_weights_that_were_unset():
 def test_balanced_class_weights_count_sample_weights():
     y, weights = np.arange(100) < 50, np.repeat([4.5, 0.5], 50)
     model = HogwildClassifier("log_loss", class_weight="balanced").fit(np.zeros((100, 1)), y, weights)
-    np.testing.assert_allclose(model.predict_proba([[0]]), [[0.5, 0.5]], atol=1e-3)
+    with pytest.warns(HogwildWarning, match="class_weight inflates"):
+        np.testing.assert_allclose(model.predict_proba([[0]]), [[0.5, 0.5]], atol=1e-3)
 
 
 def test_classes_are_found_and_weighted_in_all_parts_of_a_long_y():
@@ -162,9 +168,11 @@ def test_classes_are_found_and_weighted_in_all_parts_of_a_long_y():
     weights = np.where(y == 5, 4.0, 0.5)
     model = HogwildClassifier(class_weight="balanced").fit(np.ones((len(y), 1)), y, weights)
     np.testing.assert_array_equal(model.classes_, [3, 5, 7])
-    np.testing.assert_allclose(model.predict_proba([[1]]), [[1 / 3] * 3], atol=5e-3)
+    with pytest.warns(HogwildWarning, match="class_weight inflates"):
+        np.testing.assert_allclose(model.predict_proba([[1]]), [[1 / 3] * 3], atol=5e-3)
 
 
+@has_exact_labels
 def test_a_fit_that_reaches_the_optimum_does_not_warn():
     from sklearn.exceptions import ConvergenceWarning
 
@@ -212,6 +220,7 @@ def test_a_damaged_model_file_is_refused(tmp_path):
         HogwildClassifier.load(file)
 
 
+@has_exact_labels
 def test_uniform_sample_weights_count_relative_to_other_batches(tmp_path):
     model = HogwildRegressor(random_state=0)
     for weight in [5, 1]:
@@ -384,6 +393,7 @@ def test_options_in_the_environment_do_not_change_a_fit(monkeypatch):
     np.testing.assert_array_equal(model.fit(ROWS, LABELS).coef_, expected)
 
 
+@has_exact_labels
 def test_rows_of_zeros_train_the_intercept():
     zeros = np.zeros((100, 50))
     model = HogwildRegressor(random_state=0).partial_fit(ROWS[:100], ROWS[:100, 0])
@@ -395,8 +405,9 @@ def test_rows_of_zeros_train_the_intercept():
 def test_a_class_of_weight_zero_is_not_predicted():
     model = HogwildClassifier(class_weight={"a": 0}, solver="sgd", max_iter=5, random_state=0).fit(ROWS, LABELS)
     assert np.mean(model.predict(ROWS) == "a") < 0.01
-    for label in "ab":  # one batch with only that class, and one without it
-        model.partial_fit(ROWS[LABELS == label][:20], [label] * 20)
+    # One batch has only that class, and one lacks it.
+    with pytest.warns(HogwildWarning, match="no summary of its rows"):
+        model.partial_fit(ROWS[LABELS == "a"][:20], ["a"] * 20).partial_fit(ROWS[LABELS == "b"][:20], ["b"] * 20)
     assert np.mean(model.predict(ROWS) == "a") < 0.01
     assert model.score(ROWS[LABELS != "a"], LABELS[LABELS != "a"]) > 0.7
 
