@@ -14,13 +14,19 @@ constexpr std::chrono::minutes kFailureLogInterval{1};
 
 }  // namespace
 
+void CheckpointPace::add_write(double seconds) {
+  previous_seconds_ = std::exchange(last_seconds_, seconds);
+}
+
+Duration CheckpointPace::stretch(Duration interval) const {
+  const std::chrono::duration<double> write_time(std::min(last_seconds_, previous_seconds_));
+  return std::max(interval, std::chrono::round<Duration>(write_time / kMaxWriteTimeShare));
+}
+
 void Checkpointer::start() {
   if (context_.options.state.empty()) return;
   save();
-  const std::chrono::duration<double> min_interval(counters_.write_seconds / kMaxWriteTimeShare);
-  context_.schedule(std::max(context_.options.checkpoint_interval,
-                             std::chrono::duration_cast<Duration>(min_interval)),
-                    [this] { start(); });
+  context_.schedule(pace_.stretch(context_.options.checkpoint_interval), [this] { start(); });
 }
 
 Checkpointer::Milestone Checkpointer::milestone() const {
@@ -63,6 +69,7 @@ void Checkpointer::write(sgd::SharedSnapshot snapshot) {
         const auto& [bytes, seconds] = result;
         is_saving_ = false;
         counters_.write_seconds = seconds;
+        pace_.add_write(seconds);
         if (!bytes) return on_write_failed(bytes.error());
         saved_ = key;
         ++counters_.written_total;

@@ -11,6 +11,20 @@
 
 namespace hogwild::daemon {
 
+/// Stretches the interval between checkpoints on a slow disk. It goes by the faster of the last two
+/// writes, because one slow fsync says nothing about the next.
+class CheckpointPace {
+ public:
+  /// Records the duration of a write.
+  void add_write(double seconds);
+  /// Returns `interval`, or a longer time if writes would take more than 2 % of it.
+  [[nodiscard]] Duration stretch(Duration interval) const;
+
+ private:
+  double last_seconds_ = 0;
+  double previous_seconds_ = 0;
+};
+
 /// Periodically saves a snapshot of the run in the --state directory, so that a restarted node can
 /// resume it, or return its result. Does nothing without --state.
 ///
@@ -45,6 +59,7 @@ class Checkpointer {
 
   NodeContext& context_;
   http::CheckpointInfo counters_;
+  CheckpointPace pace_;
   Instant written_at_{};
   Milestone attempted_;  ///< The milestone of the last write, even if that has failed.
   StateKey saved_;

@@ -115,6 +115,18 @@ BOOST_FIXTURE_TEST_CASE(each_state_is_saved_once, SingleNodeFixture) {
   BOOST_TEST(!checkpointer.flush_before_exit());
 }
 
+BOOST_AUTO_TEST_CASE(only_repeated_slow_writes_stretch_the_checkpoint_interval) {
+  CheckpointPace pace;
+  for (const double seconds : {30.0, 0.001, 1.5}) {
+    pace.add_write(seconds);
+    BOOST_CHECK(pace.stretch(1s) == 1s);
+  }
+  pace.add_write(2.0);
+  BOOST_CHECK(pace.stretch(1s) == 75s);
+  pace.add_write(0.001);
+  BOOST_CHECK(pace.stretch(1s) == 1s);
+}
+
 BOOST_FIXTURE_TEST_CASE(an_invalid_key_file_leaves_the_keys_unchanged, SingleNodeFixture) {
   context.options.key_file = path() / "key";
   start();
