@@ -44,9 +44,7 @@ void Run::on_data_loaded(LocalData data, Instant now, RunOutbox& out) {
   local_.set_data(std::move(data));
   local_.ticks().announce_change(now);
   if (const auto valid = bootstrap_.validate_checkpoint(); !valid) {
-    return refuse("cannot resume the checkpoint in --state: " + valid.error() +
-                      "; repeat the options of that run, or choose another --state for a new run",
-                  now, out);
+    return refuse("cannot resume the checkpoint in --state: " + valid.error(), now, out);
   }
   request_rows(out);
   start_workers_if_ready(now, out);

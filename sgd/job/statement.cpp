@@ -98,9 +98,12 @@ std::string JobConflict::describe(std::string_view source) const {
     return "the files are divided by --split " + sides +
            "; expected the same --split and --train on all nodes";
   }
-  if (name == "text") return "the --train files here differ from those " + there;
+  const std::string hint =
+      "; if files were added or changed, give --train a pattern that matches only the original "
+      "files";
+  if (name == "text") return "the --train files here differ from those " + there + hint;
   if (name == "train") {
-    return "the training data has fingerprint " + values + "; expected the same rows";
+    return "the training data has fingerprint " + values + "; expected the same rows" + hint;
   }
   if (name == "test" && is_one_sided) return "there are shared --test rows " + sides;
   if (name == "test") return "the test data has fingerprint " + values;

@@ -27,7 +27,8 @@ std::expected<void, std::string> validate_compatibility(const LocalMember& local
   const auto shard = data.shard;
   if (!shard || std::ranges::binary_search(spec.constants.shards, *shard)) return {};
   return std::unexpected(
-      "the run began without this shard, and takes no other rows; for a new run, remove any "
+      "the run began without this shard, and takes no other rows; if files were added or changed, "
+      "give --train a pattern that matches only the original files; for a new run, remove any "
       "checkpoints, and set --expect to the number of shards");
 }
 

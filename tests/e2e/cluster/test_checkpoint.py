@@ -134,7 +134,7 @@ def test_a_locked_mismatched_or_corrupt_checkpoint_is_refused(swarm):
         "--lambda",
         "1e-3",
     )
-    assert_refused(4, "--epochs is 9 here and not set in the run; repeat the options", *CHECKPOINTING, "--epochs", 9)
+    assert_refused(4, "--epochs is 9 here and not set in the run; start this node", *CHECKPOINTING, "--epochs", 9)
     assert_refused(4, "--updates is not set here and 1000000000 in the run", *TRAINING)
     other_rows = [TEST if argument == TRAIN else argument for argument in CHECKPOINTING]
     assert_refused(4, "training data has fingerprint [0-9a-f]{16} here and [0-9a-f]{16} in the run", *other_rows)
@@ -190,3 +190,21 @@ def test_a_badly_conditioned_finish_reaches_the_minimum_although_it_is_stopped_e
     assert len(swarm.nodes) > 1
     assert result["outcome"] == "complete"
     assert result["objective"] == pytest.approx(expected["objective"], rel=2e-3)
+
+
+@pytest.mark.parametrize("division", [[], ["--split"], ["--shard", "--expect", 1]], ids=["whole", "split", "shard"])
+def test_a_new_file_prevents_resuming_and_the_advice_helps(swarm, division):
+    days = swarm.directory / "days"
+    days.mkdir()
+    rows = synthetic_rows(600)
+    swarm.write("days/1.svm", rows[:200])
+    swarm.write("days/2.svm", rows[200:400])
+    options = [*division, *ENDLESS, "--state", swarm.directory / "state"]
+    node = swarm.start("a", "--train", days, *options)
+    node.await_training()
+    node.signal(SIGTERM)
+    node.assert_ends(128 + SIGTERM)
+
+    swarm.write("days/3.svm", rows[400:])
+    swarm.launch("a", "--train", days, *options).assert_ends(4, "files were added or changed, give --train a pattern")
+    swarm.start("a", "--train", days / "[12].svm", *options).await_log(RESUMED)
