@@ -228,6 +228,13 @@ bool is_csv_or_text(const std::string& data, const LearnOptions& learn) {
 /// Rejects options for fitting a recipe if no recipe will be fitted to `data`.
 void validate_recipe(const Options& options, const std::string& data, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
+  const auto names = {"model", "hash", "ngrams", "label", "columns", "cross", "splines"};
+  const auto is_given = [&](const char* name) {
+    return !options.option_source(name).empty() &&
+           (name != std::string_view("model") || options.command == kDataConvertCommand);
+  };
+  // No timeout applies to reads yet, so do not open the data without need.
+  if (std::ranges::none_of(names, is_given)) return;
   if (data.empty() || (is_csv_or_text(data, learn) && learn.recipe.empty())) return;
   if (const auto arrays = sgd::parse_npy_paths(data);
       arrays && !options.option_source("label").empty()) {
@@ -238,11 +245,10 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
   // For an unsupported file format, the loader gives a more helpful error.
   const std::string prefix = sgd::read_file_prefix(sgd::list_files(data).front(), 512);
   if (!sgd::describe_unsupported_format(prefix).empty()) return;
-  for (const auto* name : {"model", "hash", "ngrams", "label", "columns", "cross", "splines"}) {
-    if (name == std::string_view("model") && options.command != kDataConvertCommand) continue;
+  for (const auto* name : names) {
     // A variable may be meant for an earlier command, such as the one that converted this data.
     const std::string source = options.option_source(name);
-    errors.add_if(!source.empty() && source != environment_variable_name(name), "{}: {}", source,
+    errors.add_if(is_given(name) && source != environment_variable_name(name), "{}: {}", source,
                   learn.recipe.empty()
                       ? "applies only to CSV or text input; add --from text or --from csv"
                       : "--recipe already defines this; use only one of them");
