@@ -1,14 +1,18 @@
 #include "daemon/net/tcp_rpc.hpp"
 
+#include <linux/sockios.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <cstddef>
 #include <cstring>
 #include <list>
 #include <map>
+#include <utility>
 
 #include "daemon/core/envelope.hpp"
 #include "daemon/net/addresses.hpp"
@@ -43,6 +47,66 @@ constexpr std::chrono::seconds kServerIdleTimeout{60};
 constexpr std::chrono::milliseconds kTcpConnectTimeout{3500};
 /// After a pause, the rate limit lets the bytes of this time pass at once.
 constexpr std::chrono::milliseconds kSendBurstTime{100};
+/// The delay that bodies may add to a link. Probes wait in the same queue, and TCP alone would fill
+/// it, even if that takes so many seconds that this node looks dead.
+constexpr std::chrono::duration<double> kMaxLinkQueueTime{0.25};
+/// A connection may always have this much in flight, so that other traffic cannot starve it.
+constexpr double kMinBytesInFlight = 64 << 10;
+/// The time between checks of a connection that has enough in flight.
+constexpr std::chrono::milliseconds kSendRoomPollInterval{2};
+
+/// The fields of Linux's tcp_info that are used here. <netinet/tcp.h> may lack the later ones, and
+/// conflicts with <linux/tcp.h>.
+struct TcpPathInfo {
+  std::uint8_t state;
+  std::byte unused_1[67];
+  std::uint32_t round_trip_us;
+  std::byte unused_2[48];
+  std::uint64_t acked_bytes;
+  std::byte unused_3[20];
+  std::uint32_t min_round_trip_us;
+};
+static_assert(offsetof(TcpPathInfo, min_round_trip_us) == 148);
+
+/// Limits the bytes that a connection has in flight to those that it delivers in one period: two
+/// round trips plus kMaxLinkQueueTime. By Little's law, no byte then takes longer than that period,
+/// however many connections share the link. The limit falls only while the queue is too long, so an
+/// idle connection keeps its speed.
+class InFlightLimit {
+ public:
+  /// Returns how many of the `wanted` bytes may be written to `socket` now.
+  std::size_t find_room(tcp::socket& socket, std::size_t wanted) {
+    TcpPathInfo path{};
+    socklen_t size = sizeof path;
+    int in_flight = 0;
+    const bool is_measured =
+        ::getsockopt(socket.native_handle(), IPPROTO_TCP, TCP_INFO, &path, &size) == 0 &&
+        path.state == TCP_ESTABLISHED && path.min_round_trip_us > 0 &&
+        ::ioctl(socket.native_handle(), SIOCOUTQ, &in_flight) == 0;
+    if (!is_measured) return wanted;
+    adapt(path, steady_clock::now());
+    const double room = std::max(limit_bytes_, kMinBytesInFlight) - in_flight;
+    return static_cast<std::size_t>(std::clamp(room, 0.0, static_cast<double>(wanted)));
+  }
+
+ private:
+  void adapt(const TcpPathInfo& path, steady_clock::time_point now) {
+    using std::chrono::microseconds;
+    const auto period = 2 * microseconds(path.min_round_trip_us) + kMaxLinkQueueTime;
+    const double periods = (now - period_start_) / period;
+    const double delivered =
+        static_cast<double>(path.acked_bytes - acked_before_) / std::max(periods, 1.0);
+    limit_bytes_ = std::max(limit_bytes_, delivered);
+    if (periods < 1) return;
+    if (microseconds(path.round_trip_us) > period) limit_bytes_ = delivered;
+    period_start_ = now;
+    acked_before_ = path.acked_bytes;
+  }
+
+  double limit_bytes_ = 0;
+  steady_clock::time_point period_start_{};
+  std::uint64_t acked_before_ = 0;  ///< At period_start_.
+};
 
 /// Returns the part of an address that identifies a host: all of IPv4, or the /64 prefix of IPv6.
 membership::Endpoint to_host_prefix(const asio::ip::address& address) {
@@ -68,13 +132,25 @@ sgd::Bytes make_greeting(sgd::Bytes head, const ClusterKey& key) {
 /// The state that TcpRpc shares with its coroutines, which keep it alive.
 struct TcpRpc::SharedState {
   tcp::acceptor acceptor;  ///< No callback may run once it is closed.
-  double bytes_per_second;
+  std::optional<double> bytes_per_second;
   steady_clock::time_point next_send_at{};  ///< When the rate limit allows the next chunk.
+  std::size_t other_bytes = 0;              ///< The other traffic since the last chunk.
   RequestHandler handler{};
   std::vector<std::shared_ptr<ClusterTls>> keys{};
   std::list<Link*> links{};  ///< Ordered by their last change of role.
 
   static asio::awaitable<void> accept(std::shared_ptr<SharedState> self);
+
+  /// Charges a chunk of `bytes` to the rate limit, and returns the time at which it may be sent.
+  steady_clock::time_point reserve_turn(std::size_t bytes) {
+    const auto now = steady_clock::now();
+    if (!bytes_per_second) return now;
+    const std::size_t charged = bytes + std::min(bytes, std::exchange(other_bytes, 0));
+    const std::chrono::duration<double> cost(static_cast<double>(charged) / *bytes_per_second);
+    const auto turn = std::max(next_send_at, now - kSendBurstTime);
+    next_send_at = turn + std::chrono::ceil<steady_clock::duration>(cost);
+    return turn;
+  }
 };
 
 /// One connection, at either end. It is owned by its coroutine, or by its wait while it is idle.
@@ -217,11 +293,22 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
 
   // ── Frames ──
 
-  asio::awaitable<void> write_frame(std::span<const std::byte> frame) {
+  /// Writes `frame`. If `is_paced`, it obeys the InFlightLimit.
+  asio::awaitable<void> write_frame(std::span<const std::byte> frame, bool is_paced = false) {
     const auto length = static_cast<std::uint32_t>(frame.size());
-    const std::string_view prefix(reinterpret_cast<const char*>(&length), sizeof length);
-    const std::string_view content(reinterpret_cast<const char*>(frame.data()), frame.size());
-    if (!error_) check(co_await connection_.write(prefix, content));
+    std::string_view prefix(reinterpret_cast<const char*>(&length), sizeof length);
+    std::string_view content(reinterpret_cast<const char*>(frame.data()), frame.size());
+    while (!error_) {
+      const std::size_t room =
+          is_paced ? in_flight_limit_.find_room(connection_.socket(), content.size())
+                   : content.size();
+      if (prefix.size() + room > 0)
+        check(co_await connection_.write(prefix, content.substr(0, room)));
+      prefix = {};
+      content.remove_prefix(room);
+      if (content.empty()) break;
+      if (room == 0) co_await pause(steady_clock::now() + kSendRoomPollInterval);
+    }
   }
 
   /// Returns the next `count` bytes, or none after an error. It never reads ahead, so no plaintext
@@ -275,12 +362,9 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
     while (!error_) {
       const sgd::Bytes chunk = exchange_.lock()->next_chunk(steady_clock::now());
       if (chunk.empty()) break;
-      const std::chrono::duration<double> cost(static_cast<double>(chunk.size()) /
-                                               shared_->bytes_per_second);
-      const auto turn = std::max(shared_->next_send_at, steady_clock::now() - kSendBurstTime);
-      shared_->next_send_at = turn + std::chrono::ceil<steady_clock::duration>(cost);
+      const auto turn = shared_->reserve_turn(chunk.size());
       while (!error_ && steady_clock::now() < turn) co_await pause(turn);
-      co_await write_frame(chunk);
+      co_await write_frame(chunk, /*is_paced=*/!peer_.address().is_loopback());
     }
     co_await write_frame({});
   }
@@ -301,6 +385,7 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
   tcp::endpoint peer_;
   membership::Endpoint host_ = to_host_prefix(peer_.address());
   asio::steady_timer timer_{shared_->acceptor.get_executor()};
+  InFlightLimit in_flight_limit_;
   Role role_ = Role::kCalling;
   error_code error_;
   std::weak_ptr<sgd::Exchange> exchange_;
@@ -321,7 +406,8 @@ asio::awaitable<void> TcpRpc::SharedState::accept(std::shared_ptr<SharedState> s
   }
 }
 
-TcpRpc::TcpRpc(asio::io_context& context, const tcp::endpoint& bind, double bytes_per_second)
+TcpRpc::TcpRpc(asio::io_context& context, const tcp::endpoint& bind,
+               std::optional<double> bytes_per_second)
     : shared_(new SharedState{tcp::acceptor(context, bind.protocol()), bytes_per_second}) {
   tcp::acceptor& acceptor = shared_->acceptor;
   acceptor.set_option(tcp::acceptor::reuse_address(true));
@@ -362,6 +448,8 @@ void TcpRpc::request(const membership::Endpoint& to, sgd::RpcMessage message,
   asio::co_spawn(executor, link->call(link, std::move(message), limit, std::move(callback)),
                  asio::detached);
 }
+
+void TcpRpc::count_other_traffic(std::size_t bytes) { shared_->other_bytes += bytes; }
 
 void TcpRpc::close() {
   error_code ignored;

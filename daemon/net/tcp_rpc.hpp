@@ -7,6 +7,7 @@
 #include <expected>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 
 #include "daemon/core/cluster_key.hpp"
@@ -41,10 +42,10 @@ class TcpRpc {
   using ResponseCallback =
       std::function<bool(std::expected<std::span<const std::byte>, membership::TcpFailure>)>;
 
-  /// Binds and listens. All bodies together are sent with at most `bytes_per_second`. Throws
-  /// boost::system::system_error on failure.
+  /// Binds and listens. All bodies together are sent with at most `bytes_per_second`, if given.
+  /// Throws boost::system::system_error on failure.
   TcpRpc(boost::asio::io_context& context, const boost::asio::ip::tcp::endpoint& bind,
-         double bytes_per_second);
+         std::optional<double> bytes_per_second);
   ~TcpRpc();
   TcpRpc(const TcpRpc&) = delete;
   TcpRpc& operator=(const TcpRpc&) = delete;
@@ -62,6 +63,10 @@ class TcpRpc {
                std::chrono::nanoseconds timeout, ResponseCallback callback);
   /// Stops accepting connections, and closes the open ones.
   void close();
+
+  /// Counts `bytes` that were sent by other means towards the rate limit. Bodies keep at least half
+  /// of the rate, so that a node can join a run whose deltas use all of it.
+  void count_other_traffic(std::size_t bytes);
 
  private:
   class Link;

@@ -135,7 +135,8 @@ void Node::create_core(KeyRing keys) {
   core.cluster = context_.options.cluster;
   core.adopts_cluster_name = context_.options.adopts_cluster_name;
   core.keys = std::move(keys);
-  core.max_bytes_per_second = static_cast<double>(context_.options.bandwidth_bits_per_second) / 8;
+  if (const auto bits = context_.options.bandwidth_bits_per_second)
+    core.max_bytes_per_second = static_cast<double>(*bits) / 8;
   core.random_seed = random_uint64();
   core.run = make_run_options(context_.options);
   core.run.reading = state_reading_rules(context_.options, services_.loader.inputs());

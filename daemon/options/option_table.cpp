@@ -248,9 +248,10 @@ constexpr OptionSpec kOptions[] = {
      "Limit a node to U rows per second. Without it, a node that joins a run in which all nodes are "
      "limited takes the highest of their limits.",
      member_target<&Options::rate>(), ValueRange{0, 1e12, true}},
-    {"bandwidth", {"RATE", ValueKind::kBandwidth}, kNodes, "1Gbit", {},
-     "Limit outgoing bits per second, as in 200Mbit. The node adapts to slower links automatically. "
-     "Lower it to leave bandwidth for other traffic.",
+    {"bandwidth", {"RATE", ValueKind::kBandwidth}, kNodes, {}, "no limit for TCP, and 1Gbit for UDP",
+     "Limit outgoing bits per second, as in 200Mbit, to leave bandwidth for other traffic. The node "
+     "adapts to slower links automatically. Transfers and exact passes (TCP) get the part that the "
+     "updates of SGD (UDP) leave, but at least half.",
      parsed_target<parse_bandwidth_option, &Options::bandwidth_bits_per_second>(),
      ValueRange{1e5, 1e12}},
     // Results.

@@ -169,7 +169,7 @@ struct NodeOptions {
   NodeMode mode = NodeMode::kAsync;
   /// The maximum number of rows that this node trains on per second.
   std::optional<double> rate;
-  std::uint64_t bandwidth_bits_per_second = 0;
+  std::optional<std::uint64_t> bandwidth_bits_per_second;
   std::optional<Duration> join_timeout;
   /// How long the node waits for a response from a seed before it warns that it cannot join.
   std::chrono::seconds join_warning_delay{1};

@@ -26,8 +26,8 @@ constexpr std::chrono::milliseconds kTrafficTotalsInterval{20};
 void Transport::open() {
   HostPort& address = context_.options.gossip;
   const ip::address bind = resolve(address, "gossip");
-  // Transfers and reductions may use half of the bandwidth. The rest is reserved for training.
-  const double tcp_rate = static_cast<double>(context_.options.bandwidth_bits_per_second) / 8 / 2;
+  const std::optional<double> tcp_rate = context_.options.bandwidth_bits_per_second.transform(
+      [](std::uint64_t bits) { return static_cast<double>(bits) / 8; });
   for (int attempts_left = address.port == 0 ? kMaxPortAttempts : 1; attempts_left > 0;
        --attempts_left) {
     try {
@@ -126,6 +126,7 @@ void Transport::send(NodeOutbox& outbox) {
   for (const OutgoingDatagrams& datagrams : outbox.datagrams) {
     const auto bytes = outbox.datagram_bytes(datagrams);
     sent_.add((bytes.size() + datagrams.segment_bytes - 1) / datagrams.segment_bytes, bytes.size());
+    tcp_->count_other_traffic(bytes.size());
     (datagrams.is_data ? data_socket_ : gossip_socket_)
         ->send(datagrams.to, bytes, datagrams.segment_bytes);
   }

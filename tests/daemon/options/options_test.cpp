@@ -144,7 +144,7 @@ BOOST_AUTO_TEST_CASE(only_a_joiner_without_a_cluster_name_adopts_one) {
 BOOST_AUTO_TEST_CASE(a_node_without_flags_has_the_documented_defaults) {
   const auto defaults = http::parse_json(R"({"train":null,"lambda":null,"bias":true,
       "threads":3,"epochs":null,"http":"127.0.0.1:7421","cluster":"hogwild","mode":"async",
-      "loss_interval":"1s","broadcast_interval":"5ms","expect":1,"bandwidth":"1Gbit","pin":"auto",
+      "loss_interval":"1s","broadcast_interval":"5ms","expect":1,"bandwidth":null,"pin":"auto",
       "on_finish":"exit","upload":"none","log_level":1,"log_format":"text"})");
   const Options options = parse_or_fail("node");
   const http::Config config =
@@ -178,7 +178,7 @@ BOOST_AUTO_TEST_CASE(every_node_flag_sets_its_field) {
   BOOST_TEST((settings.min_loss == 0.22 && got.rate == 50.5 && got.join_timeout == 30s));
   BOOST_TEST(
       (settings.loss_interval.text() == "1000i" && settings.broadcast_interval.text() == "200i"));
-  BOOST_TEST((got.bandwidth_bits_per_second == 200'000'000 && got.fault.drop == 0.1));
+  BOOST_TEST((got.bandwidth_bits_per_second == 200'000'000U && got.fault.drop == 0.1));
   BOOST_TEST((got.out == "o" && got.upload == "https://transfer.sh" && got.ca_file == "ca"));
   BOOST_TEST((got.http.text() == "[::1]:8000" && got.http_token_file == "tok"));
   BOOST_TEST(got.http_hosts.at(0) == "x.example");
@@ -323,7 +323,7 @@ BOOST_AUTO_TEST_CASE(config_shows_values_and_sources_but_no_column_names) {
   const std::string text = http::format_json(config);
   for (const std::string fragment :
        {R"("join":["a:7420","b:2"])", R"("join_timeout":"90s")", R"("mode":"sync")",
-        R"("rate":2.5)", R"("bandwidth":"1Gbit")", R"("upload":"none")", R"("key_file":null)",
+        R"("rate":2.5)", R"("bandwidth":null)", R"("upload":"none")", R"("key_file":null)",
         R"("insecure":false)", R"("seed":"8"},"sources")", R"("pin":"file")",
         R"("rate":"environment")", R"("join":"flag")", R"("out":"default")",
         R"("seed":"cluster")"}) {

@@ -27,7 +27,7 @@ def finish(swarm, *nodes):
 
 
 def test_a_joiner_becomes_ready_after_fetching_the_data_even_if_a_donor_dies(swarm):
-    donors = start_donors(swarm, 2, "--bandwidth", "40Mbit")  # half a megabyte of data per second
+    donors = start_donors(swarm, 2, "--bandwidth", "20Mbit")
     joiner = join(swarm, donors[0])
     joiner.await_log("event=fetching_data")
     donors[1].signal(SIGKILL)
