@@ -6,6 +6,7 @@ A test is skipped if a requirement is missing. With CI=true, tests/conftest.py t
 import contextlib
 import ctypes
 import importlib.util
+import itertools
 import os
 import pathlib
 import shutil
@@ -17,6 +18,8 @@ from .process import shell
 
 CLONE_FS, CLONE_NEWNS, CLONE_NEWNET = 0x200, 0x20000, 0x40000000  # <sched.h>
 MS_REC, MS_PRIVATE = 0x4000, 0x40000  # <sys/mount.h>
+FAN_CLOEXEC, FAN_CLASS_CONTENT, FAN_MARK_ADD, FAN_ACCESS_PERM = 0x1, 0x4, 0x1, 0x20000  # <sys/fanotify.h>
+GROUP_NUMBERS = itertools.count()
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
 HAS_SKLEARN = importlib.util.find_spec("sklearn") is not None
 
@@ -35,9 +38,11 @@ needs_root = pytest.mark.skipif(not is_real_root(), reason="needs root")
 
 
 def _libc(function, *arguments):
-    """Calls a function of the C library, and raises OSError if it fails."""
-    if getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments) != 0:
+    """Calls a function of the C library, and returns its result. Raises OSError if it fails."""
+    result = getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments)
+    if result < 0:
         raise OSError(ctypes.get_errno(), f"{function}: {os.strerror(ctypes.get_errno())}")
+    return result
 
 
 @contextlib.contextmanager
@@ -91,6 +96,19 @@ def named_network(name):
         yield
 
 
+def block_reads(path):
+    """Makes every read of the file at the absolute `path` hang, as on a dead mount, until the result is closed.
+
+    The file does not change. The kernel waits for a permission for each read (fanotify), which never comes.
+    """
+    try:
+        listener = os.fdopen(_libc("fanotify_init", FAN_CLOEXEC | FAN_CLASS_CONTENT, os.O_RDONLY), "rb")
+        _libc("fanotify_mark", listener.fileno(), FAN_MARK_ADD, ctypes.c_uint64(FAN_ACCESS_PERM), -1, bytes(path))
+    except OSError as error:
+        pytest.skip(f"cannot block reads: {error}")
+    return listener
+
+
 def memory_limit(size):
     """Returns a control_group() that may use `size` bytes of memory."""
     return control_group("memory", v1={"memory.limit_in_bytes": size}, v2={"memory.max": size})
@@ -99,18 +117,22 @@ def memory_limit(size):
 def cpu_limit(cpus):
     """Returns a control_group() that may use the time of `cpus` CPUs."""
     period_us = 100_000
+    quota_us = round(cpus * period_us)
     return control_group(
         "cpu",
-        v1={"cpu.cfs_period_us": period_us, "cpu.cfs_quota_us": cpus * period_us},
-        v2={"cpu.max": f"{cpus * period_us} {period_us}"},
+        v1={"cpu.cfs_period_us": period_us, "cpu.cfs_quota_us": quota_us},
+        v2={"cpu.max": f"{quota_us} {period_us}"},
     )
 
 
 @contextlib.contextmanager
 def control_group(controller, v1, v2):
-    """Creates a cgroup with the settings `v1` or `v2`, depending on the host. Yields a `preexec_fn` that enters it."""
+    """Creates a cgroup with the settings `v1` or `v2`, depending on the host.
+
+    Yields a function that moves a process into it: by default the calling one, as a `preexec_fn`.
+    """
     is_v2 = (CGROUPS / "cgroup.controllers").exists()
-    group = (CGROUPS if is_v2 else CGROUPS / controller) / f"hogwild-test-{os.getpid()}"
+    group = (CGROUPS if is_v2 else CGROUPS / controller) / f"hogwild-test-{os.getpid()}-{next(GROUP_NUMBERS)}"
     try:
         if is_v2 and controller not in (CGROUPS / "cgroup.subtree_control").read_text().split():
             (CGROUPS / "cgroup.subtree_control").write_text(f"+{controller}")
@@ -120,6 +142,6 @@ def control_group(controller, v1, v2):
     try:
         for name, value in (v2 if is_v2 else v1).items():
             (group / name).write_text(str(value))
-        yield lambda: (group / "cgroup.procs").write_text(str(os.getpid()))
+        yield lambda pid=None: (group / "cgroup.procs").write_text(str(pid or os.getpid()))
     finally:
         group.rmdir()

@@ -66,7 +66,7 @@ def clean_environment(**overrides):
     }
 
 
-def wait_until(condition, description, limit=LIMIT_SECONDS):
+def wait_until(condition, description, limit=LIMIT_SECONDS, interval=0.02):
     """Polls condition() and returns its first true value. Fails after `limit` seconds."""
     deadline = time.monotonic() + limit
     while True:
@@ -75,7 +75,7 @@ def wait_until(condition, description, limit=LIMIT_SECONDS):
             return value
         if time.monotonic() > deadline:
             raise AssertionError(f"timed out after {limit} s waiting for: {description}")
-        time.sleep(0.02)
+        time.sleep(interval)
 
 
 def run(*arguments, limit=LIMIT_SECONDS, **options):

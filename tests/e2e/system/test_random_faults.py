@@ -1,10 +1,12 @@
 """Hits real processes with random faults in every phase of a run, and compares the result with that of `train`.
 
-    E2E_FAULT_RUNS=100 sh tests/run.sh system -- -n 4 -k random_faults
+    E2E_FAULT_RUNS=100 sh tests/run.sh system -- -n 8 tests/e2e/system/test_random_faults.py
 
-E2E_FAULT_NODES sets the size of each cluster. A seed fixes the job and the faults, but not their exact timing.
+The runs mostly wait, so several can share a CPU. E2E_FAULT_NODES sets the size of each cluster, and E2E_FAULTS the
+kinds of faults, as in "slow,hang". A seed fixes the job and the faults, but not their exact timing.
 """
 
+import http.client
 import os
 import random
 import re
@@ -14,11 +16,15 @@ import threading
 import numpy as np
 import pytest
 
-from support import SIGKILL, SIGTERM, hogwild, synthetic_rows, trained, wait_until
+from support import LIMIT_SECONDS, SIGKILL, SIGTERM, cpu_limit, hogwild, synthetic_rows, trained, wait_until
+from support.environment import get_caller_setting
+from support.host import block_reads
 from support.model_file import read_model
 
-FIRST_SEED = int(os.environ.get("HOGWILD_SIM_FIRST_SEED", "1"))
+FIRST_SEED = int(get_caller_setting("HOGWILD_SIM_FIRST_SEED", "1"))
 RUNS = int(os.environ.get("E2E_FAULT_RUNS", "12"))
+FAULTS = os.environ.get("E2E_FAULTS", "loss,loss,restart,freeze,join,power cut,slow,slow,hang").split(",")
+READ_TIMEOUT_SECONDS = 60  # after which a member gives up on a read
 ROWS = 3000
 # The log events that begin the phases of a run, in their order.
 PHASES = [
@@ -32,6 +38,13 @@ PHASES = [
     r"exact_pass pass=1\d",
     "final_state_confirmed",
 ]
+
+
+def has_finished(node):
+    try:
+        return node.status()["node"]["state"] == "finished"
+    except (OSError, http.client.HTTPException):  # it is about to exit
+        return False
 
 
 class Cluster:
@@ -51,13 +64,18 @@ class Cluster:
             common += ["--key-file", swarm.write("key", hogwild("keygen").stdout)]
 
         self.arguments = []
-        for i in range(size):
+        self.files = {}  # the training file of each machine that has one
+        self.hangs = {}  # the result of block_reads() for each machine whose storage hangs
+        for i in range(size + 1):  # the last machine is a spare
+            if (self.division == "downloaded" and i > 0) or (self.division == "--shard" and i == size):
+                self.arguments.append(common)
+                continue
             own = rows[i * ROWS // size : (i + 1) * ROWS // size] if self.division == "--shard" else rows
             (swarm.directory / f"host-{i}").mkdir()
-            data = ["--train", swarm.write(f"host-{i}/train.svm", own), "--test", test]
+            self.files[i] = swarm.write(f"host-{i}/train.svm", own)
+            data = ["--train", self.files[i], "--test", test]
             data += [self.division] if self.division.startswith("--") else []
-            self.arguments.append(common + ([] if self.division == "downloaded" and i > 0 else data))
-        self.arguments.append(common if self.division == "--shard" else self.arguments[-1])  # a spare machine
+            self.arguments.append(common + data)
         self.arguments[0] = [*self.arguments[0], *settings, "--expect", size, "--mode", rng.choice(["async", "sync"])]
         self.size, self.nodes = size, {}
         print(f"{size} nodes, rows {self.division}, anchor {self.anchor}, state {self.has_state}, {settings}")
@@ -76,30 +94,77 @@ class Cluster:
         nodes = [self.nodes.pop(i) for i in machines]
         for node in nodes:
             node.signal(number)
-        for node in nodes:
-            assert node.end() in [-number, 128 + number, 0], node.log
+        for i, node in zip(machines, nodes, strict=True):
+            assert node.end() in [-number, 128 + number, 0, *([1] if i in self.hangs else [])], node.log
+
+    def can_lose_nodes(self):
+        return self.division != "--shard" and self.has_reached(1, [self.anchor])  # --expect has been met
+
+    def supervise(self):
+        """Checks that only nodes with a hung read have exited. Repairs their storage, and restarts them if needed."""
+        for i, node in list(self.nodes.items()):
+            if node.process.poll() is None:
+                continue
+            assert i in self.hangs, node.log
+            node.assert_ends(1, rf"event=(?!started)\w+ .*reason=.*{re.escape(str(self.files[i]))}")
+            print(f"node {i} gave up on its read")
+            self.hangs.pop(i).close()
+            del self.nodes[i]
+            if not self.can_lose_nodes():
+                self.start(i)
+
+    def wait(self, condition, description, interval):
+        """Supervises the nodes until `condition()` is true."""
+
+        def poll():
+            self.supervise()
+            return condition()
+
+        wait_until(poll, description, LIMIT_SECONDS + READ_TIMEOUT_SECONDS * len(self.hangs), interval)
+
+    def await_results(self):
+        """Waits until each node has finished, or has given up on a read. Returns the result of each finished node."""
+        self.wait(lambda: all(map(has_finished, self.nodes.values())), "the results", 0.5)
+        return {node: node.await_finished()["result"] for node in self.nodes.values()}
+
+    def hang(self, machine):
+        """Blocks the reads of a machine, and gives it a reason to read: its restart, or the rows of a lost node."""
+        self.hangs[machine] = self.swarm.enter(block_reads(self.files[machine]))
+        others = [i for i in self.nodes if i not in (self.anchor, machine)]
+        if self.division == "--split" and others and self.can_lose_nodes():
+            self.end(self.rng.choice(others))
+        else:
+            self.end(machine)
+            self.start(machine)
 
     def has_reached(self, phase, machines):
         return any(re.search(f" event=({'|'.join(PHASES[phase:])})", self.nodes[i].log) for i in machines)
 
     def hit(self, phase):
         """Waits until any node has reached `phase`, and then causes one fault."""
-        wait_until(lambda: self.has_reached(phase, self.nodes), f"the phase {PHASES[phase]}")
+        self.wait(lambda: self.has_reached(phase, self.nodes), f"the phase {PHASES[phase]}", 0.02)
         others = [i for i in self.nodes if i != self.anchor]
         victims = self.rng.sample(others, min(len(others), self.rng.randint(1, 1 + self.size // 3)))
-        fault = self.rng.choice(["loss", "loss", "restart", "freeze", "join", "power cut"])
+        fault = self.rng.choice(FAULTS)
+        readers = [i for i in victims if i in self.files and i not in self.hangs]
         print(f"at {PHASES[phase]}: {fault} {victims}")
         if fault == "freeze":
             node = self.rng.choice(list(self.nodes.values()))
             node.signal(signal.SIGSTOP)
             threading.Timer(self.rng.uniform(0.1, 4), node.signal, [signal.SIGCONT]).start()
+        elif fault == "slow":  # for the rest of the process's life
+            node, cpus = self.rng.choice(list(self.nodes.values())), self.rng.uniform(0.02, 0.1)
+            print(f"{node.name} gets {cpus:.2f} CPUs")
+            self.swarm.enter(cpu_limit(cpus))(node.process.pid)
+        elif fault == "hang" and readers:
+            self.hang(readers[0])
         elif fault == "join" and self.size not in self.nodes:
             self.start(self.size)
         elif fault == "power cut":
             self.end(*self.nodes)
             self.start(*self.rng.sample(range(self.size), self.size))
         else:
-            is_spare = self.division != "--shard" and self.has_reached(1, [self.anchor])  # --expect has been met
+            is_spare = self.can_lose_nodes()
             self.end(*victims)
             if fault != "loss" or not is_spare:
                 self.start(*victims)
@@ -119,7 +184,7 @@ def test_random_faults_leave_the_model_of_train(swarm, seed):
     for phase in sorted(rng.choices(range(len(PHASES)), k=3)):
         cluster.hit(phase)
 
-    results = {node: node.await_finished()["result"] for node in cluster.nodes.values()}
+    results = cluster.await_results()
     weights = np.array(read_model(model)["weights"])
     for node, result in results.items():
         assert result["outcome"] == "complete"
