@@ -11,6 +11,9 @@ using namespace std::chrono_literals;
 constexpr int kHeartbeatsPerLeaderTimeout = 6;
 /// A tick looks at every member, so ticks become rarer in step with heartbeats.
 constexpr int kTicksPerHeartbeat = 20;
+/// Under overload, a member sends at most this many heartbeats per queueing delay, to all members
+/// together. If the number grew with the cluster, heartbeats alone would keep the queues full.
+constexpr int kHeartbeatsPerQueueingDelay = 5;
 
 template <typename Samples>
 auto median(Samples samples) {
@@ -33,15 +36,20 @@ Timeouts::Duration Timeouts::leader_heartbeat_interval() const {
   return std::max<Duration>(kMinHeartbeatInterval, per_member(kHeartbeatIntervalPerMember));
 }
 
+Timeouts::Duration Timeouts::overload_interval() const {
+  return std::clamp<Duration>(per_member(queueing_delay_) / kHeartbeatsPerQueueingDelay,
+                              2 * queueing_delay_, 2 * kMaxRoundTrip);
+}
+
 Timeouts::Duration Timeouts::heartbeat_interval() const {
-  return std::max(leader_heartbeat_interval(), 2 * queueing_delay_);
+  return std::max(leader_heartbeat_interval(), overload_interval());
 }
 
 // The interval is quadratic in the cluster's size. With 10 members it can reach the minimum, and
 // with 100 members it equals the regular interval.
 Timeouts::Duration Timeouts::fast_heartbeat_interval(Duration minimum) const {
   const Duration interval = std::max(
-      {minimum, per_member(per_member(kFastHeartbeatIntervalPerPair)), 2 * queueing_delay_});
+      {minimum, per_member(per_member(kFastHeartbeatIntervalPerPair)), overload_interval()});
   return std::min(interval, heartbeat_interval());
 }
 

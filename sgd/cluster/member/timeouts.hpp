@@ -204,6 +204,8 @@ class Timeouts {
   [[nodiscard]] Duration per_member(Duration each) const {
     return each * static_cast<Duration::rep>(member_count_);
   }
+  /// Returns the shortest time between two heartbeats that the queueing delay allows.
+  [[nodiscard]] Duration overload_interval() const;
 
   std::size_t member_count_ = 1;
   Samples round_trips_{};

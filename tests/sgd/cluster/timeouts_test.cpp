@@ -55,6 +55,17 @@ BOOST_AUTO_TEST_CASE(timers_grow_under_overload_and_shrink_after_it) {
   check_all_at_minimum(timeouts);
 }
 
+BOOST_AUTO_TEST_CASE(an_overloaded_member_sends_five_heartbeats_per_queueing_delay) {
+  for (const int members : {10, 40, 100}) {
+    Timeouts timeouts = for_members(static_cast<std::size_t>(members));
+    measure(timeouts, 8, 500ms + 200us);
+    BOOST_CHECK(timeouts.heartbeat_interval() == members * 100ms);
+    BOOST_CHECK(timeouts.fast_heartbeat_interval(10ms) == members * 100ms);
+    measure(timeouts, 8, 1000h);
+    BOOST_CHECK(timeouts.heartbeat_interval() == 20s);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(one_slow_member_of_three_changes_no_timer) {
   Timeouts timeouts = for_members(4);
   for (int i = 0; i < 20; ++i) {
