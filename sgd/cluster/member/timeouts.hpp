@@ -92,6 +92,10 @@ inline constexpr std::chrono::milliseconds kMaxRoundTime{500};
 inline constexpr std::chrono::milliseconds kMinStragglerGrace{10};
 /// The maximum time that the first round waits for the initial members. Extended.
 inline constexpr std::chrono::seconds kFirstRoundTimeout{10};
+/// A coordinator with a longer queueing delay is slow. The delay is worth several default rounds.
+inline constexpr std::chrono::milliseconds kMaxCoordinatorDelay{100};
+/// A slow coordinator hands over after this time, so that it costs about as much as a silent one.
+inline constexpr std::chrono::milliseconds kSlowCoordinatorTimeout = kMinLeaderTimeout;
 /// Rounds count as stalled after this time without a coordinator. A normal takeover is faster.
 inline constexpr std::chrono::seconds kStalledRoundsDelay{1};
 

@@ -17,6 +17,8 @@ using Duration = Rounds::Duration;
 constexpr std::uint64_t kTakeoverNumberJump = 1000;
 /// The maximum number of commits that a member can plausibly have missed, several months' worth.
 constexpr std::uint64_t kMaxMissedCommits = std::uint64_t{1} << 30U;
+/// A member is much faster than the coordinator if its queueing delay is this many times shorter.
+constexpr std::uint64_t kMinSuccessorSpeedup = 8;
 
 std::vector<OriginCut> to_cuts(const RoundCommit& commit) {
   std::vector<OriginCut> cuts;
@@ -85,9 +87,11 @@ void Rounds::on_contributed(std::uint64_t round, Instant now, RunOutbox& out) {
   advance(now, out);
 }
 
+// All members must get the same limit, so it does not depend on measured delays. An overloaded
+// coordinator would otherwise train for ever longer rounds, while the others wait for it.
 Duration Rounds::max_round_time() const {
   return std::max<Duration>(
-      {options_.round_time, kMaxRoundTime, 2 * timeouts_.heartbeat_interval()});
+      {options_.round_time, kMaxRoundTime, 2 * timeouts_.leader_heartbeat_interval()});
 }
 
 Duration Rounds::round_time() const {
@@ -183,7 +187,11 @@ bool Rounds::apply(RoundCommit commit, Instant now, RunOutbox& out) {
   // A contribution may consist of no deltas, so the round is compared too.
   const bool is_committed = commit_.round >= contribution_.round &&
                             replica_.last_committed_seq(replica_.self()) >= contribution_.last_seq;
-  if (is_member() && is_committed) contribution_.committed_at = now;
+  if (is_member() && is_committed) {
+    contribution_.committed_at = now;
+    contribution_.next_report_at =  // ends the backoff
+        std::min(contribution_.next_report_at, now + timeouts_.heartbeat_interval());
+  }
   next_deadline_ = now;
   if (is_later) out.events.push_back(notice::RoundCommitted{{.round = commit_.round}});
   return true;
@@ -214,6 +222,8 @@ void Rounds::update_local_report(Instant now) {
                  .origin = replica_.self(),
                  .is_trainer = inputs_.is_trainer,
                  .is_leaving = inputs_.is_leaving,
+                 .queueing_delay_us =
+                     static_cast<std::uint32_t>(to_microseconds(timeouts_.queueing_delay())),
                  .commit_number = newest().number,
                  .contributed_round = contribution_.round,
                  .last_seq = std::min(contribution_.last_seq, replica_.last_seq())},
@@ -237,9 +247,14 @@ void Rounds::send_report(Instant now, RunOutbox& out) {
   }
   const bool is_waiting_for_commit = contribution_.round > commit_.round || incoming_;
   // If the commit was lost, the response to a repeated report delivers it.
-  contribution_.next_report_at =
-      now + (is_waiting_for_commit ? std::max(timeouts_.retry_interval(), round_time() / 4)
-                                   : timeouts_.heartbeat_interval());
+  const Duration interval = is_waiting_for_commit
+                                ? std::max(timeouts_.retry_interval(), round_time() / 4)
+                                : timeouts_.heartbeat_interval();
+  // The coordinator may instead be overloaded, which the medians of Timeouts do not show. Repeats
+  // would then delay the commit further, so they back off, as far as has_recent_report() allows.
+  const Duration waited = now - std::max(contribution_.committed_at, coordinator_.since);
+  const Duration backoff = std::min(2 * waited, timeouts_.leader_timeout() / 2);
+  contribution_.next_report_at = now + std::max(interval, backoff);
 }
 
 void Rounds::on_report(PeerId from, const RoundReport& report, Instant now, RunOutbox& out) {
@@ -258,7 +273,10 @@ void Rounds::on_report(PeerId from, const RoundReport& report, Instant now, RunO
     coordinator_.source = from;  // the relay has the deltas too
   }
   member.reported_at = now;
-  if (commit_.number > report.commit_number) send_commit(std::array{from}, out);
+  // A member that has contributed to the open round lacks only a keep-alive, and the next one goes
+  // to all members anyway. Relays always respond, because their members may not get keep-alives.
+  const bool has_open_round = is_coordinator() && report.contributed_round == commit_.round + 1;
+  if (commit_.number > report.commit_number && !has_open_round) send_commit(std::array{from}, out);
   // These numbers never decrease, so smaller values mean that the report was reordered.
   if (report.contributed_round < member.report.contributed_round ||
       report.last_seq < member.report.last_seq) {
@@ -284,7 +302,9 @@ void Rounds::set_coordinator(PeerId peer, std::uint64_t term, std::string reason
     timing_.half_done_at.reset();
   }
   coordinator_.id = peer;
+  timing_.slow_since.reset();
   contribution_.relay = 0;
+  contribution_.next_report_at = now;
   coordinator_.since = now;
   coordinator_.reason = std::move(reason);
   counters_.elections_total += peer == 0 ? 0 : 1;
@@ -324,11 +344,46 @@ void Rounds::take_over(Instant now, RunOutbox& out) {
   broadcast_commit(std::move(next), now, out);
 }
 
+// Returns the first of the members that are much faster than this one, if they are a majority. A
+// slow member measures long round trips to everyone, which barely move the medians of the others.
+// If the whole cluster is overloaded, all medians are high, and no successor would do better.
+std::optional<OriginId> Rounds::find_faster_successor(Instant now) const {
+  if (timeouts_.queueing_delay() <= kMaxCoordinatorDelay) return std::nullopt;
+  const std::uint64_t max_delay_us =
+      to_microseconds(timeouts_.queueing_delay()) / kMinSuccessorSpeedup;
+  const auto is_faster = [&](const RosterEntry& entry) {
+    if (!has_recent_report(entry.origin, now)) return false;
+    const RoundReport& report = find(entry.origin)->report;
+    return !report.is_leaving && report.queueing_delay_us <= max_delay_us;
+  };
+  if (2 * std::ranges::count_if(commit_.roster, is_faster) <= std::ssize(commit_.roster))
+    return std::nullopt;
+  return std::ranges::find_if(commit_.roster, is_faster)->origin;
+}
+
+// Every round waits for the coordinator, but none waits long for another member. Rounds that wait
+// for all members would gain nothing, and neither would a run that is stopping.
+void Rounds::hand_over_if_slow(Instant now, RunOutbox& out) {
+  const bool can_gain = commit_.has_started && !inputs_.is_stopping && !options_.waits_for_all;
+  const auto successor = can_gain ? find_faster_successor(now) : std::nullopt;
+  if (!successor) return timing_.slow_since.reset();
+  if (!timing_.slow_since) timing_.slow_since = now;
+  if (now - *timing_.slow_since < kSlowCoordinatorTimeout) return;
+  RoundCommit next = commit_;
+  ++next.term;
+  std::ranges::rotate(next.roster,
+                      std::ranges::find(next.roster, *successor, &RosterEntry::origin));
+  if (broadcast_commit(std::move(next), now, out))
+    set_coordinator(commit_.coordinator(), commit_.term, "the previous coordinator was slow", now,
+                    out);
+}
+
 void Rounds::on_tick(Instant now, RunOutbox& out) {
   next_deadline_ = now + timeouts_.tick_interval();
   if (is_coordinator()) {
     update_local_report(now);
     advance(now, out);
+    if (is_coordinator()) hand_over_if_slow(now, out);
     if (is_coordinator() && now - timing_.broadcast_at >= timeouts_.leader_heartbeat_interval()) {
       broadcast_commit(commit_, now, out);
     }

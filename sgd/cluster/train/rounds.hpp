@@ -52,7 +52,7 @@ struct RoundCounters {
 /// The coordinator then broadcasts a RoundCommit, which lists the deltas that make up the next
 /// state. If the coordinator is silent for Timeouts::leader_timeout(), the next member in the
 /// ranking takes over. There is no voting, because commits merge and two simultaneous coordinators
-/// are harmless.
+/// are harmless. A coordinator that is much slower than most members hands over by itself.
 ///
 /// Members route around broken links. A member that receives an outdated commit responds with its
 /// newest commit. A member whose contribution stays uncommitted also sends its report to the other
@@ -166,6 +166,8 @@ class Rounds {
     Instant deltas_received_at{};
     /// The moving average of the time from a round's deadline to its last contribution.
     Duration message_delay{};
+    /// The time since which most other members have been much faster than this member.
+    std::optional<Instant> slow_since{};
   };
 
   // Used by every member.
@@ -188,6 +190,8 @@ class Rounds {
   [[nodiscard]] bool has_recent_report(OriginId origin, Instant now) const;
   [[nodiscard]] bool can_reach_others(Instant now) const;
   void take_over(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<OriginId> find_faster_successor(Instant now) const;
+  void hand_over_if_slow(Instant now, RunOutbox& out);
 
   // Used by the coordinator.
   [[nodiscard]] const MemberReport* find(OriginId origin) const;
