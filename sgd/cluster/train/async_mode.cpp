@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <cmath>
 #include <limits>
 
 namespace hogwild::sgd {
@@ -13,8 +14,12 @@ constexpr std::uint64_t kMaxQueuedRows = 32'768;
 constexpr std::uint64_t kMinQueuedRows = 2'048;
 /// All members together may have kMaxInFlightFraction of the updates so far in flight, but at least
 /// kMinUpdatesInFlight and at most two epochs. With more, their combined steps would overshoot.
-constexpr double kMinUpdatesInFlight = 1'000;
-constexpr double kMaxInFlightFraction = 0.125;
+/// A window takes a round trip, like a synchronous round, so it is as large as such a round.
+constexpr double kMinUpdatesInFlight = 2'000;
+constexpr double kMaxInFlightFraction = 0.5;
+/// The end of a run is near within this many windows: the next one, and two that the other members
+/// may have trained on without this member knowing.
+constexpr double kFinalWindows = 3;
 /// The number of ack requests per full window, so that acks arrive before the window is used up.
 constexpr std::uint64_t kRequestsPerWindow = 4;
 /// Workers that wait for acks resume only when half of the window is free. If each ack released one
@@ -128,7 +133,13 @@ std::uint64_t AsyncMode::max_rows_in_flight() const {
                    : std::max(kMinUpdatesInFlight, kMaxInFlightFraction * known));
   const double share = std::min(cluster_limit / static_cast<double>(trainer_count_),
                                 feeder_.max_overshoot(trainer_count_));
-  return std::max<std::uint64_t>(feeder_.block_rows(), static_cast<std::uint64_t>(share));
+  // Workers take whole blocks, so up to half of a small window would go unused. It is rounded up,
+  // except in the last windows of a run, where the additional rows could exceed the run's limit.
+  const double block = feeder_.block_rows();
+  const double rounded = std::ceil(share / block) * block;
+  const bool is_near_end =
+      known + kFinalWindows * rounded * static_cast<double>(trainer_count_) > run_.max_updates();
+  return static_cast<std::uint64_t>(std::max(block, is_near_end ? share : rounded));
 }
 
 std::uint64_t AsyncMode::count_rows_in_flight(Instant now) {
