@@ -240,7 +240,7 @@ constexpr OptionSpec kOptions[] = {
      setting_target<&RunSettings::loss_interval>(), ValueRange{0.001, 24 * 3600}},
     {"broadcast-interval", kIntervalValue, kNodes, "5ms", {},
      "Send updates at this interval. It is a time (5ms), or a number of local updates (200i). Longer "
-     "intervals use less bandwidth, but need more epochs. Large or overloaded clusters increase a "
+     "intervals use less bandwidth, but need more epochs. Large, long or overloaded runs raise a "
      "time automatically. In sync mode, this is the round length (default 20ms); a number of updates "
      "makes the run reproducible, given --seed and the same members.",
      setting_target<&RunSettings::broadcast_interval>(), ValueRange{0.0001, 3600}},

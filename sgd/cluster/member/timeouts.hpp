@@ -71,6 +71,9 @@ inline constexpr std::chrono::seconds kMissingDataWarningDelay{5};
 /// The broadcast interval grows by this much per member, so that a member sends at most 4,000
 /// timer-driven batches of deltas per second.
 inline constexpr std::chrono::microseconds kBroadcastIntervalPerMember{250};
+/// The time between asynchronous deltas grows with the age of a run up to this time, which bounds
+/// the work that a crash loses.
+inline constexpr std::chrono::duration<double> kMaxBatchingTime{1};
 /// A run without any update for this time counts as waiting, and a member without progress on a sum
 /// or a transfer is replaced. A dead member is noticed sooner. Extended.
 inline constexpr std::chrono::seconds kStallDelay{30};

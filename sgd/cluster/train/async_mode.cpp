@@ -27,6 +27,10 @@ constexpr std::uint64_t kRequestsPerWindow = 4;
 /// These need more bandwidth, and they make the model oscillate: the look-ahead stands in for the
 /// other members' work only until the member's own work is published.
 constexpr std::uint64_t kMaxBatchesPerWindow = 2;
+/// The time between two deltas grows to this fraction of the run's age.
+constexpr double kBatchingFraction = 0.01;
+/// Members divide the rest of an epoch by the blocks in each other's deltas, so they need several.
+constexpr double kMinDeltasPerEpoch = 16;
 
 std::uint64_t count_unpublished_rows(const PendingDelta& pending) {
   return static_cast<std::uint64_t>(
@@ -60,6 +64,16 @@ std::chrono::nanoseconds AsyncMode::broadcast_interval() const {
       std::chrono::milliseconds(interval.in_updates ? 1 : interval.amount));
 }
 
+// The model changes ever more slowly, so its updates become less urgent. A delta has one entry for
+// each changed weight, however many rows have changed it, so fewer deltas take fewer bytes.
+double AsyncMode::batching_time_s(Instant now) const {
+  if (trainer_count_ <= 1) return 0;
+  const double age_s = run_.elapsed_s(now);
+  const double epoch_s = age_s / std::max(1.0, run_.spec().to_epochs(run_.updates()));
+  return std::min(
+      {kBatchingFraction * age_s, epoch_s / kMinDeltasPerEpoch, kMaxBatchingTime.count()});
+}
+
 // Relaxed accesses to WorkerControl suffice, because both sides tolerate stale values.
 Instant AsyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant now,
                          RunOutbox& out) {
@@ -67,9 +81,10 @@ Instant AsyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant 
   if (now >= next_publish_at_ || (is_blocked_ && wants_rows)) {
     next_publish_at_ = now + broadcast_interval();
     const Interval& interval = run_.spec().settings.broadcast_interval;
-    const bool is_due = !interval.in_updates || is_blocked_ ||
-                        count_unpublished_rows(workers.pending) >= interval.amount;
-    if (is_due && link.can_send()) publish(workers.pending, now, out);
+    const bool is_due = interval.in_updates
+                            ? count_unpublished_rows(workers.pending) >= interval.amount
+                            : seconds_between(published_at_, now) >= batching_time_s(now);
+    if ((is_due || is_blocked_) && link.can_send()) publish(workers.pending, now, out);
     update_control(workers.control, link, now);
     feed(workers, now);
   } else if (now >= next_feed_at_ || is_blocked_ || wants_rows) {
@@ -91,6 +106,7 @@ void AsyncMode::publish(PendingDelta& pending, Instant now, RunOutbox& out) {
   pending.collect(run_.replica().sums(), entries);
   feeder_.measure_rate(pending, now);
   if (entries.empty()) return;
+  published_at_ = now;
   window_.add_published(feeder_.publish(std::move(entries), queued_blocks_, out));
   request_acks(now, out);
   run_.check_overflow(now, out);
@@ -98,9 +114,10 @@ void AsyncMode::publish(PendingDelta& pending, Instant now, RunOutbox& out) {
 
 void AsyncMode::update_control(WorkerControl& control, const LinkState& link, Instant now) {
   const Interval& interval = run_.spec().settings.broadcast_interval;
-  const double interval_s = interval.in_updates
-                                ? static_cast<double>(interval.amount) / feeder_.rate()
-                                : std::chrono::duration<double>(broadcast_interval()).count();
+  const double interval_s =
+      interval.in_updates ? static_cast<double>(interval.amount) / feeder_.rate()
+                          : std::max(std::chrono::duration<double>(broadcast_interval()).count(),
+                                     batching_time_s(now));
   feeder_.update_control(control, link.latency_s, interval_s, now);
 }
 

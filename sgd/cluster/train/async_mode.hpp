@@ -64,6 +64,8 @@ class AsyncMode final : public TrainingMode {
   };
 
   [[nodiscard]] std::chrono::nanoseconds broadcast_interval() const;
+  /// Returns the time for which updates are collected in one delta, unless the workers must wait.
+  [[nodiscard]] double batching_time_s(Instant now) const;
   void publish(PendingDelta& pending, Instant now, RunOutbox& out);
   void update_control(WorkerControl& control, const LinkState& link, Instant now);
   void feed(WorkerChannel& workers, Instant now);
@@ -80,6 +82,7 @@ class AsyncMode final : public TrainingMode {
   AntiEntropy& anti_entropy_;
   SendWindow window_{run_};
   Instant next_publish_at_{};
+  Instant published_at_{};
   Instant next_feed_at_ = Instant::max();  ///< Set if the last feed was rate-limited.
   std::uint64_t fed_rows_ = 0;             ///< The number of rows given to the workers.
   std::uint64_t queued_blocks_ = 0;        ///< The number of blocks in the workers' queue.
