@@ -109,13 +109,20 @@ void check_run(SimCluster& cluster) {
   has_ended ? require_consistent_result(cluster, 0s) : check_invariants(cluster);
 }
 
-/// Runs `test` in both modes. The runs are slow, so only every 50th seed is used.
-void for_some_seeds(SimOptions options, const std::function<void(SimCluster&)>& test = check_run) {
+/// Calls `test` with `options` for every 50th seed, because the runs are slow.
+void with_some_seeds(SimOptions options, FunctionRef<void(const SimOptions&)> test) {
   const auto seeds = seeds_to_run(1);
   for (std::size_t i = 0; i < seeds.size(); i += 50) {
     options.seed = seeds[i];
-    BOOST_TEST_CONTEXT(options.expect << " nodes") { in_both_modes(options, test); }
+    BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << options.seed << ", " << options.expect << " nodes") {
+      test(options);
+    }
   }
+}
+
+/// Runs `test` in both modes, for every 50th seed.
+void for_some_seeds(SimOptions options, const std::function<void(SimCluster&)>& test = check_run) {
+  with_some_seeds(options, [&](const SimOptions& seeded) { in_both_modes(seeded, test); });
 }
 
 /// Returns the size of the largest clusters: 24 in quick runs, as under the sanitizers, 48 by
@@ -131,6 +138,37 @@ void kill_half(SimCluster& cluster) {
   require_within(cluster, kMaxRunTime, [&] { return cluster.applied_updates(0) >= third; });
   const std::size_t leader = cluster.coordinator().value_or(cluster.leader().value_or(0));
   for (std::size_t node = leader % 2; node < cluster.size(); node += 2) cluster.crash(node);
+}
+
+/// Returns the options of an endless synchronous run, whose CPU time goes into its datagrams.
+SimOptions endless_rounds(std::uint32_t nodes) {
+  SimOptions options = full_speed(nodes);
+  options.features = 20;
+  options.epochs = 10'000;
+  options.updates_per_second = 400;
+  options.is_sync = true;
+  options.is_learning = false;
+  options.limits.cpu.receive = options.limits.cpu.send = 45us;
+  return options;
+}
+
+/// Slows down the network thread of the coordinator, once the rounds run. Returns its index.
+std::size_t slow_down_coordinator(SimCluster& cluster, int factor) {
+  require_within(cluster, 10s, [&] { return cluster.all_training(); });
+  cluster.run_for(1s);
+  const std::size_t coordinator = cluster.coordinator().value();
+  cluster.node(coordinator).network_slowdown = factor;
+  return coordinator;
+}
+
+/// Runs for `time`, and returns the committed updates over those of workers that never wait.
+double measure_efficiency(SimCluster& cluster, std::chrono::seconds time) {
+  const std::size_t observer = cluster.size() - 1;
+  const std::uint64_t before = cluster.applied_updates(observer);
+  cluster.run_for(time);
+  return static_cast<double>(cluster.applied_updates(observer) - before) /
+         static_cast<double>(time.count()) / static_cast<double>(cluster.size()) /
+         cluster.options().updates_per_second;
 }
 
 }  // namespace
@@ -191,6 +229,95 @@ BOOST_AUTO_TEST_CASE(latency_is_high) {
   SimOptions options = full_speed(8);
   options.delay = 100ms;
   for_some_seeds(options);
+}
+
+BOOST_AUTO_TEST_CASE(latency_slows_asynchronous_runs_no_more_than_rounds) {
+  const auto train = [](SimOptions options, bool is_sync) {
+    options.is_sync = is_sync;
+    StartedCluster cluster(options);
+    require_within(cluster, 10s, [&] { return cluster.all_training(); });
+    const Instant start = cluster.now();
+    require_within(cluster, kMaxRunTime,
+                   [&] { return cluster.applied_updates(0) >= target_updates(options); });
+    const double seconds = sgd::seconds_between(start, cluster.now());
+    require_consistent_result(cluster, 30s);
+    return std::pair(seconds, cluster.evaluate(0).objective);
+  };
+  for (const SimTask task : {SimTask::kText, SimTask::kNoisyRegression}) {
+    SimOptions options = full_speed(4);
+    options.delay = 35ms;
+    options.task = task;
+    options.is_regression = task != SimTask::kText;
+    with_some_seeds(options, [&](const SimOptions& seeded) {
+      const auto [async_s, async_objective] = train(seeded, /*is_sync=*/false);
+      const auto [sync_s, sync_objective] = train(seeded, /*is_sync=*/true);
+      BOOST_TEST(async_s <= 1.1 * sync_s);
+      BOOST_TEST(async_objective <= 1.01 * sync_objective);
+    });
+  }
+}
+
+BOOST_AUTO_TEST_CASE(deltas_become_rarer_as_a_run_ages_down_to_one_per_second) {
+  // With so few features, each broadcast is one delta.
+  StartedCluster cluster({.rows = 200'000,
+                          .features = 20,
+                          .epochs = 100,
+                          .updates_per_second = 4'000,
+                          .expect = 2,
+                          .loss_interval = 1h});
+  const auto count_deltas = [&](milliseconds time) {
+    const std::uint64_t before = cluster.run(1).replica()->last_seq();
+    cluster.run_for(time);
+    return static_cast<double>(cluster.run(1).replica()->last_seq() - before);
+  };
+  cluster.run_for(20s);
+  BOOST_TEST(std::abs(count_deltas(2s) - 10) <= 1);
+  cluster.run_for(120s);
+  BOOST_TEST(std::abs(count_deltas(10s) - 10) <= 1);
+  cluster.request_stop(0);
+  require_consistent_result(cluster, 10s);
+  BOOST_TEST(cluster.applied_updates(0) == cluster.total_trained_updates());
+}
+
+// This coordinator can keep up with the rounds, but not with reports that repeat at a fixed rate.
+BOOST_AUTO_TEST_CASE(rounds_stay_steady_under_a_slow_coordinator) {
+  with_some_seeds(endless_rounds(30), [](const SimOptions& options) {
+    StartedCluster cluster(options);
+    slow_down_coordinator(cluster, 30);
+    cluster.run_for(5s);
+    for (int i = 0; i < 3; ++i) BOOST_TEST(measure_efficiency(cluster, 5s) > 0.4);
+    cluster.request_stop(1);
+    require_consistent_result(cluster, 60s);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(a_coordinator_that_cannot_keep_up_hands_over) {
+  with_some_seeds(endless_rounds(30), [](const SimOptions& options) {
+    StartedCluster cluster(options);
+    const std::size_t slow = slow_down_coordinator(cluster, 38);
+    require_within(cluster, 10s, [&] { return cluster.coordinator().value_or(slow) != slow; });
+    BOOST_TEST(measure_efficiency(cluster, 5s) > 0.6);
+    cluster.node(slow).network_slowdown = 1;
+    cluster.request_stop(1);
+    require_consistent_result(cluster, 60s);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(equally_slow_members_keep_their_coordinator) {
+  SimOptions starved = endless_rounds(16);
+  starved.limits.cpu.receive = starved.limits.cpu.send = 1ms;
+  starved.limits.cores = 1;
+  starved.updates_per_second = 1e6;
+  with_some_seeds(starved, [](const SimOptions& options) {
+    StartedCluster cluster(options);
+    require_within(cluster, kMaxRunTime, [&] { return cluster.applied_updates(0) > 0; });
+    const std::uint64_t term = cluster.run(0).rounds()->last_commit().term;
+    require_within(cluster, 30s, [&] {
+      return cluster.run(0).timeouts().queueing_delay() > sgd::kMaxCoordinatorDelay;
+    });
+    cluster.run_for(30s);
+    BOOST_TEST(cluster.run(0).rounds()->last_commit().term == term);
+  });
 }
 
 BOOST_AUTO_TEST_CASE(a_fifth_of_the_datagrams_is_lost, *expensive()) {

@@ -163,6 +163,7 @@ class SimNode {
 
   // Set by the cluster and by tests.
   bool is_up = true;
+  int network_slowdown = 1;  ///< Multiplies the CpuCosts of this node's network thread.
   double speed = 1;  ///< Scales the worker's speed. At 0 the worker hangs, but the node responds.
   Instant stalled_until{};
   bool is_disk_full = false;   ///< True if downloads cannot be stored.
