@@ -372,9 +372,9 @@ BOOST_AUTO_TEST_CASE(a_joiner_takes_its_share_of_the_finish_once_it_is_fast_enou
   joiner.sum_delay = 10s;  // It parses its share.
   await_sum(cluster, 3);
   require_within(cluster, 9s, [&] { return cluster.started_sums() == 6; });
-  joiner.sum_delay = 500ms;
+  joiner.sum_delay = 200ms;
   await_sum(cluster, 14);
-  cluster.run_for(1500ms);
+  cluster.run_for(1200ms);
   BOOST_TEST(cluster.started_sums() == 14U);  // This sum waits for the joiner.
   joiner.sum_delay = cluster.options().sum_time = options.sum_time = 0s;
   check_same_quality(require_finish(cluster), finish_undisturbed(options), 1e-6);
