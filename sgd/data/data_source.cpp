@@ -126,6 +126,8 @@ std::expected<DataSource, std::string> parse_data_source(std::string_view text,
 }
 
 std::vector<std::string> list_source_files(const std::string& text) {
+  // Only a list of arrays needs a read, which may hang before a node has started its timeouts.
+  if (!text.empty() && !text.contains(',')) return list_files(text);
   const NpyPaths paths = parse_npy_paths(text).value_or(NpyPaths{.values = text});
   std::vector<std::string> files;
   for (const std::string& path : {paths.values, paths.labels, paths.weights}) {
