@@ -304,11 +304,9 @@ BOOST_AUTO_TEST_CASE(a_coordinator_that_cannot_keep_up_hands_over) {
 }
 
 BOOST_AUTO_TEST_CASE(equally_slow_members_keep_their_coordinator) {
-  SimOptions starved = endless_rounds(16);
-  starved.limits.cpu.receive = starved.limits.cpu.send = 1ms;
-  starved.limits.cores = 1;
-  starved.updates_per_second = 1e6;
-  with_some_seeds(starved, [](const SimOptions& options) {
+  SimOptions delayed = endless_rounds(8);
+  delayed.delay = 250ms;  // Its jitter gives all members a queueing delay of about 200 ms.
+  with_some_seeds(delayed, [](const SimOptions& options) {
     StartedCluster cluster(options);
     require_within(cluster, kMaxRunTime, [&] { return cluster.applied_updates(0) > 0; });
     const std::uint64_t term = cluster.run(0).rounds()->last_commit().term;
