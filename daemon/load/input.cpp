@@ -232,7 +232,10 @@ bool LocatedInput::is_repeatable() const {
 }
 
 bool is_input_present(const std::string& text) {
-  const auto is_present = [](const std::string& file) { return sgd::stamp_file(file).has_value(); };
+  const auto is_present = [](const std::string& file) {
+    return sgd::stamp_file(file) &&
+           (!sgd::has_weight_file(file) || sgd::stamp_file(file + std::string(sgd::kWeightSuffix)));
+  };
   return !text.empty() && std::ranges::all_of(sgd::list_source_files(text), is_present);
 }
 

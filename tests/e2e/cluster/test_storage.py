@@ -106,6 +106,12 @@ def test_a_mistyped_name_is_not_retried(suffix):
     assert "retrying" not in hogwild("train", f"nowhere.{suffix}", code=3).stderr
 
 
+def test_a_broken_link_to_weights_is_not_retried():
+    data = write_rows("a", "svm")
+    os.symlink("nowhere", f"{data}.weight")
+    assert "retrying" not in hogwild("train", data, code=3).stderr
+
+
 @pytest.mark.slow
 def test_a_fault_that_lasts_gives_code_1_in_each_command(swarm):
     data = write_rows("a", "svm")
