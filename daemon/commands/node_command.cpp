@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/load/read_retry.hpp"
 #include "daemon/load/warm_start.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
@@ -30,8 +31,9 @@ namespace {
 std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOptions& options) {
   if (options.state.empty()) return std::nullopt;
   const auto path = checkpoint_path(options.state);
-  auto file = read_checkpoint(path);
-  if (!file) return data_failure(kBadData, file.error());
+  const ReadHandlers handlers;
+  auto file = ReadRetry(handlers).run([&] { return read_checkpoint(path); });
+  if (!file) return bad_data(file.error());
   if (!*file) return std::nullopt;
   if (std::exchange(options.adopts_cluster_name, false)) options.cluster = (*file)->cluster;
   if ((*file)->cluster != options.cluster) {

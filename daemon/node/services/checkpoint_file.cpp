@@ -6,10 +6,10 @@
 #include <cstring>
 #include <system_error>
 
-#include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/byte_io.hpp"
+#include "sgd/data/io/input_file.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -46,16 +46,20 @@ std::expected<std::size_t, std::string> write_checkpoint(const std::filesystem::
   return text.size();
 }
 
-std::expected<std::optional<CheckpointFile>, std::string> read_checkpoint(
-    const std::filesystem::path& path) {
+sgd::Result<std::optional<CheckpointFile>> read_checkpoint(const std::filesystem::path& path) {
   std::error_code error;
   if (!std::filesystem::exists(path, error) && !error) return std::nullopt;
-  const auto read = read_file(path);
-  if (!read) return file_error(path, "cannot be read");
-  const std::string& text = *read;
+  sgd::InputFile file(path.string());
+  std::string text;
+  for (auto bytes = file.peek(1); !bytes.empty(); bytes = file.peek(1)) {
+    text += bytes;
+    file.consume(bytes.size());
+  }
+  if (!file.status()) return std::unexpected(file.status().error());
   const auto corrupt = [&](std::string_view what) {
-    return std::unexpected(fmt::format(
-        "{}: {}; remove it to start a new run, or to join a running one", path.string(), what));
+    return sgd::file_error(
+        path.string(),
+        fmt::format("{}; remove it to start a new run, or to join a running one", what));
   };
   if (text.starts_with(kMagicPrefix) && !text.starts_with(kMagic)) {
     return corrupt("the checkpoint was written by another version of this program");

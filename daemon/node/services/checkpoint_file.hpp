@@ -9,6 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "sgd/base/error.hpp"
+
 namespace hogwild::daemon {
 
 /// The contents of the checkpoint file in the --state directory. A run resumes from this file after
@@ -35,8 +37,8 @@ struct CheckpointFile {
     std::span<const std::byte> content);
 
 /// Reads and verifies the checkpoint at `path`. Returns nullopt if the file does not exist, and an
-/// error message if it is unreadable, corrupt or in another format version.
-[[nodiscard]] std::expected<std::optional<CheckpointFile>, std::string> read_checkpoint(
+/// error if it is unreadable, corrupt or in another format version.
+[[nodiscard]] sgd::Result<std::optional<CheckpointFile>> read_checkpoint(
     const std::filesystem::path& path);
 
 }  // namespace hogwild::daemon

@@ -20,7 +20,7 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_round_trips_and_any_corruption_is_rejected) {
   const auto is_refused = [&](const std::string& text) {
     write_string_to_file(path, text);
     const auto read = read_checkpoint(path);
-    return !read && read.error().starts_with(path.string()) && read.error().contains("remove it");
+    return !read && read.error().file == path.string() && read.error().reason.contains("remove it");
   };
   for (std::size_t at = 0; at < original.size(); ++at) {
     std::string changed = original;
@@ -28,7 +28,10 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_round_trips_and_any_corruption_is_rejected) {
     BOOST_TEST((is_refused(changed) && is_refused(original.substr(0, at))), at);
   }
   write_string_to_file(path, "hwckpt1\n" + original.substr(9));
-  BOOST_TEST(read_checkpoint(path).error().contains("another version"));
+  BOOST_TEST(read_checkpoint(path).error().reason.contains("another version"));
+  // Reading the first page of this file gives EIO.
+  BOOST_CHECK(read_checkpoint("/proc/self/mem").error().cause ==
+              sgd::DataError::Cause::kUnreadable);
 }
 
 BOOST_AUTO_TEST_SUITE_END()
