@@ -130,8 +130,8 @@ def measure_failover(start_swarm, directory):
                 begin = time.monotonic()
                 seen = None  # the first round of the new term; a later round shows that rounds have resumed
                 while seen is None or read_round(watcher)[0] <= seen:
-                    round_, leader = read_round(watcher)
-                    if seen is None and leader["term"] > found[1]["term"]:
+                    round_, coordinator = read_round(watcher)
+                    if seen is None and coordinator["term"] > found[1]["term"]:
                         seen = round_
                     if time.monotonic() - begin > 30:
                         raise RunError("no rounds after 30 s")

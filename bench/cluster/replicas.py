@@ -53,7 +53,7 @@ class Run:
 
 
 def kill_first_half(directory, nodes):
-    """Kills the older half of the nodes, which includes the leader, and returns their names."""
+    """Kills the older half of the nodes, which includes the coordinator, and returns their names."""
     names = {f"node-{number + 1}" for number in range(nodes // 2)}
     for name in names:
         log = (directory / name / "all_logs.txt").read_text()

@@ -435,7 +435,7 @@ bool NodeCore::can_send(Instant now) {
   const double unacked_bytes = static_cast<double>(lag * sgd::kMaxPayloadBytes) * others;
   // Acks travel in heartbeats, so allow for two to three heartbeat intervals.
   const std::chrono::duration<double> ack_delay =
-      run_.timeouts().leader_heartbeat_interval() * 5 / 2;
+      run_.timeouts().coordinator_heartbeat_interval() * 5 / 2;
   return congestion_.can_send(now, unacked_bytes, ack_delay.count());
 }
 

@@ -304,7 +304,7 @@ class EventHandler {
   void handle(const sgd::notice::StateConfirmed& notice) {
     context_.log.event(LogLevel::kMembership, "final_state_confirmed",
                        {{"digest", sgd::hex(context_.run().replica()->digest())},
-                        {"coordinator", name_of(notice.leader)}});
+                        {"coordinator", name_of(notice.coordinator)}});
     if (const sgd::Solution* solution = context_.run().solution()) {
       context_.log.event(LogLevel::kEvaluations, "exact_finish",
                          {{"passes", solution->passes},

@@ -69,7 +69,8 @@ RunStatus Run::status(Instant now) const {
   if (!run_) return status;
   status.lacks_coordinator =
       rounds() && phase() <= Phase::kStopped && rounds()->lacks_coordinator(now);
-  if (!status.lacks_coordinator) status.coordinator = rounds() ? rounds()->coordinator() : leader();
+  if (!status.lacks_coordinator)
+    status.coordinator = rounds() ? rounds()->coordinator() : coordinator();
   status.rate_limit = run_->feeder.rate_limit();
   status.elapsed_s = run_->elapsed_s(now);
   status.rows_missing = run_->rows_missing();

@@ -66,7 +66,8 @@ struct SnapshotCounters {
 struct RunStatus {
   Instant waiting_since{};           ///< The time since which Run::wait() has had its reason.
   bool has_background_work = false;  ///< True while other threads train, evaluate or decode.
-  /// The member that commits the rounds, or in an asynchronous run the leader; 0 if there is none.
+  /// The member that commits the rounds, or in an asynchronous run the coordinator; 0 if there is
+  /// none.
   PeerId coordinator = 0;
   bool lacks_coordinator = false;  ///< True if the rounds stall because no member commits them.
   bool is_progressing = false;     ///< True during SGD, unless it lacks a coordinator.
@@ -241,7 +242,7 @@ class Run {
   /// Returns whether the job was done as stated, once the run is done.
   [[nodiscard]] std::optional<Outcome> outcome() const;
   /// Returns the member that evaluates and finishes the run.
-  [[nodiscard]] PeerId leader() const { return run_ ? run_->ranking().leader() : 0; }
+  [[nodiscard]] PeerId coordinator() const { return run_ ? run_->ranking().coordinator() : 0; }
 
  private:
   /// The download of one row file.

@@ -81,12 +81,13 @@ bool Run::is_ending() const {
 }
 
 std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
-  // A leader must send several heartbeats per leader timeout, because some of them may be lost.
-  const auto leader_period = std::max<std::chrono::nanoseconds>(
-      kMinLeaderTimeout / 6, timeouts().leader_heartbeat_interval());
+  // A coordinator must send several heartbeats per coordinator timeout, because some of them may be
+  // lost.
+  const auto coordinator_period = std::max<std::chrono::nanoseconds>(
+      kMinCoordinatorTimeout / 6, timeouts().coordinator_heartbeat_interval());
   std::chrono::nanoseconds period = timeouts().heartbeat_interval();
   if (!run_) {
-    if (bootstrap_.has_leader_task()) return leader_period;
+    if (bootstrap_.has_coordinator_task()) return coordinator_period;
     // After five unchanged heartbeats, nearly all members have received one, so slow down.
     const auto unchanged_for = now - heartbeats_.last_change;
     if (unchanged_for < 5 * period) return period;
@@ -98,8 +99,8 @@ std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
   } else if (phase() == Phase::kTraining && now - run_->entered_at() < kWarmUpTime) {
     period = timeouts().fast_heartbeat_interval(kWarmUpHeartbeatInterval);
   }
-  if (period <= leader_period) return period;
-  return std::min(period, (run_->ranking().members_ahead() + 1) * leader_period);
+  if (period <= coordinator_period) return period;
+  return std::min(period, (run_->ranking().members_ahead() + 1) * coordinator_period);
 }
 
 Instant Run::send_heartbeats_if_due(Instant now, RunOutbox& out) {
@@ -162,7 +163,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
     heartbeat.run = lifecycle().target_run();
     heartbeat.job_key = bootstrap_.accepted_job();
     if (options().states_job()) heartbeat.job = local_.job();
-    heartbeat.has_leader_task = bootstrap_.has_leader_task();
+    heartbeat.has_coordinator_task = bootstrap_.has_coordinator_task();
     heartbeat.waiting = {.has_checkpoint = bootstrap_.will_resume(),
                          .has_seeds = options().must_meet_peer,
                          .has_lost_members = bootstrap_.has_lost_members()};
@@ -170,7 +171,8 @@ Heartbeat Run::build_heartbeat(Instant now) const {
   }
   heartbeat.run = run_->spec().id;
   heartbeat.job_key = run_->job_key();
-  heartbeat.has_leader_task = run_->is_evaluating() || (stop_order() && phase() != Phase::kDone);
+  heartbeat.has_coordinator_task =
+      run_->is_evaluating() || (stop_order() && phase() != Phase::kDone);
   heartbeat.running = build_running_section();
   if (stop_order()) {
     heartbeat.ending = {.stop = *stop_order(),

@@ -75,7 +75,7 @@ std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec) {
 std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
   if (spec.settings.finish == Finish::kNone) return 0;
   const ProblemSize size = measure_problem(spec);
-  // A leader also has the request in two forms, its own answer, and one that it decodes.
+  // A coordinator also has the request in two forms, its own answer, and one that it decodes.
   const std::uint64_t messages = spec.initial_members.size() > 1 ? kMaxHeldAnswers + 4 : 0;
   // An L1 step works on a copy of the recorded steps and of the preconditioner.
   const std::uint64_t copies = spec.settings.l1 > 0 ? size.recorded_steps() + 4 : 0;

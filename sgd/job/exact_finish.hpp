@@ -18,7 +18,7 @@ namespace hogwild::sgd {
 /// date is a group. The linear terms together are another, and so are the hashed features.
 [[nodiscard]] std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec);
 
-/// The number of large answers from other members that a leader holds at a time.
+/// The number of large answers from other members that a coordinator holds at a time.
 inline constexpr std::size_t kMaxHeldAnswers = 3;
 /// Returns the peak memory of the process that leads the finish of `spec`, beside its rows, or 0
 /// if there is no finish.

@@ -22,7 +22,7 @@ sgd_run_tests = files(
   'job/stages_test.cpp', 'job/statement_test.cpp',
   'job/summary_constants_test.cpp',
   'replica/delta_log_test.cpp', 'replica/delta_test.cpp', 'replica/replica_test.cpp', 'replica/seq_window_test.cpp',
-  'cluster/bootstrap_test.cpp', 'cluster/evaluator_test.cpp', 'cluster/heartbeat_test.cpp', 'cluster/leader_test.cpp',
+  'cluster/bootstrap_test.cpp', 'cluster/evaluator_test.cpp', 'cluster/heartbeat_test.cpp', 'cluster/coordinator_test.cpp',
   'cluster/lifecycle_test.cpp', 'cluster/pace_monitor_test.cpp',
   'cluster/rounds_test.cpp', 'cluster/run_test.cpp', 'cluster/send_window_test.cpp', 'cluster/snapshot_test.cpp',
   'cluster/steps_test.cpp', 'cluster/timeouts_test.cpp', 'cluster/transfer_test.cpp')

@@ -68,8 +68,8 @@ BOOST_AUTO_TEST_CASE(a_run_that_resumes_past_its_limit_is_still_evaluated) {
     const std::size_t without_data = cluster.start({}, false, saved);
     const std::size_t evaluator = cluster.start({without_data});
     require_consistent_result(cluster, 60s);
-    const sgd::PeerId leader = cluster.run(without_data).final_record()->leader;
-    BOOST_TEST(leader == cluster.peer_id(evaluator));
+    const sgd::PeerId coordinator = cluster.run(without_data).final_record()->coordinator;
+    BOOST_TEST(coordinator == cluster.peer_id(evaluator));
     BOOST_TEST(cluster.run(without_data).final_record()->updates ==
                saved.state.replica.sums.updates());
   });
@@ -99,8 +99,8 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_is_resumed_with_fewer_members_than_before) {
   BOOST_TEST(cluster.run(empty).spec()->id == saved.spec.id);
 }
 
-// A full history stops growing, which must not be mistaken for an unresponsive leader.
-BOOST_AUTO_TEST_CASE(a_full_history_causes_no_leader_takeover) {
+// A full history stops growing, which must not be mistaken for an unresponsive coordinator.
+BOOST_AUTO_TEST_CASE(a_full_history_causes_no_coordinator_takeover) {
   StartedCluster cluster({.seed = 8, .epochs = 4, .updates_per_second = 2000, .expect = 3});
   sgd::Snapshot saved = checkpoint_and_crash_all(cluster);
   saved.state.history.resize(sgd::kMaxHistoryPoints, {.updates = 1});
@@ -110,9 +110,9 @@ BOOST_AUTO_TEST_CASE(a_full_history_causes_no_leader_takeover) {
   cluster.start({first});
   require_within(cluster, 50s, [&] { return cluster.run(5).is_training(); });
   cluster.run_for(60s);
-  std::set<sgd::PeerId> leaders;
-  for (const std::size_t i : cluster.up_nodes()) leaders.insert(cluster.run(i).leader());
-  BOOST_TEST(leaders.size() == 1U);
+  std::set<sgd::PeerId> coordinators;
+  for (const std::size_t i : cluster.up_nodes()) coordinators.insert(cluster.run(i).coordinator());
+  BOOST_TEST(coordinators.size() == 1U);
   BOOST_TEST(cluster.warnings("coordinator_skipped").empty());
 }
 

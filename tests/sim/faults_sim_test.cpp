@@ -44,7 +44,7 @@ struct FaultInjector {
     for (std::uint64_t faults = random_below(6); faults > 0; --faults) {
       cluster.run_for(std::chrono::microseconds(random_below(1'000'000)));
       const auto up = cluster.up_nodes();
-      const auto coordinator = cluster.coordinator();
+      const auto coordinator = cluster.round_coordinator();
       // Prefer the coordinator, because its failure matters most.
       const std::size_t victim =
           coordinator && random_below(3) != 0 ? *coordinator : up[random_below(up.size())];
@@ -117,7 +117,7 @@ struct FaultInjector {
   void break_coordinator_link(SimCluster& cluster) {
     const auto up = cluster.up_nodes();
     if (up.size() <= 2) return;
-    const std::size_t a = cluster.coordinator().value_or(up[0]);
+    const std::size_t a = cluster.round_coordinator().value_or(up[0]);
     const std::size_t b = up[0] == a ? up[1] : up[0];
     const std::uint64_t directions = 1 + random_below(3);
     if ((directions & 1U) != 0) cluster.cut(a, b);

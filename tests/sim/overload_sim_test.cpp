@@ -132,12 +132,13 @@ std::uint32_t max_nodes() {
   return seeds_to_run(1).size() >= 100 ? 100 : 48;
 }
 
-/// Crashes every second node, including the leader, once a third of the updates are done.
+/// Crashes every second node, including the coordinator, once a third of the updates are done.
 void kill_half(SimCluster& cluster) {
   const std::uint64_t third = target_updates(cluster.options()) / 3;
   require_within(cluster, kMaxRunTime, [&] { return cluster.applied_updates(0) >= third; });
-  const std::size_t leader = cluster.coordinator().value_or(cluster.leader().value_or(0));
-  for (std::size_t node = leader % 2; node < cluster.size(); node += 2) cluster.crash(node);
+  const std::size_t coordinator =
+      cluster.round_coordinator().value_or(cluster.coordinator().value_or(0));
+  for (std::size_t node = coordinator % 2; node < cluster.size(); node += 2) cluster.crash(node);
 }
 
 /// Returns the options of an endless synchronous run, whose CPU time goes into its datagrams.
@@ -156,7 +157,7 @@ SimOptions endless_rounds(std::uint32_t nodes) {
 std::size_t slow_down_coordinator(SimCluster& cluster, int factor) {
   require_within(cluster, 10s, [&] { return cluster.all_training(); });
   cluster.run_for(1s);
-  const std::size_t coordinator = cluster.coordinator().value();
+  const std::size_t coordinator = cluster.round_coordinator().value();
   cluster.node(coordinator).network_slowdown = factor;
   return coordinator;
 }
@@ -295,7 +296,8 @@ BOOST_AUTO_TEST_CASE(a_coordinator_that_cannot_keep_up_hands_over) {
   with_some_seeds(endless_rounds(30), [](const SimOptions& options) {
     StartedCluster cluster(options);
     const std::size_t slow = slow_down_coordinator(cluster, 38);
-    require_within(cluster, 10s, [&] { return cluster.coordinator().value_or(slow) != slow; });
+    require_within(cluster, 10s,
+                   [&] { return cluster.round_coordinator().value_or(slow) != slow; });
     BOOST_TEST(measure_efficiency(cluster, 5s) > 0.6);
     cluster.node(slow).network_slowdown = 1;
     cluster.request_stop(1);

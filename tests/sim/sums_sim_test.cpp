@@ -79,7 +79,7 @@ void check_crash(const SimOptions& options, const sgd::EvaluationReport& expecte
     // The last sum has the metrics.
     const std::size_t lost_sums = cluster.started_sums() - (result.solution->passes + 1);
     BOOST_TEST(lost_sums <= 5U);
-    // A new leader also learns the curvature again.
+    // A new coordinator also learns the curvature again.
     BOOST_TEST(result.solution->passes <= expected.solution->passes + 10);
   }
 }
@@ -126,7 +126,7 @@ BOOST_AUTO_TEST_CASE(the_death_of_any_node_in_any_sum_loses_at_most_five_sums) {
 
 // SimCluster checks the rows of each total.
 BOOST_AUTO_TEST_CASE(no_fault_at_any_place_in_the_tree_loses_a_partition_or_counts_it_twice) {
-  constexpr std::uint32_t kNodes = 19;  // Three levels below the leader.
+  constexpr std::uint32_t kNodes = 19;  // Three levels below the coordinator.
   SimOptions options = make_finished_job(Division::kSplit, kNodes);
   options.configure = [configure = options.configure](sgd::RunSettings& settings) {
     configure(settings);
@@ -191,7 +191,7 @@ BOOST_AUTO_TEST_CASE(a_successor_continues_the_finish_of_a_hinge) {
   for (std::size_t number = 2; number <= sums; number += 1 + sums / 10) {
     StartedCluster cluster(options);
     await_sum(cluster, number);
-    cluster.crash(*cluster.leader());
+    cluster.crash(*cluster.coordinator());
     BOOST_TEST(require_finish(cluster).objective == expected.objective,
                boost::test_tools::tolerance(1e-3));
     BOOST_TEST(cluster.started_sums() <= sums + 10);
@@ -215,7 +215,7 @@ BOOST_AUTO_TEST_CASE(every_seed_survives_a_death_in_a_sum) {
   }
 }
 
-/// Returns a job with dozens of slow passes, in which only the leader has tasks.
+/// Returns a job with dozens of slow passes, in which only the coordinator has tasks.
 SimOptions make_long_finish(std::uint32_t nodes) {
   SimOptions options = make_finished_job(Division::kReplicated, nodes);
   options.rows = 1'500;
@@ -259,22 +259,22 @@ BOOST_AUTO_TEST_CASE(a_finish_that_is_stopped_again_and_again_reaches_the_same_m
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_leader_with_an_old_checkpoint_continues_from_a_newer_one) {
+BOOST_AUTO_TEST_CASE(a_coordinator_with_an_old_checkpoint_continues_from_a_newer_one) {
   const SimOptions options = make_long_finish(2);
   StartedCluster cluster(options);
   await_sum(cluster, 5);
   const sgd::Snapshot old = cluster.checkpoint(0);
   await_sum(cluster, 35);
   for (const std::size_t node : cluster.up_nodes()) cluster.crash(node);
-  const std::size_t leader = cluster.start_process(cluster.node(0).process, old);
+  const std::size_t coordinator = cluster.start_process(cluster.node(0).process, old);
   cluster.run_for(1s);
   cluster.start_process(cluster.node(1).process, cluster.checkpoint(1));
   require_within(cluster, 4s,
-                 [&] { return cluster.run(leader).joined()->finish().saved_pass() > 35; });
+                 [&] { return cluster.run(coordinator).joined()->finish().saved_pass() > 35; });
   require_finish(cluster);
 }
 
-BOOST_AUTO_TEST_CASE(the_model_so_far_of_a_follower_has_the_passes_of_the_leader) {
+BOOST_AUTO_TEST_CASE(the_model_so_far_of_a_follower_has_the_passes_of_the_coordinator) {
   StartedCluster cluster(make_long_finish(2));
   await_sum(cluster, 20);
   for (const std::size_t node : cluster.up_nodes()) cluster.leave(node);
@@ -317,7 +317,7 @@ BOOST_AUTO_TEST_CASE(other_readers_replace_a_member_that_hangs_is_unreachable_or
   for (const std::string_view fault : {"hangs", "is unreachable", "leaves"}) {
     StartedCluster cluster(options);
     await_sum(cluster, 2);
-    const std::size_t victim = (*cluster.leader() + 1) % cluster.size();
+    const std::size_t victim = (*cluster.coordinator() + 1) % cluster.size();
     cluster.node(victim).hangs_in_sums = fault == "hangs";
     if (fault == "is unreachable") cluster.block_tcp(victim);
     if (fault == "leaves") cluster.leave(victim);
@@ -336,13 +336,13 @@ BOOST_AUTO_TEST_CASE(an_answer_that_is_not_finite_is_asked_for_again) {
     for (const auto& [is_declared, faults] : {std::pair(false, 5U), {true, 2U}, {true, 3U}}) {
       StartedCluster cluster(options);
       await_sum(cluster, number);
-      const std::size_t leader = *cluster.leader();
+      const std::size_t coordinator = *cluster.coordinator();
       const auto pass = cluster.last_sum().pass;
       const bool is_believed =
           is_declared && faults == 3 && (!pass || pass->kind == sgd::PassKind::kGradient);
       unsigned left = faults;
       cluster.intercept = [&, declares = is_declared](std::size_t to, Bytes& message) {
-        if (to != leader || has_envelope(message) || left == 0) return;
+        if (to != coordinator || has_envelope(message) || left == 0) return;
         --left;
         std::fill_n(message.begin() + 20 + sizeof(sgd::ShareTime), 16, std::byte{0xff});
         if (declares) message.back() = std::byte{0};
@@ -354,10 +354,10 @@ BOOST_AUTO_TEST_CASE(an_answer_that_is_not_finite_is_asked_for_again) {
   }
 }
 
-BOOST_AUTO_TEST_CASE(other_readers_sum_the_rows_of_a_leader_whose_own_sums_hang) {
+BOOST_AUTO_TEST_CASE(other_readers_sum_the_rows_of_a_coordinator_whose_own_sums_hang) {
   StartedCluster cluster(make_finished_job(Division::kSplit));
   await_sum(cluster, 2);
-  cluster.node(*cluster.leader()).hangs_in_sums = true;
+  cluster.node(*cluster.coordinator()).hangs_in_sums = true;
   require_finish(cluster);
   BOOST_TEST(cluster.warnings("coordinator_skipped").empty());
 }
@@ -406,7 +406,7 @@ BOOST_AUTO_TEST_CASE(a_member_with_a_slow_cpu_or_link_loses_its_rows_at_any_plac
       StartedCluster cluster(make_shared_finish(nodes, seed));
       await_sum(cluster, 2);
       const std::size_t victim = random() % nodes;
-      if (seed % 3 == 0 && victim != cluster.leader()) {
+      if (seed % 3 == 0 && victim != cluster.coordinator()) {
         cluster.node(victim).tcp_delay = 700ms;
       } else {
         cluster.node(victim).sum_delay = 1s * (2 + random() % 3);
@@ -423,13 +423,13 @@ BOOST_AUTO_TEST_CASE(a_member_with_a_slow_cpu_or_link_loses_its_rows_at_any_plac
 BOOST_AUTO_TEST_CASE(a_slow_member_gets_its_rows_back_if_the_others_die) {
   StartedCluster cluster(make_shared_finish(3, 1));
   await_sum(cluster, 2);
-  const std::size_t leader = *cluster.leader();
-  cluster.node(leader).sum_delay = 2s;
+  const std::size_t coordinator = *cluster.coordinator();
+  cluster.node(coordinator).sum_delay = 2s;
   require_within(cluster, 20s, [&] { return !cluster.warnings("slow_node").empty(); });
   for (const std::size_t node : cluster.up_nodes()) {
-    if (node != leader) cluster.crash(node);
+    if (node != coordinator) cluster.crash(node);
   }
-  cluster.node(leader).sum_delay = cluster.options().sum_time = 0s;
+  cluster.node(coordinator).sum_delay = cluster.options().sum_time = 0s;
   require_finish(cluster);
 }
 
@@ -438,7 +438,7 @@ BOOST_AUTO_TEST_CASE(rows_stay_with_a_slow_member_while_reading_them_would_cost_
   options.statistics_time = 25s;
   StartedCluster cluster(options);
   await_sum(cluster, 2);
-  cluster.node((*cluster.leader() + 1) % cluster.size()).sum_delay = 1500ms;
+  cluster.node((*cluster.coordinator() + 1) % cluster.size()).sum_delay = 1500ms;
   await_sum(cluster, 8);
   BOOST_TEST(cluster.warnings("slow_node").empty());
   await_sum(cluster, 18);
@@ -451,15 +451,15 @@ BOOST_AUTO_TEST_CASE(a_stop_on_any_node_or_a_signal_to_all_interrupts_a_sum) {
     await_sum(cluster, 4);
     cluster.options().sum_time = 1h;
     cluster.run_for(1s);
-    const std::size_t leader = *cluster.leader();
+    const std::size_t coordinator = *cluster.coordinator();
     for (const std::size_t node : cluster.up_nodes()) {
       if (is_signal) cluster.leave(node);
     }
-    if (!is_signal) cluster.request_stop((leader + 1) % cluster.size());
+    if (!is_signal) cluster.request_stop((coordinator + 1) % cluster.size());
     require_within(cluster, (is_signal ? 1 : 2) * sgd::kInterruptedReduceTimeout + 1s,
-                   [&] { return cluster.node(leader).model.has_value(); });
-    BOOST_TEST(cluster.run(leader).outcome()->is_incomplete());
-    BOOST_TEST(cluster.node(leader).model->solution != nullptr);
+                   [&] { return cluster.node(coordinator).model.has_value(); });
+    BOOST_TEST(cluster.run(coordinator).outcome()->is_incomplete());
+    BOOST_TEST(cluster.node(coordinator).model->solution != nullptr);
   }
 }
 
@@ -474,18 +474,18 @@ BOOST_AUTO_TEST_CASE(the_time_limit_interrupts_a_pass_but_does_not_count_the_wai
   for (const bool loses_shard : {false, true}) {
     StartedCluster cluster(options);
     await_sum(cluster, 2);
-    const std::size_t leader = *cluster.leader();
+    const std::size_t coordinator = *cluster.coordinator();
     if (loses_shard) {
-      cluster.options().shard = (leader + 1) % cluster.size();
+      cluster.options().shard = (coordinator + 1) % cluster.size();
       cluster.options().sum_time = 0s;
       cluster.leave(*cluster.options().shard);
       cluster.run_for(60s);
-      cluster.start({leader});
+      cluster.start({coordinator});
     }
     require_consistent_result(cluster, 15s);
-    BOOST_TEST(cluster.run(leader).final_record()->stop.text() ==
+    BOOST_TEST(cluster.run(coordinator).final_record()->stop.text() ==
                (loses_shard ? "epochs" : "max_time"));
-    BOOST_TEST(!cluster.run(leader).outcome()->is_incomplete());
+    BOOST_TEST(!cluster.run(coordinator).outcome()->is_incomplete());
   }
 }
 
@@ -494,16 +494,16 @@ BOOST_AUTO_TEST_CASE(a_shard_that_does_not_answer_is_awaited_and_leaves_the_resu
   for (const bool is_dead : {false, true}) {
     StartedCluster cluster(make_finished_job(Division::kShards));
     await_sum(cluster, 3);
-    const std::size_t leader = *cluster.leader();
-    const std::size_t victim = (leader + 1) % cluster.size();
+    const std::size_t coordinator = *cluster.coordinator();
+    const std::size_t victim = (coordinator + 1) % cluster.size();
     cluster.node(victim).hangs_in_sums = true;
     if (is_dead) cluster.crash(victim);
     cluster.run_for(60s);
-    BOOST_TEST(cluster.run(leader).wait().value().text.contains(node_name(victim)));
-    if (!is_dead) cluster.request_stop(leader);
+    BOOST_TEST(cluster.run(coordinator).wait().value().text.contains(node_name(victim)));
+    if (!is_dead) cluster.request_stop(coordinator);
     require_consistent_result(cluster, is_dead ? 600s : 5s);
-    BOOST_TEST(cluster.run(leader).outcome()->is_incomplete());
-    BOOST_TEST(std::isnan(cluster.run(leader).final_record()->result.objective));
+    BOOST_TEST(cluster.run(coordinator).outcome()->is_incomplete());
+    BOOST_TEST(std::isnan(cluster.run(coordinator).final_record()->result.objective));
   }
 }
 

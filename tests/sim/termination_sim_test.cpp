@@ -69,8 +69,9 @@ BOOST_AUTO_TEST_CASE(early_stopping_ends_a_run_that_overfits) {
   BOOST_TEST(run.spec()->to_epochs(run.history().back().updates) >= 4.0);
 }
 
-// Only epochs trigger evaluations here, not the clock. The leader crashes during an evaluation.
-BOOST_AUTO_TEST_CASE(an_evaluation_is_repeated_if_the_leader_crashes_during_it) {
+// Only epochs trigger evaluations here, not the clock. The coordinator crashes during an
+// evaluation.
+BOOST_AUTO_TEST_CASE(an_evaluation_is_repeated_if_the_coordinator_crashes_during_it) {
   StartedCluster cluster({.seed = 9,
                           .epochs = 1.9,
                           .updates_per_second = 1'000,
@@ -78,7 +79,7 @@ BOOST_AUTO_TEST_CASE(an_evaluation_is_repeated_if_the_leader_crashes_during_it) 
                           .loss_interval = 1h,
                           .evaluation_time = 500ms});
   require_within(cluster, 60s, [&] { return cluster.applied_updates(0) > 20'300; });
-  cluster.crash(*cluster.leader());
+  cluster.crash(*cluster.coordinator());
   require_consistent_result(cluster, 60s);
   std::size_t rows = 0;  // The evaluations after the first full epoch.
   for (const sgd::HistoryPoint& point : cluster.run(cluster.up_nodes().front()).history()) {
@@ -87,7 +88,7 @@ BOOST_AUTO_TEST_CASE(an_evaluation_is_repeated_if_the_leader_crashes_during_it) 
   BOOST_TEST(rows >= 1U);
 }
 
-// Each evaluation takes longer than the last of five members would wait for an idle leader.
+// Each evaluation takes longer than the last of five members would wait for an idle coordinator.
 BOOST_AUTO_TEST_CASE(slow_evaluations_leave_all_nodes_with_the_same_history) {
   StartedCluster cluster({.seed = 4,
                           .drop = 0.1,
@@ -101,7 +102,7 @@ BOOST_AUTO_TEST_CASE(slow_evaluations_leave_all_nodes_with_the_same_history) {
 }
 
 // Only the first node has test data. Its final evaluation takes 25 s.
-BOOST_AUTO_TEST_CASE(a_slow_final_evaluation_causes_no_leader_takeover) {
+BOOST_AUTO_TEST_CASE(a_slow_final_evaluation_causes_no_coordinator_takeover) {
   in_both_modes({.seed = 12,
                  .epochs = 8,
                  .expect = 3,
@@ -113,7 +114,7 @@ BOOST_AUTO_TEST_CASE(a_slow_final_evaluation_causes_no_leader_takeover) {
                   require_consistent_result(cluster, 200s);
                   const sgd::FinalRecord& record = *cluster.run(1).final_record();
                   BOOST_TEST(record.result.test_loss > 0.0);
-                  BOOST_TEST(record.leader == cluster.peer_id(0));
+                  BOOST_TEST(record.coordinator == cluster.peer_id(0));
                   BOOST_TEST(cluster.warnings("coordinator_skipped").empty());
                 });
 }
@@ -134,26 +135,29 @@ BOOST_AUTO_TEST_CASE(a_member_that_wakes_up_during_the_final_evaluation_waits_fo
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_leader_may_crash_in_any_phase_of_termination) {
+BOOST_AUTO_TEST_CASE(the_coordinator_may_crash_in_any_phase_of_termination) {
   for (const sgd::Phase phase : {sgd::Phase::kStopped, sgd::Phase::kConfirmed, sgd::Phase::kDone}) {
     for (int delay_ms = 0; delay_ms < 60; delay_ms += 10) {
       BOOST_TEST_CONTEXT("phase " << static_cast<int>(phase) << ", " << delay_ms << " ms later") {
         StartedCluster cluster({.seed = 16, .drop = 0.1, .epochs = 2, .expect = 5});
-        const auto is_leader_in_phase = [&](std::size_t i) {
-          return cluster.run(i).phase() >= phase && cluster.run(i).leader() == cluster.peer_id(i);
+        const auto is_coordinator_in_phase = [&](std::size_t i) {
+          return cluster.run(i).phase() >= phase &&
+                 cluster.run(i).coordinator() == cluster.peer_id(i);
         };
-        require_within(cluster, 20s, [&] { return cluster.find(is_leader_in_phase).has_value(); });
-        const std::size_t leader = *cluster.find(is_leader_in_phase);
+        require_within(cluster, 20s,
+                       [&] { return cluster.find(is_coordinator_in_phase).has_value(); });
+        const std::size_t coordinator = *cluster.find(is_coordinator_in_phase);
         cluster.run_for(milliseconds(delay_ms));
-        cluster.crash(leader);
+        cluster.crash(coordinator);
         require_consistent_result(cluster, 60s);
       }
     }
   }
 }
 
-// The leader broadcasts the final record, and crashes before any member has the matching state.
-BOOST_AUTO_TEST_CASE(a_final_record_is_recreated_if_its_state_is_lost_with_the_leader) {
+// The coordinator broadcasts the final record, and crashes before any member has the matching
+// state.
+BOOST_AUTO_TEST_CASE(a_final_record_is_recreated_if_its_state_is_lost_with_the_coordinator) {
   StartedCluster cluster({.seed = 16, .epochs = 2, .expect = 3});
   require_within(cluster, 20s, [&] {
     return cluster.run(0).phase() == sgd::Phase::kStopped && cluster.run(0).replica()->is_frozen();
@@ -173,7 +177,7 @@ BOOST_AUTO_TEST_CASE(the_run_ends_without_a_member_that_cannot_confirm) {
   StartedCluster cluster(
       {.seed = 5, .features = 20'000, .epochs = 80, .updates_per_second = 160'000, .expect = 4});
   cluster.run_for(1s);
-  const std::size_t unreachable = (*cluster.leader() + 1) % 4;
+  const std::size_t unreachable = (*cluster.coordinator() + 1) % 4;
   cluster.intercept = [unreachable](std::size_t to, Bytes& message) {
     if (to == unreachable && message.size() > 200) message.clear();
   };

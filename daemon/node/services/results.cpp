@@ -213,7 +213,7 @@ void RunResults::choose_uploader() {
     return peer != nullptr && run.peers().is_in_run(*peer);
   };
   const auto rank = [&](const membership::Member& member) {
-    return std::tuple(member.short_id() != run.final_record()->leader.bits,
+    return std::tuple(member.short_id() != run.final_record()->coordinator.bits,
                       member.profile.start_time_unix_ms, member.short_id());
   };
   const membership::Member* first = nullptr;

@@ -29,7 +29,7 @@ std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
   if (!reduction_) return std::nullopt;
   if (reduction_->is_pass &&
       run_.finish().saved_pass() >= reduction_->pass + FinishProgress::kMaxLag) {
-    // A checkpoint or another leader has got further, so Termination starts again from there.
+    // A checkpoint or another coordinator has got further, so Termination starts again from there.
     run_.evaluator().cancel();
     abandon(out);
   } else if (should_interrupt(now)) {

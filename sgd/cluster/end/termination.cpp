@@ -77,7 +77,7 @@ std::optional<Wait> Termination::find_wait_for_barrier(Instant now) const {
 
 // Returns nothing if this member must create the final record. That takes training rows, for the
 // exact finish and the check for divergence.
-std::optional<Wait> Termination::await_leader(Instant now, RunOutbox& out) {
+std::optional<Wait> Termination::await_coordinator(Instant now, RunOutbox& out) {
   if (auto wait = run_.find_wait_for_rows()) return reductions_.may_wait() ? wait : std::nullopt;
   const Peers& peers = run_.peers();
   auto wait_for_reader = run_.find_wait_for_partitions();
@@ -91,8 +91,9 @@ std::optional<Wait> Termination::await_leader(Instant now, RunOutbox& out) {
   if (may_lead) {
     const auto& waits = run_.local().waits();
     const auto stagger =
-        std::max(0, run_.ranking().members_ahead() - 1) * run_.timeouts().leader_timeout();
-    // The leader itself limits the wait for a reader, and another leader would wait again.
+        std::max(0, run_.ranking().members_ahead() - 1) * run_.timeouts().coordinator_timeout();
+    // The coordinator itself limits the wait for a reader, and another coordinator would wait
+    // again.
     const bool is_overdue =
         !wait_for_reader && now - stagger >= waits.deadline() && waits.current()->ends_by_itself;
     if (run_.try_take_task(now, out) || is_overdue) return std::nullopt;
@@ -101,13 +102,13 @@ std::optional<Wait> Termination::await_leader(Instant now, RunOutbox& out) {
     wait_for_reader->ends_by_itself = true;
     return wait_for_reader;
   }
-  const PeerId leader = run_.ranking().leader();
+  const PeerId coordinator = run_.ranking().coordinator();
   if (run_.will_train() && !run_.can_train()) return wait_for_own_data();
   const auto authors =
       peers.filter_in_run([this](const Peer& peer) { return needs_report_from(peer.heartbeat); });
   Wait wait =
-      authors.empty() && peers.contains(leader)
-          ? Wait{Wait::Reason::kPeers, peers.format_names({leader}) + " to finish the model"}
+      authors.empty() && peers.contains(coordinator)
+          ? Wait{Wait::Reason::kPeers, peers.format_names({coordinator}) + " to finish the model"}
           : peers.wait_for_transfer("the result", authors);
   wait.ends_by_itself = may_lead;
   return wait;
@@ -119,10 +120,11 @@ std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
   if (run_.is_evaluating()) return reductions_.on_tick(now, out);
   if (!run_.lifecycle().has_left()) {
     if (auto wait = find_wait_for_barrier(now)) {
-      run_.local().waits().note_progress(now);  // The patience with the leader starts afterwards.
+      run_.local().waits().note_progress(
+          now);  // The patience with the coordinator starts afterwards.
       return wait;
     }
-    if (auto wait = await_leader(now, out)) return wait;
+    if (auto wait = await_coordinator(now, out)) return wait;
   }
   run_.replica().freeze();
   const bool needs_sgd_point =
@@ -150,7 +152,7 @@ void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcom
   Replica& replica = run_.replica();
   feeder_.close_passed_epochs(now);
   FinalRecord record{.run = run_.spec().id,
-                     .leader = run_.local().id(),
+                     .coordinator = run_.local().id(),
                      .applied_hash = replica.applied_hash(),
                      .digest = replica.digest(),
                      .updates = replica.sums().updates(),
@@ -215,7 +217,7 @@ bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
 }
 
 // Drops the final record if no live member has held its state for some time. That happens if the
-// leader dies before any other member has the state. The remaining members then create a new
+// coordinator dies before any other member has the state. The remaining members then create a new
 // record.
 std::optional<Wait> Termination::await_final_state(bool is_fetching, Instant now, RunOutbox& out) {
   assert(run_.phase() == Phase::kStopped && run_.final_record());

@@ -25,9 +25,9 @@ struct Confirmation {
 
 /// Ends a run after the stop order, so that all members export the same model.
 ///
-/// It waits until all live members have stopped with the same deltas. The leader then evaluates
-/// that state, which includes the exact finish if the run has one, and creates the FinalRecord, and
-/// every member confirms that it holds the recorded state.
+/// It waits until all live members have stopped with the same deltas. The coordinator then
+/// evaluates that state, which includes the exact finish if the run has one, and creates the
+/// FinalRecord, and every member confirms that it holds the recorded state.
 ///
 /// Thread safety: network thread only.
 class Termination {
@@ -37,7 +37,8 @@ class Termination {
       : run_(run), feeder_(feeder), reductions_(reductions) {}
 
   // ── The ticks. Each returns what this member waits for, if anything. ──
-  /// Leads the final evaluation, or waits for its leader. REQUIRES: kStopped, without a record.
+  /// Leads the final evaluation, or waits for its coordinator. REQUIRES: kStopped, without a
+  /// record.
   std::optional<Wait> await_record(Instant now, RunOutbox& out);
   /// Confirms the final record once this member has its state. `is_fetching` is true while a
   /// snapshot is being downloaded. REQUIRES: kStopped, with a record.
@@ -82,7 +83,7 @@ class Termination {
   [[nodiscard]] bool has_point_of_final_state() const;
   [[nodiscard]] bool is_barrier_passed() const;
   [[nodiscard]] std::optional<Wait> find_wait_for_barrier(Instant now) const;
-  [[nodiscard]] std::optional<Wait> await_leader(Instant now, RunOutbox& out);
+  [[nodiscard]] std::optional<Wait> await_coordinator(Instant now, RunOutbox& out);
   /// Returns true if a live member has exported the model of the final record with the id `record`.
   [[nodiscard]] bool is_exported(std::uint64_t record) const;
   /// Returns true if the final record with `updates` and `id` should replace that of this member.

@@ -21,8 +21,8 @@ enum class EvaluationKind : std::uint8_t {
 /// Holds a run's evaluation history, and schedules the next evaluation. It only creates requests
 /// and processes reports; the caller of Run computes the metrics.
 ///
-/// Every member keeps a copy of the history, so that any member can take over from the leader. At
-/// most one evaluation is in progress at a time.
+/// Every member keeps a copy of the history, so that any member can take over from the coordinator.
+/// At most one evaluation is in progress at a time.
 ///
 /// Thread safety: network thread only.
 class Evaluator {

@@ -9,7 +9,7 @@ namespace hogwild::sgd {
 /// The progress of the exact finish, as far as one member knows it.
 ///
 /// The *saved request* is the latest ReduceRequest from which the solver can resume. It is part of
-/// the run's state: checkpoints and snapshots hold it, a new leader continues from it, and its
+/// the run's state: checkpoints and snapshots hold it, a new coordinator continues from it, and its
 /// weights are the model so far. A line search also tries poor weights, so a request is saved only
 /// when the next request says that the solver has accepted them.
 class FinishProgress {

@@ -136,7 +136,7 @@ void Lifecycle::confirm(Instant now, RunOutbox& out) {
   assert(state_ == State::kStopped && final_record_);
   target_run_ = 0;  // A run with a result is never given up.
   become(State::kConfirmed, now);
-  out.events.push_back(notice::StateConfirmed{final_record_->leader});
+  out.events.push_back(notice::StateConfirmed{final_record_->coordinator});
 }
 
 void Lifecycle::finish(Instant now, RunOutbox& out) {

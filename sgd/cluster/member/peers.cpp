@@ -110,7 +110,7 @@ bool Peers::record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant no
   if (heartbeat.run != 0 && !peer.first_seen_in_run_at) peer.first_seen_in_run_at = now;
   peer.has_heartbeat = true;
   peer.last_heartbeat_at = now;
-  if (heartbeat.has_leader_task) peer.last_active_at = now;
+  if (heartbeat.has_coordinator_task) peer.last_active_at = now;
   peer.heartbeat = heartbeat;
   if (auto& running = peer.heartbeat.running) {
     for (VersionVectorEntry& entry : running->version_vector) {

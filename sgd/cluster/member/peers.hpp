@@ -11,7 +11,7 @@
 
 #include "sgd/base/ids.hpp"
 #include "sgd/base/rates.hpp"
-#include "sgd/cluster/member/leader.hpp"
+#include "sgd/cluster/member/coordinator.hpp"
 #include "sgd/cluster/member/timeouts.hpp"
 #include "sgd/cluster/member/wait.hpp"
 #include "sgd/cluster/messages/snapshot.hpp"
@@ -48,7 +48,7 @@ struct Peer {
   /// The deltas that the peer is known to have, collected from heartbeats and acks.
   std::map<OriginId, VersionVectorEntry> version_vector;
   Instant last_heartbeat_at{};
-  Instant last_active_at{};  ///< When the peer last reported work on a leader's task.
+  Instant last_active_at{};  ///< When the peer last reported work on a coordinator's task.
   /// The arrival of the first heartbeat that named a run.
   std::optional<Instant> first_seen_in_run_at;
   /// The start of the current series of failed TCP requests.

@@ -53,7 +53,7 @@ RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource sour
   StateSnapshot& state = run.state;
   if (source == SnapshotSource::kCheckpoint) {
     resumed_ = {updates(), state.final_record.has_value(), now};
-    // The leader may have evaluated a newer state than the checkpoint contains.
+    // The coordinator may have evaluated a newer state than the checkpoint contains.
     std::erase_if(state.history,
                   [this](const HistoryPoint& point) { return point.updates > updates(); });
   }
@@ -124,31 +124,31 @@ std::vector<ShardResult> RunContext::list_shards(bool has_given_up) const {
   return results;
 }
 
-// ── The leader's tasks ──
+// ── The coordinator's tasks ──
 
-LeaderRanking RunContext::ranking(Instant seen_since) const {
+CoordinatorRanking RunContext::ranking(Instant seen_since) const {
   std::uint64_t max_seen = updates();
   for (const auto& [id, peer] : peers().in_run()) {
     if (const auto& running = peer.heartbeat.running)
       max_seen = std::max(max_seen, running->updates);
   }
-  const std::optional<PeerId> coordinator = mode_->coordinator();
+  const std::optional<PeerId> incumbent = mode_->coordinator();
   const std::optional<FinalRecord>& record = final_record();
   const bool has_stopped = phase() >= Phase::kStopped;
   const auto compute_rank = [&](PeerId id, std::uint64_t start_time, std::uint64_t updates,
                                 bool has_test, bool has_train, bool is_small) {
-    return LeaderRank{.is_not_record_author = record && record->leader != id,
-                      .is_unable = has_stopped && !has_train,
-                      .lacks_memory = has_stopped && is_small,
-                      .is_behind = has_stopped && is_clearly_ahead(max_seen, updates),
-                      .is_missing_test = !has_test,
-                      .is_missing_train = !has_train,
-                      .is_not_coordinator = coordinator && *coordinator != id,
-                      .start_time = start_time,
-                      .id = id};
+    return CoordinatorRank{.is_not_record_author = record && record->coordinator != id,
+                           .is_unable = has_stopped && !has_train,
+                           .lacks_memory = has_stopped && is_small,
+                           .is_behind = has_stopped && is_clearly_ahead(max_seen, updates),
+                           .is_missing_test = !has_test,
+                           .is_missing_train = !has_train,
+                           .is_not_incumbent = incumbent && *incumbent != id,
+                           .start_time = start_time,
+                           .id = id};
   };
-  LeaderRanking ranking(compute_rank(local_.id(), local_.start_time(), updates(), can_evaluate(),
-                                     can_train(), lacks_memory()));
+  CoordinatorRanking ranking(compute_rank(local_.id(), local_.start_time(), updates(),
+                                          can_evaluate(), can_train(), lacks_memory()));
   for (const auto& [id, peer] : peers().in_run()) {
     const Heartbeat& heartbeat = peer.heartbeat;
     if (!heartbeat.running || peer.last_heartbeat_at < seen_since) continue;
@@ -161,14 +161,14 @@ LeaderRanking RunContext::ranking(Instant seen_since) const {
 
 bool RunContext::try_take_task(Instant now, RunOutbox& out) {
   takeover_timer_.restart(lifecycle().state_since());  // Each state has tasks of its own.
-  const LeaderRanking current = ranking();
-  if (!takeover_timer_.try_take_task(current, current.has_equal_data(), timeouts().leader_timeout(),
-                                     now)) {
+  const CoordinatorRanking current = ranking();
+  if (!takeover_timer_.try_take_task(current, current.has_equal_data(),
+                                     timeouts().coordinator_timeout(), now)) {
     return false;
   }
   if (current.members_ahead() > 0 &&
-      std::exchange(bypassed_leader_, current.leader()) != current.leader()) {
-    out.warn("coordinator_skipped", {{"node", bypassed_leader_},
+      std::exchange(bypassed_coordinator_, current.coordinator()) != current.coordinator()) {
+    out.warn("coordinator_skipped", {{"node", bypassed_coordinator_},
                                      {"reason", "it made no progress, so this node takes over"}});
   }
   return true;

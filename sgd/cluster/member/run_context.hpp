@@ -14,7 +14,8 @@
 // * FinishProgress has the state from which the exact finish resumes.
 // * WaitTimer (wait.hpp) has the reason why this member waits, and limits that wait.
 // * timeouts.hpp has every time constant of the protocol.
-// * LeaderRanking and TakeoverTimer (leader.hpp) choose the member that does a task for all.
+// * CoordinatorRanking and TakeoverTimer (coordinator.hpp) choose the member that does a task for
+// all.
 // * Evaluator has the evaluation history.
 // * TrainingMode is the interface behind which asynchronous and synchronous runs differ.
 // * Donor and Fetcher (transfer.hpp) transfer snapshots and data sets over TCP.
@@ -110,16 +111,16 @@ class RunContext {
   /// run `has_given_up` on them.
   [[nodiscard]] std::vector<ShardResult> list_shards(bool has_given_up) const;
 
-  // ── The leader's tasks ──
-  /// Returns this member's position in the order of succession for the leader. It considers the
-  /// members that hold the run's state and have sent a heartbeat since `seen_since`.
-  [[nodiscard]] LeaderRanking ranking(Instant seen_since = {}) const;
+  // ── The coordinator's tasks ──
+  /// Returns this member's position in the order of succession for the coordinator. It considers
+  /// the members that hold the run's state and have sent a heartbeat since `seen_since`.
+  [[nodiscard]] CoordinatorRanking ranking(Instant seen_since = {}) const;
   /// Returns true if this member should now do a task that one member does for all, such as an
   /// evaluation. Call it on every tick while the task is due.
   ///
-  /// The leader gets true at once. Another member gets true when all members before it in the order
-  /// of succession (by available data, then by age) have been inactive for a timeout each. It then
-  /// adds a warning to `out`, once per leader.
+  /// The coordinator gets true at once. Another member gets true when all members before it in the
+  /// order of succession (by available data, then by age) have been inactive for a timeout each. It
+  /// then adds a warning to `out`, once per coordinator.
   [[nodiscard]] bool try_take_task(Instant now, RunOutbox& out);
   /// Restarts the wait of try_take_task(), because another member has done the task.
   void note_task_done(Instant now) { takeover_timer_.restart(now); }
@@ -253,7 +254,7 @@ class RunContext {
   std::optional<ResumeInfo> resumed_;
 
   TakeoverTimer takeover_timer_;
-  PeerId bypassed_leader_ = 0;  ///< The last leader whose task this member took over.
+  PeerId bypassed_coordinator_ = 0;  ///< The last coordinator whose task this member took over.
 
   std::weak_ptr<const SumsSnapshot> last_copy_;
   std::uint64_t last_copy_digest_ = 0;

@@ -7,8 +7,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A leader is replaced when this many consecutive heartbeats are lost or show no activity.
-constexpr int kHeartbeatsPerLeaderTimeout = 6;
+/// A coordinator is replaced when this many consecutive heartbeats are lost or show no activity.
+constexpr int kHeartbeatsPerCoordinatorTimeout = 6;
 /// A tick looks at every member, so ticks become rarer in step with heartbeats.
 constexpr int kTicksPerHeartbeat = 20;
 /// Under overload, a member sends at most this many heartbeats per queueing delay, to all members
@@ -32,7 +32,7 @@ void Timeouts::add_round_trip(Duration measured, Duration best) {
   queueing_delay_ = median(queueing_delays_);
 }
 
-Timeouts::Duration Timeouts::leader_heartbeat_interval() const {
+Timeouts::Duration Timeouts::coordinator_heartbeat_interval() const {
   return std::max<Duration>(kMinHeartbeatInterval, per_member(kHeartbeatIntervalPerMember));
 }
 
@@ -42,7 +42,7 @@ Timeouts::Duration Timeouts::overload_interval() const {
 }
 
 Timeouts::Duration Timeouts::heartbeat_interval() const {
-  return std::max(leader_heartbeat_interval(), overload_interval());
+  return std::max(coordinator_heartbeat_interval(), overload_interval());
 }
 
 // The interval is quadratic in the cluster's size. With 10 members it can reach the minimum, and
@@ -66,9 +66,9 @@ Timeouts::Duration Timeouts::retry_interval() const {
   return std::max<Duration>({kMinRetryInterval, heartbeat_interval() / 5, 2 * round_trip_});
 }
 
-Timeouts::Duration Timeouts::leader_timeout() const {
-  return std::max<Duration>(kMinLeaderTimeout,
-                            kHeartbeatsPerLeaderTimeout * heartbeat_interval() + round_trip_);
+Timeouts::Duration Timeouts::coordinator_timeout() const {
+  return std::max<Duration>(kMinCoordinatorTimeout,
+                            kHeartbeatsPerCoordinatorTimeout * heartbeat_interval() + round_trip_);
 }
 
 }  // namespace hogwild::sgd

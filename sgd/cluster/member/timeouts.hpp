@@ -40,10 +40,11 @@ inline constexpr std::chrono::milliseconds kMinRetryInterval{20};
 /// Longer round trips are clamped, so that a faulty member cannot stall the timers.
 inline constexpr std::chrono::seconds kMaxRoundTrip{10};
 
-// ── The leader ──
+// ── The coordinator ──
 
-/// The wait for an inactive leader before a takeover. It outlasts a busy host's scheduling pauses.
-inline constexpr std::chrono::milliseconds kMinLeaderTimeout{1500};
+/// The wait for an inactive coordinator before a takeover. It outlasts a busy host's scheduling
+/// pauses.
+inline constexpr std::chrono::milliseconds kMinCoordinatorTimeout{1500};
 /// The longest wait for another member's task that this member can do without, or do itself, such
 /// as an evaluation. It keeps a faulty member from blocking the run forever.
 inline constexpr std::chrono::minutes kTaskTimeout{10};
@@ -98,7 +99,7 @@ inline constexpr std::chrono::seconds kFirstRoundTimeout{10};
 /// A coordinator with a longer queueing delay is slow. The delay is worth several default rounds.
 inline constexpr std::chrono::milliseconds kMaxCoordinatorDelay{100};
 /// A slow coordinator hands over after this time, so that it costs about as much as a silent one.
-inline constexpr std::chrono::milliseconds kSlowCoordinatorTimeout = kMinLeaderTimeout;
+inline constexpr std::chrono::milliseconds kSlowCoordinatorTimeout = kMinCoordinatorTimeout;
 /// Rounds count as stalled after this time without a coordinator. A normal takeover is faster.
 inline constexpr std::chrono::seconds kStalledRoundsDelay{1};
 
@@ -122,8 +123,8 @@ inline constexpr std::chrono::milliseconds kMinFetchInterval{100};
 
 // ── The end of a run ──
 
-/// The leader's wait for all members to stop with the same deltas. It outlasts the detection of a
-/// dead member. Extended.
+/// The coordinator's wait for all members to stop with the same deltas. It outlasts the detection
+/// of a dead member. Extended.
 inline constexpr std::chrono::seconds kMaxBarrierWait{10};
 /// The minimum wait for a slow member's part of a sum before others do it. It outlasts a busy
 /// host's scheduling pauses.
@@ -153,8 +154,8 @@ inline constexpr std::chrono::seconds kLeaveTimeout{3};
 /// Computes the intervals and timeouts of a run from the cluster's size and its measured delays.
 ///
 /// Fixed timers break an overloaded cluster: late messages look lost, so members repeat them,
-/// replace their leader and fetch snapshots, which adds to the load. Here every timer has a minimum
-/// for small, healthy clusters, and grows with two inputs:
+/// replace their coordinator and fetch snapshots, which adds to the load. Here every timer has a
+/// minimum for small, healthy clusters, and grows with two inputs:
 ///
 /// * The number of members. Heartbeats and deltas go to all of them, so their intervals grow
 ///   linearly, and each member sends and receives a bounded number per second.
@@ -182,9 +183,10 @@ class Timeouts {
 
   /// Returns the time between two heartbeats to the same member.
   [[nodiscard]] Duration heartbeat_interval() const;
-  /// Returns heartbeat_interval() without the effect of delays. Leaders use it, because the others
-  /// would replace a leader that alone measures long delays and therefore sends less often.
-  [[nodiscard]] Duration leader_heartbeat_interval() const;
+  /// Returns heartbeat_interval() without the effect of delays. Coordinators use it, because the
+  /// others would replace a coordinator that alone measures long delays and therefore sends less
+  /// often.
+  [[nodiscard]] Duration coordinator_heartbeat_interval() const;
   /// Returns the time between two heartbeats at the start and the end of a run, when members wait
   /// for each other's state. `minimum` applies to small, healthy clusters.
   [[nodiscard]] Duration fast_heartbeat_interval(Duration minimum) const;
@@ -195,13 +197,14 @@ class Timeouts {
   [[nodiscard]] Duration broadcast_interval(Duration minimum) const;
   /// Returns how long to wait for a response before a small request is sent again.
   [[nodiscard]] Duration retry_interval() const;
-  /// Returns how long this member waits before it takes over a task that the leader leaves undone.
-  /// The wait is multiplied by the number of members before it in the order of succession.
-  [[nodiscard]] Duration leader_timeout() const;
+  /// Returns how long this member waits before it takes over a task that the coordinator leaves
+  /// undone. The wait is multiplied by the number of members before it in the order of succession.
+  [[nodiscard]] Duration coordinator_timeout() const;
   /// Returns `timeout`, lengthened for a large or overloaded cluster by the amount by which
-  /// leader_timeout() exceeds its minimum. Use it for every wait that takes several heartbeats.
+  /// coordinator_timeout() exceeds its minimum. Use it for every wait that takes several
+  /// heartbeats.
   [[nodiscard]] Duration extended(Duration timeout) const {
-    return timeout + (leader_timeout() - kMinLeaderTimeout);
+    return timeout + (coordinator_timeout() - kMinCoordinatorTimeout);
   }
 
  private:

@@ -52,8 +52,8 @@ void Donor::set_copy(Bytes bytes, Instant now) {
 
 // ── Fetcher ──
 
-// The members form a tree by age, so its root is usually the leader. Any neighbour will do as a
-// donor, so an object also spreads from any other member.
+// The members form a tree by age, so its root is usually the coordinator. Any neighbour will do as
+// a donor, so an object also spreads from any other member.
 std::vector<PeerId> Fetcher::select_donors(const FetchTarget& target, Instant now) {
   const Peers& peers = local_.peers();
   if (!target.is_for_all) return target.donors;

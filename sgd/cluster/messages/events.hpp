@@ -111,9 +111,9 @@ struct StopOrdered {
   PeerId peer;
   std::string reason;
 };
-/// This member holds the final state, whose record `leader` created.
+/// This member holds the final state, whose record `coordinator` created.
 struct StateConfirmed {
-  PeerId leader;
+  PeerId coordinator;
 };
 /// Retransmission by `source` failed, so this member fetches a snapshot.
 struct FellBehind {

@@ -88,7 +88,7 @@ void code(Codec& codec, Heartbeat& heartbeat) {
   codec.flags(heartbeat.is_summing);
   codec.fixed(heartbeat.run, heartbeat.job_key, heartbeat.reading_key);
   code_job(codec, heartbeat.job);
-  codec.flags(heartbeat.has_test, heartbeat.has_leader_task, heartbeat.is_leaving,
+  codec.flags(heartbeat.has_test, heartbeat.has_coordinator_task, heartbeat.is_leaving,
               heartbeat.knows_receiver_leaves);
   codec.flags(heartbeat.shard, heartbeat.waiting, heartbeat.running, heartbeat.ending);
   if (heartbeat.shard) code(codec, *heartbeat.shard);

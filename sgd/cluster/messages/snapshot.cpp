@@ -55,8 +55,8 @@ double add_all(const MetricSums& sums) {
   return std::accumulate(sums.confusion.begin(), sums.confusion.end(), total);
 }
 
-/// Returns true if the large vectors of a pass travel in single precision. The leader's own part is
-/// not rounded, so the total then depends on which member leads.
+/// Returns true if the large vectors of a pass travel in single precision. The coordinator's own
+/// part is not rounded, so the total then depends on which member leads.
 bool sends_floats(const RunSpec& spec) {
   return measure_problem(spec).uses_floats() && !spec.settings.is_reproducible();
 }
@@ -76,7 +76,7 @@ bool has_finite_sums(const ReduceAnswer& answer) {
 
 std::uint64_t FinalRecord::id() const {
   const std::uint64_t hash =
-      mix64(run.bits ^ mix64(leader.bits ^ mix64(applied_hash ^ mix64(digest))));
+      mix64(run.bits ^ mix64(coordinator.bits ^ mix64(applied_hash ^ mix64(digest))));
   const bool is_finished = result.solution && !result.solution->is_cancelled;
   return (hash >> 2U) | 1U | (is_finished ? 0 : kUnfinishedBit) |
          (result.is_checked ? 0 : kUncheckedBit);
@@ -209,7 +209,7 @@ static void code(Codec& codec, RunMember& member) {
 
 static void code(Codec& codec, FinalRecord& record, const RunSpec& spec,
                  const std::shared_ptr<const Solution>& known) {
-  codec.fixed(record.run, record.leader, record.applied_hash, record.digest);
+  codec.fixed(record.run, record.coordinator, record.applied_hash, record.digest);
   codec.counter(record.updates);
   code(codec, record.stop);
   code(codec, record.result, spec, known);

@@ -26,14 +26,14 @@ struct ShardResult {
 };
 
 /// The agreed outcome of a run. It identifies the final state and holds the metrics of the final
-/// model. The leader creates it, and every member obtains it before it exports the model.
+/// model. The coordinator creates it, and every member obtains it before it exports the model.
 struct FinalRecord {
-  // The lower id wins, so a leader that gave up on a step cannot displace a finished model.
+  // The lower id wins, so a coordinator that gave up on a step cannot displace a finished model.
   static constexpr std::uint64_t kUncheckedBit = std::uint64_t{1} << 63U;
   static constexpr std::uint64_t kUnfinishedBit = std::uint64_t{1} << 62U;
 
   RunId run = 0;
-  PeerId leader = 0;               ///< The member that created this record.
+  PeerId coordinator = 0;          ///< The member that created this record.
   std::uint64_t applied_hash = 0;  ///< Identifies the set of deltas in the final state.
   std::uint64_t digest = 0;        ///< The checksum of the final state.
   std::uint64_t updates = 0;       ///< The number of updates in the final state.

@@ -9,7 +9,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Checks the answers that reach the leader in one reduction.
+/// Checks the answers that reach the coordinator in one reduction.
 struct AnswerValidator {
   std::shared_ptr<const ReduceRequest> request;
   std::vector<Partition> partitions;
@@ -184,7 +184,7 @@ void ReduceCollector::assign_partitions(const std::vector<PeerId>& readers, Inst
     trials_.erase(id);
     reduction_->asked.insert(id);
     reduction_->activities[id] = {now};
-    // A doubtful member is a leaf below the leader, where it holds up no other member.
+    // A doubtful member is a leaf below the coordinator, where it holds up no other member.
     const bool is_doubtful = owners_.is_suspect(id) || unreached_.contains(id) ||
                              reduction_->first_failure_at.contains(id);
     const bool is_direct = id == local_.id() || is_doubtful || is_reading || is_reproducible();

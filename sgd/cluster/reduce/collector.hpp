@@ -2,12 +2,12 @@
 
 // The sum over all partitions (sgd/job/stages/reduction.hpp) on the network.
 //
-// The leader gives each partition to one of its readers, and arranges their *shares* in a tree. The
-// shares of a subtree and the request make up a *task*, which is one TCP request. Its receiver sums
-// its own share, passes the others on, and responds with the total and the partitions that it
-// covers. Only the leader reacts to failures, by asking again for what is missing. No tree outlives
-// its reduction, so unlike in an all-reduce, no member has state to recover.
-// Source: treeAggregate of Apache Spark.
+// The coordinator gives each partition to one of its readers, and arranges their *shares* in a
+// tree. The shares of a subtree and the request make up a *task*, which is one TCP request. Its
+// receiver sums its own share, passes the others on, and responds with the total and the partitions
+// that it covers. Only the coordinator reacts to failures, by asking again for what is missing. No
+// tree outlives its reduction, so unlike in an all-reduce, no member has state to recover. Source:
+// treeAggregate of Apache Spark.
 //
 // A member that fails or is overdue loses its partitions to other readers. It still gets its task,
 // but as a *trial*, for which no reduction waits. Once it answers a trial, it has its partitions

@@ -39,8 +39,8 @@ void ReduceOwners::set_readers(const std::vector<PeerId>& readers) {
   readers_ = given_readers_ = readers;
   std::ranges::sort(readers_, {}, [&](PeerId id) {
     const Peer* peer = local_->peers().find(id);
-    if (peer == nullptr) return LeaderRank{};
-    return LeaderRank{
+    if (peer == nullptr) return CoordinatorRank{};
+    return CoordinatorRank{
         .is_missing_test = !peer->heartbeat.has_test, .start_time = peer->start_time, .id = id};
   });
   owners_ = divide(suspects_);

@@ -181,7 +181,7 @@ std::optional<Wait> Bootstrap::find_wait_for_newcomers(Instant now) const {
 // ── Creating a run ──
 
 // Start times only decide who does the work, because all members that state the job plan one run.
-LeaderRank Bootstrap::compute_rank(PeerId id) const {
+CoordinatorRank Bootstrap::compute_rank(PeerId id) const {
   const Peer* peer = local_.peers().find(id);
   return {
       .is_unable = peer != nullptr ? peer->heartbeat.job.empty() : !local_.options().states_job(),
@@ -330,14 +330,14 @@ Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now, RunOut
 // member that it waits for.
 std::optional<Wait> Bootstrap::await_creator(const std::vector<PeerId>& readers, Instant now) {
   const Peers& peers = local_.peers();
-  LeaderRanking ranking(compute_rank(local_.id()));
+  CoordinatorRanking ranking(compute_rank(local_.id()));
   std::vector<PeerId> others = readers;
   const bool may_create = std::erase(others, local_.id()) > 0 && local_.options().states_job();
   for (const PeerId id : others) ranking.add(compute_rank(id), peers.find(id)->last_active_at);
   // The statistics may take any time, as long as the members get on with them.
   takeover_timer_.restart(std::min(ranking.last_active_at(), local_.waits().progress_at()));
   if (may_create && takeover_timer_.try_take_task(ranking, /*is_capable=*/true,
-                                                  local_.timeouts().leader_timeout(), now)) {
+                                                  local_.timeouts().coordinator_timeout(), now)) {
     return std::nullopt;
   }
   if (!others.empty())

@@ -58,7 +58,7 @@ class Bootstrap {
     return met_job_ && !has_expected_members(*met_job_);
   }
   /// Returns true if this member collects the statistics for a new run from responsive members.
-  [[nodiscard]] bool has_leader_task() const { return is_collecting_; }
+  [[nodiscard]] bool has_coordinator_task() const { return is_collecting_; }
   /// Handles the departure of `peer`, which was the member `id`.
   void on_member_departed(PeerId id, const Peer& peer);
   /// Records that `shards` cannot be combined with the local shard, so their members do not count.
@@ -118,7 +118,7 @@ class Bootstrap {
   [[nodiscard]] std::expected<std::vector<PeerId>, Wait> count_members(
       const RunSettings& settings, std::optional<std::uint64_t> job_key) const;
   /// Returns the position of the member `id` in the order in which members create the run.
-  [[nodiscard]] LeaderRank compute_rank(PeerId id) const;
+  [[nodiscard]] CoordinatorRank compute_rank(PeerId id) const;
   [[nodiscard]] Step plan_run(const JobStatement& job, Instant now, RunOutbox& out);
   [[nodiscard]] std::optional<Wait> await_creator(const std::vector<PeerId>& readers, Instant now);
   [[nodiscard]] std::vector<Partition> list_partitions(const std::vector<PeerId>& readers) const;
@@ -143,7 +143,7 @@ class Bootstrap {
   std::optional<ReduceAnswer> statistics_;  ///< The total over `partitions_`.
   std::string common_recipe_;               ///< hash_recipe() of their recipe, if any.
   std::set<ShardKey> unfit_shards_;
-  bool is_collecting_ = false;  ///< See has_leader_task().
+  bool is_collecting_ = false;  ///< See has_coordinator_task().
   std::optional<Snapshot> checkpoint_;
 };
 

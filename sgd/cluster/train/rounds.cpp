@@ -41,7 +41,7 @@ Rounds::Rounds(PeerId self, RoundOptions options, Replica& replica, const Timeou
       timeouts_(timeouts),
       contribution_{.committed_at = now},
       // A new member waits one extra timeout for the first commit before it may take over.
-      coordinator_{.since = now + timeouts.leader_timeout(), .last_commit_at = now},
+      coordinator_{.since = now + timeouts.coordinator_timeout(), .last_commit_at = now},
       next_deadline_(now) {
   assert(replica.mode() == ApplyMode::kOnCommit);
 }
@@ -91,7 +91,7 @@ void Rounds::on_contributed(std::uint64_t round, Instant now, RunOutbox& out) {
 // coordinator would otherwise train for ever longer rounds, while the others wait for it.
 Duration Rounds::max_round_time() const {
   return std::max<Duration>(
-      {options_.round_time, kMaxRoundTime, 2 * timeouts_.leader_heartbeat_interval()});
+      {options_.round_time, kMaxRoundTime, 2 * timeouts_.coordinator_heartbeat_interval()});
 }
 
 Duration Rounds::round_time() const {
@@ -253,7 +253,7 @@ void Rounds::send_report(Instant now, RunOutbox& out) {
   // The coordinator may instead be overloaded, which the medians of Timeouts do not show. Repeats
   // would then delay the commit further, so they back off, as far as has_recent_report() allows.
   const Duration waited = now - std::max(contribution_.committed_at, coordinator_.since);
-  const Duration backoff = std::min(2 * waited, timeouts_.leader_timeout() / 2);
+  const Duration backoff = std::min(2 * waited, timeouts_.coordinator_timeout() / 2);
   contribution_.next_report_at = now + std::max(interval, backoff);
 }
 
@@ -313,7 +313,7 @@ void Rounds::set_coordinator(PeerId peer, std::uint64_t term, std::string reason
 
 bool Rounds::has_recent_report(OriginId origin, Instant now) const {
   const MemberReport* member = find(origin);
-  return member != nullptr && now - member->reported_at < timeouts_.leader_timeout();
+  return member != nullptr && now - member->reported_at < timeouts_.coordinator_timeout();
 }
 
 // Returns false if other followers are alive but none of them has reported. This member is then
@@ -384,7 +384,8 @@ void Rounds::on_tick(Instant now, RunOutbox& out) {
     update_local_report(now);
     advance(now, out);
     if (is_coordinator()) hand_over_if_slow(now, out);
-    if (is_coordinator() && now - timing_.broadcast_at >= timeouts_.leader_heartbeat_interval()) {
+    if (is_coordinator() &&
+        now - timing_.broadcast_at >= timeouts_.coordinator_heartbeat_interval()) {
       broadcast_commit(commit_, now, out);
     }
     return;
@@ -392,12 +393,12 @@ void Rounds::on_tick(Instant now, RunOutbox& out) {
   if (coordinator_.id != 0 && !live_.contains(coordinator_.id)) {
     set_coordinator(0, commit_.term, "the coordinator is gone", now, out);
   } else if (coordinator_.id != 0 &&
-             now - coordinator_.last_commit_at > timeouts_.leader_timeout()) {
+             now - coordinator_.last_commit_at > timeouts_.coordinator_timeout()) {
     set_coordinator(0, commit_.term, "the coordinator is silent", now, out);
   }
   const bool should_take_over =
       coordinator_.id == 0 &&
-      now >= coordinator_.since + inputs_.members_ahead * timeouts_.leader_timeout();
+      now >= coordinator_.since + inputs_.members_ahead * timeouts_.coordinator_timeout();
   if (should_take_over && !inputs_.is_leaving && can_reach_others(now)) {
     take_over(now, out);
   } else if (now >= contribution_.next_report_at) {
@@ -437,7 +438,7 @@ bool Rounds::is_round_expired(Instant now) {
       if (entry.is_trainer && has_recent_report(entry.origin, now))
         balance += has_contribution(entry.origin) ? 1 : -1;
     }
-    if (balance < 0 && now - timing_.opened_at < timeouts_.leader_timeout()) return false;
+    if (balance < 0 && now - timing_.opened_at < timeouts_.coordinator_timeout()) return false;
     timing_.half_done_at = now;
   }
   const Duration grace = std::max<Duration>({kMinStragglerGrace, 2 * timing_.message_delay,
@@ -548,7 +549,7 @@ void Rounds::commit_round(RoundCommit next, Instant now, RunOutbox& out) {
     return replica_.cumulative_ack(entry.first) < entry.second.report.last_seq;
   });
   if (has_remote_deltas || !is_missing_deltas) timing_.deltas_received_at = now;
-  if (now - timing_.deltas_received_at > timeouts_.leader_timeout()) {
+  if (now - timing_.deltas_received_at > timeouts_.coordinator_timeout()) {
     std::rotate(next.roster.begin(), next.roster.begin() + 1, next.roster.end());
   }
   const PeerId first = next.coordinator();

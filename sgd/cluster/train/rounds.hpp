@@ -50,7 +50,7 @@ struct RoundCounters {
 ///
 /// All members train from the same state, broadcast their deltas, and report to the coordinator.
 /// The coordinator then broadcasts a RoundCommit, which lists the deltas that make up the next
-/// state. If the coordinator is silent for Timeouts::leader_timeout(), the next member in the
+/// state. If the coordinator is silent for Timeouts::coordinator_timeout(), the next member in the
 /// ranking takes over. There is no voting, because commits merge and two simultaneous coordinators
 /// are harmless. A coordinator that is much slower than most members hands over by itself.
 ///
@@ -173,7 +173,7 @@ class Rounds {
   // Used by every member.
   [[nodiscard]] const RoundCommit& newest() const { return incoming_ ? *incoming_ : commit_; }
   /// Returns the time without a commit after which reports are also sent through a relay.
-  [[nodiscard]] Duration relay_timeout() const { return timeouts_.leader_timeout() / 6; }
+  [[nodiscard]] Duration relay_timeout() const { return timeouts_.coordinator_timeout() / 6; }
   [[nodiscard]] bool is_alive(PeerId peer, OriginId origin) const;
   void on_commit(PeerId from, RoundCommit commit, Instant now, RunOutbox& out);
   void apply_incoming(Instant now, RunOutbox& out);

@@ -258,7 +258,7 @@ bool RowFeeder::is_waiting_to_meet_members(Instant now) {
     return id == run_.local().id() || run_.peers().contains(id);
   };
   has_met_members_ = has_met_members_ || is_late_joiner_ || run_.resumed() ||
-                     now - run_.entered_at() > run_.timeouts().leader_timeout() ||
+                     now - run_.entered_at() > run_.timeouts().coordinator_timeout() ||
                      std::ranges::all_of(run_.spec().initial_members, is_known);
   return !has_met_members_;
 }

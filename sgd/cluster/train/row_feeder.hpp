@@ -37,7 +37,7 @@ class RowFeeder {
   /// Returns true if this member is one of trainers().
   [[nodiscard]] bool is_trainer(Instant now) const;
   /// Returns true while this member has not met all initial members, and would therefore divide the
-  /// rows differently than they do. It waits for Timeouts::leader_timeout() at most.
+  /// rows differently than they do. It waits for Timeouts::coordinator_timeout() at most.
   [[nodiscard]] bool is_waiting_to_meet_members(Instant now);
   /// Returns true from the time at which this member lacks more than `max_in_flight` updates of
   /// another trainer until it has them all. It must not take rows meanwhile.

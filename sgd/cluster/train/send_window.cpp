@@ -15,7 +15,7 @@ constexpr std::uint32_t kRequestsBeforeSilent = 3;
 }  // namespace
 
 std::vector<PeerId> SendWindow::witnesses(Instant now) const {
-  const auto timeout = run_.timeouts().leader_timeout();
+  const auto timeout = run_.timeouts().coordinator_timeout();
   return run_.peers().successors(
       run_.local().id(), kMaxWitnesses, [&](PeerId id, const Peer& peer) {
         const bool is_silent = peer.unanswered_requests >= kRequestsBeforeSilent &&

@@ -16,8 +16,8 @@ namespace hogwild::sgd {
 /// minority of slow or frozen members delays nobody, and acknowledgements cost the same in a
 /// cluster of any size. Heartbeats acknowledge deltas, too, but are too rare for a small window.
 ///
-/// A witness that has been silent for Timeouts::leader_timeout() is cut off or dead, and does not
-/// count. Both sides of a partition therefore continue after that time.
+/// A witness that has been silent for Timeouts::coordinator_timeout() is cut off or dead, and does
+/// not count. Both sides of a partition therefore continue after that time.
 ///
 /// Thread safety: network thread only.
 class SendWindow {

@@ -10,9 +10,9 @@ namespace hogwild::sgd {
 /// Triggers the periodic evaluations of a run, and stops the run when a limit, --min-loss or early
 /// stopping requires it.
 ///
-/// The leader evaluates (sgd/cluster/member/leader.hpp), and the other members copy its history
-/// rows. Any member that sees a limit reached orders the stop, which is safe because all members
-/// adopt the earliest order.
+/// The coordinator evaluates (sgd/cluster/member/coordinator.hpp), and the other members copy its
+/// history rows. Any member that sees a limit reached orders the stop, which is safe because all
+/// members adopt the earliest order.
 ///
 /// Thread safety: network thread only.
 class StopRules {
@@ -21,8 +21,8 @@ class StopRules {
   explicit StopRules(RunContext& run) : run_(run) {}
 
   /// Orders the run to stop if its limit on epochs, updates or time is reached. Otherwise starts an
-  /// evaluation, if one is due and this member is the leader or takes over for it. Adds the stop
-  /// events or the Evaluate command to `out`.
+  /// evaluation, if one is due and this member is the coordinator or takes over for it. Adds the
+  /// stop events or the Evaluate command to `out`.
   void on_tick(Instant now, RunOutbox& out);
   /// Appends the result of this member's periodic evaluation to the history. Orders the stop if
   /// --min-loss or --early-stopping is met. Adds HistoryChanged and any stop events to `out`.

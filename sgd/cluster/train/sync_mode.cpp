@@ -258,8 +258,8 @@ void SyncMode::update_inputs(Instant now) {
        .is_final = is_at_reproducible_end(),
        .is_paused = run_.is_reproducible() && run_.is_evaluating(),
        .initial_members = std::max<std::size_t>(1, static_cast<std::size_t>(initial_members)),
-       .members_ahead =
-           run_.ranking(/*seen_since=*/now - run_.timeouts().leader_timeout()).members_ahead()});
+       .members_ahead = run_.ranking(/*seen_since=*/now - run_.timeouts().coordinator_timeout())
+                            .members_ahead()});
 }
 
 void SyncMode::on_tick(Instant now, RunOutbox& out) {

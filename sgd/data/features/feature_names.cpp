@@ -107,8 +107,8 @@ void FeatureNames::add(const NameVotes& votes) {
         election_[bucket] = static_cast<std::uint32_t>(elections_.size());
       }
       Election& election = elections_[election_[bucket] - 1];
-      if (election.lead == 0) election.leader = name;
-      election.leader == name ? ++election.lead : --election.lead;
+      if (election.lead == 0) election.coordinator = name;
+      election.coordinator == name ? ++election.lead : --election.lead;
       is_over = ++election.votes == kMaxVotes || election.lead == kWinningLead;
     }
     if (is_over) is_decided_[bucket].store(true, std::memory_order_relaxed);
@@ -120,7 +120,7 @@ HashedNames FeatureNames::list() const {
   for (std::uint32_t bucket = 0; bucket < election_.size(); ++bucket) {
     if (election_[bucket] == 0) continue;
     names.features.push_back(first_hashed_ + bucket);
-    std::ranges::replace_copy(elections_[election_[bucket] - 1].leader,
+    std::ranges::replace_copy(elections_[election_[bucket] - 1].coordinator,
                               std::back_inserter(names.joined), '\0', ' ');
     names.joined += '\0';
   }

@@ -79,7 +79,7 @@ class FeatureNames {
 
  private:
   struct Election {
-    std::string leader{};
+    std::string coordinator{};
     std::uint8_t lead = 0;
     std::uint8_t votes = 0;
   };

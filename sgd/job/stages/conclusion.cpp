@@ -51,7 +51,7 @@ class Conclusion {
   }
 
   /// Takes the current model, or that of `saved`, to the minimum. Returns null if neither this
-  /// process nor an earlier leader has made a pass.
+  /// process nor an earlier coordinator has made a pass.
   [[nodiscard]] std::shared_ptr<const Solution> fit(const ReduceRequest& saved) {
     const bool may_sum = !request_.skips_finish && !request_.lacks_memory;
     if (!may_sum && !saved.pass) return nullptr;

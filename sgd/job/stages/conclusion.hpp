@@ -11,8 +11,9 @@ struct EvaluationOptions {
   PassResources resources{};
   /// Returns true once --max-time is reached, which ends the exact finish. May be empty.
   CancelCheck is_out_of_time{};
-  Reducer sum{};                          ///< Empty if this process sums all partitions itself.
-  const ReduceRequest* resume = nullptr;  ///< A pass or the finished model of an earlier leader.
+  Reducer sum{};  ///< Empty if this process sums all partitions itself.
+  const ReduceRequest* resume =
+      nullptr;  ///< A pass or the finished model of an earlier coordinator.
   std::function<void(std::uint64_t pass)> on_pass{};  ///< If set, is called before each exact pass.
 };
 

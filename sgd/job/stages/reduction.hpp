@@ -27,7 +27,7 @@ enum class ReduceKind : std::uint8_t {
   kMetrics,     ///< The TrainingSums, and the results on private test rows.
 };
 
-/// A request for one sum. It also holds all that another leader needs to resume from it.
+/// A request for one sum. It also holds all that another coordinator needs to resume from it.
 struct ReduceRequest {
   ReduceKind kind = ReduceKind::kPass;
   std::shared_ptr<const PassRequest> pass{};  ///< Only for kPass.

@@ -180,7 +180,7 @@ def test_nobody_waits_for_the_uploader_and_it_completes_after_sigterm(swarm):
     assert len(target.requests) == len(SENT_FILES) + 1  # the stalled request was repeated
 
 
-@pytest.mark.parametrize("uploader", [0, 1], ids=["leader", "joiner"])
+@pytest.mark.parametrize("uploader", [0, 1], ids=["coordinator", "joiner"])
 def test_the_only_node_with_the_option_uploads_and_a_watcher_of_another_node_prints_the_links(swarm, uploader):
     target = swarm.enter(Target())
     arguments = [[*DATA, *ENDLESS], [*DATA, *ENDLESS]]

@@ -68,7 +68,7 @@ class Nodes:
         return [pid for pid in self.list_started() if "--shard" in read_arguments(pid)]
 
     def are_training(self, count):
-        """Returns True if `count` nodes run, and their leader has evaluated a model."""
+        """Returns True if `count` nodes run, and their coordinator has evaluated a model."""
         pids = self.list_running()
         flags = [flag for pid in pids for flag in read_arguments(pid) if flag.startswith("--out=")]
         logs = [log for flag in flags for log in pathlib.Path(flag.removeprefix("--out=")).glob("filtered_logs.txt*")]

@@ -94,7 +94,7 @@ BOOST_AUTO_TEST_CASE(the_oldest_member_that_states_the_job_creates_the_run_first
   const NewMember twin;
   BOOST_CHECK(time_to_create_with(kLater, make_stating_heartbeat(twin.local)) == 0s);
   BOOST_CHECK(time_to_create_with(kEarlier, make_stating_heartbeat(twin.local)) ==
-              kMinLeaderTimeout);
+              kMinCoordinatorTimeout);
   BOOST_CHECK(time_to_create_with(kEarlier, twin.accepting()) == 0s);
 }
 

@@ -80,7 +80,7 @@ BOOST_AUTO_TEST_CASE(the_job_and_the_shard_of_a_member_round_trip) {
 BOOST_AUTO_TEST_CASE(each_flag_round_trips_on_its_own) {
   const auto list_flags = [](Heartbeat& heartbeat) -> std::vector<bool*> {
     if (auto& waiting = heartbeat.waiting) {
-      return {&heartbeat.has_test,      &heartbeat.has_leader_task,
+      return {&heartbeat.has_test,      &heartbeat.has_coordinator_task,
               &heartbeat.is_leaving,    &heartbeat.knows_receiver_leaves,
               &waiting->has_checkpoint, &waiting->has_seeds};
     }

@@ -23,8 +23,8 @@ constexpr RunId kOtherRun = 6;
 const StopOrder kOrder{100, 3, StopReason::kEpochs};
 const StopOrder kInterruption{50, 1, StopReason::kInterrupted};
 
-FinalRecord make_record(PeerId leader) {
-  return {.run = kRun, .leader = leader, .stop = kOrder, .result = {}};
+FinalRecord make_record(PeerId coordinator) {
+  return {.run = kRun, .coordinator = coordinator, .stop = kOrder, .result = {}};
 }
 
 /// A Lifecycle that has taken the shortest path to a state, one second ago.
@@ -226,7 +226,7 @@ BOOST_AUTO_TEST_CASE(the_model_is_exported_after_a_record_is_adopted_confirmed_a
   member.lifecycle.confirm(member.now, member.out);
   BOOST_TEST(member.has_become(kConfirmed));
   BOOST_TEST(member.has_emitted<notice::StateConfirmed>());
-  BOOST_TEST(last_event<notice::StateConfirmed>(member.out.events).leader == 4);
+  BOOST_TEST(last_event<notice::StateConfirmed>(member.out.events).coordinator == 4);
   member.advance();
   member.lifecycle.finish(member.now, member.out);
   BOOST_TEST(member.has_become(kDone));
@@ -239,14 +239,14 @@ BOOST_AUTO_TEST_CASE(a_record_may_arrive_before_the_workers_have_exited) {
   member.lifecycle.adopt_record(make_record(4), member.now);
   BOOST_TEST(member.has_remained(kDraining));
   member.lifecycle.on_workers_stopped(member.now);
-  BOOST_TEST(member.lifecycle.final_record().value().leader == 4);
+  BOOST_TEST(member.lifecycle.final_record().value().coordinator == 4);
 }
 
 BOOST_AUTO_TEST_CASE(another_record_revokes_the_confirmation) {
   Member member(kConfirmed);
   member.lifecycle.adopt_record(make_record(4), member.now);
   BOOST_TEST(member.has_become(kStopped));
-  BOOST_TEST(member.lifecycle.final_record().value().leader == 4);
+  BOOST_TEST(member.lifecycle.final_record().value().coordinator == 4);
 }
 
 BOOST_AUTO_TEST_CASE(abandoning_a_record_keeps_the_stop_order_and_restarts_the_waits) {

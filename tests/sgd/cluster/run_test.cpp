@@ -205,7 +205,7 @@ BOOST_AUTO_TEST_CASE(a_member_encodes_its_rows_again_only_if_the_run_has_another
   }
 }
 
-// The leader's history row may have arrived before the deltas that it was evaluated on.
+// The coordinator's history row may have arrived before the deltas that it was evaluated on.
 BOOST_AUTO_TEST_CASE(history_rows_newer_than_the_checkpoint_are_dropped) {
   Creator before;
   Snapshot saved = before.copy_checkpoint();
@@ -269,12 +269,12 @@ BOOST_AUTO_TEST_CASE(no_run_starts_without_a_shard_whose_summary_is_unavailable_
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_next_member_stops_and_finishes_a_run_whose_leader_is_inactive) {
+BOOST_AUTO_TEST_CASE(the_next_member_stops_and_finishes_a_run_whose_coordinator_is_inactive) {
   Creator node({.updates = 500});
   node.repeated_heartbeat = node.in_run();
   node.repeated_heartbeat->has_test = false;
   node.step(200ms);
-  BOOST_TEST(node.run.leader() == kFaulty);
+  BOOST_TEST(node.run.coordinator() == kFaulty);
   node.publish(1, 600);
   // History rows do not count as activity on the termination.
   const auto add_row_until_done = [&] {

@@ -45,7 +45,7 @@ Snapshot full_snapshot() {
   snapshot.state.stop = StopOrder{64, 11, StopReason::kEpochs};
   FinalRecord record;
   record.run = 5;
-  record.leader = 11;
+  record.coordinator = 11;
   record.stop = *snapshot.state.stop;
   record.result.objective = 0.25;
   record.result.has_diverged = true;

@@ -69,10 +69,10 @@ struct Cluster : ToyMember {
     local.lifecycle().start_workers(now, out);
   }
   void drive_workers() { static_cast<void>(mode->drive(workers, kIdleLink, now, out)); }
-  /// Ends the run with a final record that `leader` has created.
-  void finish(PeerId leader) {
+  /// Ends the run with a final record that `coordinator` has created.
+  void finish(PeerId coordinator) {
     run.request_stop(StopReason::kRequested, now, out);
-    local.lifecycle().adopt_record({.leader = leader, .stop = {}, .result = {}}, now);
+    local.lifecycle().adopt_record({.coordinator = coordinator, .stop = {}, .result = {}}, now);
     local.lifecycle().confirm(now, out);
     local.lifecycle().finish(now, out);
   }
@@ -101,35 +101,35 @@ BOOST_FIXTURE_TEST_CASE(responsive_members_with_recent_heartbeats_are_preferred_
   BOOST_TEST(local.peers().choose_source({}, random) == 0);
 }
 
-BOOST_FIXTURE_TEST_CASE(the_leader_is_the_oldest_member_with_data_and_state, Cluster) {
+BOOST_FIXTURE_TEST_CASE(the_coordinator_is_the_oldest_member_with_data_and_state, Cluster) {
   add_members({3, 7, 12});
-  BOOST_TEST(run.ranking().leader() == 3);
+  BOOST_TEST(run.ranking().coordinator() == 3);
   BOOST_TEST(run.ranking().members_ahead() == 2);
   send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.has_test = false; });
-  BOOST_TEST(run.ranking().leader() == 7);
+  BOOST_TEST(run.ranking().coordinator() == 7);
   send_heartbeat(7, [](Heartbeat& heartbeat) { set_phase(heartbeat, Phase::kJoining); });
-  BOOST_TEST(run.ranking().leader() == kSelf);
+  BOOST_TEST(run.ranking().coordinator() == kSelf);
   BOOST_TEST(run.ranking().members_ahead() == 0);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_member_that_is_far_behind_does_not_lead_the_termination, Cluster) {
   add_members({3, 12});
   send_heartbeat(12, [](Heartbeat& heartbeat) { heartbeat.running->updates = 100'000; });
-  BOOST_TEST(run.ranking().leader() == 3);
+  BOOST_TEST(run.ranking().coordinator() == 3);
   run.request_stop(StopReason::kRequested, now, out);
-  BOOST_TEST(run.ranking().leader() == 12);
+  BOOST_TEST(run.ranking().coordinator() == 12);
 }
 
-BOOST_FIXTURE_TEST_CASE(a_member_evaluates_only_if_the_leader_does_not, Cluster) {
+BOOST_FIXTURE_TEST_CASE(a_member_evaluates_only_if_the_coordinator_does_not, Cluster) {
   add_members({3});
   const auto tick = [&] { stop_rules.on_tick(now, out); };
   BOOST_CHECK(time_until<command::Evaluate>(tick) == 1min);  // nothing is trained yet
   train(30, 1, 50);
-  const auto while_leader_is_active = [&] {
-    send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.has_leader_task = true; });
+  const auto while_coordinator_is_active = [&] {
+    send_heartbeat(3, [](Heartbeat& heartbeat) { heartbeat.has_coordinator_task = true; });
     tick();
   };
-  BOOST_CHECK(time_until<command::Evaluate>(while_leader_is_active) == 1min);
+  BOOST_CHECK(time_until<command::Evaluate>(while_coordinator_is_active) == 1min);
   const auto while_rows_are_missing = [&] {
     BOOST_TEST(!stop_rules.on_heartbeat(3, {.history_size = 9}, now, out));
     tick();
@@ -139,7 +139,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_evaluates_only_if_the_leader_does_not, Cluster)
   BOOST_CHECK(time_until<command::Evaluate>(tick) == 1min);
   set_has_test(true);
   stop_rules.copy_rows(0, {{.updates = 50}}, now, out);
-  BOOST_CHECK(time_until<command::Evaluate>(tick) == 1s + kMinLeaderTimeout);
+  BOOST_CHECK(time_until<command::Evaluate>(tick) == 1s + kMinCoordinatorTimeout);
 }
 
 // The local evaluation may be of an older state than the row that arrived.
@@ -261,7 +261,7 @@ BOOST_FIXTURE_TEST_CASE(a_finished_member_without_peers_exits_at_once, Cluster) 
 BOOST_FIXTURE_TEST_CASE(a_final_record_with_far_fewer_updates_is_rejected, Cluster) {
   add_members({3});
   train(30, 1, 100'000);
-  FinalRecord record{.run = kRun, .leader = 3, .updates = 50'000, .stop = {}, .result = {}};
+  FinalRecord record{.run = kRun, .coordinator = 3, .updates = 50'000, .stop = {}, .result = {}};
   termination.adopt(record, now, out);
   BOOST_TEST(!run.final_record());
   Heartbeat heartbeat = make_heartbeat(kRun);

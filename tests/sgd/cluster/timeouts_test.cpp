@@ -26,7 +26,7 @@ void check_all_at_minimum(const Timeouts& timeouts) {
   BOOST_CHECK(timeouts.heartbeat_interval() == 100ms);
   BOOST_CHECK(timeouts.tick_interval() == 5ms);
   BOOST_CHECK(timeouts.broadcast_interval(5ms) == 5ms);
-  BOOST_CHECK(timeouts.leader_timeout() == 1500ms);
+  BOOST_CHECK(timeouts.coordinator_timeout() == 1500ms);
   BOOST_CHECK(timeouts.extended(10s) == 10s);
 }
 
@@ -35,9 +35,9 @@ void check_all_at_minimum(const Timeouts& timeouts) {
 BOOST_AUTO_TEST_CASE(a_member_sends_at_most_100_heartbeats_per_second_in_any_cluster) {
   for (const std::size_t members : {2U, 10U, 32U, 100U, 1000U}) {
     const Timeouts timeouts = for_members(members);
-    const std::chrono::duration<double> interval = timeouts.leader_heartbeat_interval();
+    const std::chrono::duration<double> interval = timeouts.coordinator_heartbeat_interval();
     BOOST_TEST(static_cast<double>(members - 1) / interval.count() <= 100.0);
-    BOOST_CHECK(timeouts.leader_timeout() >= 6 * timeouts.heartbeat_interval());
+    BOOST_CHECK(timeouts.coordinator_timeout() >= 6 * timeouts.heartbeat_interval());
   }
 }
 
@@ -49,8 +49,8 @@ BOOST_AUTO_TEST_CASE(timers_grow_under_overload_and_shrink_after_it) {
   BOOST_CHECK(timeouts.heartbeat_interval() == 2s);
   BOOST_CHECK(timeouts.broadcast_interval(5ms) == 2s);
   BOOST_CHECK(timeouts.retry_interval() > 2s);
-  BOOST_CHECK(timeouts.leader_timeout() > 12s);
-  BOOST_CHECK(timeouts.leader_heartbeat_interval() == 100ms);
+  BOOST_CHECK(timeouts.coordinator_timeout() > 12s);
+  BOOST_CHECK(timeouts.coordinator_heartbeat_interval() == 100ms);
   measure(timeouts, 8, 300us);
   check_all_at_minimum(timeouts);
 }

@@ -99,14 +99,14 @@ BOOST_AUTO_TEST_CASE(the_conclusion_needs_the_training_rows_even_without_a_finis
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_leader_without_rows_concludes_from_the_answers_for_unequal_partitions) {
-  StepwiseEvaluation leader([&](const auto& sum) { return conclude({}, {.sum = sum}); });
-  StepwiseEvaluation::Step step = leader.advance(std::nullopt);
+BOOST_AUTO_TEST_CASE(a_coordinator_without_rows_concludes_from_the_answers_for_unequal_partitions) {
+  StepwiseEvaluation coordinator([&](const auto& sum) { return conclude({}, {.sum = sum}); });
+  StepwiseEvaluation::Step step = coordinator.advance(std::nullopt);
   while (const auto* request = std::get_if<ReduceRequest>(&step)) {
     ReduceAnswer total;
     for (const Partition& part : {Partition{0, 7}, Partition{7, 93}})
       total.add(answer_reduction(*request, spec, spec.rule(), {&set.rows}, {&part, 1}, {}).value());
-    step = leader.advance(std::move(total));
+    step = coordinator.advance(std::move(total));
   }
   const auto& result = std::get<EvaluationReport>(step);
   BOOST_TEST(!skips_a_step(result));

@@ -1,4 +1,4 @@
-#include "sgd/cluster/member/leader.hpp"
+#include "sgd/cluster/member/coordinator.hpp"
 
 #include <boost/test/unit_test.hpp>
 
@@ -6,14 +6,14 @@
 
 namespace hogwild::sgd {
 
-BOOST_AUTO_TEST_SUITE(leader)
+BOOST_AUTO_TEST_SUITE(coordinator)
 
 namespace {
 
 using namespace std::chrono_literals;
 
 constexpr Instant kDue{1h};
-constexpr LeaderRank kLocalRank{.start_time = 100, .id = 1};
+constexpr CoordinatorRank kLocalRank{.start_time = 100, .id = 1};
 
 /// Returns the time until a member with `members_ahead` members before it takes over a task. One
 /// member ahead is active until `work_before`, and one member behind is active until `work_after`.
@@ -21,12 +21,12 @@ std::chrono::nanoseconds time_until_takeover(std::uint64_t members_ahead, Instan
                                              Instant work_after = {}, bool is_capable = true) {
   TakeoverTimer timer;
   for (Instant now = kDue;; now += 100ms) {
-    LeaderRanking ranking(kLocalRank);
+    CoordinatorRanking ranking(kLocalRank);
     ranking.add({.start_time = 101}, std::min(now, work_after));
     for (std::uint64_t i = 0; i < members_ahead; ++i) {
       ranking.add({.start_time = i}, i == 0 ? std::min(now, work_before) : Instant{});
     }
-    if (timer.try_take_task(ranking, is_capable, kMinLeaderTimeout, now)) return now - kDue;
+    if (timer.try_take_task(ranking, is_capable, kMinCoordinatorTimeout, now)) return now - kDue;
   }
 }
 
@@ -39,42 +39,44 @@ BOOST_AUTO_TEST_CASE(a_member_waits_one_timeout_for_each_member_ahead) {
 }
 
 BOOST_AUTO_TEST_CASE(only_activity_of_members_ahead_delays_a_takeover) {
-  BOOST_CHECK(time_until_takeover(1, kDue + 60s) == 60s + kMinLeaderTimeout);
-  BOOST_CHECK(time_until_takeover(1, {}, kDue + 60s) == kMinLeaderTimeout);
+  BOOST_CHECK(time_until_takeover(1, kDue + 60s) == 60s + kMinCoordinatorTimeout);
+  BOOST_CHECK(time_until_takeover(1, {}, kDue + 60s) == kMinCoordinatorTimeout);
 }
 
 BOOST_AUTO_TEST_CASE(a_task_that_never_ends_is_taken_over_after_the_task_timeout) {
-  BOOST_CHECK(time_until_takeover(1, Instant::max()) == kTaskTimeout + kMinLeaderTimeout);
-  BOOST_CHECK(time_until_takeover(2, Instant::max()) == 2 * (kTaskTimeout + kMinLeaderTimeout));
+  BOOST_CHECK(time_until_takeover(1, Instant::max()) == kTaskTimeout + kMinCoordinatorTimeout);
+  BOOST_CHECK(time_until_takeover(2, Instant::max()) ==
+              2 * (kTaskTimeout + kMinCoordinatorTimeout));
 }
 
 BOOST_AUTO_TEST_CASE(an_incapable_member_waits_as_if_the_members_ahead_were_active) {
   BOOST_CHECK(time_until_takeover(0, {}, {}, /*is_capable=*/false) == 0s);
   BOOST_CHECK(time_until_takeover(1, {}, {}, /*is_capable=*/false) ==
-              kTaskTimeout + kMinLeaderTimeout);
+              kTaskTimeout + kMinCoordinatorTimeout);
 }
 
 BOOST_AUTO_TEST_CASE(the_timer_restarts_after_a_suspension_and_for_each_task) {
-  LeaderRanking ranking(kLocalRank);
+  CoordinatorRanking ranking(kLocalRank);
   ranking.add({}, {});
   TakeoverTimer timer;
-  BOOST_TEST(!timer.try_take_task(ranking, true, kMinLeaderTimeout, kDue - 60s));
-  for (Instant now = kDue; now < kDue + 2 * kMinLeaderTimeout; now += 100ms) {
+  BOOST_TEST(!timer.try_take_task(ranking, true, kMinCoordinatorTimeout, kDue - 60s));
+  for (Instant now = kDue; now < kDue + 2 * kMinCoordinatorTimeout; now += 100ms) {
     if (now == kDue + 1s) timer.restart(now);
-    BOOST_TEST(timer.try_take_task(ranking, true, kMinLeaderTimeout, now) ==
-               (now >= kDue + 1s + kMinLeaderTimeout));
+    BOOST_TEST(timer.try_take_task(ranking, true, kMinCoordinatorTimeout, now) ==
+               (now >= kDue + 1s + kMinCoordinatorTimeout));
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_leader_is_chosen_by_its_data_and_then_by_its_start_time) {
-  for (bool LeaderRank::*flag : {&LeaderRank::is_missing_test, &LeaderRank::is_missing_train}) {
-    LeaderRank local = kLocalRank;
+BOOST_AUTO_TEST_CASE(the_coordinator_is_chosen_by_its_data_and_then_by_its_start_time) {
+  for (bool CoordinatorRank::*flag :
+       {&CoordinatorRank::is_missing_test, &CoordinatorRank::is_missing_train}) {
+    CoordinatorRank local = kLocalRank;
     local.*flag = true;
-    LeaderRanking ranking(local);
+    CoordinatorRanking ranking(local);
     BOOST_TEST(ranking.has_equal_data());
     for (const std::uint64_t start : {300U, 200U, 400U})
       ranking.add({.start_time = start, .id = PeerId(start)}, {});
-    BOOST_TEST(ranking.leader().bits == 200U);
+    BOOST_TEST(ranking.coordinator().bits == 200U);
     BOOST_TEST(!ranking.has_equal_data());
   }
 }

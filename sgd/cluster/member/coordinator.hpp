@@ -9,21 +9,21 @@
 #include "sgd/base/ids.hpp"
 #include "sgd/cluster/member/timeouts.hpp"
 
-// Leader selection. One member does each of these tasks for all members: creating the run,
+// Coordinator selection. One member does each of these tasks for all members: creating the run,
 // coordinating its rounds, evaluating the model, and creating the final record. Every member sorts
-// all members by LeaderRank. The first member is the leader, and does a task at once. The second
-// takes over if it sees no activity for Timeouts::leader_timeout(), the third waits twice as long,
-// and so on.
+// all members by CoordinatorRank. The first member is the coordinator, and does a task at once. The
+// second takes over if it sees no activity for Timeouts::coordinator_timeout(), the third waits
+// twice as long, and so on.
 //
 // There is no election, because doing a task twice is safe. Of two runs or two final records, one
 // wins deterministically, and round commits merge. The only restriction is that a member with less
-// data than the leader must not take over early, because its result would be worse.
+// data than the coordinator must not take over early, because its result would be worse.
 
 namespace hogwild::sgd {
 
-/// The sort key that selects the leader. Fields are compared in order, and the member with the
+/// The sort key that selects the coordinator. Fields are compared in order, and the member with the
 /// smallest key leads.
-struct LeaderRank {
+struct CoordinatorRank {
   bool is_not_record_author = false;  ///< True if another member created the final record.
   /// True if the member cannot do the next task: a joiner cannot create a run, and a member without
   /// training rows cannot conclude one.
@@ -34,61 +34,62 @@ struct LeaderRank {
   bool is_missing_test = false;   ///< True if the member has no test rows.
   bool is_missing_train = false;  ///< True if the member cannot train.
   /// True in a synchronous run unless the member coordinates. The coordinator has the newest state.
-  bool is_not_coordinator = false;
+  bool is_not_incumbent = false;
   std::uint64_t start_time = 0;  ///< When the member's process started. Older members come first.
   PeerId id = 0;
 
-  friend auto operator<=>(const LeaderRank&, const LeaderRank&) = default;
+  friend auto operator<=>(const CoordinatorRank&, const CoordinatorRank&) = default;
 };
 
-/// This member's position in the order of succession for the leader. Construct it with the local
-/// rank, then add() the rank of every other member.
-class LeaderRanking {
+/// This member's position in the order of succession for the coordinator. Construct it with the
+/// local rank, then add() the rank of every other member.
+class CoordinatorRanking {
  public:
   /// Creates a ranking that contains only this member, whose sort key is `local`.
-  explicit LeaderRanking(const LeaderRank& local) : local_(local), leader_(local) {}
+  explicit CoordinatorRanking(const CoordinatorRank& local) : local_(local), coordinator_(local) {}
 
-  /// Adds another member with the sort key `rank`. It last reported work on a leader's task (such
-  /// as an evaluation) at `last_active_at`.
-  void add(const LeaderRank& rank, Instant last_active_at) {
+  /// Adds another member with the sort key `rank`. It last reported work on a coordinator's task
+  /// (such as an evaluation) at `last_active_at`.
+  void add(const CoordinatorRank& rank, Instant last_active_at) {
     if (local_ < rank) return;
     ++members_ahead_;
-    leader_ = std::min(leader_, rank);
+    coordinator_ = std::min(coordinator_, rank);
     last_active_at_ = std::max(last_active_at_, last_active_at);
   }
 
   /// Returns the member with the smallest rank, which may be this member.
-  [[nodiscard]] PeerId leader() const { return leader_.id; }
-  /// Returns the number of members before this member in the order of succession for the leader; 0
-  /// if this member leads.
+  [[nodiscard]] PeerId coordinator() const { return coordinator_.id; }
+  /// Returns the number of members before this member in the order of succession for the
+  /// coordinator; 0 if this member leads.
   [[nodiscard]] int members_ahead() const { return members_ahead_; }
-  /// Returns true if this member has test and training rows wherever the leader has them.
+  /// Returns true if this member has test and training rows wherever the coordinator has them.
   [[nodiscard]] bool has_equal_data() const {
-    return local_.is_missing_test <= leader_.is_missing_test &&
-           local_.is_missing_train <= leader_.is_missing_train;
+    return local_.is_missing_test <= coordinator_.is_missing_test &&
+           local_.is_missing_train <= coordinator_.is_missing_train;
   }
   /// Returns the last time at which a member before this one in the order of succession reported
-  /// work on a leader's task.
+  /// work on a coordinator's task.
   [[nodiscard]] Instant last_active_at() const { return last_active_at_; }
 
  private:
-  LeaderRank local_;
-  LeaderRank leader_;
+  CoordinatorRank local_;
+  CoordinatorRank coordinator_;
   int members_ahead_ = 0;
   Instant last_active_at_{};
 };
 
-/// Decides when this member takes over a leader task that the members ahead of it leave undone.
+/// Decides when this member takes over a coordinator task that the members ahead of it leave
+/// undone.
 class TakeoverTimer {
  public:
   /// Returns true if this member should now do a task that one member does for all, such as an
   /// evaluation. Call it on every tick while the task is due.
   ///
-  /// `ranking` gives the members ahead of this one in the order of succession. The leader has none,
-  /// and gets true at once. Other members get true when the members ahead have been inactive for
-  /// `timeout` per member ahead. Activity defers this by at most kTaskTimeout per member ahead. If
-  /// `is_capable` is false, this member would do the task worse, and always waits that maximum.
-  [[nodiscard]] bool try_take_task(const LeaderRanking& ranking, bool is_capable,
+  /// `ranking` gives the members ahead of this one in the order of succession. The coordinator has
+  /// none, and gets true at once. Other members get true when the members ahead have been inactive
+  /// for `timeout` per member ahead. Activity defers this by at most kTaskTimeout per member ahead.
+  /// If `is_capable` is false, this member would do the task worse, and always waits that maximum.
+  [[nodiscard]] bool try_take_task(const CoordinatorRanking& ranking, bool is_capable,
                                    std::chrono::nanoseconds timeout, Instant now) {
     // A gap between calls means that a new task is due, or that this process was suspended.
     if (now - std::exchange(polled_at_, now) > timeout / 3) due_at_ = now;
