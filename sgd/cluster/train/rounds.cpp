@@ -19,6 +19,8 @@ constexpr std::uint64_t kTakeoverNumberJump = 1000;
 constexpr std::uint64_t kMaxMissedCommits = std::uint64_t{1} << 30U;
 /// A member is much faster than the coordinator if its queueing delay is this many times shorter.
 constexpr std::uint64_t kMinSuccessorSpeedup = 8;
+/// Smaller clusters back off less. Their few reports cost little, and repair lost datagrams sooner.
+constexpr std::ptrdiff_t kMembersForFullBackoff = 30;
 
 std::vector<OriginCut> to_cuts(const RoundCommit& commit) {
   std::vector<OriginCut> cuts;
@@ -253,7 +255,9 @@ void Rounds::send_report(Instant now, RunOutbox& out) {
   // The coordinator may instead be overloaded, which the medians of Timeouts do not show. Repeats
   // would then delay the commit further, so they back off, as far as has_recent_report() allows.
   const Duration waited = now - std::max(contribution_.committed_at, coordinator_.since);
-  const Duration backoff = std::min(2 * waited, timeouts_.coordinator_timeout() / 2);
+  const auto members = std::min(std::ssize(live_) + 1, kMembersForFullBackoff);
+  const Duration backoff =
+      std::min(2 * waited * members / kMembersForFullBackoff, timeouts_.coordinator_timeout() / 2);
   contribution_.next_report_at = now + std::max(interval, backoff);
 }
 
