@@ -20,8 +20,6 @@ constexpr double kMaxInFlightFraction = 0.5;
 /// The end of a run is near within this many windows: the next one, and two that the other members
 /// may have trained on without this member knowing.
 constexpr double kFinalWindows = 3;
-/// Rounding may take a window this far beyond RowFeeder::max_overshoot(). More costs accuracy.
-constexpr double kMaxRoundingFactor = 1.25;
 /// The number of ack requests per full window, so that acks arrive before the window is used up.
 constexpr std::uint64_t kRequestsPerWindow = 4;
 /// Workers that wait for acks resume only when half of the window is free. If each ack released one
@@ -155,8 +153,7 @@ std::uint64_t AsyncMode::max_rows_in_flight() const {
   // Workers take whole blocks, so up to half of a small window would go unused. It is rounded up,
   // except in the last windows of a run, where the additional rows could exceed the run's limit.
   const double block = feeder_.block_rows();
-  const double rounded = std::min(std::ceil(share / block) * block,
-                                  kMaxRoundingFactor * feeder_.max_overshoot(trainer_count_));
+  const double rounded = std::ceil(share / block) * block;
   const bool is_near_end =
       known + kFinalWindows * rounded * static_cast<double>(trainer_count_) > run_.max_updates();
   return static_cast<std::uint64_t>(std::max(block, is_near_end ? share : rounded));
