@@ -249,7 +249,7 @@ constexpr OptionSpec kOptions[] = {
      "limited takes the highest of their limits.",
      member_target<&Options::rate>(), ValueRange{0, 1e12, true}},
     {"bandwidth", {"RATE", ValueKind::kBandwidth}, kNodes, {}, "no limit for TCP, and 1Gbit for UDP",
-     "Limit outgoing bits per second, as in 200Mbit, to leave bandwidth for other traffic. The node "
+     "Limit outgoing bits per second, as in 200Mbit. That leaves room for other traffic. The node "
      "adapts to slower links automatically. Transfers and exact passes (TCP) get the part that the "
      "updates of SGD (UDP) leave, but at least half.",
      parsed_target<parse_bandwidth_option, &Options::bandwidth_bits_per_second>(),

@@ -22,8 +22,9 @@ const LinkState kIdleLink{.can_send = [] { return true; }};
 
 /// One member's steps in a run, with peers whose heartbeats the test makes up.
 struct Cluster : ToyMember {
-  explicit Cluster(const RunSettings& settings = {}, RunOptions options = {})
-      : ToyMember(kSelf, settings, std::move(options)),
+  explicit Cluster(const RunSettings& settings = {}, RunOptions options = {},
+                   RunConstants constants = toy_constants())
+      : ToyMember(kSelf, settings, std::move(options), std::move(constants)),
         workers(run.spec().layout(), 1, settings.is_sync(), [] {}) {}
   void add_members(const std::vector<PeerId>& others) {
     std::vector<MemberView> members;
@@ -310,7 +311,12 @@ BOOST_FIXTURE_TEST_CASE(the_applied_updates_correct_a_lookahead_from_old_heartbe
   BOOST_TEST(feeder.lookahead(now) == 3.0);
 }
 
-BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluster) {
+/// A Cluster whose epochs are too long to limit the rows in flight.
+struct ClusterWithManyRows : Cluster {
+  ClusterWithManyRows() : Cluster({}, {}, toy_constants(/*rows=*/4'000)) {}
+};
+
+BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, ClusterWithManyRows) {
   add_members({3, 7, 12});
   start_workers();
   RowQueue& queue = workers.queue;
@@ -329,24 +335,24 @@ BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluste
     return rows;
   };
   const auto is_quarter_of = [&](std::int64_t rows, std::int64_t all) {
-    return rows <= all / 4 &&
-           rows + BlockSampler::rows_per_block(run.spec().constants.rows) > all / 4;
+    const std::int64_t block = BlockSampler::rows_per_block(run.spec().constants.rows);
+    return rows == (all / 4 + block - 1) / block * block;
   };
   const auto acknowledge_all = [&] {
     for (const PeerId id : {3, 7}) {
       anti_entropy.on_ack(id, {kRun, run.replica().self(), run.replica().last_seq()}, now, out);
     }
   };
-  BOOST_TEST(is_quarter_of(train_all(), 1'000));
+  BOOST_TEST(is_quarter_of(train_all(), 2'000));
   now += 1min;
   for (const PeerId id : {3, 7, 12}) send_heartbeat(id);
   BOOST_TEST(train_all() == 0);  // neither time nor other messages release rows
   acknowledge_all();
-  BOOST_TEST(is_quarter_of(train_all(), 1'000));
+  BOOST_TEST(is_quarter_of(train_all(), 2'000));
   // Later in the run, steps are shorter, so more rows may be in flight.
-  train(30, 1, 12'000);
+  train(30, 1, 5'000);
   acknowledge_all();
-  BOOST_TEST(is_quarter_of(train_all(), 1'500));
+  BOOST_TEST(is_quarter_of(train_all(), 2'500));
 }
 
 BOOST_AUTO_TEST_CASE(the_rate_limit_releases_rows_in_proportion_to_time) {

@@ -58,10 +58,11 @@ inline LocalData toy_data() {
 
 /// Returns a snapshot of the run `id` on toy_constants(), before its first update.
 inline Snapshot make_toy_snapshot(RunId id, const RunSettings& settings = {},
-                                  std::vector<PeerId> initial_members = {}) {
+                                  std::vector<PeerId> initial_members = {},
+                                  RunConstants constants = toy_constants()) {
   Snapshot snapshot{.spec = {.id = id,
                              .settings = settings,
-                             .constants = toy_constants(),
+                             .constants = std::move(constants),
                              .initial_members = std::move(initial_members)},
                     .state = {}};
   snapshot.state.replica.sums = SharedSums(snapshot.spec.layout()).snapshot();
@@ -82,11 +83,14 @@ struct ToyMember {
   static constexpr RunId kRun = 5;
   static constexpr OriginId kOrigin = 7;
 
-  explicit ToyMember(PeerId id, const RunSettings& settings = {}, RunOptions options = {})
+  explicit ToyMember(PeerId id, const RunSettings& settings = {}, RunOptions options = {},
+                     RunConstants constants = toy_constants())
       : local(std::move(options), id, /*start_time=*/id.bits, /*seed=*/1, now),
-        prepared(prepare_run(make_toy_snapshot(kRun, settings, {id}), kOrigin,
+        prepared(prepare_run(make_toy_snapshot(kRun, settings, {id}, std::move(constants)), kOrigin,
                              local.options().delta_log_bytes)) {
-    local.set_data(toy_data());
+    LocalData data = toy_data();
+    data.encoding_key = run.encoding_key();
+    local.set_data(std::move(data));
     local.peers().enter_run(kRun, {id});
     local.lifecycle().aim_at(kRun, now);
     local.lifecycle().enter_run(SnapshotSource::kNewRun, now, out);

@@ -10,9 +10,9 @@
 
 namespace hogwild::sgd {
 
-/// Returns the constants of a data set with 1,000 rows and two features.
-inline RunConstants toy_constants() {
-  RunConstants constants{.rows = 1'000,
+/// Returns the constants of a data set with two features.
+inline RunConstants toy_constants(std::uint64_t rows = 1'000) {
+  RunConstants constants{.rows = rows,
                          .positive_shares = {0.5},
                          .preconditioner = {1.0F, 1.0F},
                          .feature_ids = {0, 1}};
