@@ -294,14 +294,16 @@ BOOST_AUTO_TEST_CASE(rounds_stay_steady_under_a_slow_coordinator) {
 
 BOOST_AUTO_TEST_CASE(a_coordinator_that_cannot_keep_up_hands_over) {
   with_some_seeds(endless_rounds(30), [](const SimOptions& options) {
-    StartedCluster cluster(options);
-    const std::size_t slow = slow_down_coordinator(cluster, 38);
-    require_within(cluster, 10s,
-                   [&] { return cluster.round_coordinator().value_or(slow) != slow; });
-    BOOST_TEST(measure_efficiency(cluster, 5s) > 0.6);
-    cluster.node(slow).network_slowdown = 1;
-    cluster.request_stop(1);
-    require_consistent_result(cluster, 60s);
+    for (const int factor : {38, 45}) {  // The slower one gets to read no report.
+      StartedCluster cluster(options);
+      const std::size_t slow = slow_down_coordinator(cluster, factor);
+      require_within(cluster, 10s,
+                     [&] { return cluster.round_coordinator().value_or(slow) != slow; });
+      BOOST_TEST(measure_efficiency(cluster, 5s) > 0.6);
+      cluster.node(slow).network_slowdown = 1;
+      cluster.request_stop(1);
+      require_consistent_result(cluster, 60s);
+    }
   });
 }
 

@@ -399,7 +399,7 @@ SimOptions make_shared_finish(std::uint32_t nodes, std::uint64_t seed) {
 }
 
 BOOST_AUTO_TEST_CASE(a_member_with_a_slow_cpu_or_link_loses_its_rows_at_any_place_in_the_tree) {
-  for (const std::uint64_t seed : seeds_to_run(24)) {
+  for (const std::uint64_t seed : seeds_to_run(24, {13})) {
     BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {
       std::mt19937_64 random(seed);
       const std::uint32_t nodes = seed % 2 == 0 ? 4 : 10;
@@ -411,8 +411,13 @@ BOOST_AUTO_TEST_CASE(a_member_with_a_slow_cpu_or_link_loses_its_rows_at_any_plac
       } else {
         cluster.node(victim).sum_delay = 1s * (2 + random() % 3);
       }
-      await_sum(cluster, 13);
-      require_within(cluster, 4 * 1300ms, [&] { return cluster.started_sums() == 17; });
+      int delayed_sums = 0;
+      for (std::size_t next = 3; next <= 24; ++next) {
+        const Instant start = cluster.now();
+        await_sum(cluster, next);
+        delayed_sums += cluster.now() - start > 1300ms ? 1 : 0;
+      }
+      BOOST_TEST(delayed_sums <= 4);
       cluster.options().sum_time = 0s;
       BOOST_TEST(cluster.warnings("slow_node").size() == 1U);
       require_finish(cluster);

@@ -351,14 +351,17 @@ void Rounds::take_over(Instant now, RunOutbox& out) {
 // Returns the first of the members that are much faster than this one, if they are a majority. A
 // slow member measures long round trips to everyone, which barely move the medians of the others.
 // If the whole cluster is overloaded, all medians are high, and no successor would do better.
-std::optional<OriginId> Rounds::find_faster_successor(Instant now) const {
+std::optional<OriginId> Rounds::find_faster_successor() const {
   if (timeouts_.queueing_delay() <= kMaxCoordinatorDelay) return std::nullopt;
   const std::uint64_t max_delay_us =
       to_microseconds(timeouts_.queueing_delay()) / kMinSuccessorSpeedup;
   const auto is_faster = [&](const RosterEntry& entry) {
-    if (!has_recent_report(entry.origin, now)) return false;
-    const RoundReport& report = find(entry.origin)->report;
-    return !report.is_leaving && report.queueing_delay_us <= max_delay_us;
+    const MemberReport* member = find(entry.origin);
+    // An old report counts too, because heartbeats alone may keep this member from reading newer
+    // ones.
+    return member != nullptr && member->reported_at != Instant() &&
+           is_alive(entry.peer, entry.origin) && !member->report.is_leaving &&
+           member->report.queueing_delay_us <= max_delay_us;
   };
   if (2 * std::ranges::count_if(commit_.roster, is_faster) <= std::ssize(commit_.roster))
     return std::nullopt;
@@ -369,7 +372,7 @@ std::optional<OriginId> Rounds::find_faster_successor(Instant now) const {
 // for all members would gain nothing, and neither would a run that is stopping.
 void Rounds::hand_over_if_slow(Instant now, RunOutbox& out) {
   const bool can_gain = commit_.has_started && !inputs_.is_stopping && !options_.waits_for_all;
-  const auto successor = can_gain ? find_faster_successor(now) : std::nullopt;
+  const auto successor = can_gain ? find_faster_successor() : std::nullopt;
   if (!successor) return timing_.slow_since.reset();
   if (!timing_.slow_since) timing_.slow_since = now;
   if (now - *timing_.slow_since < kSlowCoordinatorTimeout) return;

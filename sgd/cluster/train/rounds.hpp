@@ -190,7 +190,7 @@ class Rounds {
   [[nodiscard]] bool has_recent_report(OriginId origin, Instant now) const;
   [[nodiscard]] bool can_reach_others(Instant now) const;
   void take_over(Instant now, RunOutbox& out);
-  [[nodiscard]] std::optional<OriginId> find_faster_successor(Instant now) const;
+  [[nodiscard]] std::optional<OriginId> find_faster_successor() const;
   void hand_over_if_slow(Instant now, RunOutbox& out);
 
   // Used by the coordinator.
