@@ -294,7 +294,7 @@ BOOST_AUTO_TEST_CASE(rounds_stay_steady_under_a_slow_coordinator) {
 
 BOOST_AUTO_TEST_CASE(a_coordinator_that_cannot_keep_up_hands_over) {
   with_some_seeds(endless_rounds(30), [](const SimOptions& options) {
-    for (const int factor : {38, 45}) {  // The slower one gets to read no report.
+    for (const int factor : {38, 45}) {  // The others suspect it, and their probes add to its load.
       StartedCluster cluster(options);
       const std::size_t slow = slow_down_coordinator(cluster, factor);
       require_within(cluster, 10s,
