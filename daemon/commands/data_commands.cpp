@@ -199,7 +199,8 @@ int run_data(const Options& options) {
                              .create_file = limits.create_file};
   std::optional<sgd::InputFormat> format = options.learn.from;
   if (!options.learn.recipe.empty()) {
-    auto recipe = sgd::load_recipe(options.learn.recipe.string());
+    auto recipe =
+        read_with_retries([&] { return sgd::load_recipe(options.learn.recipe.string()); });
     if (!recipe)
       return report_error("data", recipe.error().message(), to_exit_code(recipe.error()));
     format = format.value_or((*recipe)->format);

@@ -2,6 +2,7 @@
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/load/data_failure.hpp"
+#include "daemon/load/read_retry.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/output_file.hpp"
@@ -36,7 +37,7 @@ sgd::WriteResult export_to(OutputFile& file, const sgd::LinearModel& model) {
 }  // namespace
 
 int run_export(const Options& options) {
-  auto model = sgd::load_model(options.model.string());
+  auto model = read_with_retries([&] { return sgd::load_model(options.model.string()); });
   if (!model) return report_error("export", model.error().message(), to_exit_code(model.error()));
   if (options.learn.settings.threshold) {
     if (!model->can_have_threshold())

@@ -163,7 +163,7 @@ std::string describe_swapped_arguments(const Options& options) {
 }  // namespace
 
 int run_predict(const Options& options) {
-  auto model = sgd::load_model(options.model.string());
+  auto model = read_with_retries([&] { return sgd::load_model(options.model.string()); });
   if (!model) {
     return report_error("predict", model.error().message() + describe_swapped_arguments(options),
                         to_exit_code(model.error()));
@@ -175,7 +175,8 @@ int run_predict(const Options& options) {
   }
   const auto recipe = model->recipe ? std::make_shared<sgd::Recipe>(*model->recipe) : nullptr;
   if (recipe && !options.learn.recipe.empty()) {
-    const auto given = sgd::load_recipe(options.learn.recipe.string());
+    const auto given =
+        read_with_retries([&] { return sgd::load_recipe(options.learn.recipe.string()); });
     if (!given)
       return report_error("predict", given.error().message(), to_exit_code(given.error()));
     if (sgd::hash_recipe(*given) != sgd::hash_recipe(model->recipe)) {

@@ -3,6 +3,7 @@
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/load/data_failure.hpp"
+#include "daemon/load/read_retry.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/logging.hpp"
@@ -19,7 +20,7 @@ int run_serve(const Options& options) {
   set_sighup_blocked(true);  // until the server has installed its handler
   const auto log = Logging::open(options.log);
   if (!log) return report_error("serve", log.error(), kUsage);
-  auto model = load_served_model(options.model);
+  auto model = read_with_retries([&] { return load_served_model(options.model); });
   if (!model) return report_error("serve", model.error().message(), to_exit_code(model.error()));
   warn_if_not_private(options.http_key, **log);
   if (!options.http_key.empty()) protect_secrets();

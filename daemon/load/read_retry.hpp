@@ -71,6 +71,13 @@ class ReadRetry {
   std::optional<std::chrono::steady_clock::time_point> waiting_since_;
 };
 
+/// Calls `attempt` like ReadRetry::run(), and warns on standard error. Use it for a file that is
+/// read in one piece, such as a model.
+[[nodiscard]] auto read_with_retries(const auto& attempt) {
+  const ReadHandlers handlers;
+  return ReadRetry(handlers).run(attempt);
+}
+
 /// Finds the sgd::StorageCall objects that neither end nor use the CPU.
 ///
 /// It counts polls instead of reading a clock, so a process that was frozen does not blame its

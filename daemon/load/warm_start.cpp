@@ -78,10 +78,8 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, const ExplicitOptions
   JobInputs inputs;
   inputs.was_train_present = is_input_present(learn.train);
   inputs.was_test_present = is_input_present(learn.test);
-  const ReadHandlers handlers;
   if (!learn.recipe.empty()) {
-    const auto recipe =
-        ReadRetry(handlers).run([&] { return sgd::load_recipe(learn.recipe.string()); });
+    const auto recipe = read_with_retries([&] { return sgd::load_recipe(learn.recipe.string()); });
     if (!recipe) return bad_data(recipe.error());
     inputs.recipe = *recipe;
   }
@@ -89,7 +87,7 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, const ExplicitOptions
   const std::string path = learn.init.string();
   if (learn.settings.solver == sgd::SolverKind::kSgd)
     return init_failure(kUsage, path, "--solver sgd would forget its rows; omit --solver");
-  auto model = ReadRetry(handlers).run([&] { return sgd::load_model(path); });
+  auto model = read_with_retries([&] { return sgd::load_model(path); });
   if (!model)
     return data_failure(to_exit_code(model.error()), "--init: " + model.error().message());
   if (const auto loss = learn.settings.given_loss();

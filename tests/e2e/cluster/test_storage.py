@@ -119,7 +119,9 @@ def test_a_fault_that_lasts_gives_code_1_in_each_command(swarm):
     os.symlink("/proc/self/mem", "bad.svm")  # reading its first page gives EIO
     commands = [["train"], ["train", data, "--test"], ["train", data, "--init"], ["predict", "a.model"]]
     commands += [["data", "info"], ["local", "async", 2, "--upload", "none", "--train"]]
+    commands += [["data", "info", data, "--recipe"], ["serve"]]
     processes = [swarm.spawn(*command, "bad.svm") for command in commands]
+    processes += [swarm.spawn("predict", "bad.svm", data), swarm.spawn("export", "bad.svm", "weights.csv")]
     swarm.launch("node", "bad.svm").assert_ends(1, "event=file_unreadable .*bad.svm: cannot be read")
     for process in processes:
         assert "retrying" in process.communicate()[1]
