@@ -9,10 +9,12 @@
 #include <cstdio>
 #include <cstring>
 #include <exception>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/load/startup_watchdog.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/options/option_table.hpp"
@@ -145,7 +147,11 @@ int run_command_line(int count, char** arguments) {
   use_json_errors = has_json_log_format(args);
   std::vector<std::string> environment;
   for (char** entry = environ; *entry != nullptr; ++entry) environment.emplace_back(*entry);
+  // Validation looks at the files that the options name. It never reads their pipes.
+  std::optional<StartupWatchdog> watchdog;
+  if (!args.empty() && args.front() == command_name(kNodeCommand)) watchdog.emplace();
   const auto options = parse_options(args, environment, available_cpu_count());
+  watchdog.reset();
   if (!options) {
     const std::string& message = options.error();
     if (use_json_errors) return report_error(args.empty() ? "" : args.front(), message, kUsage);

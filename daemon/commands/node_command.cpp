@@ -11,6 +11,7 @@
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/load/read_retry.hpp"
+#include "daemon/load/startup_watchdog.hpp"
 #include "daemon/load/warm_start.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
@@ -25,14 +26,24 @@
 namespace hogwild::daemon {
 namespace {
 
+/// Returns true if the options name no other node, which could be waiting for this one.
+bool starts_alone(const NodeOptions& options) {
+  return options.join.empty() && options.learn.settings.expect <= 1;
+}
+
+DataResult<JobInputs> load_node_inputs(Options& options) {
+  const StartupWatchdog watchdog(/*may_wait=*/starts_alone(options));
+  return load_job_inputs(options.learn, options.explicit_options);
+}
+
 /// Loads the checkpoint from the --state directory, or returns nullopt if there is none. Fails if
 /// it is unreadable or belongs to another cluster. A node that would adopt the cluster name of a
 /// seed takes that of the checkpoint instead, so that its run cannot reach another cluster.
 std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOptions& options) {
   if (options.state.empty()) return std::nullopt;
   const auto path = checkpoint_path(options.state);
-  const ReadHandlers handlers;
-  auto file = ReadRetry(handlers).run([&] { return read_checkpoint(path); });
+  const StartupWatchdog watchdog(/*may_wait=*/starts_alone(options));
+  auto file = read_with_retries([&] { return read_checkpoint(path); });
   if (!file) return bad_data(file.error());
   if (!*file) return std::nullopt;
   if (std::exchange(options.adopts_cluster_name, false)) options.cluster = (*file)->cluster;
@@ -168,8 +179,7 @@ int run_node(Options options, const JobInputs* loaded) {
   if (!options.key_file.empty() || !options.http_token_file.empty() || !options.http_key.empty()) {
     protect_secrets();
   }
-  const auto inputs =
-      loaded != nullptr ? *loaded : load_job_inputs(options.learn, options.explicit_options);
+  const auto inputs = loaded != nullptr ? *loaded : load_node_inputs(options);
   if (!inputs) return report_error("node", inputs.error().message, inputs.error().exit_code);
   const int exit_code = run_job(options, **log, *inputs);
   view.finish(exit_code);

@@ -7,7 +7,8 @@
 //   a read that hangs                  makes a member leave after kStorageTimeout, with exit code 1
 //
 // So a cluster needs no defence against bad storage other than the one against a dead member.
-// open_input() applies the retries to a Source, and ReadMonitor looks for hangs.
+// open_input() applies the retries to a Source. StartupWatchdog and then ReadMonitor look for
+// hangs.
 
 #include <chrono>
 #include <cstdint>
@@ -88,6 +89,13 @@ class StallDetector {
   struct Stall {
     std::string file;
     std::chrono::seconds duration;
+
+    /// Returns the error that names the file.
+    [[nodiscard]] sgd::DataError to_error() const {
+      return {.file = file,
+              .reason = "the read makes no progress",
+              .cause = sgd::DataError::Cause::kUnreadable};
+    }
   };
 
   /// Returns the longest stall, if any call has made no progress since the last poll. Call it once

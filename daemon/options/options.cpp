@@ -20,6 +20,7 @@
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/features/parse_values.hpp"
 #include "sgd/data/io/line_reader.hpp"
+#include "sgd/data/io/storage_call.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -105,8 +106,13 @@ std::string format_value_for_error(const OptionSpec& option, std::string_view te
 /// false for devices and pipes, which several outputs can share.
 bool is_same_file(const std::filesystem::path& a, const std::filesystem::path& b) {
   std::error_code error;
-  if (std::filesystem::exists(a, error)) {
-    return std::filesystem::is_regular_file(a, error) && std::filesystem::equivalent(a, b, error);
+  const auto is_present = [&](const std::filesystem::path& path) {
+    const sgd::StorageCall call(path);
+    return std::filesystem::exists(path, error);
+  };
+  if (is_present(a)) {
+    return is_present(b) && std::filesystem::is_regular_file(a, error) &&
+           std::filesystem::equivalent(a, b, error);
   }
   const auto resolve = [&](const std::filesystem::path& path) {
     return weakly_canonical(absolute(resolve_trusted_links(path), error), error);
@@ -117,6 +123,7 @@ bool is_same_file(const std::filesystem::path& a, const std::filesystem::path& b
 /// Returns true if two inputs are the same pipe, which can be read only once.
 bool is_same_pipe(const std::filesystem::path& a, const std::filesystem::path& b) {
   const auto stat_path = [](const std::filesystem::path& path, struct stat& info) {
+    const sgd::StorageCall call(path);
     return (path == "-" ? ::fstat(STDIN_FILENO, &info) : ::stat(path.c_str(), &info)) == 0;
   };
   struct stat first {};

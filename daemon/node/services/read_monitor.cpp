@@ -44,9 +44,7 @@ void ReadMonitor::poll() {
   // A node that has the result needs no rows any more.
   if (!stall || stall->duration < kMinReportedStall || context_.run().phase() == sgd::Phase::kDone)
     return stalled_file_.reset();
-  const sgd::DataError error{.file = stall->file,
-                             .reason = "the read makes no progress",
-                             .cause = sgd::DataError::Cause::kUnreadable};
+  const sgd::DataError error = stall->to_error();
   if (!std::exchange(stalled_file_, error.message())) {
     context_.log.warning("file_unreadable",
                          {{"reason", *stalled_file_}, {"hint", "this node waits for a minute"}});

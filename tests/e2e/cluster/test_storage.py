@@ -162,10 +162,14 @@ def test_a_member_that_hangs_at_the_start_leaves_and_a_lone_node_waits(swarm):
     data = write_rows("a")
     make_reads_hang("slow.csv")
     make_reads_hang("stuck.csv")
+    make_reads_hang("stuck.model")
     lone = swarm.start("lone", "slow.csv")
     first = swarm.start("first", data, "--expect", 3)
     second, stuck = (
         swarm.start(name, path, "--join", first.gossip) for name, path in [("b", data), ("c", "stuck.csv")]
+    )
+    swarm.launch("early", data, "--init", "stuck.model", "--join", first.gossip).assert_ends(
+        1, "stuck.model: the read makes no progress"
     )
     stuck.assert_ends(1, "event=data_unusable .*stuck.csv: the read makes no progress")
     swarm.assert_same_result([first, second], accuracy=None)
