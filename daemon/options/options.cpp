@@ -228,6 +228,7 @@ bool is_exposed(const Options& options) {
 }
 
 bool is_csv_or_text(const std::string& data, const LearnOptions& learn) {
+  if (sgd::is_table_by_name(data, learn.from)) return true;
   const auto source = sgd::parse_data_source(data, learn.from);
   return source && source->format;
 }
@@ -240,7 +241,7 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
     return !options.option_source(name).empty() &&
            (name != std::string_view("model") || options.command == kDataConvertCommand);
   };
-  // No timeout applies to reads yet, so do not open the data without need.
+  // If a read hung here, the other nodes would never learn of this one, and would wait for it.
   if (std::ranges::none_of(names, is_given)) return;
   if (data.empty() || (is_csv_or_text(data, learn) && learn.recipe.empty())) return;
   if (const auto arrays = sgd::parse_npy_paths(data);

@@ -75,18 +75,22 @@ std::expected<void, std::string> parse_settings(std::string_view text, DataSourc
   return {};
 }
 
+bool has_csv_ending(const std::string& file) {
+  const std::string lower = to_lower(file);
+  std::string_view name = lower;
+  for (const std::string_view suffix : {".gz", ".bz2", ".xz", ".zst"}) {
+    if (name.ends_with(suffix)) name.remove_suffix(suffix.size());
+  }
+  return name.ends_with(".csv") || name.ends_with(".tsv");
+}
+
 DataSource file_source(const std::string& path, std::optional<InputFormat> format) {
   if (auto arrays = parse_npy_paths(path)) {
     return {.kind = Kind::kNpy, .text = path, .path = arrays->values, .arrays = *arrays};
   }
   const std::string first = list_files(path).front();
   if (is_parquet(first)) format = InputFormat::kCsv;
-  const std::string lower = to_lower(first);
-  std::string_view name = lower;
-  for (const std::string_view suffix : {".gz", ".bz2", ".xz", ".zst"}) {
-    if (name.ends_with(suffix)) name.remove_suffix(suffix.size());
-  }
-  if (!format && (name.ends_with(".csv") || name.ends_with(".tsv"))) format = InputFormat::kCsv;
+  if (!format && has_csv_ending(first)) format = InputFormat::kCsv;
   const std::string prefix = read_file_prefix(path, 4);
   const bool is_row_file =
       looks_like_row_file(prefix) || (!prefix.empty() && path.ends_with(".hwd"));
@@ -123,6 +127,14 @@ std::expected<DataSource, std::string> parse_data_source(std::string_view text,
   const auto parsed = parse_settings(text.substr(text.find(':') + 1), source);
   if (!parsed) return fail(parsed.error());
   return source;
+}
+
+bool is_table_by_name(const std::string& text, std::optional<InputFormat> format) {
+  const bool may_be_arrays = text.contains(',') || text.ends_with(".npy");
+  if (text.empty() || may_be_arrays || text.starts_with("synth:") || text.starts_with("lyrl2004:"))
+    return false;
+  const std::string first = list_files(text).front();
+  return format || has_csv_ending(first) || first.ends_with(".parquet");
 }
 
 std::vector<std::string> list_source_files(const std::string& text) {

@@ -73,6 +73,10 @@ struct DataSource {
     std::string_view text, std::optional<InputFormat> format = {},
     DataSplit default_split = DataSplit::kTrain);
 
+/// Returns true if `format` or the name of its first file shows that the DATA argument `text` is a
+/// table or text. Reads no file, so only parse_data_source() can tell for other arguments.
+[[nodiscard]] bool is_table_by_name(const std::string& text, std::optional<InputFormat> format);
+
 /// Returns all files that the DATA argument `text` names.
 [[nodiscard]] std::vector<std::string> list_source_files(const std::string& text);
 

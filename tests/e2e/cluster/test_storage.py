@@ -3,13 +3,15 @@
 import os
 import pathlib
 import random
+import select
 import shutil
 import signal
 import threading
 
 import pytest
 
-from support import SGD, SIGKILL, SIGTERM, hogwild, trained
+from support import LIMIT_SECONDS, SGD, SIGKILL, SIGTERM, hogwild, trained
+from support.host import block_reads, needs_root
 from support.process import find_reader
 from support.s3 import needs_s3, s3_server
 
@@ -205,6 +207,27 @@ def test_a_node_whose_read_hangs_obeys_sigterm_and_saves_its_model(swarm, mode):
     stuck.signal(SIGTERM)
     stuck.assert_ends(143)
     assert (stuck.out / "model.bin").exists()
+
+
+@needs_root
+@pytest.mark.system
+def test_a_node_obeys_sigterm_if_a_read_hangs_before_it_listens(swarm):
+    reads = swarm.enter(block_reads(swarm.write("a.model", "unread")))
+    node = swarm.launch("node", write_rows("a"), "--init", "a.model")
+    assert select.select([reads], [], [], LIMIT_SECONDS)[0]
+    node.signal(SIGTERM)
+    node.assert_ends(143, limit=30)  # sooner than the read's own timeout
+
+
+@needs_root
+@pytest.mark.system
+@pytest.mark.parametrize("suffix", ["csv", "parquet"])
+def test_a_node_with_options_for_tables_joins_before_it_reads(swarm, suffix):
+    first = swarm.start("first", write_rows("a", suffix), "--expect", 2)
+    data = swarm.directory / write_rows("b", suffix)
+    swarm.enter(block_reads(data))
+    swarm.start("stuck", data, "--label", "label", "--join", first.gossip)
+    first.await_alive(2)
 
 
 # ── Files that change ──
