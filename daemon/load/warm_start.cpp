@@ -11,7 +11,7 @@
 #include "daemon/load/input.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/learn/rule/loss.hpp"
+#include "sgd/learn/losses/loss.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::daemon {

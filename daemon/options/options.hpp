@@ -38,7 +38,7 @@
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/job/settings.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
-#include "sgd/learn/rule/loss.hpp"
+#include "sgd/learn/losses/loss.hpp"
 
 namespace hogwild::http {
 struct NodeStatus;

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "sgd/base/codec.hpp"
+#include "sgd/learn/losses/loss.hpp"
 #include "sgd/learn/rule/class_weight.hpp"
-#include "sgd/learn/rule/loss.hpp"
 
 namespace hogwild::sgd {
 

@@ -20,9 +20,9 @@
 #include <span>
 
 #include "sgd/data/training/training_rows.hpp"
+#include "sgd/learn/losses/loss.hpp"
 #include "sgd/learn/metrics/metric_sums.hpp"
 #include "sgd/learn/metrics/probability.hpp"
-#include "sgd/learn/rule/loss.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "sgd/learn/rule/weights.hpp"
 

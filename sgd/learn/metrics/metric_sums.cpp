@@ -6,8 +6,8 @@
 #include <numbers>
 
 #include "sgd/base/mix64.hpp"
+#include "sgd/learn/losses/loss.hpp"
 #include "sgd/learn/metrics/probability.hpp"
-#include "sgd/learn/rule/loss.hpp"
 
 namespace hogwild::sgd {
 namespace {

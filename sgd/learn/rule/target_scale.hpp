@@ -5,7 +5,7 @@
 
 #include "sgd/data/training/column_summary.hpp"
 #include "sgd/data/training/value_sketch.hpp"
-#include "sgd/learn/rule/loss.hpp"
+#include "sgd/learn/losses/loss.hpp"
 
 namespace hogwild::sgd {
 

@@ -32,8 +32,8 @@
 #include <memory>
 #include <vector>
 
+#include "sgd/learn/losses/loss.hpp"
 #include "sgd/learn/rule/class_weight.hpp"
-#include "sgd/learn/rule/loss.hpp"
 #include "sgd/learn/rule/target_scale.hpp"
 
 namespace hogwild::sgd {
