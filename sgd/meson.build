@@ -29,6 +29,7 @@ sgd_learn_sources = files(
   'data/formats/npy_array.cpp',
   'job/continuation.cpp', 'job/stages/column_shares.cpp',
   'learn/kernels/dense_products.cpp', 'learn/kernels/kernels.cpp', 'learn/kernels/row_products.cpp',
+  'learn/losses/loss.cpp',
   'learn/metrics/evaluate.cpp', 'learn/metrics/metric_sums.cpp', 'learn/metrics/metrics.cpp',
   'learn/rule/shared_sums.cpp', 'learn/rule/target_scale.cpp', 'learn/rule/validation_rows.cpp',
   'learn/rule/solution.cpp', 'learn/rule/weights.cpp',

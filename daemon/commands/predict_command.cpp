@@ -39,6 +39,8 @@ NodeReport make_prediction_report(const Options& options, const sgd::Predictor& 
   NodeReport report;
   report.node.state = "finished";
   report.version = version();
+  report.task = sgd::name_task(model.loss, model.is_multilabel);
+  report.link = sgd::to_string(sgd::traits(model.loss).link);
   report.settings = boost::json::object{{"loss", sgd::to_string(model.loss)},
                                         {"threshold", http::to_json(model.threshold)}};
   report.result.measures = make_metrics_report(metrics, model.ascending_labels(), classes);

@@ -210,7 +210,7 @@ class RunWatcher {
     if (upload_error_) summary.push_back({"upload", *upload_error_});
     // Only level 1 in a pipe has printed the table in one piece.
     if (upload_error_ && (is_live || options_.log.level != 1)) {
-      EvaluationTable table(http::is_regression_loss(to_display(end_->status.run.loss)));
+      EvaluationTable table(http::is_regression_task(end_->status.run.task));
       print_to(stdout, "{}",
                table.format(is_live ? thin_history(history_, kMaxRowsOnScreen) : history_));
     }
@@ -292,12 +292,12 @@ class RunWatcher {
     if (!history_.empty() && progress(row) <= progress(history_.back())) return;
     history_.push_back(row);
     if (options_.log.level == 0 || find_live_terminal()) return;
-    if (!table_) table_.emplace(row.test_rmse || (!row.test_accuracy && has_regression_loss(node)));
+    if (!table_) table_.emplace(row.test_rmse || (!row.test_accuracy && runs_regression(node)));
     print_to(stdout, "{}", table_->format({&row, 1}));
   }
 
-  [[nodiscard]] bool has_regression_loss(const HostPort& node) const {
-    return http::is_regression_loss(to_display(get<http::NodeStatus>(node, "/v1/status").run.loss));
+  [[nodiscard]] bool runs_regression(const HostPort& node) const {
+    return http::is_regression_task(get<http::NodeStatus>(node, "/v1/status").run.task);
   }
 
   void handle_member(const http::MemberStatus& member, bool should_announce) {

@@ -483,10 +483,10 @@ DataResult<void> RowLoader::encode_test_rows(const sgd::RunSpec& spec) {
     return valid;
   if (const auto valid = validate_known_labels(*batches, spec.constants.labels); !valid)
     return bad_data(valid.error());
-  if (spec.settings.loss == sgd::Loss::kPoisson) {
-    for (const sgd::Dataset& batch : *batches) {
-      if (const auto valid = sgd::validate_counts(batch); !valid) return bad_data(valid.error());
-    }
+  for (const sgd::Dataset& batch : *batches) {
+    if (const auto valid = sgd::validate_targets(batch, sgd::traits(spec.settings.loss).targets);
+        !valid)
+      return bad_data(valid.error());
   }
   sgd::RowStore store = sgd::RowStore(limits_).share(kTestMemoryShare);
   auto encoded = sgd::encode_rows(std::move(*batches), *data_.encoding, store,

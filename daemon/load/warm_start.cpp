@@ -90,18 +90,22 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, const ExplicitOptions
   auto model = read_with_retries([&] { return sgd::load_model(path); });
   if (!model)
     return data_failure(to_exit_code(model.error()), "--init: " + model.error().message());
+  const sgd::LossTraits& trained = sgd::traits(model->loss);
   if (const auto loss = learn.settings.given_loss();
-      loss && (loss == sgd::Loss::kPoisson) != (model->loss == sgd::Loss::kPoisson)) {
+      loss && sgd::traits(*loss).has_log_link() != trained.has_log_link()) {
     return init_failure(
         kBadData, path,
         fmt::format("its weights are for --loss {}; keep that loss, or train a new model",
                     sgd::to_string(model->loss)));
   }
   if (!learn.train.empty() && learn.label_kind() != sgd::LabelKind::kGuess &&
-      model->is_regression() != (learn.label_kind() == sgd::LabelKind::kRegression)) {
+      model->is_regression() != sgd::is_regression(learn.label_kind())) {
+    const auto is_similar = [&](const sgd::LossTraits& each) {
+      return each.is_regression() && each.link == trained.link;
+    };
     return init_failure(kBadData, path,
                         model->is_regression()
-                            ? "it predicts numbers; use --loss squared or --loss huber"
+                            ? "it predicts numbers; use " + sgd::list_losses(is_similar)
                             : "it predicts classes; use a classification --loss, such as hinge");
   }
   if (const auto kept = keep_settings(*model, given, learn); !kept) {

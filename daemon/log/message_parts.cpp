@@ -6,6 +6,7 @@
 
 #include "http/util/json.hpp"
 #include "sgd/base/decimal.hpp"
+#include "sgd/learn/losses/loss.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -28,7 +29,7 @@ boost::json::object read_option_part(std::string_view text) {
             {"value", rest.substr(2, close - 2)}};
   }
   const std::string_view loss = name == "loss" && !rest.empty() ? read_word_at(rest, 1) : "";
-  if (loss == "logistic" || loss == "squared" || loss == "huber" || loss == "poisson") {
+  if (sgd::parse_loss(loss)) {
     return {{"text", text.substr(0, end + 1 + loss.size())}, {"option", name}, {"value", loss}};
   }
   return {{"text", text.substr(0, end)}, {"option", name}};

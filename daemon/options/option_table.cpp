@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <string>
 
@@ -25,6 +26,19 @@ constexpr ValueSpec kFileValue{"FILE", ValueKind::kFile};
 constexpr ValueSpec kOutputFileValue{"FILE", ValueKind::kOutputFile};
 constexpr ValueSpec kTimeValue{"TIME", ValueKind::kDuration};
 constexpr ValueSpec kIntervalValue{"INTERVAL", ValueKind::kDuration};
+
+/// The help of --loss, padded with null characters.
+constexpr auto kLossHelp = [] {
+  std::array<char, 1024> text{};
+  char* end = text.data();
+  const auto append = [&](std::string_view part) { end = std::ranges::copy(part, end).out; };
+  append("Loss function, such as logistic, hinge or squared.");
+  for (const sgd::LossTraits& loss : sgd::kLossTraits) {
+    for (const auto part : std::array<std::string_view, 5>{" ", loss.name, ": ", loss.purpose, "."})
+      append(part);
+  }
+  return text;
+}();
 
 // clang-format off
 /// Columns: name, value, commands, default value, default description, help, target, range, and the
@@ -92,10 +106,7 @@ constexpr OptionSpec kOptions[] = {
     // Learning.
     {"loss", "LOSS", kLearning, {},
      "squared if the labels are many different numbers, else logistic",
-     "Loss function, such as logistic, hinge or squared. hinge: linear SVM. squared-hinge: linear "
-     "SVM, more sensitive to outliers. logistic: logistic regression; gives probabilities, but is "
-     "slower. squared: least-squares regression. huber: regression that is robust to outliers. "
-     "poisson: regression for counts.",
+     kLossHelp.data(),
      setting_target<&RunSettings::loss>()},
     {"solver", "SOLVER", kLearning, {}, "auto, but sgd for demo",
      "Learn by auto (SGD, then exact passes) or sgd. The passes run for as long as they improve the "

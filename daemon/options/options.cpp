@@ -289,7 +289,7 @@ void validate_learning(const Options& options, UsageErrors& errors) {
   for (const auto& [name, is_set] : {std::pair("threshold", learn.settings.threshold.has_value()),
                                      {"class-weight", !learn.settings.class_weight.empty()},
                                      {"labels", !learn.settings.labels.empty()}}) {
-    errors.add_if(is_set && learn.label_kind() == sgd::LabelKind::kRegression,
+    errors.add_if(is_set && sgd::is_regression(learn.label_kind()),
                   "--{} and --loss {}: this loss is for regression, which has no classes; use only "
                   "one of them",
                   name, sgd::to_string(learn.settings.loss));

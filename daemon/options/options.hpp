@@ -115,9 +115,8 @@ struct LearnOptions {
   }
   /// Returns how labels are interpreted. Without a loss or an option for classes, that is guessed.
   [[nodiscard]] sgd::LabelKind label_kind() const {
-    const auto loss = settings.given_loss();
-    if (loss && sgd::is_regression(*loss)) return sgd::LabelKind::kRegression;
-    const bool has_classes = loss || settings.threshold || !settings.class_weight.empty() ||
+    if (const auto loss = settings.given_loss()) return sgd::traits(*loss).targets;
+    const bool has_classes = settings.threshold || !settings.class_weight.empty() ||
                              !settings.labels.empty() || !recipe_options.classes.empty();
     return has_classes ? sgd::LabelKind::kClasses : sgd::LabelKind::kGuess;
   }

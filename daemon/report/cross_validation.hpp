@@ -22,7 +22,7 @@ struct CrossValidationReport {
   FoldScores loss{};
   std::optional<FoldScores> accuracy{};  ///< Only for classes.
   std::optional<FoldScores> rmse{};      ///< Only for regression.
-  std::optional<FoldScores> deviance{};  ///< Only for the Poisson loss.
+  std::optional<FoldScores> deviance{};  ///< Only under the log link.
 };
 BOOST_DESCRIBE_STRUCT(CrossValidationReport, (), (loss, accuracy, rmse, deviance))
 

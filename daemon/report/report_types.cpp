@@ -181,6 +181,8 @@ NodeReport make_job_report(const sgd::RunSpec& spec, std::uint64_t updates,
   NodeReport report;
   report.version = version();
   report.run = to_reported_run(spec);
+  report.task = sgd::name_task(settings.loss, spec.constants.labels.is_multilabel);
+  report.link = sgd::to_string(sgd::traits(settings.loss).link);
   report.settings = settings_to_json(settings);
   report.result = to_reported_result(spec, updates, evaluation);
   if (history.empty()) return report;

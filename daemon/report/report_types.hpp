@@ -137,8 +137,10 @@ BOOST_DESCRIBE_STRUCT(ReportedUpload, (), (to, errors))
 /// The content of report.json: one node's account of a run, its result and its members.
 struct NodeReport {
   ReportingNode node;
-  std::string version;             ///< The version of hogwild.
-  std::optional<ReportedRun> run;  ///< Empty if the node never joined a run.
+  std::string version;              ///< The version of hogwild.
+  std::optional<ReportedRun> run;   ///< Empty if the node never joined a run.
+  std::optional<std::string> task;  ///< See sgd::name_task(). Empty if there is no model.
+  std::optional<std::string> link;  ///< The name of the sgd::Link. Empty if there is no model.
   /// The run's settings, as an object that is keyed by flag name.
   boost::json::value settings;
   http::ResultInfo result;
@@ -160,7 +162,7 @@ struct NodeReport {
   [[nodiscard]] std::string setting(std::string_view name) const {
     return http::to_display(http::get_member(settings, name));
   }
-  [[nodiscard]] bool is_regression() const { return http::is_regression_loss(setting("loss")); }
+  [[nodiscard]] bool is_regression() const { return http::is_regression_task(task); }
   /// Returns true if the run had test data.
   [[nodiscard]] bool has_test_data() const {
     return (run && run->test_fingerprint) || result.measures ||
@@ -168,8 +170,8 @@ struct NodeReport {
   }
 };
 BOOST_DESCRIBE_STRUCT(NodeReport, (),
-                      (node, version, run, settings, result, history, data, train, nodes, members,
-                       timeline, links, upload))
+                      (node, version, run, task, link, settings, result, history, data, train,
+                       nodes, members, timeline, links, upload))
 
 /// Builds the part of a report that all commands share: the version, the run `spec`, its settings,
 /// and the result after `updates` updates. `evaluation` is the final evaluation. It is empty, like

@@ -87,9 +87,8 @@ void add_test_metrics(const NodeReport& report, http::Summary& summary) {
 }
 
 void add_quality(const NodeReport& report, http::Summary& summary) {
-  const bool has_counts = report.setting("loss") == "poisson";
-  const std::string metric(has_counts ? "deviance"
-                                      : http::primary_metric_name(report.setting("loss")));
+  const std::string metric(report.link == "log" ? "deviance"
+                                                : http::primary_metric_name(report.task));
   if (report.result.measures) add_test_metrics(report, summary);
   const auto folds =
       http::from_json<CrossValidationReport>(http::get_member(report.train, "cross_validation"));

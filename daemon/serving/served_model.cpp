@@ -79,10 +79,9 @@ std::string suggest_request(std::string_view body) {
 http::ModelSummary describe_interface(const sgd::LinearModel& model) {
   const sgd::SharedRecipe& recipe = model.recipe;
   http::ModelSummary summary;
-  summary.task = model.is_regression() ? "regression"
-                 : model.is_multilabel ? "multilabel"
-                                       : "classification";
+  summary.task = sgd::name_task(model.loss, model.is_multilabel);
   summary.loss = sgd::to_string(model.loss);
+  summary.link = sgd::to_string(sgd::traits(model.loss).link);
   summary.has_probabilities = sgd::validate_probability_support(model).has_value();
   const std::vector<std::string>& names = recipe != nullptr ? recipe->classes : model.class_names;
   for (const float label : model.ascending_labels())

@@ -49,7 +49,7 @@ struct MetricsReport {
   double weight = 0;       ///< Their total weight. All other counts of rows are weighted.
   /// Present only for a regression. `mean_rmse` is the RMSE of always predicting the mean.
   Metric rmse, mae, r2, mean_rmse;
-  /// Present only for the Poisson loss. `null_deviance` is that of always predicting the mean rate.
+  /// Present only under the log link. `null_deviance` is that of always predicting the mean rate.
   Metric deviance, null_deviance;
   /// Present with one class per row. `majority_accuracy` is the share of the largest class,
   /// whose label is `majority`.

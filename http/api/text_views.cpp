@@ -158,7 +158,7 @@ void add_training(std::string& summary, const RunOverview& run, const TrainingIn
        format_display("{} updates ({} here)", training.updates_total, training.node_updates_total),
        training.updates_per_second ? format_si(*training.updates_per_second) + " rows/s" : "",
        training.eta_seconds ? format_elapsed(*training.eta_seconds) + " left" : ""});
-  const std::string metric_name(primary_metric_name(to_display(run.loss)));
+  const std::string metric_name(primary_metric_name(run.task));
   const std::string primary_metric =
       training.test_rmse ? format_display("RMSE {}", training.test_rmse)
       : training.train_loss && run.has_test_data == false

@@ -33,13 +33,13 @@ inline constexpr std::string_view kNoTestData = "unknown without test data, see 
 /// Formats an outcome and its reason for people, as in "incomplete: rows missing".
 [[nodiscard]] std::string format_outcome(std::optional<std::string_view> outcome,
                                          std::optional<std::string_view> reason);
-/// Returns true if the loss function with the name `loss` predicts numbers.
-[[nodiscard]] constexpr bool is_regression_loss(std::string_view loss) {
-  return loss == "squared" || loss == "huber" || loss == "poisson";
+/// Returns true if the field `task` of a status or a report says that the model predicts numbers.
+[[nodiscard]] inline bool is_regression_task(const std::optional<std::string>& task) {
+  return task == "regression";
 }
-/// Returns the name of the main test metric for a loss: "RMSE" for regression, else "accuracy".
-[[nodiscard]] constexpr std::string_view primary_metric_name(std::string_view loss) {
-  return is_regression_loss(loss) ? "RMSE" : "accuracy";
+/// Returns the name of the main test metric of a `task`: "RMSE" for regression, else "accuracy".
+[[nodiscard]] inline std::string_view primary_metric_name(const std::optional<std::string>& task) {
+  return is_regression_task(task) ? "RMSE" : "accuracy";
 }
 
 /// Formats the status as the multi-line summary that `hogwild status` prints, wrapped at 80

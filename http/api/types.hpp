@@ -125,7 +125,9 @@ BOOST_DESCRIBE_STRUCT(ClusterInfo, (), (name, mode, members, coordinator))
 /// until this node has created or joined a run.
 struct RunOverview {
   std::optional<std::string> id;
+  std::optional<std::string> task;  ///< "classification", "multilabel" or "regression".
   std::optional<std::string> loss;  ///< The name of the loss function.
+  std::optional<std::string> link;  ///< "identity", "logit" or "log".
   std::optional<double> lambda;     ///< The L2 regularization strength.
   /// The number of features that occur in the training rows.
   std::optional<std::uint64_t> features;
@@ -144,8 +146,8 @@ struct RunOverview {
   std::optional<bool> has_test_data;
 };
 BOOST_DESCRIBE_STRUCT(RunOverview, (),
-                      (id, loss, lambda, features, rows, seed, rows_missing, resumed_from,
-                       resumed_updates, started_at, has_test_data))
+                      (id, task, loss, link, lambda, features, rows, seed, rows_missing,
+                       resumed_from, resumed_updates, started_at, has_test_data))
 
 inline constexpr std::size_t kMaxStopReasonBytes = 200;
 /// Returns true if `text` is acceptable as a user's reason for stopping a run: 1 to 200 bytes of
@@ -379,6 +381,7 @@ struct ModelSummary {
   // The output.
   std::optional<std::string> task{};  ///< "classification", "multilabel" or "regression".
   std::optional<std::string> loss{};
+  std::optional<std::string> link{};  ///< "identity", "logit" or "log".
   std::vector<std::string> classes{};
   /// The class that a positive score predicts. Unset unless there are two classes.
   std::optional<std::string> positive_class{};
@@ -391,7 +394,7 @@ struct ModelSummary {
 };
 BOOST_DESCRIBE_STRUCT(ModelSummary, (),
                       (state_digest, updates, features, nonzero_weights, norm, file, digest, rows,
-                       loaded_at, reload_error, task, loss, classes, positive_class,
+                       loaded_at, reload_error, task, loss, link, classes, positive_class,
                        has_probabilities, threshold, input_format, label_column, columns))
 
 /// One line of the node's log: an entry of `GET /v1/logs`.

@@ -52,8 +52,8 @@ function fitYAxis(series, endSeconds) {
 }
 
 /// Draws the loss, or the RMSE of a regression with test data.
-function drawLossChart(figure, {history, marked, isFinished, lossName, endSeconds, markers}) {
-  const showsRmse = lossName !== "poisson" && history.some((row) => isKnown(row.test_rmse));
+function drawLossChart(figure, {history, marked, isFinished, link, lossName, endSeconds, markers}) {
+  const showsRmse = link !== "log" && history.some((row) => isKnown(row.test_rmse));
   const getTest = (row) => (showsRmse ? row.test_rmse : row.test_loss);
   const scaleTrain = (loss) => {
     if (!showsRmse) return loss;

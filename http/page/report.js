@@ -13,6 +13,8 @@ function toReportedRun(report) {
   const nodes = result.nodes > 0 ? describeFinalNodes(result) : {value: `${report.nodes.length}`, note: "this node left before the end"};
   return {
     isFinished,
+    task: report.task,
+    link: report.link,
     lossName: settings?.loss,
     hasTestData: Boolean(report.run?.test_fingerprint || result.measures || Number(settings?.holdout)),
     test: isFinished ? {accuracy: result.test_accuracy, loss: result.test_loss, rmse: measures.rmse, r2: measures.r2, mae: measures.mae}

@@ -64,6 +64,8 @@ function toRun({cluster, run, training, result}, history, timeline, nowMs) {
   const seconds = result ? result.sgd_seconds : Math.max(lastSeconds, timeline.end_seconds, (nowMs - Date.parse(run.started_at)) / 1000);
   return {
     isFinished: Boolean(result),
+    task: run.task,
+    link: run.link,
     lossName: run.loss,
     hasTestData: run.has_test_data !== false,
     test: {accuracy: training.test_accuracy, loss: training.test_loss, rmse: training.test_rmse, r2: training.test_r2, mae: result?.measures?.mae},

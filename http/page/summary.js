@@ -3,6 +3,8 @@
 // Both first convert their data to a *run*, an object with these members. Any number may be unknown.
 //
 //   isFinished   true if the figures are those of the saved model
+//   task         "classification", "multilabel" or "regression"
+//   link         "identity", "logit" or "log". Under the log link, the loss is half the deviance
 //   lossName     the name of the loss function, such as "hinge"
 //   hasTestData  false if the job was stated without test rows
 //   test         the latest test metrics: {accuracy, loss, rmse, r2, mae}
@@ -15,9 +17,8 @@
 //   nodes        the tile on the nodes, as {value, note}, or null without a cluster
 "use strict";
 
-const kRegressionLosses = ["squared", "huber", "poisson"];
 const formatPasses = (count) => `${count} exact ${count === 1 ? "pass" : "passes"}`;
-const isRegressionRun = ({test, lossName}) => isKnown(test.rmse) || kRegressionLosses.includes(lossName);
+const isRegressionRun = ({task}) => task === "regression";
 
 /// Shows key figures, each of which is {id, title, value, note}.
 function renderTiles(parent, tiles) {
@@ -41,7 +42,7 @@ function makeQualityTiles(run) {
       {id: "loss", title: "Training loss", value: formatLoss(trainLoss), note: "smoothed"},
     ];
   }
-  if (run.lossName === "poisson") {
+  if (run.link === "log") {
     const formatDeviance = (loss) => formatNumber(isKnown(loss) ? 2 * loss : null);
     return [
       {id: "metric", title: "Test deviance", value: formatDeviance(test.loss), note: describeMarked(run, (row) => formatDeviance(row.test_loss))},

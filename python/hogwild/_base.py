@@ -233,7 +233,7 @@ class LinearModel(BaseEstimator):
         # A loaded model has no weights beyond the last feature seen in training.
         matrix = rows.X[:, : coef.shape[1]] if rows.X.shape[1] > coef.shape[1] else rows.X
         scores = score_matrix(matrix, coef) + self.intercept_
-        return np.exp(scores) if self._model.loss == "poisson" else scores
+        return np.exp(scores) if self._model.link == "log" else scores
 
     def _order_outputs(self, scores: np.ndarray) -> np.ndarray:
         """Rearrange `scores`, which have a column per output of the model, to match the rows of `coef_`."""

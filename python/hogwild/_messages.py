@@ -32,7 +32,9 @@ _PARAMETERS = {
     "threads": "n_jobs",
 }
 _LOSSES = {
+    "hinge": 'loss="hinge"',
     "logistic": 'loss="log_loss"',
+    "squared-hinge": 'loss="squared_hinge"',
     "squared": "HogwildRegressor",
     "huber": 'HogwildRegressor("huber")',
     "poisson": 'HogwildRegressor("poisson")',

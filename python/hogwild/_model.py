@@ -40,6 +40,8 @@ class Model:
         The file.
     loss : str
         The program's name of the loss.
+    link : {"identity", "logit", "log"}
+        Function of the prediction that a score estimates.
     labels : ndarray of shape (n_labels,)
         Numeric class labels, in the order of the outputs. A single output favours the first. Empty for regression.
     is_multilabel : bool
@@ -70,6 +72,7 @@ class Model:
         fields = read_archive(content)
         self.content = content
         self.loss = fields["loss"]
+        self.link = fields["link"]
         self.labels = fields["labels"]
         self.is_multilabel = fields["is_multilabel"]
         self.n_features = fields["feature_count"]

@@ -251,7 +251,8 @@ bool can_revise_lambda(const RunSpec& spec) {
   if (find_expansion(spec) == nullptr) return false;
   if (!is_small_model(spec.layout().features(), spec.layout().outputs()))
     return has_many_new_rows(spec);
-  return spec.settings.loss == Loss::kLogistic || spec.settings.loss == Loss::kSquared;
+  const LossTraits& loss = traits(spec.settings.loss);
+  return loss.has_probabilities() || loss.is_quadratic;
 }
 
 Weights import_weights(const RunSpec& spec) {
@@ -289,7 +290,7 @@ void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& prob
   if (const LossExpansion* saved = find_expansion(spec)) {
     import_expansion(scale_loss(*saved, 1.0 / rate), spec, unit, earlier);
     problem.scales = recover_scales(spec, problem, earlier);
-    if (problem.loss != Loss::kHuber) {
+    if (!traits(problem.loss).is_robust()) {
       problem.fixed_width = std::min(1.0, saved->width);
     } else if (!has_many_new_rows(spec)) {
       problem.fixed_width = saved->width * saved->unit / unit;

@@ -93,9 +93,7 @@ void code(Codec& codec, DataSummary& summary);
 
 /// Returns how labels are read for `loss`, or before it is known.
 [[nodiscard]] inline LabelKind to_label_kind(std::optional<Loss> loss) {
-  if (!loss) return LabelKind::kGuess;
-  if (loss == Loss::kPoisson) return LabelKind::kCounts;
-  return is_regression(*loss) ? LabelKind::kRegression : LabelKind::kClasses;
+  return loss ? traits(*loss).targets : LabelKind::kGuess;
 }
 
 /// Returns the constants of a run on the rows of all `summaries`, which may have any order, and

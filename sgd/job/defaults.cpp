@@ -71,16 +71,14 @@ double default_lambda(const RunSpec& spec) {
   // Longer rows reach the same scores with smaller weights, so they need a larger λ.
   const double norm = mean_squared_norm(spec);
   const bool is_provisional = spec.settings.finish == Finish::kExactWithLambda;
-  double strength = is_provisional || spec.settings.loss == Loss::kLogistic
-                        ? norm / 10.0
-                        : std::min(1.0, 4.0 * norm);
+  const LossTraits& loss = traits(spec.settings.loss);
+  double strength =
+      is_provisional || loss.has_probabilities() ? norm / 10.0 : std::min(1.0, 4.0 * norm);
   // The hinge needs smaller scores than the logistic loss, so its search starts a step higher.
-  if (spec.validation_share() > 0 && spec.settings.loss == Loss::kHinge)
-    strength *= LambdaSearch::kFactor;
+  if (spec.validation_share() > 0 && !loss.is_smooth) strength *= LambdaSearch::kFactor;
   if (norm == 0.0) strength = 1.0;
-  // The Poisson loss grows with the unit of the counts, but its weights do not.
-  if (spec.settings.loss == Loss::kPoisson)
-    strength = std::min(strength * spec.loss_scale(), kMaxPenalty * rows);
+  // Under the log link, the loss may grow with the unit of the targets, but the weights do not.
+  if (loss.has_log_link()) strength = std::min(strength * spec.loss_scale(), kMaxPenalty * rows);
   return parse_number<double>(fmt::format("{:.3g}", strength / rows)).value_or(0.0);
 }
 

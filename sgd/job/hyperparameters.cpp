@@ -41,14 +41,17 @@ std::shared_ptr<const ValidationRows> select_validation_rows(const RunSpec& spec
 }  // namespace
 
 double RunSpec::loss_scale() const {
-  if (settings.loss == Loss::kPoisson)
-    return target().rate + std::pow(constants.target_stats.stddev, 2) / target().rate;
+  if (traits(settings.loss).has_log_link()) {
+    const TargetStats& stats = constants.target_stats;
+    return target().rate *
+           (1.0 + (stats.mean > 0.0 ? std::pow(stats.stddev / stats.mean, 2) : 0.0));
+  }
   if (is_regression(settings.loss)) return target().unit * target().unit;
   float largest = 0.0F;
   for (const ClassWeight weight : class_weights()) {
     largest = std::max({largest, weight.positive, weight.negative});
   }
-  const double slope = settings.loss == Loss::kSquaredHinge ? 2.0 : 1.0;
+  const double slope = std::max(1.0, -evaluate_loss(settings.loss, 1.0, 0.0).gradient);
   return slope * (largest > 0.0F ? static_cast<double>(largest) : 1.0);
 }
 

@@ -162,10 +162,12 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
         "on all files");
   }
   if (spec.recipe && spec.recipe->has_column(ColumnKind::kExposure) &&
-      spec.settings.loss != Loss::kPoisson)
-    return std::unexpected("only counts have an exposure column; use --loss poisson");
+      !traits(spec.settings.loss).has_exposures) {
+    return std::unexpected("only counts have an exposure column; use " +
+                           list_losses([](const LossTraits& loss) { return loss.has_exposures; }));
+  }
   if (const auto threshold = spec.settings.threshold) {
-    if (!labels.is_binary() || spec.settings.loss != Loss::kLogistic ||
+    if (!labels.is_binary() || !traits(spec.settings.loss).has_probabilities() ||
         !is_valid_threshold(*threshold))
       return std::unexpected(kThresholdRequirement);
   }

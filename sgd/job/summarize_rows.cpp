@@ -81,7 +81,7 @@ Result<LabelSummary> summarize_labels(const RowSelection& rows, LabelKind kind) 
   labels.may_be_targets = kind != LabelKind::kClasses && !labels.is_multilabel;
   for (const Dataset& batch : rows.batches()) {
     Result<void> valid = validate_weights(batch);
-    if (valid && kind == LabelKind::kCounts) valid = validate_counts(batch);
+    if (valid) valid = validate_targets(batch, kind);
     if (valid && !labels.is_multilabel)
       valid = validate_single_labels(batch, labels.may_be_classes ? "a class" : "a number");
     if (!valid) return std::unexpected(valid.error());

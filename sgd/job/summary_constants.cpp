@@ -75,7 +75,7 @@ std::vector<double> derive_positive_shares(const DataSummary& all, const LabelEn
 
 /// Returns true if `labels` are to be read as regression targets.
 bool are_targets(const LabelSummary& labels, LabelKind kind) {
-  if (kind != LabelKind::kGuess) return kind != LabelKind::kClasses;
+  if (kind != LabelKind::kGuess) return is_regression(kind);
   std::map<double, std::uint64_t> counts;
   for (const ClassCount& count : labels.classes) {
     if (count.rows > 0) counts[count.label] = count.rows;
@@ -102,8 +102,9 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
         fmt::format("some nodes have labels that cannot be read as {}; check --loss",
                     is_regression ? "numbers" : "classes"));
   }
-  // Only an intercept can take up an offset, and only if the score is the prediction.
-  const bool has_offset = settings.bias && kind != LabelKind::kCounts;
+  // Only an intercept can take up an offset, and only if the targets may have any value.
+  const bool has_offset =
+      settings.bias && (kind == LabelKind::kRegression || kind == LabelKind::kGuess);
   if (is_regression) return LabelEncoding::regression(has_offset ? choose_offset(all) : 0.0);
   if (auto valid = validate_declared_labels(labels, settings.labels); !valid)
     return std::unexpected("a shard has " + valid.error());

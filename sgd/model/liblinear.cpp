@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <utility>
 
 #include "sgd/base/decimal.hpp"
 
@@ -12,21 +11,7 @@ namespace {
 
 std::string_view choose_liblinear_solver(const LinearModel& model) {
   if (model.output_count() == 2) return "MCSVM_CS";  // No other has two outputs for two labels.
-  switch (model.loss) {
-    case Loss::kHinge:
-      return "L2R_L1LOSS_SVC_DUAL";
-    case Loss::kLogistic:
-      return "L2R_LR";
-    case Loss::kSquaredHinge:
-      return "L2R_L2LOSS_SVC_DUAL";
-    case Loss::kSquared:
-      return "L2R_L2LOSS_SVR";
-    case Loss::kHuber:
-      return "L2R_L1LOSS_SVR_DUAL";
-    case Loss::kPoisson:  // write_liblinear() refuses it.
-      break;
-  }
-  std::unreachable();
+  return traits(model.loss).liblinear_solver;
 }
 
 std::string format_liblinear_header(const LinearModel& model) {
@@ -50,8 +35,10 @@ void append_weight_line(std::span<const double> weights, std::string& text) {
 WriteResult write_liblinear(const LinearModel& model, const ByteSink& write) {
   constexpr std::size_t kMaxNumbers = std::size_t{1} << 28U;
   constexpr std::size_t kFlushBytes = std::size_t{1} << 20U;
-  if (model.loss == Loss::kPoisson)
-    return std::unexpected("LIBLINEAR has no Poisson models; use the table of weights (.csv)");
+  if (traits(model.loss).liblinear_solver.empty()) {
+    return std::unexpected(fmt::format("LIBLINEAR has no {} loss; use the table of weights (.csv)",
+                                       to_string(model.loss)));
+  }
   const std::size_t outputs = model.output_count();
   if (model.feature_count > kMaxNumbers / outputs) {
     return std::unexpected(fmt::format(

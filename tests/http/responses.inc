@@ -1,6 +1,6 @@
 R"~(
 === new: /v1/status?format=json
-{"node":{"id":"","name":"","version":"","state":"starting","waiting_for":null,"wait_reason":null,"join_error":null,"uptime_seconds":0,"gossip":"","http":"","loaded_ratio":null},"cluster":{"name":"","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null},"run":{"id":null,"loss":null,"lambda":null,"features":null,"rows":null,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null,"has_test_data":null},"training":{"epoch":null,"updates_total":null,"node_updates_total":null,"updates_per_second":null,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":null,"stop_reason":null,"sampling":null,"waiting_ratio":null,"finishing":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null,"summary":[]}
+{"node":{"id":"","name":"","version":"","state":"starting","waiting_for":null,"wait_reason":null,"join_error":null,"uptime_seconds":0,"gossip":"","http":"","loaded_ratio":null},"cluster":{"name":"","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null},"run":{"id":null,"task":null,"loss":null,"link":null,"lambda":null,"features":null,"rows":null,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null,"has_test_data":null},"training":{"epoch":null,"updates_total":null,"node_updates_total":null,"updates_per_second":null,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":null,"stop_reason":null,"sampling":null,"waiting_ratio":null,"finishing":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null,"summary":[]}
 
 === new: /v1/members?format=json
 {"members":[],"digest":null,"refused_by":[]}
@@ -17,7 +17,7 @@ name  state  for  note  rtt_ms  gossip  http  id
 t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test_r2  nonzeros_per_second  train_accuracy  exact_passes
 
 === new: /v1/model?format=json
-{"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":null,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":null,"loss":null,"classes":[],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":null,"label_column":null,"columns":[]}
+{"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":null,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":null,"loss":null,"link":null,"classes":[],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":null,"label_column":null,"columns":[]}
 
 === new: /v1/model?format=text
 state_digest       -
@@ -32,6 +32,7 @@ loaded_at          -
 reload_error       -
 task               -
 loss               -
+link               -
 classes            -
 positive_class     -
 has_probabilities  false
@@ -66,7 +67,7 @@ cluster   0 alive
 run       none yet
 
 === sync: /v1/status?format=json
-{"node":{"id":"1f","name":"a","version":"0.1.0","state":"training","waiting_for":"rain","wait_reason":"join","join_error":"h:3: down","uptime_seconds":12.5,"gossip":"h:1","http":"h:2","loaded_ratio":null},"cluster":{"name":"hogwild","mode":"sync","members":{"alive":4,"suspect":1,"dead":2,"left":3},"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"}},"run":{"id":"r1","loss":"hinge","lambda":0.0001,"features":47236,"rows":200000,"seed":"18446744073709551615","rows_missing":3000,"resumed_from":"r0","resumed_updates":7,"started_at":"1970-01-01T00:00:00.000Z","has_test_data":true},"training":{"epoch":1.5,"updates_total":300000,"node_updates_total":75000,"updates_per_second":1000000,"nonzeros_per_second":75000000,"train_loss":0.31,"test_loss":0.22,"test_accuracy":0.94,"majority_accuracy":0.52,"test_rmse":12.5,"test_r2":0.75,"best_test_loss":0.21,"round":3,"eta_seconds":8.5,"stop_reason":"epochs","sampling":{"epochs":2,"blocks":782,"missed_blocks":3,"repeated_blocks":4},"waiting_ratio":0.25,"finishing":null},"replica":{"state_digest":"d16e57","pending_updates":100,"divergence":2,"published_seq":55},"network":{"sent_bytes_total":1,"received_bytes_total":2,"datagrams_lost_total":3,"datagrams_repaired_total":4,"datagrams_rejected_total":5},"rounds":{"members":4,"member":true,"contributors":3,"round_seconds":0.02,"elections_total":5,"stragglers_total":6,"waiting":"coordinator"},"checkpoint":{"updates":300000,"age_seconds":1.5,"bytes":446136,"write_seconds":0.002,"written_total":3,"failed_total":1},"result":{"test_accuracy":null,"test_rmse":null,"test_loss":null,"train_accuracy":null,"train_rmse":null,"train_loss":null,"objective":0.25,"digest":"d1","nonzero_weights":null,"outcome":"incomplete","outcome_reason":"rows_missing","stop_reason":null,"advice":null,"diverged":false,"updates":null,"epochs":null,"exact_passes":0,"finish":null,"far_from_optimum":false,"optimality_gap":null,"reading_seconds":null,"sgd_seconds":null,"exact_seconds":null,"elapsed_seconds":null,"state_digest":null,"sampling":null,"nodes":0,"lost":["d","e"],"missing_rows":0,"shards":[{"fingerprint":"00000000000000a1","node":"a","rows":600,"epochs":5,"absent":false},{"fingerprint":"00000000000000b2","node":null,"rows":400,"epochs":0.5,"absent":true}],"measures":{"rows":4,"weight":4,"rmse":12.5}},"summary":[{"label":"RMSE","text":"12.5 on 4 test rows"},{"label":"outcome","text":"incomplete"}]}
+{"node":{"id":"1f","name":"a","version":"0.1.0","state":"training","waiting_for":"rain","wait_reason":"join","join_error":"h:3: down","uptime_seconds":12.5,"gossip":"h:1","http":"h:2","loaded_ratio":null},"cluster":{"name":"hogwild","mode":"sync","members":{"alive":4,"suspect":1,"dead":2,"left":3},"coordinator":{"id":"2f","name":"b","term":7,"since":"1970-01-01T00:00:00.000Z","reason":"won term 7"}},"run":{"id":"r1","task":"classification","loss":"hinge","link":"identity","lambda":0.0001,"features":47236,"rows":200000,"seed":"18446744073709551615","rows_missing":3000,"resumed_from":"r0","resumed_updates":7,"started_at":"1970-01-01T00:00:00.000Z","has_test_data":true},"training":{"epoch":1.5,"updates_total":300000,"node_updates_total":75000,"updates_per_second":1000000,"nonzeros_per_second":75000000,"train_loss":0.31,"test_loss":0.22,"test_accuracy":0.94,"majority_accuracy":0.52,"test_rmse":12.5,"test_r2":0.75,"best_test_loss":0.21,"round":3,"eta_seconds":8.5,"stop_reason":"epochs","sampling":{"epochs":2,"blocks":782,"missed_blocks":3,"repeated_blocks":4},"waiting_ratio":0.25,"finishing":null},"replica":{"state_digest":"d16e57","pending_updates":100,"divergence":2,"published_seq":55},"network":{"sent_bytes_total":1,"received_bytes_total":2,"datagrams_lost_total":3,"datagrams_repaired_total":4,"datagrams_rejected_total":5},"rounds":{"members":4,"member":true,"contributors":3,"round_seconds":0.02,"elections_total":5,"stragglers_total":6,"waiting":"coordinator"},"checkpoint":{"updates":300000,"age_seconds":1.5,"bytes":446136,"write_seconds":0.002,"written_total":3,"failed_total":1},"result":{"test_accuracy":null,"test_rmse":null,"test_loss":null,"train_accuracy":null,"train_rmse":null,"train_loss":null,"objective":0.25,"digest":"d1","nonzero_weights":null,"outcome":"incomplete","outcome_reason":"rows_missing","stop_reason":null,"advice":null,"diverged":false,"updates":null,"epochs":null,"exact_passes":0,"finish":null,"far_from_optimum":false,"optimality_gap":null,"reading_seconds":null,"sgd_seconds":null,"exact_seconds":null,"elapsed_seconds":null,"state_digest":null,"sampling":null,"nodes":0,"lost":["d","e"],"missing_rows":0,"shards":[{"fingerprint":"00000000000000a1","node":"a","rows":600,"epochs":5,"absent":false},{"fingerprint":"00000000000000b2","node":null,"rows":400,"epochs":0.5,"absent":true}],"measures":{"rows":4,"weight":4,"rmse":12.5}},"summary":[{"label":"RMSE","text":"12.5 on 4 test rows"},{"label":"outcome","text":"incomplete"}]}
 
 === sync: /v1/status?format=text
 node.id                            1f
@@ -92,7 +93,9 @@ cluster.coordinator.term           7
 cluster.coordinator.since          1970-01-01T00:00:00.000Z
 cluster.coordinator.reason         won term 7
 run.id                             r1
+run.task                           classification
 run.loss                           hinge
+run.link                           identity
 run.lambda                         0.0001
 run.features                       47236
 run.rows                           200000
@@ -209,7 +212,7 @@ t_seconds  updates  train_loss  test_loss  test_accuracy  epoch  test_rmse  test
         1     2000           -          -              1      -          -        -                    -               -             0
 
 === sync: /v1/model?format=json
-{"state_digest":"d1","updates":10,"features":20,"nonzero_weights":15,"norm":1.25,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":"classification","loss":null,"classes":["no","yes"],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":"csv","label_column":null,"columns":[{"name":"age","kind":"numeric","mean":41.5,"categories":[]},{"name":"city","kind":"categorical","mean":null,"categories":[]}]}
+{"state_digest":"d1","updates":10,"features":20,"nonzero_weights":15,"norm":1.25,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":"classification","loss":null,"link":"logit","classes":["no","yes"],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":"csv","label_column":null,"columns":[{"name":"age","kind":"numeric","mean":41.5,"categories":[]},{"name":"city","kind":"categorical","mean":null,"categories":[]}]}
 
 === sync: /v1/model?format=text
 state_digest       d1
@@ -224,6 +227,7 @@ loaded_at          -
 reload_error       -
 task               classification
 loss               -
+link               logit
 classes            no,yes
 positive_class     -
 has_probabilities  false
@@ -293,7 +297,7 @@ saved     300000 updates, 1.5 s ago, 1 failed
 stopped   epochs
 
 === odd: /v1/status?format=json
-{"node":{"id":"\u001b[2J\"\\\n\t�\u009bé","name":"\u001b[2J\"\\\n\t�\u009bé","version":"\u001b[2J\"\\\n\t�\u009bé","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�\u009bé","wait_reason":null,"join_error":null,"uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�\u009bé","http":"\u001b[2J\"\\\n\t�\u009bé","loaded_ratio":null},"cluster":{"name":"\u001b[2J\"\\\n\t�\u009bé","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null},"run":{"id":"\u001b[2J\"\\\n\t�\u009bé","loss":null,"lambda":1e-09,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null,"has_test_data":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null,"finishing":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null,"summary":[]}
+{"node":{"id":"\u001b[2J\"\\\n\t�\u009bé","name":"\u001b[2J\"\\\n\t�\u009bé","version":"\u001b[2J\"\\\n\t�\u009bé","state":"failed","waiting_for":"\u001b[2J\"\\\n\t�\u009bé","wait_reason":null,"join_error":null,"uptime_seconds":1e+300,"gossip":"\u001b[2J\"\\\n\t�\u009bé","http":"\u001b[2J\"\\\n\t�\u009bé","loaded_ratio":null},"cluster":{"name":"\u001b[2J\"\\\n\t�\u009bé","mode":"","members":{"alive":0,"suspect":0,"dead":0,"left":0},"coordinator":null},"run":{"id":"\u001b[2J\"\\\n\t�\u009bé","task":null,"loss":null,"link":null,"lambda":1e-09,"features":null,"rows":18446744073709551615,"seed":null,"rows_missing":null,"resumed_from":null,"resumed_updates":null,"started_at":null,"has_test_data":null},"training":{"epoch":1e+15,"updates_total":null,"node_updates_total":null,"updates_per_second":123456.789,"nonzeros_per_second":null,"train_loss":null,"test_loss":null,"test_accuracy":null,"majority_accuracy":null,"test_rmse":null,"test_r2":null,"best_test_loss":null,"round":null,"eta_seconds":1000000,"stop_reason":null,"sampling":null,"waiting_ratio":null,"finishing":null},"replica":{"state_digest":null,"pending_updates":null,"divergence":null,"published_seq":null},"network":{"sent_bytes_total":0,"received_bytes_total":0,"datagrams_lost_total":0,"datagrams_repaired_total":0,"datagrams_rejected_total":0},"rounds":null,"checkpoint":null,"result":null,"summary":[]}
 
 === odd: /v1/status?format=text
 node.id                           ?[2J"\??�?é
@@ -315,7 +319,9 @@ cluster.members.dead              0
 cluster.members.left              0
 cluster.coordinator               -
 run.id                            ?[2J"\??�?é
+run.task                          -
 run.loss                          -
+run.link                          -
 run.lambda                        1e-09
 run.features                      -
 run.rows                          18446744073709551615
@@ -374,7 +380,7 @@ t_seconds               updates  train_loss  test_loss  test_accuracy  epoch  te
   1234568  18446744073709551615      1e-300          -              0      1          -        -                    -               -             0
 
 === odd: /v1/model?format=json
-{"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":100000.5,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":null,"loss":null,"classes":[],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":null,"label_column":null,"columns":[]}
+{"state_digest":null,"updates":null,"features":null,"nonzero_weights":null,"norm":100000.5,"file":null,"digest":null,"rows":null,"loaded_at":null,"reload_error":null,"task":null,"loss":null,"link":null,"classes":[],"positive_class":null,"has_probabilities":false,"threshold":null,"input_format":null,"label_column":null,"columns":[]}
 
 === odd: /v1/model?format=text
 state_digest       -
@@ -389,6 +395,7 @@ loaded_at          -
 reload_error       -
 task               -
 loss               -
+link               -
 classes            -
 positive_class     -
 has_probabilities  false

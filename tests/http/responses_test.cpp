@@ -26,8 +26,9 @@ void fill(FakeBackend& node) {
       12.5, "h:1", "h:2"};
   node.status_value.cluster = {
       "hogwild", "sync", {4, 1, 2, 3}, CoordinatorInfo{"2f", "b", 7, WallTime{}, "won term 7"}};
-  node.status_value.run = {"r1", "hinge", 1e-4, 47236,      200000, "18446744073709551615",
-                           3000, "r0",    7,    WallTime{}, true};
+  node.status_value.run = {"r1",   "classification",       "hinge", "identity", 1e-4, 47236,
+                           200000, "18446744073709551615", 3000,    "r0",       7,    WallTime{},
+                           true};
   node.status_value.training = {
       1.5,  300000,      75000, 1e6,  7.5e7, 0.31, 0.22,     0.94,
       0.52, 12.5,        0.75,  0.21, 3,     8.5,  "epochs", SamplingInfo{2, 782, 3, 4},
@@ -75,6 +76,7 @@ void fill(FakeBackend& node) {
   node.history_value = {{0.5, 1000, 0.5, 0.25, 0.875, 0.5}, {1, 2000, {}, {}, 1, {}}};
   node.model_value = {"d1", 10, 20, 15, 1.25};
   node.model_value.task = "classification";
+  node.model_value.link = "logit";
   node.model_value.classes = {"no", "yes"};
   node.model_value.input_format = "csv";
   node.model_value.columns = {{"age", "numeric", 41.5}, {"city", "categorical", {}}};

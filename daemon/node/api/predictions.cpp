@@ -52,7 +52,7 @@ http::ModelSummary NodeBackend::describe_model_interface() const {
 void NodeBackend::predict(http::PredictionQuery query, http::PredictCallback completion) {
   const std::string tag = model_tag();
   const sgd::RunSettings& settings = context_.run().spec()->settings;
-  if (query.with_probabilities && settings.loss == sgd::Loss::kLogistic &&
+  if (query.with_probabilities && sgd::traits(settings.loss).has_probabilities() &&
       sgd::shifts_probabilities(settings.class_weight) &&
       !std::exchange(has_warned_of_probabilities_, true)) {
     context_.log.warning("probabilities_shifted", {{"reason", sgd::kShiftedProbabilitiesWarning}});

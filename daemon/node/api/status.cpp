@@ -184,7 +184,9 @@ http::RunOverview NodeBackend::run_overview() const {
   const sgd::RunSpec& spec = *run.spec();
   http::RunOverview overview;
   overview.id = hex(spec.id);
-  overview.loss = std::string(sgd::to_string(spec.settings.loss));
+  overview.task = sgd::name_task(spec.settings.loss, spec.constants.labels.is_multilabel);
+  overview.loss = sgd::to_string(spec.settings.loss);
+  overview.link = sgd::to_string(sgd::traits(spec.settings.loss).link);
   overview.lambda = spec.final_lambda(run.solution());
   overview.features = spec.constants.preconditioner.size();
   overview.rows = spec.constants.rows;

@@ -319,7 +319,7 @@ void RunResults::log_outcome() {
               {{"names", fmt::to_string(fmt::join(result.lost, ", "))}});
   }
   if (!report.has_test_data()) {
-    const std::string_view metric = http::primary_metric_name(report.setting("loss"));
+    const std::string_view metric = http::primary_metric_name(report.task);
     log.event(LogLevel::kEvaluations, "advice",
               {{"hint", fmt::format("the {} is {}", metric, http::kNoTestData)}});
   }

@@ -43,7 +43,7 @@ struct UnseenCount {
 double add_all(const MetricSums& sums) {
   double total = sums.weight + sums.loss + sums.correct + sums.log_loss + sums.log_loss_weight +
                  sums.absolute_error + sums.squared_error + sums.target_mean + sums.target_scatter +
-                 sums.count_logs.value_or(0.0);
+                 (sums.deviance ? sums.deviance->at_zero : 0.0);
   for (const LabelCounts& each : sums.labels)
     total += each.actual + each.predicted + each.true_positives;
   for (const ProbabilityBin& bin : sums.probability_bins)
@@ -102,8 +102,11 @@ static void code(Codec& codec, MetricSums& sums, const LabelEncoding& encoding) 
   if (codec.is_reading()) sums.is_multilabel = empty.is_multilabel;
   codec.fixed(sums.weight, sums.loss, sums.correct, sums.log_loss, sums.log_loss_weight,
               sums.absolute_error, sums.squared_error, sums.target_mean, sums.target_scatter);
-  codec.flags(sums.count_logs);
-  if (sums.count_logs) codec.fixed(*sums.count_logs);
+  codec.flags(sums.deviance);
+  if (sums.deviance) {
+    codec.bounded(sums.deviance->loss, kLossNames.size() - 1);
+    codec.fixed(sums.deviance->at_zero);
+  }
   codec.raw(sums.labels, empty.labels.size());
   codec.raw(sums.confusion, empty.confusion.size());
   for (auto& scores : sums.scores) codec.list(scores, MetricSums::kMaxSummaryScores);
@@ -134,7 +137,7 @@ static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
   codec.fixed(metrics.roc_auc, metrics.average_precision, metrics.log_loss, metrics.regression.rmse,
               metrics.regression.mae, metrics.regression.r2, metrics.regression.mean_rmse,
               metrics.weight, metrics.correct, metrics.mean_loss);
-  if (spec.settings.loss == Loss::kPoisson) {
+  if (traits(spec.settings.loss).has_log_link()) {
     Deviance deviance = metrics.regression.deviance.value_or(Deviance());
     codec.fixed(deviance.model, deviance.baseline);
     if (codec.is_reading()) metrics.regression.deviance = deviance;

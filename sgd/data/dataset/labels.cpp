@@ -229,7 +229,8 @@ Result<void> validate_weights(const Dataset& dataset) {
   return {};
 }
 
-Result<void> validate_counts(const Dataset& dataset) {
+Result<void> validate_targets(const Dataset& dataset, LabelKind kind) {
+  if (kind != LabelKind::kCounts) return {};
   for (std::size_t row = 0; row < dataset.label.size(); ++row) {
     if (dataset.label[row] < 0.0)
       return dataset.row_error(

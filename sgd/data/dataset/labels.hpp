@@ -33,6 +33,11 @@ enum class LabelKind : std::uint8_t {
   kGuess,   ///< Regression if look_like_targets() says so, and otherwise classes.
 };
 
+/// Returns true if labels of this `kind` are known to be regression targets.
+[[nodiscard]] constexpr bool is_regression(LabelKind kind) {
+  return kind != LabelKind::kClasses && kind != LabelKind::kGuess;
+}
+
 /// Describes the learning problem that a data set's labels define, and the outputs of its model.
 ///
 ///   binary      one output; a positive score predicts the larger label
@@ -156,8 +161,8 @@ class RowLabels {
 /// Returns an error for the first row of `dataset` whose weight is negative or not finite.
 [[nodiscard]] Result<void> validate_weights(const Dataset& dataset);
 
-/// Returns an error for the first row of `dataset` whose label is negative.
-[[nodiscard]] Result<void> validate_counts(const Dataset& dataset);
+/// Returns an error for the first row of `dataset` whose label is out of range for `kind`.
+[[nodiscard]] Result<void> validate_targets(const Dataset& dataset, LabelKind kind);
 
 /// Returns an error for the first row of `dataset` that does not have exactly one label. `expected`
 /// describes that label.

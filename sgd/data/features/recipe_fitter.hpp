@@ -59,7 +59,7 @@ class RecipeFitter {
   [[nodiscard]] Result<bool> update_scales(bool is_first);
   [[nodiscard]] Result<bool> update_labels(bool is_complete);
   [[nodiscard]] std::optional<DeclaredColumn> find_declaration(const std::string& column) const;
-  [[nodiscard]] bool is_regression() const { return options_.label_kind == LabelKind::kRegression; }
+  [[nodiscard]] bool is_regression() const { return sgd::is_regression(options_.label_kind); }
   [[nodiscard]] bool has_numbers_to_predict() const;
 
   RecipeOptions options_;

@@ -709,7 +709,7 @@ class RowConverter::ChunkConversion {
                       quote_value(value), bound.column->name));
     }
     Dataset& rows = out_.rows;
-    // A negative count stays as it is, for validate_counts() to quote.
+    // A negative count stays as it is, for validate_targets() to quote.
     if (double& label = rows.label.back(); label > 0.0) {
       if (label > kMax * *exposure) {
         return fail(

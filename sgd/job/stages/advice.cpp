@@ -45,7 +45,7 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
 
 /// Returns an option that makes a classifier predict its rare classes more often, or "".
 std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics) {
-  if (!metrics.is_binary() || spec.settings.loss != Loss::kLogistic)
+  if (!metrics.is_binary() || !traits(spec.settings.loss).has_probabilities())
     return "--class-weight balanced may find the rare classes";
   const LabelCounts& rare = metrics.labels[metrics.positive_class()];
   if (rare.predicted >= rare.actual) return {};

@@ -7,8 +7,11 @@
 #include <cstdint>
 #include <cstdlib>
 #include <limits>
+#include <span>
 
 #include "sgd/learn/kernels/kernels.hpp"
+#include "sgd/learn/losses/clipped.hpp"
+#include "sgd/learn/losses/multiclass.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 

@@ -5,9 +5,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
+#include <limits>
+#include <span>
 
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/kernels/row_groups.hpp"
+#include "sgd/learn/losses/clipped.hpp"
+#include "sgd/learn/losses/multiclass.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 
@@ -29,7 +33,9 @@
 // avx2.cpp first includes all headers that this file needs, then changes the compilation target,
 // and then includes this file. Only the loops below are therefore compiled for AVX2. If an inline
 // function of another header were too, the linker could choose that copy for the whole program,
-// which would then crash on older CPUs.
+// which would then crash on older CPUs. The formulas of the losses are such functions, so the loops
+// are flattened: they inline the formulas, which are thereby vectorized for the loop's target.
+// The loops over the outputs of a row are not inlined, so that both layouts of rows share them.
 
 namespace hogwild::sgd {
 namespace {
@@ -41,54 +47,47 @@ constexpr float kMaxMergeUnits = 1 << 22;
 /// because floats of that size are 1 apart. A call to nearbyint() would prevent vectorization.
 constexpr float kRoundingConstant = 0x1.8p23F;
 
-/// Returns −ℓ′(margin)·class_weight. For the squared hinge loss, it is clipped at `max_slope`.
-inline float margin_slope(Loss loss, float margin, float class_weight, float max_slope) {
-  if (loss == Loss::kLogistic) return class_weight / (1.0F + std::exp(margin));
-  if (loss == Loss::kHinge) return margin < 1.0F ? class_weight : 0.0F;
-  const float slope = class_weight * 2.0F * (1.0F - margin);
-  return margin < 1.0F ? (slope < max_slope ? slope : max_slope) : 0.0F;
-}
-
-/// Returns ℓ(margin). A NaN margin gives a NaN loss, which makes the worker stop.
-float margin_loss(Loss loss, float margin) {
-  if (loss == Loss::kLogistic) {
-    return (margin < 0.0F ? -margin : 0.0F) + std::log1p(std::exp(-std::abs(margin)));
-  }
-  const float gap = margin >= 1.0F ? 0.0F : 1.0F - margin;
-  return loss == Loss::kHinge ? gap : gap * gap;
-}
-
-/// Returns `residual` clipped to ±max_slope, or to ±kHuberWidth for the Huber loss.
-inline float residual_slope(Loss loss, float residual, float max_slope) {
-  const float limit = loss == Loss::kHuber ? kHuberWidth : max_slope;
-  const float above = residual > -limit ? residual : -limit;
-  return above < limit ? above : limit;
-}
-
-/// Returns residual_loss() in single precision.
-inline float residual_loss_float(Loss loss, float residual) {
-  const float size = std::abs(residual);
-  return loss == Loss::kHuber && size > kHuberWidth ? kHuberWidth * (size - kHuberWidth / 2)
-                                                    : residual * residual / 2;
-}
-
-/// The Poisson loss of a row and its slope y − μ, both divided by `weight`.
-struct PoissonTerms {
+/// What one score of a row adds to a window, before the row's sample weight applies.
+struct ScoreTerms {
   float loss;
-  float slope;   ///< From −1 to 1.
-  float weight;  ///< The largest curvature between the score and the row's best score.
+  float slope;          ///< The negative derivative of `loss` by the score.
+  float error = 0.0F;   ///< 1 if the score selects the wrong class.
+  float weight = 1.0F;  ///< A further factor of the sample weight.
 };
 
-/// Expresses a large count or prediction as a heavy row with a bounded slope. limit_row_weight()
+/// Evaluates a classification loss for a `target` of +1 or −1.
+template <class LossType>
+inline ScoreTerms evaluate_label(float target, float score, ClassWeight class_weight,
+                                 float max_slope) {
+  const float weight = target > 0.0F ? class_weight.positive : class_weight.negative;
+  const Derivatives<float> loss = LossType().evaluate(target, score);
+  return {.loss = weight * loss.value,
+          .slope = -clip_gradient<LossType>(weight * loss.gradient, max_slope),
+          .error = target * score > 0.0F ? 0.0F : 1.0F};
+}
+
+/// Evaluates a regression loss for a `target` that is not yet normalized.
+///
+/// Under the log link, a large target or prediction becomes a heavy row with a slope from −1 to 1.
+/// Its weight is the largest curvature between its score and its best score. limit_row_weight()
 /// then keeps the exponential from causing ever longer steps.
-inline PoissonTerms split_poisson_loss(double target, float score, const WindowParams& params) {
-  constexpr double kMaxWeight = 1e12;  // Products with it must fit in a float.
-  const double log_rate = double{params.centre} + double{score};
-  const double rate = to_rate(log_rate);
-  const double size = std::max({target, rate, std::numeric_limits<double>::min()});
-  return {.loss = static_cast<float>(poisson_loss(target, log_rate) / size),
-          .slope = static_cast<float>((target - rate) / size),
-          .weight = static_cast<float>(std::min(size * params.inverse_loss_scale, kMaxWeight))};
+template <class LossType>
+inline ScoreTerms evaluate_target(float target, float score, const WindowParams& params) {
+  if constexpr (LossType::kTraits.has_log_link()) {
+    constexpr double kMaxWeight = 1e12;  // Products with it must fit in a float.
+    constexpr double kMinSize = std::numeric_limits<double>::min();
+    const Derivatives<double> loss =
+        LossType().evaluate(double{target}, double{params.centre} + double{score});
+    const double size =
+        std::max(loss.curvature, std::max(LossType::curvature_at_minimum(target), kMinSize));
+    return {.loss = static_cast<float>(loss.value / size),
+            .slope = static_cast<float>(-loss.gradient / size),
+            .weight = static_cast<float>(std::min(size * params.inverse_loss_scale, kMaxWeight))};
+  } else {
+    const Derivatives<float> loss =
+        LossType().evaluate((target - params.centre) * params.inverse_unit, score);
+    return {.loss = loss.value, .slope = -clip_gradient<LossType>(loss.gradient, params.max_slope)};
+  }
 }
 
 /// Returns the sample weight `weight`, limited so that the step of this row cannot overshoot.
@@ -96,16 +95,16 @@ inline PoissonTerms split_poisson_loss(double target, float score, const WindowP
 /// A heavy row should act like repeated copies, which would stop at their best score
 /// (Karampatziakis and Langford 2011). Steps shrink over time, so later in a run the full weight
 /// applies.
-template <class Groups>
-inline float limit_row_weight(Loss loss, float weight, const Groups& groups, std::uint64_t row,
+template <class LossType, class Groups>
+inline float limit_row_weight(float weight, const Groups& groups, std::uint64_t row,
                               const WindowParams& params, std::size_t output, float denominator) {
   if (weight <= 1.0F) return weight;
   const float squares = groups.scaled_square(row, output);
   // The change of the row's score that a slope of 1 causes.
   const float score_change =
       static_cast<float>(params.lookahead) * (squares / denominator + params.bias_step[output]);
-  return std::clamp(1.0F / (static_cast<float>(initial_denominator(loss)) * score_change), 1.0F,
-                    weight);
+  constexpr auto kDenominator = static_cast<float>(LossType::kTraits.initial_denominator);
+  return std::clamp(1.0F / (kDenominator * score_change), 1.0F, weight);
 }
 
 /// Returns the L1 threshold (0 without L1) once the factors θ of the rows so far sum to `weight`.
@@ -115,12 +114,14 @@ inline float l1_threshold(const WindowParams& params, double weight) {
 
 /// Trains a model with one output. Computes all margins of a group of rows first, without branches,
 /// so that the loads of different rows overlap. Then updates the rows that have a nonzero slope.
-template <class Groups, Loss kLoss>
-void train_single_output(const TrainingRows& rows, RowRange range, const WindowParams& params,
-                         LocalModelView model, WindowStats& stats) {
+template <class Groups, class LossType>
+[[gnu::flatten]] void train_single_output(const TrainingRows& rows, RowRange range,
+                                          const WindowParams& params, LocalModelView model,
+                                          WindowStats& stats) {
+  constexpr const LossTraits& kTraits = LossType::kTraits;
   // The logistic loss updates every row, so a small group keeps the rows in the L1 cache. With the
   // squared losses, similar rows in one group overshoot together, and more so in a larger group.
-  constexpr std::uint32_t kGroup = kLoss == Loss::kHinge ? 16 : 4;
+  constexpr std::uint32_t kGroup = kTraits.is_smooth ? 4 : 16;
   const Groups groups(rows.matrix(), model, stats);
   const auto dot_one =
       params.l1 > 0.0 ? &Groups::template dot_one<true> : &Groups::template dot_one<false>;
@@ -145,39 +146,27 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
     float slope[kGroup];
     float loss[kGroup];
     float error[kGroup];
-    [[maybe_unused]] float count_weight[kGroup];
+    float own_weight[kGroup];
+#pragma GCC unroll 1  // The compiler would unroll so short a loop first, and then not vectorize it.
     for (std::uint32_t r = 0; r < kGroup; ++r) {
       const float score = dot[r] / (denominator + row_growth * static_cast<float>(r)) + bias;
-      if constexpr (kLoss == Loss::kPoisson) {
-        const PoissonTerms terms = split_poisson_loss(target[r], score, params);
-        slope[r] = row_weight * terms.slope;
-        loss[r] = terms.loss;
-        count_weight[r] = terms.weight;
-        error[r] = 0.0F;
-        target[r] = 1.0F;
-        continue;
-      } else if constexpr (is_regression(kLoss)) {
-        const float residual = (target[r] - params.centre) * params.inverse_unit - score;
-        slope[r] = row_weight * residual_slope(kLoss, residual, params.max_slope);
-        loss[r] = residual_loss_float(kLoss, residual);
-        error[r] = 0.0F;
-        target[r] = 1.0F;  // the slope already has the sign of the residual
-        continue;
-      }
-      const float margin = target[r] * score;
-      const float class_weight = target[r] > 0.0F ? weight.positive : weight.negative;
-      slope[r] = row_weight * margin_slope(kLoss, margin, class_weight, params.max_slope);
-      loss[r] = class_weight * margin_loss(kLoss, margin);
-      error[r] = margin > 0.0F ? 0.0F : 1.0F;
+      const ScoreTerms terms =
+          kTraits.is_regression()
+              ? evaluate_target<LossType>(target[r], score, params)
+              : evaluate_label<LossType>(target[r], score, weight, params.max_slope);
+      slope[r] = row_weight * terms.slope;
+      loss[r] = terms.loss;
+      error[r] = terms.error;
+      own_weight[r] = terms.weight;
     }
-    const bool has_weights = sample_weights != nullptr || kLoss == Loss::kPoisson;
+    const bool has_weights = sample_weights != nullptr || kTraits.has_log_link();
     for (std::uint32_t r = 0; has_weights && r < size; ++r) {
       float sample_weight =
           sample_weights != nullptr ? sample_weights[first + r] * params.inverse_mean_weight : 1.0F;
-      if constexpr (kLoss == Loss::kPoisson) sample_weight *= count_weight[r];
+      if constexpr (kTraits.has_log_link()) sample_weight *= own_weight[r];
       if (slope[r] != 0.0F) {
-        slope[r] *= limit_row_weight(kLoss, sample_weight, groups, first + r, params, 0,
-                                     denominator + row_growth * static_cast<float>(r));
+        slope[r] *= limit_row_weight<LossType>(sample_weight, groups, first + r, params, 0,
+                                               denominator + row_growth * static_cast<float>(r));
       }
       loss[r] *= sample_weight;
       error[r] *= sample_weight;
@@ -193,9 +182,9 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
     for (std::uint32_t r = 0; r < size; ++r) {
       loss_sum += loss[r];
       squared_gradients += slope[r] * slope[r];
-      bias_slopes += target[r] * slope[r];
+      bias_slopes += slope[r];
       errors += error[r];
-      step[r] = lookahead * target[r] * slope[r];
+      step[r] = lookahead * slope[r];
     }
     stats.updates += size;
     stats.weight += update_weight * size;
@@ -208,89 +197,90 @@ void train_single_output(const TrainingRows& rows, RowRange range, const WindowP
   }
 }
 
-/// Returns the weighted multiclass loss of a row: the softmax loss −ln(e^score / Σ e^score) for
-/// kLogistic, and otherwise the loss described at one_vs_rest_weight(). Writes the weighted −ℓ′ of
-/// each class to `slope`, without the sign of its target.
-template <Loss kLoss>
-inline float multiclass_loss(const float* score, std::size_t classes, std::size_t true_class,
-                             float weight, float one_vs_rest, float max_slope, float* slope) {
-  if constexpr (kLoss == Loss::kLogistic) {
-    const float max_score = *std::max_element(score, score + classes);
-    float others = 0.0F;
-    for (std::size_t c = 0; c < classes; ++c) {
-      slope[c] = std::exp(score[c] - max_score);
-      others += c == true_class ? 0.0F : slope[c];
-    }
-    const float all = others + slope[true_class];
-    slope[true_class] = others;
-    for (std::size_t c = 0; c < classes; ++c) slope[c] *= weight / all;
-    return weight * (std::log(all) + max_score - score[true_class]);
-  } else {
-    std::size_t best_other = true_class == 0 ? 1 : 0;
-    float loss = 0.0F;
-    for (std::size_t c = 0; c < classes; ++c) {
-      if (c != true_class && score[c] > score[best_other]) best_other = c;
-      const float margin = c == true_class ? score[c] : -score[c];
-      slope[c] = one_vs_rest * margin_slope(kLoss, margin, weight, max_slope);
-      loss += one_vs_rest * margin_loss(kLoss, margin);
-    }
-    const float margin = score[true_class] - score[best_other];
-    const float gain = margin_slope(kLoss, margin, weight, max_slope);
-    slope[true_class] += gain;
-    slope[best_other] += gain;
-    return weight * (loss + margin_loss(kLoss, margin));
+/// Writes the `slopes` of a row of the class `label`, and adds its loss and its error to `stats`.
+template <class LossType>
+[[gnu::noinline, gnu::flatten]] void evaluate_class_row(
+    std::uint32_t label, float sample_weight, float one_vs_rest, const WindowParams& params,
+    const float* __restrict scores, float* __restrict slopes, WindowStats& stats) {
+  const auto classes = static_cast<std::uint32_t>(params.bias.size());
+  const float weight = params.class_weight[label].positive;
+  float loss = 0.0F;
+  evaluate_classes(Clipped<LossType>{{}, params.max_slope / weight},
+                   ClassBlock<float>{.rows = 1,
+                                     .classes = classes,
+                                     .labels = &label,
+                                     .scores = scores,
+                                     .one_vs_rest = one_vs_rest,
+                                     .values = &loss,
+                                     .gradients = slopes,
+                                     .curvatures = stats.scratch.data()});
+  stats.loss[label] += static_cast<double>(sample_weight * (weight * loss));
+  const float own = scores[label];
+  std::uint32_t better = 0;  // Ties go to the first class.
+  for (std::uint32_t c = 0; c < classes; ++c) {
+    slopes[c] *= -weight;
+    better += (scores[c] > own) | ((scores[c] == own) & (c < label)) ? 1U : 0U;
+  }
+  if (better == 0) return;
+  for (double& errors : stats.errors)
+    errors += double{sample_weight};  // It counts for every output.
+}
+
+/// Writes the `slopes` of a multilabel row, and adds its losses and its errors to `stats`.
+template <class LossType>
+[[gnu::noinline, gnu::flatten]] void evaluate_label_row(
+    std::span<const std::uint32_t> labels, float sample_weight, const WindowParams& params,
+    const float* __restrict scores, float* __restrict slopes, WindowStats& stats) {
+  const std::size_t outputs = params.bias.size();
+  const float max_slope = params.max_slope;
+  float* const targets = stats.scratch.data();
+  std::fill(targets, targets + outputs, -1.0F);
+  for (const std::uint32_t output : labels) targets[output] = 1.0F;
+  for (std::size_t c = 0; c < outputs; ++c) {
+    const ScoreTerms terms =
+        evaluate_label<LossType>(targets[c], scores[c], params.class_weight[c], max_slope);
+    slopes[c] = terms.slope;
+    stats.loss[c] += static_cast<double>(sample_weight * terms.loss);
+    stats.errors[c] += static_cast<double>(sample_weight * terms.error);
   }
 }
 
-/// Turns the dot products of `row`, in `margin`, into its scores. Then writes the step of each
-/// output to `step`, and adds the row to `stats`.
-template <Loss kLoss, class Groups>
+/// Turns the dot products of `row`, in `scores`, into its scores. Then writes the step of each
+/// output to `steps`, and adds the row to `stats`.
+template <class LossType, class Groups>
 inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, std::uint64_t row,
-                              const WindowParams& params, float* margin, float* step,
-                              WindowStats& stats) {
+                              const WindowParams& params, float* __restrict scores,
+                              float* __restrict steps, WindowStats& stats) {
   const std::size_t outputs = params.bias.size();
   const auto lookahead = static_cast<float>(params.lookahead);
   const bool is_multiclass = !rows.labels().is_multilabel();
-  float* const target = stats.scratch.data();
-  std::fill(target, target + outputs, -1.0F);
-  for (const std::uint32_t output : rows.positives(row)) target[output] = 1.0F;
   const double row_weight = params.weight_after(stats.updates);
   const float sample_weight =
       rows.weights().empty() ? 1.0F : rows.weights()[row] * params.inverse_mean_weight;
   const double growth = params.lambda * params.lookahead;
   const auto inverse = static_cast<float>(1.0 / (params.denominator + growth * stats.weight));
-  const std::size_t true_class = is_multiclass ? rows.positives(row)[0] : 0;
+  const std::uint32_t true_class = is_multiclass ? rows.positives(row)[0] : 0;
   const bool is_skipped = params.validation != nullptr && params.validation->contains(rows, row);
   const float step_weight =
       (is_skipped ? 0.0F : static_cast<float>(row_weight)) *
-      limit_row_weight(kLoss, sample_weight, groups, row, params, true_class, 1.0F / inverse);
+      limit_row_weight<LossType>(sample_weight, groups, row, params, true_class, 1.0F / inverse);
   for (std::size_t c = 0; c < outputs; ++c) {
     const float bias =
         params.bias[c] + bias_increment(stats.bias[c], params.bias_step[c], lookahead);
-    margin[c] = margin[c] * inverse + bias;
+    scores[c] = scores[c] * inverse + bias;
   }
-  bool is_wrong = false;  // a multiclass error is counted for every output
   if (is_multiclass) {
-    is_wrong = std::max_element(margin, margin + outputs) != margin + true_class;
-    const float weight = params.class_weight[true_class].positive;
     const float one_vs_rest = one_vs_rest_weight(rows.feature_count(), outputs);
-    stats.loss[true_class] += static_cast<double>(
-        sample_weight * multiclass_loss<kLoss>(margin, outputs, true_class, weight, one_vs_rest,
-                                               params.max_slope, step));
+    evaluate_class_row<LossType>(true_class, sample_weight, one_vs_rest, params, scores, steps,
+                                 stats);
+  } else {
+    evaluate_label_row<LossType>(rows.positives(row), sample_weight, params, scores, steps, stats);
   }
   for (std::size_t c = 0; c < outputs; ++c) {
-    const float m = target[c] * margin[c];
-    const ClassWeight weight = params.class_weight[c];
-    const float class_weight = target[c] > 0.0F ? weight.positive : weight.negative;
-    const float slope =
-        step_weight *
-        (is_multiclass ? step[c] : margin_slope(kLoss, m, class_weight, params.max_slope));
-    if (!is_multiclass)
-      stats.loss[c] += static_cast<double>(sample_weight * class_weight * margin_loss(kLoss, m));
+    const float slope = step_weight * steps[c];
     stats.squared_gradients[c] += static_cast<double>(slope * slope);
-    stats.bias[c] += static_cast<double>(target[c] * slope);
-    stats.errors[c] += (is_multiclass ? is_wrong : !(m > 0.0F)) ? double{sample_weight} : 0.0;
-    step[c] = lookahead * target[c] * slope;
+    stats.bias[c] += static_cast<double>(slope);
+    steps[c] = lookahead * slope;
   }
   stats.updates += 1;
   stats.weight += row_weight;
@@ -298,9 +288,10 @@ inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, st
 
 /// Trains a model with several outputs. One pass over a group of rows computes all their scores,
 /// and a second pass updates the weights.
-template <class Groups, Loss kLoss>
-void train_multi_output(const TrainingRows& rows, RowRange range, const WindowParams& params,
-                        LocalModelView model, WindowStats& stats) {
+template <class Groups, class LossType>
+[[gnu::flatten]] void train_multi_output(const TrainingRows& rows, RowRange range,
+                                         const WindowParams& params, LocalModelView model,
+                                         WindowStats& stats) {
   const Groups groups(rows.matrix(), model, stats);
   const std::size_t outputs = params.bias.size();
   const auto dot_many =
@@ -312,42 +303,24 @@ void train_multi_output(const TrainingRows& rows, RowRange range, const WindowPa
     const RowRange group{range.first + done, std::min(group_size, range.count - done)};
     (groups.*dot_many)(group, l1_threshold(params, stats.weight), dots);
     for (std::uint32_t r = 0; r < group.count; ++r) {
-      compute_row_steps<kLoss>(rows, groups, group.first + r, params, dots + r * outputs,
-                               steps + r * outputs, stats);
+      compute_row_steps<LossType>(rows, groups, group.first + r, params, dots + r * outputs,
+                                  steps + r * outputs, stats);
     }
     stats.nonzeros += groups.count_entries(group);
     groups.update_many(group, steps);
   }
 }
 
-template <class Groups, Loss kLoss>
-void dispatch_by_outputs(const TrainingRows& rows, RowRange range, const WindowParams& params,
-                         LocalModelView model, WindowStats& stats) {
-  if constexpr (!is_regression(kLoss)) {  // a regression has one output
-    if (params.bias.size() > 1) {
-      return train_multi_output<Groups, kLoss>(rows, range, params, model, stats);
-    }
-  }
-  train_single_output<Groups, kLoss>(rows, range, params, model, stats);
-}
-
 template <class Groups>
 void dispatch_by_loss(const TrainingRows& rows, RowRange range, Loss loss,
                       const WindowParams& params, LocalModelView model, WindowStats& stats) {
-  switch (loss) {
-    case Loss::kHinge:
-      return dispatch_by_outputs<Groups, Loss::kHinge>(rows, range, params, model, stats);
-    case Loss::kLogistic:
-      return dispatch_by_outputs<Groups, Loss::kLogistic>(rows, range, params, model, stats);
-    case Loss::kSquaredHinge:
-      return dispatch_by_outputs<Groups, Loss::kSquaredHinge>(rows, range, params, model, stats);
-    case Loss::kSquared:
-      return dispatch_by_outputs<Groups, Loss::kSquared>(rows, range, params, model, stats);
-    case Loss::kHuber:
-      return dispatch_by_outputs<Groups, Loss::kHuber>(rows, range, params, model, stats);
-    case Loss::kPoisson:
-      return dispatch_by_outputs<Groups, Loss::kPoisson>(rows, range, params, model, stats);
-  }
+  visit_loss(loss, [&]<class LossType>(LossType) {
+    if constexpr (!LossType::kTraits.is_regression()) {  // a regression has one output
+      if (params.bias.size() > 1)
+        return train_multi_output<Groups, LossType>(rows, range, params, model, stats);
+    }
+    train_single_output<Groups, LossType>(rows, range, params, model, stats);
+  });
 }
 
 template <class Isa>

@@ -81,13 +81,13 @@ struct WindowParams {
   /// The factor θ of the first row's gradient. weight_after() limits its range.
   double weight = 1.0;
   double weight_decrement = 0.0;  ///< The decrease of `weight` per row.
-  /// The limit at which the weighted derivative of the loss is clipped. Only the two squared losses
-  /// need a limit.
+  /// The limit at which the weighted derivative of the loss is clipped. It applies only if
+  /// LossTraits::has_linear_gradient.
   float max_slope = std::numeric_limits<float>::max();
   /// For regression, training uses the target (y − centre)·inverse_unit.
   float centre = 0.0F;
   float inverse_unit = 1.0F;
-  double inverse_loss_scale = 1.0;  ///< For the Poisson loss, 1 / UpdateRule::loss_scale.
+  double inverse_loss_scale = 1.0;             ///< Under the log link, 1 / UpdateRule::loss_scale.
   const ValidationRows* validation = nullptr;  ///< See UpdateRule::validation.
 
   /// Creates default parameters for a model with `outputs` scores per row.
@@ -134,7 +134,7 @@ struct WindowStats {
   /// The maximum number of rows whose scores are computed before any of them is learned.
   static constexpr std::uint32_t kMaxGroupRows = 32;
   /// The number of floats of temporary storage that the training kernel needs per output: the
-  /// targets of one row, and the scores and steps of a group.
+  /// targets or the curvatures of one row, and the scores and steps of a group.
   static constexpr std::size_t kScratchPerOutput = 1 + 2 * kMaxGroupRows;
 
   /// Creates zeroed statistics for a model with `outputs` scores per row.

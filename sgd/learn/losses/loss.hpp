@@ -1,55 +1,102 @@
 #pragma once
 
-#include <algorithm>
+// sgd/learn/losses/ has one type and one file for each loss. SGD, the exact passes and the metrics
+// all compile their loops from these types, so each formula is written once.
+//
+// The type of a loss has:
+//
+//   kTraits                   its LossTraits: the name, the valid targets, the link, and so on
+//   evaluate(target, score)   its Derivatives, for floats and doubles. It has no branch, so that
+//                             loops over rows are vectorized. A NaN score gives a NaN value
+//   width                     if LossTraits::width says so
+//   curvature_at_minimum()    if its link is the logarithm. Its value must then be half a deviance
+//
+// The target of a classification is +1 or −1; multiclass.hpp extends these losses to more classes.
+// Under the identity link, regression targets are normalized by their TargetScale.
+//
+// To add a loss, write its file, and list it in Loss and in LossTypes.
+
 #include <array>
-#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
+#include <tuple>
+
+#include "sgd/learn/losses/hinge.hpp"
+#include "sgd/learn/losses/huber.hpp"
+#include "sgd/learn/losses/logistic.hpp"
+#include "sgd/learn/losses/poisson.hpp"
+#include "sgd/learn/losses/squared.hpp"
+#include "sgd/learn/losses/squared_hinge.hpp"
 
 namespace hogwild::sgd {
 
-/// The loss function of a model. Classification losses (hinge, logistic, squared hinge) take the
-/// margin m = y·(w·x + b). Regression losses (squared, Huber) take the residual r = y − w·x − b.
-/// The Poisson loss is a regression loss whose score w·x + b is the logarithm of the prediction.
-enum class Loss : std::uint8_t {
-  kHinge = 0,
-  kLogistic = 1,
-  kSquaredHinge = 2,
-  kSquared = 3,
-  kHuber = 4,
-  kPoisson = 5
-};
+/// Identifies the loss of a model in settings, files and messages.
+enum class Loss : std::uint8_t { kHinge, kLogistic, kSquaredHinge, kSquared, kHuber, kPoisson };
+
+/// The type of each Loss, in the order of the enumerators.
+using LossTypes =
+    std::tuple<HingeLoss, LogisticLoss, SquaredHingeLoss, SquaredLoss, HuberLoss, PoissonLoss>;
+
+/// The traits of each Loss, indexed by the enumerator.
+inline constexpr auto kLossTraits =
+    std::apply([](auto... each) { return std::array{each.kTraits...}; }, LossTypes());
+/// The values of --loss, indexed by the enumerator.
+inline constexpr auto kLossNames =
+    std::apply([](auto... each) { return std::array{each.kTraits.name...}; }, LossTypes());
+
+/// Returns the properties of `loss`.
+[[nodiscard]] constexpr const LossTraits& traits(Loss loss) {
+  return kLossTraits[static_cast<std::size_t>(loss)];
+}
+
+/// Returns visit(object), for an object of the type of `loss` with its default width.
+template <std::size_t kIndex = 0, class Visit>
+constexpr decltype(auto) visit_loss(Loss loss, const Visit& visit) {
+  if constexpr (kIndex + 1 < kLossTraits.size()) {
+    if (static_cast<std::size_t>(loss) != kIndex) return visit_loss<kIndex + 1>(loss, visit);
+  }
+  return visit(std::tuple_element_t<kIndex, LossTypes>());
+}
 
 /// Returns true if `loss` is a regression loss, and false if it is a classification loss.
-[[nodiscard]] constexpr bool is_regression(Loss loss) {
-  return loss == Loss::kSquared || loss == Loss::kHuber || loss == Loss::kPoisson;
-}
+[[nodiscard]] constexpr bool is_regression(Loss loss) { return traits(loss).is_regression(); }
 
-/// Returns true if `loss` has a continuous gradient. The hinge loss has none, and neither has the
-/// multiclass squared hinge loss, which takes a maximum over the classes.
+/// Returns true if `loss` has a continuous gradient. The maximum over several classes is a corner.
 [[nodiscard]] constexpr bool is_smooth(Loss loss, bool is_multiclass) {
-  return loss != Loss::kHinge && !(loss == Loss::kSquaredHinge && is_multiclass);
+  return traits(loss).is_smooth && !(is_multiclass && traits(loss).width == WidthKind::kCorner);
 }
-
-/// The values of --loss, indexed by the enumerator.
-inline constexpr std::array<std::string_view, 6> kLossNames{"hinge",   "logistic", "squared-hinge",
-                                                            "squared", "huber",    "poisson"};
 
 /// Returns the name of `loss` as --loss spells it.
-[[nodiscard]] constexpr std::string_view to_string(Loss loss) {
-  return kLossNames[static_cast<std::size_t>(loss)];
-}
+[[nodiscard]] constexpr std::string_view to_string(Loss loss) { return traits(loss).name; }
 
-/// Parses a value of --loss, or scikit-learn's `squared_error`. Returns nullopt for unknown names.
+/// Parses a value of --loss. Returns nullopt for unknown names.
 [[nodiscard]] constexpr std::optional<Loss> parse_loss(std::string_view name) {
-  if (name == "squared_error") return Loss::kSquared;
-  for (std::size_t i = 0; i < kLossNames.size(); ++i) {
-    if (kLossNames[i] == name) return static_cast<Loss>(i);
+  for (std::size_t i = 0; i < kLossTraits.size() && !name.empty(); ++i) {
+    if (kLossTraits[i].name == name || kLossTraits[i].alias == name) return static_cast<Loss>(i);
   }
   return std::nullopt;
 }
+
+/// Returns the task of a model as reports state it: classification, multilabel or regression.
+[[nodiscard]] constexpr std::string_view name_task(Loss loss, bool is_multilabel) {
+  return is_regression(loss) ? "regression" : is_multilabel ? "multilabel" : "classification";
+}
+
+/// Lists the losses whose traits satisfy `is_suitable`, as in "--loss squared or --loss huber".
+template <class Predicate>
+[[nodiscard]] std::string list_losses(const Predicate& is_suitable) {
+  std::string text;
+  for (const LossTraits& each : kLossTraits) {
+    if (is_suitable(each)) (text += text.empty() ? "--loss " : " or --loss ") += each.name;
+  }
+  return text;
+}
+
+/// Evaluates `loss` for a single score. Loops over many rows should use visit_loss() instead.
+[[nodiscard]] Derivatives<double> evaluate_loss(Loss loss, double target, double score);
 
 /// A model is small if it has at most this many parameters (weights and intercepts). Newton's
 /// method can then afford the full Hessian.
@@ -60,57 +107,11 @@ inline constexpr std::uint64_t kMaxSmallModelParameters = 512;
   return (features + 1) * outputs <= kMaxSmallModelParameters;
 }
 
-/// Returns r in the multiclass hinge losses, ℓ(true score − best other score) + r·Σ_c ℓ(±score_c),
-/// where ℓ is the binary loss and the sign is + for the true class. The one-vs-rest sum steadies
-/// SGD on text. Small models omit it, because with few features a class often lies between others,
-/// and cannot be separated from all of them at once.
+/// Returns the factor r of the one-vs-rest sum in the multiclass hinge losses (multiclass.hpp).
+/// That sum steadies SGD on text. Small models omit it, because with few features a class often
+/// lies between others, and cannot be separated from all of them at once.
 [[nodiscard]] constexpr float one_vs_rest_weight(std::uint64_t features, std::uint64_t outputs) {
   return is_small_model(features, outputs) ? 0.0F : 0.25F;
-}
-
-/// Returns ln(1 + x) for x in [0, 1], as accurately as std::log1p() and faster with glibc. The
-/// second term restores the digits of x that are lost in the sum.
-[[nodiscard]] inline double log_one_plus(double x) {
-  const double sum = 1.0 + x;
-  return std::log(sum) + (x - (sum - 1.0)) / sum;
-}
-
-/// Returns the classification loss ℓ(m) at margin m: max(0, 1 − m) for the hinge loss, its square
-/// for the squared hinge loss, and ln(1 + e^−m), without overflow, for the logistic loss.
-/// Returns NaN if the margin is NaN. REQUIRES: !is_regression(loss).
-[[nodiscard]] inline double loss_value(Loss loss, double margin) {
-  if (loss == Loss::kLogistic) {
-    return std::max(0.0, -margin) + log_one_plus(std::exp(-std::abs(margin)));
-  }
-  const double gap = margin >= 1.0 ? 0.0 : 1.0 - margin;
-  return loss == Loss::kHinge ? gap : gap * gap;
-}
-
-/// The residual at which the Huber loss changes from quadratic to linear, in units of
-/// TargetScale::unit.
-inline constexpr float kHuberWidth = 0.5F;
-
-/// Returns the regression loss of the residual r: ½r², or h·(|r| − h/2) for the Huber loss if |r|
-/// exceeds h = kHuberWidth. REQUIRES: `loss` is one of these two.
-[[nodiscard]] inline double residual_loss(Loss loss, double residual) {
-  constexpr auto kWidth = static_cast<double>(kHuberWidth);
-  const double size = std::abs(residual);
-  return loss == Loss::kHuber && size > kWidth ? kWidth * (size - kWidth / 2)
-                                               : residual * residual / 2;
-}
-
-/// Larger scores of a Poisson model count as this one. Its rate is about the largest float, and
-/// thus the largest target, so sums of losses stay finite.
-inline constexpr double kMaxLogRate = 88.7;
-
-/// Returns the expected count per unit of exposure for the `score` of a Poisson model.
-[[nodiscard]] inline double to_rate(double score) { return std::exp(std::min(score, kMaxLogRate)); }
-
-/// Returns half the Poisson deviance, y·ln(y/μ) − y + μ, for y = `target` and μ = to_rate(score).
-[[nodiscard]] inline double poisson_loss(double target, double score) {
-  if (target <= 0.0) return to_rate(score);
-  const double excess = std::min(score, kMaxLogRate) - std::log(target);
-  return target * (std::expm1(excess) - excess);  // The plain formula cancels for large counts.
 }
 
 }  // namespace hogwild::sgd

@@ -4,14 +4,38 @@
 #include <algorithm>
 #include <cassert>
 #include <cmath>
-#include <limits>
 #include <vector>
 
 #include "sgd/base/parallel.hpp"
 #include "sgd/learn/kernels/row_products.hpp"
+#include "sgd/learn/losses/multiclass.hpp"
 
 namespace hogwild::sgd {
 namespace {
+
+/// Returns the loss of a `prediction` under the identity link, whose width has this `unit`.
+double evaluate_prediction(Loss loss, double target, double prediction, double unit) {
+  return unit * unit * evaluate_loss(loss, 0.0, (prediction - target) / unit).value;
+}
+
+/// Returns the loss of a row of the class `label`. Overwrites `scratch`.
+double evaluate_class_scores(Loss loss, std::span<const double> scores, std::uint32_t label,
+                             double one_vs_rest, std::vector<double>& scratch) {
+  scratch.resize(2 * scores.size());
+  double value = 0.0;
+  const ClassBlock<double> block{.rows = 1,
+                                 .classes = scores.size(),
+                                 .labels = &label,
+                                 .scores = scores.data(),
+                                 .one_vs_rest = one_vs_rest,
+                                 .values = &value,
+                                 .gradients = scratch.data(),
+                                 .curvatures = scratch.data() + scores.size()};
+  visit_loss(loss, [&]<class LossType>(LossType typed) {
+    if constexpr (!LossType::kTraits.is_regression()) evaluate_classes(typed, block);
+  });
+  return value;
+}
 
 /// Scores one chunk of rows, and passes their losses and predictions to a MetricSums.
 class ChunkEvaluator {
@@ -35,13 +59,12 @@ class ChunkEvaluator {
  private:
   void add_value(std::uint64_t row, double weight) {
     const auto target = static_cast<double>(rows_.target(row));
-    if (loss_ == Loss::kPoisson) {
-      sums_.add_count(target, score_[0], weight);
+    if (traits(loss_).has_log_link()) {
+      sums_.add_rate(loss_, target, score_[0], weight);
       if (options_.is_detailed) sums_.add_to_sample(target, to_rate(score_[0]), weight);
       return;
     }
-    const double unit = weights_.unit;
-    sums_.loss += weight * (unit * unit * residual_loss(loss_, (target - score_[0]) / unit));
+    sums_.loss += weight * evaluate_prediction(loss_, target, score_[0], weights_.unit);
     sums_.add_value(target, score_[0], weight);
     if (options_.is_detailed) sums_.add_to_sample(target, score_[0], weight);
   }
@@ -49,7 +72,7 @@ class ChunkEvaluator {
   void add_labels(std::uint64_t row, double weight) {
     const auto positives = positive_outputs(rows_, row);
     const bool is_multiclass = score_.size() > 1 && !sums_.is_multilabel;
-    sums_.loss += weight * (is_multiclass ? multiclass_loss(positives) : binary_losses(positives));
+    sums_.loss += weight * (is_multiclass ? class_loss(positives) : binary_losses(positives));
     row_.weight = weight;
     row_.actual.clear();
     row_.unseen.clear();
@@ -63,32 +86,24 @@ class ChunkEvaluator {
     }
     options_.decision.predict(score_, sums_.is_multilabel, row_.predicted);
     sums_.add_labels(row_);
-    if (options_.is_detailed) sums_.add_scores(row_, score_, loss_ == Loss::kLogistic);
+    if (options_.is_detailed) sums_.add_scores(row_, score_, traits(loss_).has_probabilities());
   }
 
-  /// Returns the multiclass loss of the current row: the softmax loss, or the hinge loss described
-  /// at one_vs_rest_weight(). A class that did not occur in training has the score 0.
-  [[nodiscard]] double multiclass_loss(std::span<const std::uint32_t> positives) const {
-    const std::size_t true_class = positives.empty() ? score_.size() : positives[0];
-    const bool is_known = true_class < score_.size();
-    const double score = is_known ? score_[true_class] : 0.0;
-    double best_other = -std::numeric_limits<double>::infinity();
-    double one_vs_rest = 0.0;
-    for (std::size_t c = 0; c < score_.size(); ++c) {
-      if (c != true_class) best_other = std::max(best_other, score_[c]);
-      if (loss_ == Loss::kLogistic) continue;
-      one_vs_rest += loss_value(loss_, c == true_class ? score_[c] : -score_[c]);
+  /// Returns the multiclass loss of the current row. A class that did not occur in training counts
+  /// as one more class with the score 0, but has no term in the one-vs-rest sum.
+  [[nodiscard]] double class_loss(std::span<const std::uint32_t> positives) {
+    const auto classes = static_cast<std::uint32_t>(score_.size());
+    if (!positives.empty() && positives[0] < classes) {
+      return static_cast<double>(class_weight_[positives[0]].positive) *
+             evaluate_class_scores(loss_, score_, positives[0], one_vs_rest_weight_, scratch_);
     }
-    const float weight = is_known ? class_weight_[true_class].positive : 1.0F;
-    if (loss_ != Loss::kLogistic) {
-      return static_cast<double>(weight) *
-             (loss_value(loss_, score - best_other) + one_vs_rest_weight_ * one_vs_rest);
-    }
-    double others = 0.0;
-    for (std::size_t c = 0; c < score_.size(); ++c) {
-      if (c != true_class) others += std::exp(score_[c] - best_other);
-    }
-    return static_cast<double>(weight) * loss_value(loss_, score - best_other - std::log(others));
+    std::vector<double> extended(score_.begin(), score_.end());
+    extended.push_back(0.0);
+    const double own_term = traits(loss_).has_probabilities()
+                                ? 0.0
+                                : one_vs_rest_weight_ * evaluate_loss(loss_, 1.0, 0.0).value;
+    return evaluate_class_scores(loss_, extended, classes, one_vs_rest_weight_, scratch_) -
+           own_term;
   }
 
   /// Returns the sum of the binary losses of all outputs for the current row.
@@ -98,7 +113,7 @@ class ChunkEvaluator {
     for (std::size_t c = 0; c < score_.size(); ++c) {
       const bool is_positive = next != positives.end() && *next == c;
       if (is_positive) ++next;
-      const double loss = loss_value(loss_, is_positive ? score_[c] : -score_[c]);
+      const double loss = evaluate_loss(loss_, is_positive ? 1.0 : -1.0, score_[c]).value;
       sum +=
           static_cast<double>(is_positive ? class_weight_[c].positive : class_weight_[c].negative) *
           loss;
@@ -118,6 +133,7 @@ class ChunkEvaluator {
   // The current row.
   std::span<double> score_;
   ClassifiedRow row_;
+  std::vector<double> scratch_;
   // Accumulated over all rows.
   MetricSums sums_ =
       MetricSums::create(is_regression(loss_) ? 0 : std::max(2U, rows_.output_count()),
@@ -167,26 +183,23 @@ double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule&
     all_negative += static_cast<double>(weight.negative);
   // These are the losses of ChunkEvaluator if all scores are 0.
   const bool is_multiclass = outputs > 1 && !rows.labels().is_multilabel();
-  const double output_loss = is_regression(rule.loss) ? 0.0 : loss_value(rule.loss, 0.0);
-  const double multiclass_loss =
-      rule.loss == Loss::kLogistic
-          ? std::log(outputs)
-          : output_loss *
-                (1.0 +
-                 static_cast<double>(one_vs_rest_weight(rows.feature_count(), outputs)) * outputs);
+  std::vector<double> scratch;
+  const double class_loss =
+      is_multiclass
+          ? evaluate_class_scores(rule.loss, std::vector<double>(outputs), 0,
+                                  one_vs_rest_weight(rows.feature_count(), outputs), scratch)
+          : evaluate_loss(rule.loss, 1.0, 0.0).value;
   const auto row_loss = [&](std::uint64_t row) {
-    if (rule.loss == Loss::kPoisson) return poisson_loss(rows.target(row), rule.target.centre);
-    if (is_regression(rule.loss)) {
-      const double unit = rule.target.unit;
-      const double residual = static_cast<double>(rows.target(row)) - rule.target.centre;
-      return unit * unit * residual_loss(rule.loss, residual / unit);
-    }
+    if (traits(rule.loss).has_log_link())
+      return evaluate_loss(rule.loss, rows.target(row), rule.target.centre).value;
+    if (is_regression(rule.loss))
+      return evaluate_prediction(rule.loss, rows.target(row), rule.target.centre, rule.target.unit);
     double weight = is_multiclass ? 0.0 : all_negative;
     for (const std::uint32_t c : positive_outputs(rows, row)) {
       weight += static_cast<double>(class_weight[c].positive);
       if (!is_multiclass) weight -= static_cast<double>(class_weight[c].negative);
     }
-    return weight * (is_multiclass ? multiclass_loss : output_loss);
+    return weight * class_loss;
   };
   double loss = 0.0;
   double total_weight = 0.0;

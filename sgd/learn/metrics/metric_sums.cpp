@@ -6,7 +6,6 @@
 #include <numbers>
 
 #include "sgd/base/mix64.hpp"
-#include "sgd/learn/losses/loss.hpp"
 #include "sgd/learn/metrics/probability.hpp"
 
 namespace hogwild::sgd {
@@ -19,9 +18,6 @@ void add_elements(const std::vector<T>& terms, std::vector<T>& sums) {
   sums.resize(std::max(sums.size(), terms.size()));
   for (std::size_t i = 0; i < terms.size(); ++i) sums[i] += terms[i];
 }
-
-/// Returns x·ln(x), or its limit 0 for x = 0.
-double x_log_x(double x) { return x > 0.0 ? x * std::log(x) : 0.0; }
 
 /// Adds a group of targets whose `weight` is already part of sums.weight. Plain sums of squares
 /// would cancel for targets far from 0. Source: Chan, Golub and LeVeque, 1979.
@@ -172,10 +168,11 @@ void MetricSums::add_value(double target, double prediction, double row_weight) 
   add_targets(target, 0.0, row_weight, *this);
 }
 
-void MetricSums::add_count(double target, double score, double row_weight) {
+void MetricSums::add_rate(Loss loss_function, double target, double score, double row_weight) {
   add_value(target, to_rate(score), row_weight);
-  loss += row_weight * poisson_loss(target, score);
-  count_logs = count_logs.value_or(0.0) + row_weight * x_log_x(target);
+  loss += row_weight * evaluate_loss(loss_function, target, score).value;
+  if (!deviance) deviance = {loss_function};
+  deviance->at_zero += row_weight * evaluate_loss(loss_function, target, 0.0).value;
 }
 
 // Source: priority sampling (Duffield, Lund and Thorup, 2007).
@@ -204,7 +201,10 @@ MetricSums& MetricSums::operator+=(const MetricSums& other) {
   add_elements(other.probability_bins, probability_bins);
   absolute_error += other.absolute_error;
   squared_error += other.squared_error;
-  if (other.count_logs) count_logs = count_logs.value_or(0.0) + *other.count_logs;
+  if (other.deviance) {
+    if (!deviance) deviance = {other.deviance->loss};
+    deviance->at_zero += other.deviance->at_zero;
+  }
   add_targets(other.target_mean, other.target_scatter, other.weight, *this);
   sample.insert(sample.end(), other.sample.begin(), other.sample.end());
   if (sample.size() > kMaxSampledPredictions) {
@@ -239,8 +239,9 @@ Metrics compute_metrics(MetricSums sums) {
       .mae = sums.absolute_error / sums.weight,
       .r2 = sums.target_scatter > 0.0 ? 1.0 - sums.squared_error / sums.target_scatter : 0.0,
       .mean_rmse = std::sqrt(sums.target_scatter / sums.weight)};
-  if (sums.count_logs) {
-    const double baseline_loss = *sums.count_logs / sums.weight - x_log_x(sums.target_mean);
+  if (sums.deviance) {
+    const double baseline_loss = sums.deviance->at_zero / sums.weight -
+                                 evaluate_loss(sums.deviance->loss, sums.target_mean, 0.0).value;
     metrics.regression.deviance = {2.0 * metrics.mean_loss, 2.0 * std::max(0.0, baseline_loss)};
   }
   for (const auto& [key, value] : sums.sample) metrics.predictions.push_back(value);

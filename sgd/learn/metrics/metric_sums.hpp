@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "sgd/data/training/value_sketch.hpp"
+#include "sgd/learn/losses/loss.hpp"
 #include "sgd/learn/metrics/metrics.hpp"
 
 namespace hogwild::sgd {
@@ -23,6 +24,17 @@ struct ClassifiedRow {
   double weight = 1.0;
 };
 
+/// The sum from which the deviance of always predicting the mean target m follows.
+///
+/// Half a deviance is a Bregman divergence, so the mean loss of that prediction is the mean of
+/// ℓ(y, s) minus ℓ(m, s), for any fixed score s (Banerjee, Merugu, Dhillon and Ghosh, 2005).
+struct DevianceSum {
+  Loss loss{};
+  double at_zero = 0.0;  ///< The weighted sum of ℓ(y, 0).
+
+  friend bool operator==(const DevianceSum&, const DevianceSum&) = default;
+};
+
 /// The weighted sums over some rows from which their Metrics follow. The sums of disjoint rows add
 /// up, so threads and nodes each measure their own rows, and only compute_metrics() divides.
 ///
@@ -33,7 +45,8 @@ struct MetricSums {
 
   std::uint64_t rows = 0;
   double weight = 0.0;
-  double loss = 0.0;  ///< The loss that training minimizes. A Predictor sums it only for counts.
+  double loss =
+      0.0;  ///< The loss that training minimizes. A Predictor needs it only for a deviance.
 
   // Classification.
   bool is_multilabel = false;
@@ -52,8 +65,8 @@ struct MetricSums {
   double absolute_error = 0.0;
   double squared_error = 0.0;
   double target_mean = 0.0;
-  double target_scatter = 0.0;         ///< The sum of the squared distances from `target_mean`.
-  std::optional<double> count_logs{};  ///< The sum of y·ln(y), if the targets y are counts.
+  double target_scatter = 0.0;            ///< The sum of the squared distances from `target_mean`.
+  std::optional<DevianceSum> deviance{};  ///< Only under the log link.
   /// The candidates for Metrics::predictions, each with a random key. The lowest keys win.
   std::vector<std::pair<double, PredictedValue>> sample{};
 
@@ -67,8 +80,8 @@ struct MetricSums {
   void add_scores(const ClassifiedRow& row, std::span<double> outputs, bool has_probabilities);
   /// Adds a row of a regression.
   void add_value(double target, double prediction, double row_weight);
-  /// Adds a row of a Poisson regression, and its loss. `target` is its count per unit of exposure.
-  void add_count(double target, double score, double row_weight);
+  /// Adds a row of a regression with the log link, and its loss. `target` is per unit of exposure.
+  void add_rate(Loss loss_function, double target, double score, double row_weight);
   /// Also offers that row to the sample, with a chance that is proportional to its weight.
   void add_to_sample(double target, double prediction, double row_weight);
   /// Adds other rows of the same model. Either side may be default-constructed.

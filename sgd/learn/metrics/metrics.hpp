@@ -55,7 +55,7 @@ struct LabelCounts {
 /// counts are 0.
 [[nodiscard]] double compute_f1(const LabelCounts& counts);
 
-/// The mean Poisson deviance per unit of weight, which includes the exposure.
+/// The mean deviance per unit of weight, which includes the exposure.
 struct Deviance {
   double model = 0.0;
   double baseline = 0.0;  ///< For always predicting the mean rate.
@@ -70,7 +70,7 @@ struct RegressionScores {
   /// R² = 1 − (rmse / mean_rmse)², or 0 if the targets are constant. Predicting the mean gives 0.
   double r2 = 0.0;
   double mean_rmse = 0.0;  ///< The RMSE of a baseline that always predicts the mean target.
-  std::optional<Deviance> deviance{};  ///< Only for the Poisson loss.
+  std::optional<Deviance> deviance{};  ///< Only under the log link.
 
   friend bool operator==(const RegressionScores&, const RegressionScores&) = default;
 };
@@ -134,7 +134,7 @@ struct Metrics {
   /// Returns the fraction of correct rows. Returns 0 if there are no rows, and NaN for regression.
   [[nodiscard]] double accuracy() const;
   /// Returns the model's error rate divided by that of always predicting the majority class, or
-  /// 1 − R² for regression, or the ratio of the deviances for counts. 0 is perfect.
+  /// 1 − R² for regression, or the ratio of the deviances if there are any. 0 is perfect.
   /// Returns 1 for multilabel data or if there are no rows.
   [[nodiscard]] double relative_error() const;
   /// Returns true if a constant prediction is as good as the model. A model that detects a rare

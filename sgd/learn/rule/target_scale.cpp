@@ -98,12 +98,16 @@ std::uint32_t count_huber_halvings(TargetStats stats, double residual_spread) {
 
 TargetScale make_target_scale(const TargetStats& stats, Loss loss, bool has_bias) {
   if (!is_regression(loss)) return {};
-  if (loss == Loss::kPoisson) {
-    const double rate = stats.mean > 0.0 ? stats.mean : 1.0;
-    return {.centre = has_bias ? static_cast<float>(std::log(rate)) : 0.0F, .rate = rate};
+  if (traits(loss).has_log_link()) {
+    const double mean = stats.mean > 0.0 ? stats.mean : 1.0;
+    const double rate = visit_loss(loss, [&]<class LossType>(LossType) {
+      if constexpr (LossType::kTraits.has_log_link()) return LossType::curvature_at_minimum(mean);
+      return 1.0;
+    });
+    return {.centre = has_bias ? static_cast<float>(std::log(mean)) : 0.0F, .rate = rate};
   }
   // The median absolute deviation is 0 if more than half of the targets are equal.
-  const bool is_robust = loss == Loss::kHuber && stats.median_abs_deviation > 0.0;
+  const bool is_robust = traits(loss).is_robust() && stats.median_abs_deviation > 0.0;
   const double centre = is_robust ? stats.median : stats.mean;
   const double spread = is_robust ? kMadToStddev * stats.median_abs_deviation : stats.stddev;
   const double unit = has_bias ? std::max(spread, kMinRelativeSpread * std::abs(centre))

@@ -54,7 +54,7 @@ inline constexpr std::uint32_t kResidualFitFeatures = 64;
 struct TargetScale {
   double centre = 0.0;  ///< Exactly representable as a 32-bit float.
   double unit = 1.0;    ///< Always positive.
-  /// For the Poisson loss, the mean target, which is also the mean curvature. The exact solver
+  /// Under the log link, the mean curvature if every row predicts the mean target. The exact solver
   /// divides the loss by it. Always positive.
   double rate = 1.0;
 };
@@ -64,7 +64,7 @@ struct TargetScale {
 /// The squared loss uses the mean and the standard deviation. The Huber loss must resist outliers,
 /// so it uses the median, and 1.4826 times the median absolute deviation, halved
 /// `stats.huber_halvings` times. Without an intercept, targets are scaled but not centred.
-/// The Poisson loss only centres its scores, at the logarithm of the mean.
+/// The log link only centres the scores, at the logarithm of the mean.
 [[nodiscard]] TargetScale make_target_scale(const TargetStats& stats, Loss loss, bool has_bias);
 
 }  // namespace hogwild::sgd

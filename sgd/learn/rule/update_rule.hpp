@@ -79,7 +79,8 @@ struct UpdateRule {
   /// The factor by which training divides the objective; `lambda` and `l1` are already divided by
   /// it. Objectives that differ only by a factor therefore take the same steps. For classification
   /// it is the largest weighted −ℓ′ at margin 0, and for regression the square of `target.unit`.
-  /// For the Poisson loss it is mean(y²)/mean(y): 1 for rare events, and the size of large counts.
+  /// Under the log link it is `target.rate`·mean(y²)/mean(y)². For counts, that is 1 if events are
+  /// rare, and their size if they are large.
   double loss_scale = 1.0;
   TargetScale target{};  ///< The normalization of regression targets.
   /// The number of updates after which the run ends, or 0 to turn off the final decay.
@@ -104,16 +105,12 @@ struct UpdateRule {
 
 /// Returns δ, the initial denominator of the update rule. The first steps have the length 1/δ.
 ///
-/// δ is 1 for most losses. The second derivative of the logistic loss is at most 1/4, so δ = 1/8
-/// gives the longest step that cannot move a row away from its best margin. With δ = 1, a single
-/// pass would hardly move rare features.
-///
-/// With the squared loss, δ grows with the number of training `nodes`. Each node makes its steps
+/// With a quadratic loss, δ grows with the number of training `nodes`. Each node makes its steps
 /// `nodes` times as long to stand in for the others, and a step that overshoots causes a still
 /// larger step.
 [[nodiscard]] constexpr double initial_denominator(Loss loss, std::size_t nodes = 1) {
-  if (loss == Loss::kSquared) return std::max(1.0, static_cast<double>(nodes) / 6);
-  return loss == Loss::kLogistic ? 0.125 : 1.0;
+  return std::max(traits(loss).initial_denominator,
+                  traits(loss).is_quadratic ? static_cast<double>(nodes) / 6 : 0.0);
 }
 
 /// Returns the maximum number of updates that the nodes of a regression run may make without seeing

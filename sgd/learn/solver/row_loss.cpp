@@ -37,7 +37,7 @@ RowLoss::Scalar RowLoss::margin_loss(double margin) const {
     const double smaller = odds / (1.0 + odds);
     // The sign of the margin is unpredictable, so an index takes the place of a branch.
     const std::array slopes{smaller - 1.0, -smaller};
-    return {std::max(0.0, -margin) + log_one_plus(odds), slopes[margin > 0.0 ? 1 : 0],
+    return {std::max(0.0, -margin) + vector_math::log1p(odds), slopes[margin > 0.0 ? 1 : 0],
             smaller * (1.0 - smaller)};
   }
   const double gap = 1.0 - margin;
@@ -56,17 +56,15 @@ RowLoss::Scalar RowLoss::regression_loss(double residual) const {
 }
 
 RowLoss::Scalar RowLoss::count_loss(double count, double score) const {
-  const double log_rate = target_.centre + score;
-  const double rate = to_rate(log_rate);
-  return {poisson_loss(count, log_rate) / target_.rate, (rate - count) / target_.rate,
-          rate / target_.rate};
+  const auto [value, gradient, curvature] = evaluate_loss(loss_, count, target_.centre + score);
+  return {value / target_.rate, gradient / target_.rate, curvature / target_.rate};
 }
 
 double RowLoss::evaluate(std::uint64_t row, const Eigen::VectorXd& scores,
                          RowDerivatives& derivatives) const {
   if (is_regression(loss_)) {
-    const Scalar loss = loss_ == Loss::kPoisson ? count_loss(rows_.target(row), scores[0])
-                                                : regression_loss(scores[0] - target(row));
+    const Scalar loss = traits(loss_).has_log_link() ? count_loss(rows_.target(row), scores[0])
+                                                     : regression_loss(scores[0] - target(row));
     derivatives.gradient[0] = loss.slope;
     derivatives.diagonal[0] = loss.curvature;
     return loss.value;

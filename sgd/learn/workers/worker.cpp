@@ -280,7 +280,7 @@ void Worker::open_window() {
       to_weighted_updates(updates, estimate_scalar(SumsLayout::kDiscountCell, cluster_lookahead));
   params_.threshold = context_.rule.threshold(weighted_updates);
   params_.denominator = context_.rule.denominator(weighted_updates);
-  if (context_.rule.loss == Loss::kSquaredHinge || context_.rule.loss == Loss::kSquared) {
+  if (traits(context_.rule.loss).has_linear_gradient) {
     params_.max_slope =
         kMaxSlope * std::max(1.0F, static_cast<float>(params_.denominator / params_.lookahead));
   }

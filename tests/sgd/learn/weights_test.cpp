@@ -140,26 +140,6 @@ BOOST_AUTO_TEST_CASE(each_output_has_the_same_weights_as_a_single_output_model) 
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_logistic_loss_keeps_its_digits_at_large_margins) {
-  for (double margin = 0; margin < 700; margin += 0.37) {
-    const double expected = std::log1p(std::exp(-margin));
-    BOOST_TEST_REQUIRE(std::abs(loss_value(Loss::kLogistic, margin) / expected - 1) < 1e-15,
-                       margin);
-  }
-}
-
-BOOST_AUTO_TEST_CASE(losses_at_known_margins) {
-  BOOST_TEST(loss_value(Loss::kHinge, 1.0) == 0.0);
-  BOOST_TEST(loss_value(Loss::kHinge, -1.0) == 2.0);
-  BOOST_TEST(std::isnan(loss_value(Loss::kHinge, std::nan(""))));
-  BOOST_TEST(loss_value(Loss::kLogistic, 0.0) == std::log(2.0));
-  BOOST_TEST(loss_value(Loss::kLogistic, -1000.0) == 1000.0);
-  BOOST_TEST(std::isnan(loss_value(Loss::kLogistic, std::nan(""))));
-  BOOST_TEST(loss_value(Loss::kSquaredHinge, 1.0) == 0.0);
-  BOOST_TEST(loss_value(Loss::kSquaredHinge, -1.0) == 4.0);
-  BOOST_TEST(std::isnan(loss_value(Loss::kSquaredHinge, std::nan(""))));
-}
-
 BOOST_AUTO_TEST_CASE(the_highest_score_wins_and_ties_go_to_the_first_class) {
   // Scores: row 0 {1, 3, 2}, row 1 {2, 2, 0}, row 2 is empty and all its scores are the biases.
   const Weights weights{.w = {1, 3, 2, 2, 2, 0}, .bias = {0, 0, -1}};

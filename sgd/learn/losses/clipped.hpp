@@ -1,0 +1,28 @@
+#pragma once
+
+#include "sgd/learn/losses/loss_traits.hpp"
+
+namespace hogwild::sgd {
+
+/// Returns `gradient`, limited to ±`limit` if the gradient of LossType grows with the error.
+template <class LossType, class T>
+[[nodiscard]] constexpr T clip_gradient(T gradient, T limit) {
+  if constexpr (!LossType::kTraits.has_linear_gradient) return gradient;
+  const T above = gradient > -limit ? gradient : -limit;
+  return above < limit ? above : limit;
+}
+
+/// Applies clip_gradient() to a loss. In evaluate_classes(), it clips each term by itself, so that
+/// a class and its rival still get opposite steps.
+template <class LossType>
+struct Clipped : LossType {
+  float limit;
+
+  [[nodiscard]] constexpr Derivatives<float> evaluate(float target, float score) const {
+    Derivatives<float> result = LossType::evaluate(target, score);
+    result.gradient = clip_gradient<LossType>(result.gradient, limit);
+    return result;
+  }
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,70 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string_view>
+
+#include "sgd/data/dataset/labels.hpp"
+
+namespace hogwild::sgd {
+
+/// The value of a loss for one target, and its first two derivatives by the score.
+template <class T>
+struct Derivatives {
+  T value;
+  T gradient;
+  T curvature;
+};
+
+/// Relates the score w·x + b of a row to its prediction.
+enum class Link : std::uint8_t {
+  kIdentity,  ///< The score is the prediction, or a margin whose sign selects the class.
+  kLogit,     ///< The score is the log-odds. Several classes use the softmax.
+  kLog,       ///< The score is the logarithm of the prediction; see to_rate().
+};
+
+/// The name of each Link in reports and model files, indexed by the enumerator.
+inline constexpr std::array<std::string_view, 3> kLinkNames{"identity", "logit", "log"};
+
+/// Returns the name of `link`.
+[[nodiscard]] constexpr std::string_view to_string(Link link) {
+  return kLinkNames[static_cast<std::uint8_t>(link)];
+}
+
+/// Says what the member `width` of a loss means, if it has one.
+enum class WidthKind : std::uint8_t {
+  kNone,
+  /// The range of margins over which the exact solver rounds the corners. The loss itself has 0.
+  kCorner,
+  /// The residual from which the loss grows linearly, and so resists outliers.
+  kResidual,
+};
+
+/// The properties of a loss. Code outside this folder asks for these, and never for a certain loss.
+struct LossTraits {
+  std::string_view name;     ///< The value of --loss.
+  std::string_view alias{};  ///< Another value that --loss accepts, or empty.
+  std::string_view purpose;  ///< Its description in the help of --loss.
+  LabelKind targets;         ///< The valid targets.
+  Link link = Link::kIdentity;
+  WidthKind width = WidthKind::kNone;
+  bool is_smooth = true;      ///< True if the gradient of the loss of one score is continuous.
+  bool is_quadratic = false;  ///< True if the curvature is the same for all scores and targets.
+  /// True if the gradient grows in proportion to the error. SGD then clips it.
+  bool has_linear_gradient = false;
+  /// True if a target is a count per unit of its sample weight, which is then called its exposure.
+  bool has_exposures = false;
+  /// The divisor of the weights before the first update of SGD, whose steps have the inverse
+  /// length.
+  double initial_denominator = 1.0;
+  /// The `solver_type` of an equivalent LIBLINEAR model, or empty if there is none.
+  std::string_view liblinear_solver{};
+
+  [[nodiscard]] constexpr bool is_regression() const { return sgd::is_regression(targets); }
+  [[nodiscard]] constexpr bool has_probabilities() const { return link == Link::kLogit; }
+  /// Returns true if the loss is half the deviance of positive predictions; see MetricSums.
+  [[nodiscard]] constexpr bool has_log_link() const { return link == Link::kLog; }
+  [[nodiscard]] constexpr bool is_robust() const { return width == WidthKind::kResidual; }
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,151 @@
+#pragma once
+
+// Extends a classification loss ℓ of one score to rows that belong to one of several classes.
+//
+// With the logit link, that is the softmax loss, ln Σ_c e^(s_c) − s_y, for the scores s and the
+// true class y. The other losses compare y with its best rival (Crammer and Singer 2001):
+//
+//     ℓ(+1, s_y − max_{c≠y} s_c) + r·Σ_c ℓ(±1, s_c)
+//
+// where the sign is + for c = y, and r is one_vs_rest_weight(). If the loss has a width, a softmax
+// with a temperature of a quarter of that width stands in for the maximum.
+
+#include <cmath>
+#include <cstddef>
+#include <cstdint>
+#include <limits>
+
+#include "sgd/learn/losses/loss_traits.hpp"
+#include "sgd/learn/losses/vector_math.hpp"
+
+namespace hogwild::sgd {
+
+/// The arguments of evaluate_classes(). No two arrays may overlap.
+template <class T>
+struct ClassBlock {
+  std::size_t rows;
+  std::size_t classes;
+  const std::uint32_t* labels;  ///< (rows): the true classes.
+  const T* scores;              ///< (rows, classes)
+  T one_vs_rest;                ///< The factor r of the losses that have one.
+  T* values;                    ///< Out, (rows): the losses.
+  T* gradients;                 ///< Out, (rows, classes).
+  T* curvatures;                ///< Out, (rows, classes): the diagonals of the Hessians.
+  /// Out, (rows, classes), or both null. Off its diagonal, the Hessian of a row by its scores is
+  /// added·addedᵀ − subtracted·subtractedᵀ.
+  T* added = nullptr;
+  T* subtracted = nullptr;
+};
+
+/// Evaluates the softmax loss. Its exponentials are one loop over the whole block, so that few
+/// classes fill the vector registers too.
+template <class T>
+void evaluate_softmax(const ClassBlock<T>& block) {
+  const std::size_t classes = block.classes;
+  const std::size_t size = block.rows * classes;
+  T* const __restrict values = block.values;
+  T* const __restrict odds = block.gradients;
+  T* const __restrict curvatures = block.curvatures;
+  for (std::size_t row = 0, first = 0; row < block.rows; ++row, first += classes) {
+    const T* const __restrict scores = block.scores + first;
+    const T highest = vector_math::max(classes, [&](std::size_t c) { return scores[c]; });
+    for (std::size_t c = 0; c < classes; ++c) curvatures[first + c] = scores[c] - highest;
+  }
+  for (std::size_t i = 0; i < size; ++i) odds[i] = vector_math::exp(curvatures[i]);
+  for (std::size_t row = 0, first = 0; row < block.rows; ++row, first += classes) {
+    // Summing the other classes by themselves keeps the digits of a tiny loss.
+    const std::uint32_t label = block.labels[row];
+    const T own = odds[first + label];
+    const T shortfall = -curvatures[first + label];
+    const T others = vector_math::sum(classes, [&](std::size_t c) {
+      const T term = odds[first + c];
+      return static_cast<std::uint32_t>(c) == label ? T{0} : term;
+    });
+    const T inverse = 1 / (own + others);
+    values[row] = shortfall + vector_math::log1p(own - 1 + others);
+    for (std::size_t c = first; c < first + classes; ++c) {
+      odds[c] *= inverse;
+      curvatures[c] = odds[c] * (1 - odds[c]);
+    }
+    for (std::size_t c = first; block.added != nullptr && c < first + classes; ++c) {
+      block.added[c] = 0;
+      block.subtracted[c] = odds[c];
+    }
+    odds[first + label] = -others * inverse;
+  }
+}
+
+/// Returns the best of the `scores` other than that of `label`, softened by `temperature`, and sets
+/// `shares` to its derivatives by all scores.
+template <class T>
+T find_best_rival(const T* __restrict scores, std::size_t classes, std::uint32_t label,
+                  T temperature, T* __restrict shares) {
+  constexpr T kExcluded = -std::numeric_limits<T>::infinity();
+  const auto rival_score = [&](std::size_t c) {
+    const T score = scores[c];
+    return static_cast<std::uint32_t>(c) == label ? kExcluded : score;
+  };
+  const T best = vector_math::max(classes, rival_score);
+  if (temperature == 0) {
+    std::size_t rival = 0;
+    while (rival + 1 < classes && rival_score(rival) != best) ++rival;
+    for (std::size_t c = 0; c < classes; ++c) shares[c] = 0;
+    shares[rival] = 1;
+    return best;
+  }
+  const T sharpness = 1 / temperature;
+  for (std::size_t c = 0; c < classes; ++c)
+    shares[c] = vector_math::exp(sharpness * (rival_score(c) - best));
+  const T total = vector_math::sum(classes, [&](std::size_t c) { return shares[c]; });
+  for (std::size_t c = 0; c < classes; ++c) shares[c] *= 1 / total;
+  return best + temperature * vector_math::log(total);
+}
+
+/// Evaluates the loss of the margin between each row's class and its best rival.
+template <class MarginLoss, class T>
+void evaluate_rivals(const MarginLoss& loss, const ClassBlock<T>& block) {
+  const std::size_t classes = block.classes;
+  const auto temperature = static_cast<T>(loss.width / 4);
+  const T one_vs_rest = block.one_vs_rest;
+  for (std::size_t row = 0, first = 0; row < block.rows; ++row, first += classes) {
+    const std::uint32_t label = block.labels[row];
+    const T* const __restrict scores = block.scores + first;
+    T* const __restrict gradients = block.gradients + first;
+    T* const __restrict curvatures = block.curvatures + first;
+    const auto evaluate_class = [&](std::size_t c) {
+      return loss.evaluate(static_cast<std::uint32_t>(c) == label ? T{1} : T{-1}, scores[c]);
+    };
+    T* const shares = gradients;  // Each is read before its gradient is written.
+    const T rival = find_best_rival(scores, classes, label, temperature, shares);
+    const Derivatives<T> margin = loss.evaluate(T{1}, scores[label] - rival);
+    const T softness = temperature == 0 ? 0 : -margin.gradient / temperature;
+    const T rest =
+        vector_math::sum(classes, [&](std::size_t c) { return evaluate_class(c).value; });
+    block.values[row] = margin.value + one_vs_rest * rest;
+    for (std::size_t c = 0; block.added != nullptr && c < classes; ++c) {
+      block.added[first + c] = std::sqrt(margin.curvature) * (c == label ? 1 : -shares[c]);
+      block.subtracted[first + c] = std::sqrt(softness) * shares[c];
+    }
+    for (std::size_t c = 0; c < classes; ++c) {
+      const Derivatives<T> own = evaluate_class(c);
+      const T share = shares[c];
+      const T direction = static_cast<std::uint32_t>(c) == label ? 1 : -share;
+      gradients[c] = one_vs_rest * own.gradient + margin.gradient * direction;
+      curvatures[c] = one_vs_rest * own.curvature + margin.curvature * direction * direction +
+                      softness * share * (1 - share);
+    }
+  }
+}
+
+/// Evaluates the multiclass form of a classification `loss` for a block of rows.
+/// REQUIRES: there are at least two classes, and each label is one of them.
+template <class ClassLoss, class T>
+void evaluate_classes(const ClassLoss& loss, const ClassBlock<T>& block) {
+  if constexpr (ClassLoss::kTraits.link == Link::kLogit) {
+    evaluate_softmax(block);
+  } else {
+    evaluate_rivals(loss, block);
+  }
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,27 @@
+#pragma once
+
+#include "sgd/learn/losses/loss_traits.hpp"
+
+namespace hogwild::sgd {
+
+/// The loss max(0, 1 − m)² for the margin m = target·score.
+struct SquaredHingeLoss {
+  static constexpr LossTraits kTraits{.name = "squared-hinge",
+                                      .purpose = "linear SVM, more sensitive to outliers",
+                                      .targets = LabelKind::kClasses,
+                                      .width = WidthKind::kCorner,
+                                      .has_linear_gradient = true,
+                                      .liblinear_solver = "L2R_L2LOSS_SVC_DUAL"};
+
+  /// The only corner is the maximum over several classes; see multiclass.hpp.
+  double width = 0.0;
+
+  template <class T>
+  [[nodiscard]] constexpr Derivatives<T> evaluate(T target, T score) const {
+    const T margin = target * score;
+    const T gap = margin >= 1 ? 0 : 1 - margin;
+    return {.value = gap * gap, .gradient = -2 * target * gap, .curvature = gap > 0 ? T{2} : T{0}};
+  }
+};
+
+}  // namespace hogwild::sgd
