@@ -55,7 +55,6 @@ bool has_valid_features(const ColumnSummary& columns) {
 LabelSummary combine_labels(Summaries parts) {
   LabelSummary all;
   std::map<double, ClassCount> classes;
-  ValueSketch spreads;
   for (const DataSummary* part : parts) {
     const LabelSummary& labels = part->labels;
     all.may_be_classes &= labels.may_be_classes;
@@ -66,15 +65,12 @@ LabelSummary combine_labels(Summaries parts) {
       count = {label, count.rows + rows, count.weight + weight};
     }
     std::ranges::copy(labels.targets, std::back_inserter(all.targets));
-    if (labels.residual_spread > 0)
-      spreads.push_back({labels.residual_spread, static_cast<double>(part->rows())});
   }
   all.may_be_classes &= classes.size() <= kMaxOutputs;
   if (all.may_be_classes) {
     for (const auto& [label, count] : classes) all.classes.push_back(count);
   }
   if (parts.size() > 1) all.targets = compress_values(std::move(all.targets), kTargetResolution);
-  if (!spreads.empty()) all.residual_spread = find_weighted_median(spreads);
   return all;
 }
 
@@ -111,11 +107,7 @@ static void code(Codec& codec, LabelSummary& labels) {
   codec.flags(labels.may_be_classes, labels.may_be_targets, labels.is_multilabel);
   codec.array(labels.classes, kMaxOutputs);
   codec.array(labels.targets, kMaxSketchValues);
-  codec.fixed(labels.residual_spread);
-  codec.check([&] {
-    return are_valid_classes(labels.classes) && is_valid_sketch(labels.targets) &&
-           labels.residual_spread >= 0 && std::isfinite(labels.residual_spread);
-  });
+  codec.check([&] { return are_valid_classes(labels.classes) && is_valid_sketch(labels.targets); });
 }
 
 void code(Codec& codec, DataSummary& summary) {

@@ -49,7 +49,6 @@ struct LabelSummary {
   bool is_multilabel = false;
   std::vector<ClassCount> classes{};  ///< By ascending label; valid if `may_be_classes`.
   ValueSketch targets{};              ///< Its weights count rows; valid if `may_be_targets`.
-  double residual_spread = 0.0;       ///< See estimate_residual_spread(); 0 if it is unknown.
 
   friend bool operator==(const LabelSummary&, const LabelSummary&) = default;
 };

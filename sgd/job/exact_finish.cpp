@@ -23,15 +23,6 @@ double mean_class_weight(const RunSpec& spec) {
   return is_multiclass ? sum : sum / static_cast<double>(weights.size());
 }
 
-/// Returns the width that suits the targets themselves. The narrower one of SGD comes from a fit to
-/// each partition, and so depends on how the rows are divided.
-double choose_first_huber_width(const RunSpec& spec, const UpdateRule& rule) {
-  TargetStats stats = spec.constants.target_stats;
-  stats.huber_halvings = 0;
-  return double{kHuberWidth} * make_target_scale(stats, rule.loss, rule.has_bias).unit /
-         rule.target.unit;
-}
-
 }  // namespace
 
 ProblemSize measure_problem(const RunSpec& spec) {
@@ -47,7 +38,6 @@ Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
           .class_weight = rule.class_weight,
           .mean_class_weight = mean_class_weight(spec),
           .target = rule.target,
-          .first_huber_width = choose_first_huber_width(spec, rule),
           .l2 = scale * rule.lambda,
           .l1 = scale * rule.l1,
           .chooses_l2 = spec.settings.finish == Finish::kExactWithLambda,

@@ -183,7 +183,6 @@ static bool is_consistent(const RunSpec& spec) {
 
 static void code(Codec& codec, TargetStats& stats) {
   codec.fixed(stats.mean, stats.stddev, stats.median, stats.median_abs_deviation);
-  codec.bounded(stats.huber_halvings, kMaxHuberHalvings);
   codec.check([&] {
     constexpr double kMaxMagnitude = 2.0 * std::numeric_limits<float>::max();
     return std::abs(stats.mean) <= kMaxMagnitude && std::abs(stats.median) <= kMaxMagnitude &&

@@ -2,7 +2,6 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cmath>
 #include <cstdint>
-#include <limits>
 #include <optional>
 #include <span>
 #include <utility>
@@ -102,18 +101,10 @@ Result<DataSummary> summarize_rows(const RowSelection& rows, LabelKind kind, uns
                                    double share) {
   auto labels = summarize_labels(rows, kind);
   if (!labels) return std::unexpected(labels.error());
-  DataSummary summary{
+  return DataSummary{
       .columns = summarize_columns(rows, threads, share),
       .labels = std::move(*labels),
       .array_columns = rows.batches().empty() ? 0 : rows.batches().front().array_columns};
-  // Only the Huber loss needs the residuals, and that loss is never guessed.
-  if (kind != LabelKind::kRegression || summary.labels.targets.empty()) return summary;
-  const auto spread = estimate_residual_spread(rows, summary.columns.features,
-                                               find_weighted_median(summary.labels.targets));
-  // An exact fit must differ from 0, which stands for an unknown spread.
-  if (spread && std::isfinite(*spread))
-    summary.labels.residual_spread = std::max(*spread, std::numeric_limits<double>::min());
-  return summary;
 }
 
 }  // namespace hogwild::sgd

@@ -56,10 +56,7 @@ void set_features(const ColumnSummary& columns, const StandardizationOptions& op
 TargetStats derive_target_stats(const LabelSummary& labels, double offset) {
   ValueSketch targets = labels.targets;
   for (WeightedValue& target : targets) target.value -= offset;
-  TargetStats stats = compute_target_stats(std::move(targets));
-  if (labels.residual_spread > 0)
-    stats.huber_halvings = count_huber_halvings(stats, labels.residual_spread);
-  return stats;
+  return compute_target_stats(std::move(targets));
 }
 
 /// Returns RunConstants::positive_shares for the classes in `encoding`.

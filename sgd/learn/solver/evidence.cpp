@@ -66,8 +66,7 @@ double scan_evidence(const LossPoint& point, QuadraticModel model, double observ
 double estimate_dispersion(const Problem& problem, const LossPoint& point, double l2) {
   constexpr double kMinNoise = 1e-4;  // Less would ask for penalties that are lost in rounding.
   if (!is_regression(problem.loss)) return problem.mean_class_weight;
-  const double target_spread = problem.first_huber_width / double{kHuberWidth};
-  return std::max(std::pow(kMinNoise * target_spread, 2),
+  return std::max(kMinNoise * kMinNoise,
                   2.0 * estimate_squared_loss(point) + l2 * point.squared_norm);
 }
 

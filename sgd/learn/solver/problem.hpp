@@ -77,7 +77,6 @@ struct Problem {
   /// The mean class weight of the rows. A common factor of these weights says nothing about λ.
   double mean_class_weight = 1.0;
   TargetScale target{};
-  double first_huber_width = kHuberWidth;  ///< The width from which the solver narrows that loss.
   double l2 = 0.0;
   double l1 = 0.0;
   /// If true, `l2` is only the start of a search. REQUIRES: a positive `l2`, and no `l1`.

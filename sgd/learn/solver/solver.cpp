@@ -70,7 +70,7 @@ PassRequest make_first_request(const Problem& problem, const Weights& start) {
       .progress = {.l2 = problem.l2, .scales = problem.scales, .is_l2_final = !problem.chooses_l2}};
   // With a given λ, SGD is already closer to the minimum than a widely rounded hinge would get.
   if (!problem.chooses_l2 && !is_small) request.width = 0.25;
-  if (problem.loss == Loss::kHuber) request.width = problem.first_huber_width;
+  if (problem.loss == Loss::kHuber) request.width = kHuberWidth;
   if (problem.chooses_l2 && !is_small) {
     request.validation = Validation::kByContent;
     // Close trials would let the timing of SGD decide. Repeated searches can afford to start

@@ -82,17 +82,6 @@ def test_sorted_shards_give_the_wide_lasso_of_train(swarm):
     compare_shards_with_train(swarm, write_sorted_parts(swarm, rows[:3000]), rows[3000:], "--l1", 1e-4)
 
 
-def test_the_huber_width_does_not_depend_on_how_well_each_shard_fits_alone(swarm):
-    rng = random.Random(1)
-
-    def make_rows(offset):
-        values = [rng.gauss(0, 1) for _ in range(500)]
-        return [f"{10 * x + offset + rng.gauss(0, 0.01)} 1:{x}\n" for x in values]
-
-    parts = [swarm.write(f"part-{i}.svm", make_rows(offset)) for i, offset in enumerate([0, 0, 4])]
-    compare_shards_with_train(swarm, parts, make_rows(0) + make_rows(4), "--loss", "huber")
-
-
 def test_shards_with_one_target_each_keep_its_digits(swarm):
     rng = random.Random(1)
     groups = [[f"{2460000.1 + i / 20} 1:{rng.gauss(i, 0.3)}\n" for _ in range(100)] for i in range(3)]

@@ -210,15 +210,11 @@ BOOST_AUTO_TEST_CASE(shards_of_skewed_targets_get_the_target_statistics_of_the_w
   const Dataset all = table.whole();
   ValueSketch targets;
   for (const double target : all.label) targets.push_back({target, 1.0});
-  TargetStats whole = compute_target_stats(targets);
-  whole.huber_halvings =
-      count_huber_halvings(whole, summarize(all, table.kind).labels.residual_spread);
+  const TargetStats whole = compute_target_stats(targets);
   BOOST_TEST(merged.mean == whole.mean, tolerance(1e-9));
   BOOST_TEST(merged.stddev == whole.stddev, tolerance(1e-9));
   BOOST_TEST(std::abs(merged.median - whole.median) < 0.05 * whole.median_abs_deviation);
   BOOST_TEST(merged.median_abs_deviation == whole.median_abs_deviation, tolerance(0.05));
-  BOOST_TEST(whole.huber_halvings > 0U);
-  BOOST_TEST(merged.huber_halvings == whole.huber_halvings);
 }
 
 BOOST_AUTO_TEST_CASE(sorted_shards_of_large_targets_keep_all_digits_under_a_common_offset) {
