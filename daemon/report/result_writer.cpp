@@ -47,9 +47,10 @@ void ResultWriter::write_model(const sgd::LinearModel& model, const sgd::RunSpec
                                const sgd::EvaluationReport& evaluation, const sgd::Outcome& outcome,
                                const PathPredicate& is_newer) {
   const sgd::FeatureInfo features = sgd::make_feature_info(model, spec);
-  const sgd::SerializedModel bytes = sgd::serialize_model(model);
   result_.names = explain_model(model, features, evaluation.column_shares, evaluation.metrics);
   result_.names.leak_warning = sgd::describe_leak(spec, model, evaluation);
+  // The explanation has released its copy of the weights before the file takes as much memory.
+  const sgd::SerializedModel bytes = sgd::serialize_model(model);
   result_.digest = sgd::compute_model_digest(bytes);
   result_.nonzero_weights = model.nonzero_weights();
   result_.paths.report = options_.report.empty() ? in_out("report.html") : options_.report;

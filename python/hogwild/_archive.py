@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 
-_FIRST_LINE = b"hogwild model 4"
+_FIRST_LINE = b"hogwild model 5"
 
 
 def escape(name: str) -> str:

@@ -78,7 +78,7 @@ class Model:
         self.n_features = fields["feature_count"]
         self.features = fields["features"].astype(np.int64)
         n_outputs = len(self.labels) if self.is_multilabel or len(self.labels) > 2 else 1
-        self.weights = fields["weights"].reshape(-1, n_outputs)
+        self.weights = fields["weights"].astype(np.float64, copy=False).reshape(-1, n_outputs)
         self.intercept = fields["intercepts"] if len(fields["intercepts"]) else None
         self.threshold = fields["threshold"] and float(fields["threshold"])
         self.recipe = fields["recipe"] and Recipe(fields["recipe"])
@@ -86,7 +86,7 @@ class Model:
         self.class_names = tuple(map(unquote, fields["class_names"]))
         self.array_columns = fields["array_columns"]
         expansion = self.recipe and fields["state"] and fields["state"]["expansion"]
-        self.is_small_table = bool(expansion) and expansion["head_size"] == len(expansion["slopes"])
+        self.is_small_table = bool(expansion) and expansion["head_size"] == len(expansion["spreads"])
 
     def __reduce__(self):
         return Model, (self.content,)

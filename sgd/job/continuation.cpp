@@ -70,6 +70,27 @@ LossExpansion scale_loss(LossExpansion expansion, double factor) {
   return expansion;
 }
 
+/// Returns the expansion of the initial model with its slopes, which the model may omit.
+/// REQUIRES: `model` has a state.
+LossExpansion restore_expansion(const LinearModel& model) {
+  const TrainingState& state = *model.state;
+  LossExpansion expansion = state.expansion;
+  if (state.scales.empty()) return expansion;
+  const std::size_t outputs = model.output_count();
+  const auto rows = FeatureIndex::from_features(model.feature).to_indices(state.features);
+  expansion.slopes.resize(expansion.spreads.size());
+  for (std::size_t j = 0; j < rows.size(); ++j) {
+    if (rows[j] == FeatureIndex::kNoIndex) continue;
+    const double scale = state.scales[std::min(j, state.scales.size() - 1)];
+    const double penalty = model.settings->lambda / (scale * scale * expansion.unit);
+    for (std::size_t c = 0; c < outputs; ++c) {
+      expansion.slopes[(j + 1) * outputs + c] =
+          to_finite_float(-penalty * model.weight[rows[j] * outputs + c]);
+    }
+  }
+  return expansion;
+}
+
 /// Converts the `saved` expansion of the initial model to the run, whose targets have this `unit`.
 void import_expansion(const LossExpansion& saved, const RunSpec& spec, double unit,
                       EarlierRows& earlier) {
@@ -220,12 +241,21 @@ DataSummary summarize_earlier_rows(const InitialModel& initial, const DataSummar
 
 TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
   const RunConstants& constants = spec.constants;
+  std::vector<float> scales;
+  if (!is_small_model(spec.layout().features(), spec.layout().outputs()) && spec.settings.l1 == 0) {
+    expansion.slopes = std::vector<float>();
+    scales = {1.0F};
+    if (constants.is_standardized()) {
+      const auto first = constants.feature_scale.begin();
+      scales.assign(first, first + static_cast<std::ptrdiff_t>(constants.find_uniform_tail() + 1));
+    }
+  }
   const std::size_t outputs = constants.labels.output_count();
   std::vector<double> units(expansion.head_size, 1.0);
   for (std::size_t j = 0; j < constants.feature_ids.size(); ++j) {
     const double unit = 1.0 / constants.total_scale(j);
     for (std::size_t i = (j + 1) * outputs; i < (j + 2) * outputs; ++i) {
-      expansion.slopes[i] = to_finite_float(unit * expansion.slopes[i]);
+      if (scales.empty()) expansion.slopes[i] = to_finite_float(unit * expansion.slopes[i]);
       expansion.spreads[i] = to_finite_float(unit * expansion.spreads[i]);
       expansion.centres[i] =
           to_finite_float(unit * expansion.centres[i] + constants.subtracted_mean(j));
@@ -236,7 +266,7 @@ TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
     for (std::size_t b = 0; b <= a; ++b) expansion.head[packed_index(a, b)] *= units[a] * units[b];
   }
   return {constants.feature_ids, constants.profile,
-          scale_loss(std::move(expansion), spec.target().rate)};
+          scale_loss(std::move(expansion), spec.target().rate), std::move(scales)};
 }
 
 bool has_reliable_lambda(const LinearModel& model) {
@@ -288,7 +318,8 @@ void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& prob
     earlier.origin[c] = (weights.bias[c] - centre) / unit;
   earlier.origin.tail(count) = Eigen::VectorXd::Map(weights.w.data(), count) / unit;
   if (const LossExpansion* saved = find_expansion(spec)) {
-    import_expansion(scale_loss(*saved, 1.0 / rate), spec, unit, earlier);
+    import_expansion(scale_loss(restore_expansion(spec.initial->model), 1.0 / rate), spec, unit,
+                     earlier);
     problem.scales = recover_scales(spec, problem, earlier);
     if (!traits(problem.loss).is_robust()) {
       problem.fixed_width = std::min(1.0, saved->width);

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 #include <string_view>
 #include <vector>
 
@@ -15,17 +16,43 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns the intercepts for the original data, by undoing the centring of the features.
-std::vector<double> unstandardize_intercepts(const Weights& weights,
-                                             const RunConstants& constants) {
+/// Converts weights of the training rows to the units of the input.
+class WeightConverter {
+ public:
+  WeightConverter(const Weights& weights, const RunSpec& spec)
+      : unit_(weights.unit),
+        uses_floats_(!is_small_model(spec.layout().features(), spec.layout().outputs())) {}
+
+  /// Returns the `weight` of a feature that training has multiplied by `scale`. Unless the model is
+  /// small, the result is rounded to a float, which halves its size in a file. It stays a double if
+  /// extreme units put a weight that matters outside the range of floats.
+  [[nodiscard]] double convert(double weight, double scale) const {
+    constexpr double kMax = std::numeric_limits<float>::max();
+    constexpr double kMin = std::numeric_limits<float>::min();
+    constexpr double kNegligibleWeight = 1e-12;
+    const double exact = weight * scale;
+    const bool fits = std::abs(exact) <= kMax &&
+                      (std::abs(exact) >= kMin || std::abs(weight) < kNegligibleWeight * unit_);
+    return uses_floats_ && fits ? static_cast<float>(exact) : exact;
+  }
+
+ private:
+  double unit_;
+  bool uses_floats_;
+};
+
+/// Returns the intercepts for the original data, by undoing the centring of the features. It uses
+/// the converted weights, or a large mean would magnify their rounding.
+std::vector<double> unstandardize_intercepts(const Weights& weights, const RunConstants& constants,
+                                             const WeightConverter& converter) {
   std::vector<double> intercept = weights.bias;
   const std::size_t outputs = intercept.size();
   for (std::size_t index = 0; index < constants.feature_mean.size(); ++index) {
-    if (constants.subtracted_mean(index) == 0.0) continue;
-    const double offset = constants.total_scale(index) * constants.subtracted_mean(index);
-    for (std::size_t c = 0; c < outputs; ++c) {
-      intercept[c] -= weights.w[index * outputs + c] * offset;
-    }
+    const double mean = constants.subtracted_mean(index);
+    if (mean == 0.0) continue;
+    const double scale = constants.total_scale(index);
+    for (std::size_t c = 0; c < outputs; ++c)
+      intercept[c] -= converter.convert(weights.w[index * outputs + c], scale) * mean;
   }
   return intercept;
 }
@@ -54,7 +81,8 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
   const RunConstants& constants = spec.constants;
   LinearModel model = make_empty_model(constants.labels);
   model.loss = spec.settings.loss;
-  if (spec.settings.bias) model.intercept = unstandardize_intercepts(weights, constants);
+  const WeightConverter converter(weights, spec);
+  if (spec.settings.bias) model.intercept = unstandardize_intercepts(weights, constants, converter);
 
   const std::size_t outputs = model.output_count();
   const FeatureIndex computed = order == nullptr
@@ -65,9 +93,7 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
   model.array_columns = constants.array_columns;
   constexpr std::size_t kChunks = 256;
   // The rare features at the end all have the same scale, which saves millions of lookups.
-  const auto& factors = constants.feature_scale;
-  std::size_t first_uniform = factors.size();
-  while (first_uniform > 0 && factors[first_uniform - 1] == factors.back()) --first_uniform;
+  const std::size_t first_uniform = constants.find_uniform_tail();
   const double unit = constants.total_scale(first_uniform);
   model.feature.reserve(features.size());  // untouched pages cost no memory
   model.weight.reserve(features.size() * outputs);
@@ -86,8 +112,9 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
       const double factor = index < first_uniform ? constants.total_scale(index) : unit;
       bool is_used = false;
       for (std::size_t c = 0; c < outputs; ++c) {
-        is_used |=
-            (chunk.weight[count * outputs + c] = weights.w[index * outputs + c] * factor) != 0;
+        const double weight = converter.convert(weights.w[index * outputs + c], factor);
+        chunk.weight[count * outputs + c] = weight;
+        is_used |= weight != 0;
       }
       chunk.feature[count] = feature;
       count += is_used ? 1U : 0U;  // branchless, because zero weights are unpredictable

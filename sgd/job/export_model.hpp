@@ -14,7 +14,8 @@ namespace hogwild::sgd {
 /// Converts the trained `weights` of a run to a model that can be saved, and omits features whose
 /// weights are all zero. `spec` describes the run, and supplies the scaling and feature numbering
 /// that are undone to restore the ids and units of the input data. `order` is optional; passing the
-/// run's feature order avoids rebuilding it.
+/// run's feature order avoids rebuilding it. The weights of a model that is not small are rounded
+/// to floats.
 [[nodiscard]] LinearModel to_linear_model(const Weights& weights, const RunSpec& spec,
                                           const FeatureIndex* order = nullptr,
                                           unsigned threads = 1);

@@ -104,6 +104,12 @@ struct RunConstants {
   [[nodiscard]] double subtracted_mean(std::size_t index) const {
     return is_standardized() ? static_cast<double>(feature_mean[index]) : 0.0;
   }
+  /// Returns the first index from which all features have the same scale, as the rare ones do.
+  [[nodiscard]] std::size_t find_uniform_tail() const {
+    std::size_t first = feature_scale.size();
+    while (first > 0 && feature_scale[first - 1] == feature_scale.back()) --first;
+    return first;
+  }
   /// Returns false if a factor or a centre is unusable, as only forged or absurd data make it.
   [[nodiscard]] bool has_valid_scales() const;
 

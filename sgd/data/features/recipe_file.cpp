@@ -221,7 +221,7 @@ void archive_recipe(Archive& archive, SharedRecipe& recipe) {
 std::string format_recipe(const Recipe& recipe) {
   Archive archive;
   write_recipe_field(archive, recipe);
-  return archive.to_file();
+  return std::move(archive).to_file();
 }
 
 std::vector<ColumnRange> list_ranges(const Recipe& recipe) {

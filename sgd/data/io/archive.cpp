@@ -7,6 +7,8 @@
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <cmath>
+#include <cstring>
+#include <limits>
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
@@ -16,7 +18,7 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr std::string_view kArchiveMagic = "hogwild model ";
-constexpr std::string_view kArchiveFirstLine = "hogwild model 4\n";
+constexpr std::string_view kArchiveFirstLine = "hogwild model 5\n";
 constexpr std::size_t kCrcBytes = 4;
 
 std::string compute_crc(std::string_view bytes) {
@@ -83,10 +85,10 @@ Archive::Archive(std::string_view file)
 
 Archive::~Archive() = default;
 
-std::string Archive::to_file() const {
+std::string Archive::to_file() && {
   std::string file = fmt::format("{}{}\n", kArchiveFirstLine, boost::json::serialize(tree_->root));
-  file.reserve(file.size() + written_arrays_.size() + kCrcBytes);
-  file += written_arrays_;
+  file.reserve(file.size() + copied_bytes_ + kCrcBytes);
+  for (std::string& array : written_arrays_) file += std::string(std::move(array));
   file += compute_crc(file);
   return file;
 }
@@ -175,11 +177,11 @@ void Archive::transfer(std::uint32_t& number) {
   if (is_reading_) number = static_cast<std::uint32_t>(wide);
 }
 
-template <typename Number>
+template <typename Stored, typename Number>
 void Archive::transfer_array(std::vector<Number>& numbers, std::string_view dtype) {
   const std::string_view name = field_;
   std::string found_dtype(dtype);
-  std::uint64_t offset = written_arrays_.size();
+  std::uint64_t offset = is_reading_ ? 0 : copied_bytes_;
   std::uint64_t count = numbers.size();
   check(!is_reading_ || tree_->current().is_object());
   field("dtype", found_dtype);
@@ -190,19 +192,43 @@ void Archive::transfer_array(std::vector<Number>& numbers, std::string_view dtyp
     // The limit on the total keeps overlapping arrays from multiplying the memory.
     const std::size_t used = std::max<std::size_t>(offset, copied_bytes_);
     check(found_dtype == dtype && used <= arrays_.size() &&
-          count <= (arrays_.size() - used) / sizeof(Number));
+          count <= (arrays_.size() - used) / sizeof(Stored));
     if (error_) return;
     numbers.resize(count);
-    copied_bytes_ +=
-        arrays_.copy(reinterpret_cast<char*>(numbers.data()), count * sizeof(Number), offset);
+    for (const char* next = arrays_.data() + offset; Number & number : numbers) {
+      Stored stored;
+      std::memcpy(&stored, next, sizeof(Stored));
+      number = stored;
+      next += sizeof(Stored);
+    }
   } else {
-    written_arrays_.append(reinterpret_cast<const char*>(numbers.data()), count * sizeof(Number));
+    char* next = written_arrays_.emplace_back(count * sizeof(Stored), '\0').data();
+    for (const Number number : numbers) {
+      const auto stored = static_cast<Stored>(number);
+      std::memcpy(next, &stored, sizeof(Stored));
+      next += sizeof(Stored);
+    }
   }
+  copied_bytes_ += count * sizeof(Stored);
   check(std::ranges::all_of(numbers, [](Number number) { return std::isfinite(number); }));
 }
 
-void Archive::transfer(std::vector<std::uint32_t>& numbers) { transfer_array(numbers, "<u4"); }
-void Archive::transfer(std::vector<float>& numbers) { transfer_array(numbers, "<f4"); }
-void Archive::transfer(std::vector<double>& numbers) { transfer_array(numbers, "<f8"); }
+void Archive::transfer(std::vector<std::uint32_t>& numbers) {
+  transfer_array<std::uint32_t>(numbers, "<u4");
+}
+void Archive::transfer(std::vector<float>& numbers) { transfer_array<float>(numbers, "<f4"); }
+void Archive::transfer(std::vector<double>& numbers) { transfer_array<double>(numbers, "<f8"); }
+
+void Archive::transfer(std::vector<double>& numbers, Compact /*format*/) {
+  const auto is_float = [](double number) {
+    return std::abs(number) <= std::numeric_limits<float>::max() &&
+           static_cast<float>(number) == number;
+  };
+  const boost::json::object* const array = tree_->current().if_object();
+  const boost::json::value* const dtype = array != nullptr ? array->if_contains("dtype") : nullptr;
+  const bool has_floats =
+      is_reading_ ? dtype != nullptr && *dtype == "<f4" : std::ranges::all_of(numbers, is_float);
+  has_floats ? transfer_array<float>(numbers, "<f4") : transfer(numbers);
+}
 
 }  // namespace hogwild::sgd

@@ -2,7 +2,7 @@
 
 // The container of a model file; docs/reference/formats.md lists its fields.
 //
-//   hogwild model 4\n
+//   hogwild model 5\n
 //   {"loss":"hinge","weights":{"dtype":"<f8","offset":0,"count":2},…}\n
 //   the bytes of all arrays
 //   the CRC-32 of everything above, in 4 little-endian bytes
@@ -34,6 +34,9 @@ namespace hogwild::sgd {
 /// ignores unknown fields, and all fields after the first error.
 class Archive {
  public:
+  /// The format of doubles that are stored as floats if that changes none of them.
+  struct Compact {};
+
   /// Creates an archive that writes fields without modifying them.
   Archive();
   /// Creates an archive that reads the untrusted `file`, which must outlive it.
@@ -43,8 +46,9 @@ class Archive {
   [[nodiscard]] bool is_reading() const { return is_reading_; }
   /// Returns the first error, as a message for the user.
   [[nodiscard]] const std::optional<std::string>& error() const { return error_; }
-  /// Returns the file with the fields that have been written.
-  [[nodiscard]] std::string to_file() const;
+  /// Returns the file with the fields that have been written. Releases each array once it is
+  /// copied.
+  [[nodiscard]] std::string to_file() &&;
 
   /// Writes or reads a field. If it is absent or null, `value` stays as it is. An enum needs the
   /// names of its values as `format`, and a struct the function that lists its fields. So do
@@ -71,6 +75,7 @@ class Archive {
   void transfer(std::vector<std::uint32_t>& numbers);
   void transfer(std::vector<float>& numbers);
   void transfer(std::vector<double>& numbers);
+  void transfer(std::vector<double>& numbers, Compact);
 
   template <typename Enum>
   requires std::is_enum_v<Enum>
@@ -99,7 +104,8 @@ class Archive {
       leave();
     }
   }
-  template <typename Number>
+  /// Writes or reads `numbers` as an array of the type Stored, whose NumPy name is `dtype`.
+  template <typename Stored, typename Number>
   void transfer_array(std::vector<Number>& numbers, std::string_view dtype);
   /// Makes the current value a list of `size` elements, or reads its size. Returns that size.
   std::size_t transfer_size(std::size_t size);
@@ -112,9 +118,9 @@ class Archive {
   std::unique_ptr<Tree> tree_;  ///< The header, and the position in it.
   std::string_view field_;      ///< The name of the last field.
   std::optional<std::string> error_;
-  std::string written_arrays_;
-  std::string_view arrays_;       ///< The arrays of the file that is being read.
-  std::size_t copied_bytes_ = 0;  ///< The total size of the arrays that have been read.
+  std::vector<std::string> written_arrays_;  ///< Separate, so that none is copied to grow.
+  std::string_view arrays_;                  ///< The arrays of the file that is being read.
+  std::size_t copied_bytes_ = 0;  ///< The total size of the arrays that have been read or written.
 };
 
 /// Returns true if each of `values` is less than the next, as most lists in a model must be.

@@ -4,15 +4,25 @@
 #include <cmath>
 
 namespace hogwild::sgd {
+namespace {
+
+template <class Number>
+bool has_finite_values(const std::vector<Number>& values, std::size_t count) {
+  return values.size() == count &&
+         std::ranges::all_of(values, [](Number value) { return std::isfinite(value); });
+}
+
+}  // namespace
 
 bool LossExpansion::is_valid(std::size_t parameters) const {
-  const auto has = [](const auto& values, std::size_t count) {
-    return values.size() == count &&
-           std::ranges::all_of(values, [](auto value) { return std::isfinite(value); });
-  };
+  return has_finite_values(slopes, parameters) && is_valid_except_slopes(parameters);
+}
+
+bool LossExpansion::is_valid_except_slopes(std::size_t parameters) const {
   return unit > 0 && width > 0 && std::isfinite(unit + width + loss + squared_slope) &&
-         has(slopes, parameters) && has(spreads, parameters) && has(centres, parameters) &&
-         head_size <= parameters && has(head, head_size * (std::size_t{head_size} + 1) / 2);
+         has_finite_values(spreads, parameters) && has_finite_values(centres, parameters) &&
+         head_size <= parameters &&
+         has_finite_values(head, head_size * (std::size_t{head_size} + 1) / 2);
 }
 
 }  // namespace hogwild::sgd

@@ -28,6 +28,8 @@ struct LossExpansion {
 
   /// Returns true if all numbers are finite, and the sizes suit a model with so many `parameters`.
   [[nodiscard]] bool is_valid(std::size_t parameters) const;
+  /// Checks all other fields like is_valid(), for a model file that omits `slopes`.
+  [[nodiscard]] bool is_valid_except_slopes(std::size_t parameters) const;
   friend bool operator==(const LossExpansion&, const LossExpansion&) = default;
 };
 
