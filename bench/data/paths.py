@@ -1,6 +1,7 @@
 """Builds a table of all files in Debian 12. The label says whether a file belongs to a package for developers.
 
-The rows keep the order of Debian's Contents files, which are sorted by path. One package in 20 supplies the test rows.
+The rows keep the order of Debian's Contents files, which are sorted by path. The test rows are either those of one
+package in 20, or one random row in 20.
 """
 
 import hashlib
@@ -8,6 +9,7 @@ import tempfile
 import zlib
 from pathlib import Path
 
+import numpy as np
 import polars as pl
 
 from bench.harness import RunError, cached_file, run
@@ -58,7 +60,7 @@ def hash_contents() -> str:
     return hashlib.sha256(b"".join(path.read_bytes() for path in list_contents())).hexdigest()
 
 
-def write_tables(directory: Path, stride: int) -> None:
+def write_tables(directory: Path, stride: int, split_by_package: bool) -> None:
     # A line is a path, which may contain spaces, and then its owners: SECTION/PACKAGE[,SECTION/PACKAGE...]
     whole_lines = {"separator": "\0", "has_header": False, "quote_char": None, "encoding": "utf8-lossy"}
     lines = pl.concat(pl.read_csv(path, **whole_lines) for path in list_contents()).to_series().gather_every(stride)
@@ -69,15 +71,18 @@ def write_tables(directory: Path, stride: int) -> None:
             "path": lines.str.strip_suffix(owners).str.strip_chars().str.replace_all("/", " ", literal=True),
         }
     )
-    # The hash function of polars changes between its versions.
-    is_test = owners.is_in([name for name in owners.unique() if zlib.crc32(name.encode()) % TEST_ONE_IN == 0])
+    if split_by_package:
+        # The hash function of polars changes between its versions.
+        is_test = owners.is_in([name for name in owners.unique() if zlib.crc32(name.encode()) % TEST_ONE_IN == 0])
+    else:
+        is_test = pl.Series(np.random.default_rng(1).integers(TEST_ONE_IN, size=len(rows)) == 0)
     directory.mkdir()
     rows.filter(~is_test).write_csv(directory / f"{directory.name}.train.csv")
     rows.filter(is_test).write_csv(directory / f"{directory.name}.test.csv")
 
 
-def path_files(stride: int) -> tuple[Path, Path]:
+def path_files(stride: int, split_by_package: bool = True) -> tuple[Path, Path]:
     """Return the cached training file and test file, with one in `stride` of the paths."""
-    name = f"paths-{hash_contents()[:12]}-{stride}"
-    directory = cached_file(name, lambda path: write_tables(path, stride))
+    name = f"paths-{hash_contents()[:12]}-{stride}{'' if split_by_package else '-random'}"
+    directory = cached_file(name, lambda path: write_tables(path, stride, split_by_package))
     return directory / f"{name}.train.csv", directory / f"{name}.test.csv"

@@ -11,6 +11,7 @@ import pandas as pd
 from bench.harness import REPOSITORY, RunError, cached_file
 
 TEST_SHARE = 0.2
+LIVING_TOPICS = "topic-05", "topic-18", "topic-20"  # animals, persons and plants
 
 
 @dataclass(frozen=True)
@@ -66,14 +67,20 @@ def read_source(source: str) -> pd.DataFrame:
         return pd.read_csv(file, dtype=str, na_filter=False).iloc[:, 1:]  # The first column has R's row names.
 
 
-def read_wordnet() -> pd.DataFrame:
-    """Return the definitions of the nouns, labelled by whether they name a living thing, as in run.sh."""
+def read_wordnet_topics() -> pd.DataFrame:
+    """Return the definitions of the nouns, labelled by their 26 topics, which are numbered as in lexnames(5WN)."""
     paths = [root / "usr/share/wordnet/data.noun" for root in (Path("/"), REPOSITORY / "build/wordnet")]
     if not (path := next(filter(Path.exists, paths), None)):
         raise RunError(f"{paths[0]} is missing; run apt-get install wordnet-base")
     lines = [line for line in path.read_text().splitlines() if line[0].isdigit()]
-    rows = [(line.partition(" | ")[2].strip(), int(line.split()[1] in ("05", "18", "20"))) for line in lines]
+    rows = [(line.partition(" | ")[2].strip(), f"topic-{line.split()[1]}") for line in lines]
     return pd.DataFrame(rows, columns=["text", "label"])
+
+
+def read_wordnet() -> pd.DataFrame:
+    """Return the definitions of the nouns, labelled by whether they name a living thing, as in run.sh."""
+    table = read_wordnet_topics()
+    return table.assign(label=table["label"].isin(LIVING_TOPICS).astype(int))
 
 
 def prepare_split(name: str, table: Table, seed: int) -> tuple[Path, Path]:
