@@ -1,6 +1,7 @@
-"""Logistic regression from a file, with the default options of other libraries."""
+"""Logistic regression from a raw file with other libraries, without tuning. The times include the conversion."""
 
 import os
+import string
 import warnings
 from pathlib import Path
 from typing import NamedTuple
@@ -9,7 +10,6 @@ import glum
 import numpy as np
 import polars as pl
 import snapml
-import vowpalwabbit
 from sklearn.compose import make_column_transformer
 from sklearn.feature_extraction.text import TfidfVectorizer
 from sklearn.linear_model import LogisticRegression
@@ -17,13 +17,19 @@ from sklearn.metrics import log_loss
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import OneHotEncoder, StandardScaler
 
-from bench.experiments.data import WORD, Data, find_labels
+from bench.experiments.data import Data, find_labels
 from bench.harness import scratch_directory, time_call
+from bench.peers.online import FastText, OnlinePeer, VowpalWabbit
+
+ONLINE_PEERS = {"Vowpal Wabbit": VowpalWabbit, "fastText": FastText}
+SEPARATORS = list(string.punctuation.replace("_", "") + "\t\r\n")
+MIN_PROBABILITY = 1e-7  # The online peers print rounded probabilities, and a zero would have an infinite loss.
 
 
 class Fit(NamedTuple):
-    seconds: float
+    seconds: float  # includes conversion_seconds
     test_loss: float
+    conversion_seconds: float = 0.0
 
 
 def read_rows(path: Path) -> tuple[pl.DataFrame | np.ndarray, np.ndarray]:
@@ -59,42 +65,50 @@ def make_estimator(peer: str, rows: int):
 
 
 def fit_pipeline(peer: str, data: Data) -> Fit:
-    def train():
+    def convert():
         X, y = read_rows(data.train)
-        return make_pipeline(make_encoder(X), make_estimator(peer, len(y))).fit(X, y)
+        encoder = make_pipeline(make_encoder(X))
+        return encoder, encoder.fit_transform(X), y
 
-    timing, pipeline = time_call(train)
+    conversion, (encoder, X, y) = time_call(convert)
+    training, estimator = time_call(make_estimator(peer, len(y)).fit, X, y)
     X, y = read_rows(data.test)
-    estimator = pipeline[-1]
     predict = getattr(estimator, "predict_proba", estimator.predict)  # glum predicts probabilities
-    return Fit(timing.seconds, log_loss(y, predict(pipeline[:-1].transform(X))))
+    return Fit(conversion.seconds + training.seconds, log_loss(y, predict(encoder.transform(X))), conversion.seconds)
 
 
-def write_for_vowpal_wabbit(source: Path, target: str) -> np.ndarray:
-    """Write the rows of a table in a random order, which one online pass needs. Return their labels, -1 or 1."""
-    table = pl.read_csv(source).sample(fraction=1, shuffle=True, seed=1).with_columns(label=2 * pl.col("label") - 1)
+def write_lines(table: pl.DataFrame, prefix: pl.Expr, target: str) -> None:
+    """Write a line for each row: `prefix`, and then the words of the text, or NAME:NUMBER and NAME=CATEGORY."""
     numbers, categories = split_columns(table.drop("label"))
-    if table.width == 2:
-        fields = [pl.col(categories[0]).str.to_lowercase().str.extract_all(WORD).list.join(" ")]
+    if table.width == 2:  # Splitting with a regular expression would make the conversion over twice as slow.
+        fields = [pl.col(categories[0]).str.to_lowercase().str.replace_many(SEPARATORS, [" "] * len(SEPARATORS))]
     else:
         fields = [pl.format(name + (":{}" if name in numbers else "={}"), name) for name in numbers + categories]
-    lines = table.select(pl.concat_str("label", pl.lit("|"), *fields, separator=" "))
-    lines.write_csv(target, include_header=False, quote_style="never")
-    return table["label"].to_numpy()
+    lines = table.lazy().select(pl.concat_str(prefix, *fields, separator=" "))  # A lazy query uses all cores.
+    lines.sink_csv(target, include_header=False, quote_style="never")
 
 
-def fit_vowpal_wabbit(data: Data) -> Fit:
-    def run(arguments: str) -> None:
-        vowpalwabbit.Workspace(f"--quiet --loss_function logistic {arguments}").finish()
+def fit_online(peer: type[OnlinePeer], data: Data) -> Fit:
+    def number_labels(table: pl.DataFrame, classes: pl.Series) -> pl.DataFrame:
+        return table.with_columns(pl.col("label").replace_strict(classes, range(len(classes)), return_dtype=pl.Int32))
+
+    def convert() -> tuple[OnlinePeer, pl.Series]:
+        table = pl.read_csv(data.train).sample(fraction=1, shuffle=True, seed=1)  # SGD fails on sorted rows.
+        classes = table["label"].unique().sort()
+        learner = peer(len(classes))
+        write_lines(number_labels(table, classes), learner.format_label(pl.col("label")), "train")
+        return learner, classes
 
     with scratch_directory():
-        write_for_vowpal_wabbit(data.train, "train")
-        labels = write_for_vowpal_wabbit(data.test, "test")
-        timing, _ = time_call(run, "-d train -f model")
-        run("-d test -t -i model -p scores")
-        return Fit(timing.seconds, np.logaddexp(0, -labels * np.loadtxt("scores")).mean())
+        conversion, (learner, classes) = time_call(convert)
+        training, _ = time_call(learner.train, "train")
+        test = number_labels(pl.read_csv(data.test), classes)
+        write_lines(test, learner.format_label(pl.col("label")), "test")
+        probabilities = learner.predict("test").clip(MIN_PROBABILITY)
+    loss = log_loss(test["label"], probabilities / probabilities.sum(axis=1, keepdims=True), labels=range(len(classes)))
+    return Fit(conversion.seconds + training.seconds, loss, conversion.seconds)
 
 
 def fit_peer(peer: str, data: Data) -> Fit:
     warnings.simplefilter("ignore")  # The test loss shows whether a solver has converged.
-    return fit_vowpal_wabbit(data) if peer == "Vowpal Wabbit" else fit_pipeline(peer, data)
+    return fit_online(ONLINE_PEERS[peer], data) if peer in ONLINE_PEERS else fit_pipeline(peer, data)

@@ -1,6 +1,7 @@
 """The entry point of bench/, and small runs of benchmarks that parse the output of other programs."""
 
 import json
+import random
 import re
 import shutil
 import subprocess
@@ -91,6 +92,36 @@ def test_objectives_are_compared_with_other_libraries(bench, tmp_path):
     (tmp_path / "rows.svm").write_text("".join(synthetic_rows(1000)))
     completed = bench("objectives", "--hogwild", HOGWILD, "--only", "logistic, L2", "--updates", "100000", "rows.svm")
     assert completed.stdout.count("| ok |") == 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("job", "classes"), [("wordnet", 2), ("topics", 12)])
+def test_the_overview_trains_each_program_and_divides_by_the_fastest_peer(bench, tmp_path, job, classes):
+    for package in "glum", "pandas", "polars", "snapml", "vowpalwabbit":
+        pytest.importorskip(package)
+    if not shutil.which("fasttext"):
+        pytest.skip("fasttext is not installed")
+    # The files in the cache replace the real data. Only a program that splits at `|` and `:` finds the telling word.
+    (tmp_path / "hogwild-bench").mkdir()
+    noise = random.Random(1)
+    for part, count in ("train", 6000), ("test", 120):
+        labels = sorted(row % classes for row in range(count))
+        rows = [f"w{noise.randrange(10**6)}|Word{label}:x,c{label}\n" for label in labels]
+        (tmp_path / f"hogwild-bench/{job}.{part}.csv").write_text("text,label\n" + "".join(rows))
+
+    peers = "scikit-learn", "Vowpal Wabbit", "fastText"
+    programs = "--hogwild", HOGWILD, "--baseline", HOGWILD, *(f"--peer={peer}" for peer in peers)
+    details, summary, _ = bench("overview", job, *programs, "--runs", "2").stdout.split("\n\n")
+
+    header, _, *lines = (line[2:-2].split(" | ") for line in details.splitlines())
+    results = {cells[1]: dict(zip(header, cells)) for cells in lines}
+    assert list(results) == ["hogwild", "baseline", *peers]
+    for result in results.values():
+        assert float(result["test log loss"]) < 0.3  # guessing gives at least 0.69
+    for peer in peers:
+        assert float(results[peer]["of which conversion"]) <= float(results[peer]["s"])
+    assert min(float(results[peer]["ratio"]) for peer in peers) == 1
+    assert summary.endswith(f" | {results['hogwild']['ratio']} |")
 
 
 @pytest.fixture
