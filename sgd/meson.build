@@ -28,15 +28,19 @@ sgd_rows_sources = files(
 sgd_learn_sources = files(
   'data/formats/npy_array.cpp',
   'job/continuation.cpp', 'job/stages/column_shares.cpp',
-  'learn/kernels/dense_products.cpp', 'learn/kernels/kernels.cpp', 'learn/kernels/row_products.cpp',
+  'learn/kernels/block_loss.cpp', 'learn/kernels/dense_products.cpp', 'learn/kernels/kernels.cpp',
+  'learn/kernels/row_block.cpp',
   'learn/losses/loss.cpp',
   'learn/metrics/evaluate.cpp', 'learn/metrics/metric_sums.cpp', 'learn/metrics/metrics.cpp',
   'learn/rule/shared_sums.cpp', 'learn/rule/target_scale.cpp', 'learn/rule/validation_rows.cpp',
   'learn/rule/solution.cpp', 'learn/rule/weights.cpp',
-  'learn/solver/census.cpp', 'learn/solver/evidence.cpp', 'learn/solver/kronecker_hessian.cpp',
-  'learn/solver/lambda_search.cpp', 'learn/solver/mean_loss.cpp', 'learn/solver/minimizer.cpp', 'learn/solver/pass.cpp',
-  'learn/solver/pass_request.cpp', 'learn/solver/problem.cpp', 'learn/solver/quadratic_model.cpp',
-  'learn/solver/earlier_rows.cpp', 'learn/solver/row_loss.cpp', 'learn/solver/solver.cpp',
+  'learn/passes/block_summers.cpp', 'learn/passes/census.cpp', 'learn/passes/pass_vector.cpp',
+  'learn/methods/diagonal_preconditioner.cpp', 'learn/methods/earlier_rows.cpp',
+  'learn/methods/kronecker_preconditioner.cpp', 'learn/methods/lasso.cpp', 'learn/methods/lbfgs.cpp',
+  'learn/methods/mean_loss.cpp', 'learn/methods/newton.cpp', 'learn/methods/orthant_lbfgs.cpp',
+  'learn/methods/parameter_tiles.cpp', 'learn/methods/regularized_hessian.cpp',
+  'learn/solver/evidence.cpp', 'learn/solver/minimizer.cpp', 'learn/solver/model_conversion.cpp',
+  'learn/solver/solver.cpp',
   'learn/workers/local_model.cpp', 'learn/workers/pending_delta.cpp', 'learn/workers/row_queue.cpp',
   'learn/workers/worker.cpp',
   'model/feature_importance.cpp')
@@ -67,7 +71,7 @@ endif
 
 # The code that plans and steers a run. daemon/meson.build compiles it together with the rest of the logic of a node.
 sgd_control_sources = files(
-  'base/array.cpp', 'base/parallel.cpp', 'base/strings.cpp',
+  'base/array.cpp', 'base/array_pool.cpp', 'base/parallel.cpp', 'base/strings.cpp',
   'data/data_source.cpp', 'data/table_source.cpp',
   'data/dataset/row_store.cpp', 'data/dataset/source.cpp',
   'data/features/column_inference.cpp', 'data/features/recipe_file.cpp', 'data/features/recipe_fitter.cpp',
@@ -83,6 +87,8 @@ sgd_control_sources = files(
   'job/stages/leak_warning.cpp',
   'job/stages/reduction.cpp', 'job/stages/stepwise_evaluation.cpp', 'job/stages/stop_rule.cpp',
   'learn/metrics/evaluation_report.cpp', 'learn/metrics/history.cpp',
+  'learn/passes/pass_request.cpp', 'learn/passes/problem.cpp', 'learn/passes/sum_rows.cpp',
+  'learn/solver/lambda_search.cpp', 'learn/solver/plan.cpp', 'learn/solver/solver_state.cpp',
   'learn/rule/class_weight.cpp', 'learn/rule/update_rule.cpp',
   'learn/workers/round_barrier.cpp',
   'model/liblinear.cpp', 'model/model_file.cpp', 'model/prediction_table.cpp',

@@ -96,6 +96,12 @@ class Codec {
   }
   /// Writes or reads a length-prefixed vector or string of at most `max` trivial elements.
   void array(auto& values, std::uint64_t max) { raw(values, code_size(values, max)); }
+  /// Writes `values` as array() would. REQUIRES: !is_reading().
+  template <typename T>
+  void write_array(std::span<const T> values) {
+    code_size(values, kAnySize);
+    writer_->raw(values);
+  }
   /// Writes or reads a length-prefixed vector of at most `max` records, each through
   /// `code(*this, element, context...)`.
   void list(auto& values, std::uint64_t max, auto&&... context) {

@@ -6,8 +6,9 @@
 #include <utility>
 
 #include "sgd/data/training/feature_totals.hpp"
-#include "sgd/learn/solver/earlier_rows.hpp"
-#include "sgd/learn/solver/pass_layout.hpp"
+#include "sgd/job/exact_finish.hpp"
+#include "sgd/learn/methods/earlier_rows.hpp"
+#include "sgd/learn/passes/pass_layout.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -279,7 +280,7 @@ bool has_reliable_lambda(const LinearModel& model) {
 // would seem to gain without limit. Validation rows are all new.
 bool can_revise_lambda(const RunSpec& spec) {
   if (find_expansion(spec) == nullptr) return false;
-  if (!is_small_model(spec.layout().features(), spec.layout().outputs()))
+  if (plan_selection(measure_problem(spec)) == L2Selection::kValidation)
     return has_many_new_rows(spec);
   const LossTraits& loss = traits(spec.settings.loss);
   return loss.has_probabilities() || loss.is_quadratic;

@@ -9,7 +9,7 @@
 // continues".
 
 #include "sgd/job/data_summary.hpp"
-#include "sgd/learn/solver/problem.hpp"
+#include "sgd/learn/passes/problem.hpp"
 
 namespace hogwild::sgd {
 

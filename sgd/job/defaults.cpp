@@ -63,7 +63,8 @@ double default_lambda(const RunSpec& spec) {
   const double weight = spec.constants.total_weight();
   if (spec.initial && has_reliable_lambda(spec.initial->model)) {
     // The best λ falls like 1/n for a few weights, and as slowly as 1/√n for very many.
-    const double exponent = measure_problem(spec).is_small() ? 1.0 : 0.75;
+    const double exponent =
+        is_small_model(spec.layout().features(), spec.layout().outputs()) ? 1.0 : 0.75;
     const double ratio = spec.initial->trained_weight(weight) / spec.learned_weight();
     return std::min(kMaxPenalty, spec.initial->model.settings->lambda * std::pow(ratio, exponent));
   }

@@ -37,6 +37,7 @@ Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
           .has_bias = rule.has_bias,
           .class_weight = rule.class_weight,
           .mean_class_weight = mean_class_weight(spec),
+          .mean_weight = spec.constants.mean_weight,
           .target = rule.target,
           .l2 = scale * rule.lambda,
           .l1 = scale * rule.l1,
@@ -45,7 +46,7 @@ Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
 }
 
 std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec) {
-  if (!spec.recipe || !measure_problem(spec).is_small()) return {};
+  if (!spec.recipe || plan_selection(measure_problem(spec)) != L2Selection::kEvidence) return {};
   const FeatureLayout layout(*spec.recipe);
   // The features of a group are adjacent, and the linear terms come first.
   std::vector<std::uint32_t> starts{layout.first_hashed};
@@ -65,13 +66,16 @@ std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec) {
 std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
   if (spec.settings.finish == Finish::kNone) return 0;
   const ProblemSize size = measure_problem(spec);
-  // A coordinator also has the request in two forms, its own answer, and one that it decodes.
-  const std::uint64_t messages = spec.initial_members.size() > 1 ? kMaxHeldAnswers + 4 : 0;
-  // An L1 step works on a copy of the recorded steps and of the preconditioner.
-  const std::uint64_t copies = spec.settings.l1 > 0 ? size.recorded_steps() + 4 : 0;
-  const std::uint64_t earlier = spec.initial ? 7 : 0;  // EarlierRows, and its temporaries.
-  return estimate_solver_bytes(size) +
-         (messages + copies + earlier) * sizeof(double) * size.parameters() +
+  const Problem problem{.size = size,
+                        .loss = spec.settings.loss,
+                        .l1 = spec.settings.l1,
+                        .chooses_l2 = spec.settings.finish == Finish::kExactWithLambda};
+  // The bytes for each parameter. A coordinator also has the encoded request, the saved one, its
+  // own answer, and one that it decodes. An answer has up to two floats.
+  const std::uint64_t messages =
+      spec.initial_members.size() > 1 ? (kMaxHeldAnswers + 4) * 2 * sizeof(float) : 0;
+  const std::uint64_t earlier = spec.initial ? 4 * sizeof(double) + sizeof(int) : 0;  // EarlierRows
+  return estimate_solver_bytes(problem) + (messages + earlier) * size.parameters() +
          estimate_learner_bytes(size.features, size.outputs, /*threads=*/1);
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/job/exact_finish.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/rule/validation_rows.hpp"
 
@@ -72,7 +73,7 @@ double RunSpec::learned_weight() const {
 double RunSpec::validation_share() const {
   constexpr double kEnoughRows = 5'000;
   if (settings.finish != Finish::kExactWithLambda ||
-      is_small_model(layout().features(), layout().outputs()))
+      plan_selection(measure_problem(*this)) != L2Selection::kValidation)
     return 0.0;
   return std::clamp(kEnoughRows / static_cast<double>(constants.rows), 0.05, 0.2);
 }

@@ -8,7 +8,7 @@ sgd_learning_tests = files(
   'learn/class_weight_test.cpp', 'learn/convergence_test.cpp', 'learn/dense_rows_test.cpp',
   'learn/evaluation_report_test.cpp', 'learn/kernels_test.cpp', 'learn/local_model_test.cpp', 'learn/mean_loss_test.cpp',
   'learn/metrics_test.cpp', 'learn/pending_delta_test.cpp', 'learn/round_barrier_test.cpp', 'learn/row_queue_test.cpp',
-  'learn/shared_sums_test.cpp', 'learn/solver_test.cpp', 'learn/target_scale_test.cpp', 'learn/weights_test.cpp',
+  'learn/shared_sums_test.cpp', 'learn/solver_test.cpp', 'learn/row_block_test.cpp', 'learn/target_scale_test.cpp', 'learn/weights_test.cpp',
   'learn/losses_test.cpp', 'learn/probability_test.cpp', 'learn/vector_math_test.cpp', 'learn/worker_test.cpp',
   'model/export_test.cpp', 'model/feature_importance_test.cpp', 'model/model_file_test.cpp',
   'model/prediction_table_test.cpp', 'model/predictor_test.cpp')

@@ -339,7 +339,7 @@ BOOST_AUTO_TEST_CASE(an_answer_that_is_not_finite_is_asked_for_again) {
       const std::size_t coordinator = *cluster.coordinator();
       const auto pass = cluster.last_sum().pass;
       const bool is_believed =
-          is_declared && faults == 3 && (!pass || pass->kind == sgd::PassKind::kGradient);
+          is_declared && faults == 3 && (!pass || pass->request.kind == sgd::PassKind::kGradient);
       unsigned left = faults;
       cluster.intercept = [&, declares = is_declared](std::size_t to, Bytes& message) {
         if (to != coordinator || has_envelope(message) || left == 0) return;

@@ -21,9 +21,13 @@ class FinishProgress {
   void note_request(std::shared_ptr<const ReduceRequest> request) {
     const bool is_pass = request->kind == ReduceKind::kPass;
     if (!is_pass && !request->model->is_cancelled) save(request);
-    if (is_pass && last_ && last_->pass && request->pass->progress.accepted_pass == last_->passes())
+    if (is_pass && last_ && last_->pass &&
+        request->pass->state.minimizer.accepted_pass == last_->passes()) {
+      // The pairs of the new request include the step to the accepted parameters.
+      const SolverPass accepted{last_->pass->request, last_->pass->state, request->pass->pairs};
       save(std::make_shared<ReduceRequest>(
-          ReduceRequest{.pass = last_->pass, .steps = request->pass->steps}));
+          ReduceRequest{.pass = std::make_shared<const SolverPass>(accepted)}));
+    }
     last_ = std::move(request);
   }
   /// Saves `request`, unless it is null or the saved request is further on.

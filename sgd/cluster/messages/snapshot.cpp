@@ -55,23 +55,16 @@ double add_all(const MetricSums& sums) {
   return std::accumulate(sums.confusion.begin(), sums.confusion.end(), total);
 }
 
-/// Returns true if the large vectors of a pass travel in single precision. The coordinator's own
-/// part is not rounded, so the total then depends on which member leads.
-bool sends_floats(const RunSpec& spec) {
-  return measure_problem(spec).uses_floats() && !spec.settings.is_reproducible();
-}
-
 }  // namespace
 
 bool has_finite_sums(const ReduceAnswer& answer) {
   const TrainingSums& training = answer.training;
   double total = add_all(training.metrics) + training.zero_loss + add_all(answer.private_test);
-  total += std::reduce(answer.pass.begin(), answer.pass.end());
   for (const double sum : training.column_moments) total += sum;
   for (const auto& summary : answer.summaries) {  // Its code() checks the other numbers.
     total += summary->columns.mean_squared_weight + static_cast<double>(summary->columns.max_norm);
   }
-  return std::isfinite(total);
+  return std::isfinite(total) && answer.pass.is_finite();
 }
 
 std::uint64_t FinalRecord::id() const {
@@ -258,8 +251,10 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
   codec.list(state.members, kMaxRunMembers);
   if (state.stop) code(codec, *state.stop);
   code_finish(codec, state.finish, spec);
-  if (state.finish)  // A writing Codec only reads the steps.
-    code(codec, const_cast<RecordedSteps&>(state.finish->steps), measure_problem(spec));
+  if (state.finish && state.finish->pass) {  // A writing Codec only reads the pairs.
+    codec.list(const_cast<CorrectionPairs&>(state.finish->pass->pairs), kMaxCorrectionPairs,
+               measure_problem(spec).parameters());
+  }
   if (state.final_record)
     code(codec, *state.final_record, spec, state.finish ? state.finish->model : nullptr);
   if (state.commit) code(codec, *state.commit);
@@ -307,7 +302,7 @@ void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
   if (format.spec == nullptr) return code(codec, request.recipe);
   const RunSpec& spec = *format.spec;
   if (request.kind == ReduceKind::kPass) {
-    code(codec, request.pass, sends_floats(spec));
+    code(codec, request.pass);
     codec.check([&] {
       return spec.settings.finish != Finish::kNone &&
              is_valid(*request.pass, make_problem(spec, *format.rule));
@@ -331,8 +326,7 @@ void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
       codec.list(answer.summaries, kMaxInitialMembers);
       break;
     case ReduceKind::kPass:
-      code_sums(codec, answer.pass, *request.pass, make_problem(*format.spec, *format.rule),
-                sends_floats(*format.spec));
+      code(codec, answer.pass, request.pass->request, measure_problem(*format.spec));
       break;
     case ReduceKind::kMetrics:
       TrainingSums& sums = answer.training;

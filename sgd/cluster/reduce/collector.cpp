@@ -24,7 +24,7 @@ struct AnswerValidator {
   /// Counts an answer that is not finite, and returns true if the weights must be the cause. A line
   /// search has to learn of that. The third answer comes from another reader, if there is one.
   bool confirm_overflow(const Share& share) {
-    const bool is_gradient = request->pass && request->pass->kind == PassKind::kGradient;
+    const bool is_gradient = request->pass && request->pass->request.kind == PassKind::kGradient;
     if (!is_gradient && request->kind != ReduceKind::kMetrics) return false;
     int attempts = 0;
     for (const std::uint32_t index : share.partitions.indices)

@@ -14,10 +14,9 @@ std::size_t count_useful_members(const ProblemSize& size) {
   // The costs are in multiplications, each of which takes about a nanosecond.
   constexpr double kCostOfTask = 2e6;
   constexpr double kCostOfParameter = 40;  // 16 bytes to copy, encrypt and send
-  ProblemSize rows_only = size;
-  rows_only.features = 0;
+  const double computing = size.cost_per_row() * static_cast<double>(size.rows);
   const double sending = kCostOfTask + kCostOfParameter * static_cast<double>(size.parameters());
-  return 1 + static_cast<std::size_t>(std::sqrt(rows_only.pass_cost() / sending));
+  return 1 + static_cast<std::size_t>(std::sqrt(computing / sending));
 }
 
 }  // namespace

@@ -23,12 +23,12 @@ class Conclusion {
         rule_(rule),
         rows_(rows),
         options_(options),
-        model_(std::make_shared<const Solution>(
-            Solution{ModelState{request.sums}.weights(spec, rule)})),
         report_{.number = request.number} {}
 
   EvaluationReport run() && {
     if (spec_.settings.finish != Finish::kNone) finish();
+    model_ = report_.solution ? report_.solution
+                              : std::make_shared<const Solution>(Solution{compute_sgd_weights()});
     const auto is_finite = [](double value) { return std::isfinite(value); };
     if (is_finite(compute_penalty()) && std::ranges::all_of(model_->weights.bias, is_finite)) {
       measure_all_partitions();
@@ -50,27 +50,31 @@ class Conclusion {
     return answer_reduction(request, spec_, rule_, rows_, spec_.partitions(), options_.resources);
   }
 
-  /// Takes the current model, or that of `saved`, to the minimum. Returns null if neither this
+  [[nodiscard]] Weights compute_sgd_weights() const {
+    return ModelState{request_.sums}.weights(spec_, rule_);
+  }
+
+  /// Takes the model of SGD, or that of `saved`, to the minimum. Returns null if neither this
   /// process nor an earlier coordinator has made a pass.
   [[nodiscard]] std::shared_ptr<const Solution> fit(const ReduceRequest& saved) {
     const bool may_sum = !request_.skips_finish && !request_.lacks_memory;
     if (!may_sum && !saved.pass) return nullptr;
-    const auto sum_pass = [&](const PassRequest& pass) -> PassFunction::result_type {
+    const auto sum_pass = [&](const SolverPass& pass) -> PassFunction::result_type {
       report_.is_out_of_time = options_.is_out_of_time && options_.is_out_of_time();
       if (!may_sum || report_.is_out_of_time) return std::nullopt;
-      if (options_.on_pass) options_.on_pass(pass.progress.passes);
-      // Only a sum on the network may outlive this call, and so needs a copy of the weights.
-      const std::shared_ptr<const PassRequest> borrowed(std::shared_ptr<void>(), &pass);
-      auto total =
-          sum({.pass = options_.sum ? std::make_shared<const PassRequest>(pass) : borrowed});
+      if (options_.on_pass) options_.on_pass(pass.state.passes);
+      auto total = sum({.pass = std::make_shared<const SolverPass>(pass)});
       if (!total) return std::nullopt;
       return std::move(total->pass);
     };
     Problem problem = make_problem(spec_, rule_);
     problem.penalty_groups = list_penalty_groups(spec_);
-    if (spec_.initial) add_earlier_rows(spec_, model_->weights, problem);
-    Solution solution = solve(problem, model_->weights, sum_pass, saved.pass.get(), saved.steps,
-                              options_.resources.threads);
+    Weights start = compute_sgd_weights();
+    if (spec_.initial) add_earlier_rows(spec_, start, problem);
+    Solution solution =
+        solve(problem, std::move(start), sum_pass,
+              {saved.pass.get(), options_.resources.threads, options_.resources.pool});
+    options_.resources.pool.release();
     // Half an update could neither be continued nor repeated.
     if (spec_.initial && !solution.expansion) return nullptr;
     return solution.passes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;
@@ -80,7 +84,6 @@ class Conclusion {
     const ReduceRequest saved = options_.resume != nullptr ? *options_.resume : ReduceRequest();
     report_.solution = saved.model ? saved.model : fit(saved);
     report_.lacks_memory = request_.lacks_memory && !is_finished();
-    if (report_.solution) model_ = report_.solution;
   }
 
   [[nodiscard]] bool is_finished() const {
@@ -125,7 +128,7 @@ class Conclusion {
   const UpdateRule& rule_;
   const JobRows& rows_;
   const EvaluationOptions& options_;
-  std::shared_ptr<const Solution> model_;  ///< The model of SGD, until the finish replaces it.
+  std::shared_ptr<const Solution> model_;  ///< The model of the finish, or else that of SGD.
   EvaluationReport report_;
 };
 

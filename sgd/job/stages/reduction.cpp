@@ -80,7 +80,7 @@ void add_elements(std::vector<double> terms, std::vector<double>& sums) {
 }  // namespace
 
 void ReduceAnswer::add(ReduceAnswer other) {
-  add_elements(std::move(other.pass), pass);
+  pass.add(other.pass);
   training.metrics += other.training.metrics;
   training.zero_loss += other.training.zero_loss;
   add_elements(std::move(other.training.column_moments), training.column_moments);
@@ -109,8 +109,9 @@ std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const
     case ReduceKind::kStatistics:
       return std::nullopt;
     case ReduceKind::kPass:
-      answer.pass = sum_rows(*request.pass, make_problem(spec, rule), train, spans,
-                             {resources.threads, resources.instruction_set, is_cancelled});
+      answer.pass = sum_rows(request.pass->request, make_problem(spec, rule), train, spans,
+                             {resources.threads, resources.instruction_set, is_cancelled,
+                              resources.pool, spec.settings.is_reproducible()});
       break;
     case ReduceKind::kMetrics:
       answer.training =

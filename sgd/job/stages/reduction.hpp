@@ -15,7 +15,7 @@
 #include "sgd/job/exact_finish.hpp"
 #include "sgd/job/stages/job_rows.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
-#include "sgd/learn/solver/pass.hpp"
+#include "sgd/learn/passes/sum_rows.hpp"
 
 namespace hogwild::sgd {
 
@@ -30,17 +30,13 @@ enum class ReduceKind : std::uint8_t {
 /// A request for one sum. It also holds all that another coordinator needs to resume from it.
 struct ReduceRequest {
   ReduceKind kind = ReduceKind::kPass;
-  std::shared_ptr<const PassRequest> pass{};  ///< Only for kPass.
+  std::shared_ptr<const SolverPass> pass{};  ///< Only for kPass.
   /// The model that kMetrics measures. It has no passes unless it comes from the finish.
   std::shared_ptr<const Solution> model{};
   SharedRecipe recipe{};  ///< For kStatistics, the recipe that replaces those proposed by shards.
-  RecordedSteps
-      steps{};  ///< In a saved request, the steps up to its parameters, if they are known.
 
   /// Returns the number of passes that the finish has requested so far.
-  [[nodiscard]] std::uint64_t passes() const {
-    return model ? model->passes : pass->progress.passes;
-  }
+  [[nodiscard]] std::uint64_t passes() const { return model ? model->passes : pass->state.passes; }
 };
 
 /// The sums from which the objective and the training metrics of a model follow.
@@ -52,7 +48,7 @@ struct TrainingSums {
 
 /// The answer to a ReduceRequest for some partitions. The fields of the other kinds are empty.
 struct ReduceAnswer {
-  std::vector<double> pass{};
+  PassSums pass{};
   TrainingSums training{};
   MetricSums private_test{};
   std::vector<std::shared_ptr<const DataSummary>> summaries{};  ///< They cover disjoint partitions.
@@ -66,9 +62,9 @@ using Reducer = std::function<std::optional<ReduceAnswer>(ReduceRequest)>;
 
 /// Answers `request` for `partitions` of the job `spec`, whose update rule is `rule`. Returns
 /// nullopt if the rows are missing or unreadable. Once `resources` cancel, it makes no pass of the
-/// finish and loads no more rows. Once `is_abandoned` returns true, it ends any kind of sum. The
-/// result does not depend on the threads. REQUIRES: `partitions` are in ascending order, and this
-/// process is one of their readers.
+/// finish and loads no more rows. Once `is_abandoned` returns true, it ends any kind of sum. In a
+/// reproducible run, the result does not depend on the threads. REQUIRES: `partitions` are in
+/// ascending order, and this process is one of their readers.
 [[nodiscard]] std::optional<ReduceAnswer> answer_reduction(
     const ReduceRequest& request, const RunSpec& spec, const UpdateRule& rule, const JobRows& rows,
     std::span<const Partition> partitions, const PassResources& resources,

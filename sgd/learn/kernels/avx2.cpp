@@ -9,6 +9,7 @@
 #include <limits>
 #include <span>
 
+#include "sgd/learn/kernels/block_kernels.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/losses/clipped.hpp"
 #include "sgd/learn/losses/multiclass.hpp"
@@ -22,6 +23,7 @@
 #pragma GCC target("avx2,fma")
 #endif
 
+#include "sgd/learn/kernels/block_body.hpp"
 #include "sgd/learn/kernels/kernel_body.hpp"
 #include "sgd/learn/kernels/sparse_dot_x86.hpp"
 
@@ -30,6 +32,7 @@ namespace {
 
 struct Avx2 : X86DotProducts {
   static constexpr const DenseKernels& kDense = kAvx2DenseKernels;
+  static constexpr const BlockKernelTable& kBlocks = kAvx2BlockKernels;
 
   // On x86, each aligned 32-bit element of a vector load is read atomically.
   static void load_sums(const std::int32_t* from, std::int32_t* to) {
@@ -43,6 +46,7 @@ struct Avx2 : X86DotProducts {
 
 }  // namespace
 
+constinit const BlockKernelTable kAvx2BlockKernels = make_block_kernels<32>(kAvx2DenseKernels);
 const Kernels kAvx2Kernels = make_kernels<Avx2>(InstructionSet::kAvx2);
 
 }  // namespace hogwild::sgd

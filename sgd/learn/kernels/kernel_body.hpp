@@ -20,6 +20,7 @@
 //
 //     struct Isa {
 //       static constexpr const DenseKernels& kDense;
+//       static constexpr const BlockKernelTable& kBlocks;
 //       /// Returns Σ value[i]·u[feature[i]]. May read and ignore kMaxOverread further entries.
 //       static float sparse_dot(const std::uint32_t* feature, const float* value, std::size_t size,
 //                               const float* u);
@@ -382,7 +383,8 @@ TileResult exchange_tile(const TileExchange& tile) {
 
 template <class Isa>
 constexpr Kernels make_kernels(InstructionSet instruction_set) {
-  return {instruction_set, Isa::kDense, Isa::sparse_dot, train_window<Isa>, exchange_tile<Isa>};
+  return {instruction_set, Isa::kDense,       Isa::kBlocks,
+          Isa::sparse_dot, train_window<Isa>, exchange_tile<Isa>};
 }
 
 }  // namespace

@@ -15,8 +15,9 @@
 // get_kernels() returns the function table for the CPU at run time.
 //
 // This is the only folder of the learner that knows how rows are stored. row_groups.hpp has what
-// training does with sparse and with dense rows, and row_products.hpp what evaluation and the exact
-// solver do. For dense rows, both call Eigen through dense_products.hpp.
+// training does with sparse and with dense rows. Evaluation and the exact passes work on blocks of
+// rows: row_block.hpp has their products, and block_loss.hpp their losses, with the loops in
+// block_body.hpp. For dense rows, all of them call Eigen through dense_products.hpp.
 //
 // Symbols, in addition to those in sgd/learn/rule/update_rule.hpp:
 //
@@ -185,10 +186,13 @@ struct TileResult {
   bool has_overflowed;  ///< True if a shared plus pending sum is outside ±SharedSums::kMaxSum.
 };
 
+struct BlockKernelTable;
+
 /// A table of the inner loops of training, compiled for one instruction set.
 struct Kernels {
   InstructionSet instruction_set;
   const DenseKernels& dense;
+  const BlockKernelTable& blocks;
   /// Returns the dot product of a sparse row (`size` pairs of `feature` index and `value`) with the
   /// dense weights `u`. This product dominates training time.
   /// REQUIRES: 8 entries after the last one are readable and hold valid feature indices.

@@ -1,5 +1,6 @@
 #include <atomic>
 
+#include "sgd/learn/kernels/block_body.hpp"
 #include "sgd/learn/kernels/kernel_body.hpp"
 
 namespace hogwild::sgd {
@@ -7,6 +8,7 @@ namespace {
 
 struct Portable {
   static constexpr const DenseKernels& kDense = kPortableDenseKernels;
+  static constexpr const BlockKernelTable& kBlocks = kPortableBlockKernels;
 
   static float sparse_dot(const std::uint32_t* feature, const float* value, std::size_t size,
                           const float* u) {
@@ -50,6 +52,8 @@ struct Portable {
 
 }  // namespace
 
+constinit const BlockKernelTable kPortableBlockKernels =
+    make_block_kernels<16>(kPortableDenseKernels);
 const Kernels kPortableKernels = make_kernels<Portable>(InstructionSet::kPortable);
 
 }  // namespace hogwild::sgd

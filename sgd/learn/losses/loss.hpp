@@ -61,6 +61,15 @@ constexpr decltype(auto) visit_loss(Loss loss, const Visit& visit) {
   return visit(std::tuple_element_t<kIndex, LossTypes>());
 }
 
+/// Returns visit(object), for an object of the type of `loss` with this `width`, if it has one.
+template <class Visit>
+constexpr decltype(auto) visit_loss(Loss loss, double width, const Visit& visit) {
+  return visit_loss(loss, [&]<class LossType>(LossType typed) {
+    if constexpr (LossType::kTraits.width != WidthKind::kNone) typed.width = width;
+    return visit(typed);
+  });
+}
+
 /// Returns true if `loss` is a regression loss, and false if it is a classification loss.
 [[nodiscard]] constexpr bool is_regression(Loss loss) { return traits(loss).is_regression(); }
 

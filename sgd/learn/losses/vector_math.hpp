@@ -119,7 +119,7 @@ template <class T, class Term, class Combine>
     T lanes[kLanes];
     for (std::size_t k = 0; k < kLanes; ++k) lanes[k] = term(k);
     for (i = kLanes; i + kLanes <= count; i += kLanes) {
-#pragma GCC unroll 1  // An unrolled loop would be vectorized across `i`, with shuffles.
+#pragma GCC unroll 4  // A fully unrolled loop would be vectorized across `i`, with shuffles.
       for (std::size_t k = 0; k < kLanes; ++k) lanes[k] = combine(lanes[k], term(i + k));
     }
     for (std::size_t k = 0; k < kLanes / 2; ++k) lanes[k] = combine(lanes[k], lanes[k + 4]);

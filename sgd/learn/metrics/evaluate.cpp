@@ -7,72 +7,64 @@
 #include <vector>
 
 #include "sgd/base/parallel.hpp"
-#include "sgd/learn/kernels/row_products.hpp"
-#include "sgd/learn/losses/multiclass.hpp"
+#include "sgd/learn/kernels/block_loss.hpp"
+#include "sgd/learn/kernels/row_block.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-/// Returns the loss of a `prediction` under the identity link, whose width has this `unit`.
-double evaluate_prediction(Loss loss, double target, double prediction, double unit) {
-  return unit * unit * evaluate_loss(loss, 0.0, (prediction - target) / unit).value;
-}
-
-/// Returns the loss of a row of the class `label`. Overwrites `scratch`.
-double evaluate_class_scores(Loss loss, std::span<const double> scores, std::uint32_t label,
-                             double one_vs_rest, std::vector<double>& scratch) {
-  scratch.resize(2 * scores.size());
-  double value = 0.0;
-  const ClassBlock<double> block{.rows = 1,
-                                 .classes = scores.size(),
-                                 .labels = &label,
-                                 .scores = scores.data(),
-                                 .one_vs_rest = one_vs_rest,
-                                 .values = &value,
-                                 .gradients = scratch.data(),
-                                 .curvatures = scratch.data() + scores.size()};
-  visit_loss(loss, [&]<class LossType>(LossType typed) {
-    if constexpr (!LossType::kTraits.is_regression()) evaluate_classes(typed, block);
-  });
-  return value;
+/// Returns the options for the loss of scores that are in the unit of the targets. The width of a
+/// robust loss has the `unit`, and corners are sharp.
+RowLossOptions describe_loss(Loss loss, std::uint64_t features, double unit,
+                             std::span<const ClassWeight> class_weight = {}) {
+  return {.loss = loss,
+          .width = traits(loss).is_robust() ? kHuberWidth * unit : 0.0,
+          .features = features,
+          .class_weight = class_weight};
 }
 
 /// Scores one chunk of rows, and passes their losses and predictions to a MetricSums.
 class ChunkEvaluator {
  public:
   ChunkEvaluator(const Weights& weights, const TrainingRows& rows, const MetricOptions& options)
-      : weights_(weights), rows_(rows), options_(options) {
-    class_weight_.resize(rows.output_count());
-  }
+      : weights_(weights), rows_(rows), options_(options) {}
 
   MetricSums run(std::uint64_t first, std::uint64_t last) && {
-    const auto add_row = [&](std::uint64_t row, std::span<double> scores) {
-      score_ = scores;
-      const double weight = rows_.weight(row);
-      if (weight == 0.0) return;
-      is_regression(loss_) ? add_value(row, weight) : add_labels(row, weight);
-    };
-    RowScorer(weights_.w, weights_.bias).for_each_row(rows_.matrix(), first, last, add_row);
+    const std::size_t outputs = rows_.output_count();
+    const std::size_t block_rows = choose_block_rows(rows_.matrix(), outputs);
+    std::vector<double> scores(block_rows * outputs);
+    RowBlock<double> block;
+    for (; first < last; first += block_rows) {
+      const std::size_t count = std::min<std::uint64_t>(block_rows, last - first);
+      block.assign(rows_.matrix(), first, count);
+      block.score(weights_.w.data(), weights_.bias, scores.data());
+      losses_.evaluate(rows_.labels(), first, count, scores.data());
+      for (std::size_t i = 0; i < count; ++i) {
+        const double weight = rows_.weight(first + i);
+        if (weight == 0.0) continue;
+        score_ = std::span(scores).subspan(i * outputs, outputs);
+        is_regression(loss_) ? add_value(first + i, weight, losses_.values()[i])
+                             : add_labels(first + i, weight, losses_.values()[i]);
+      }
+    }
     return std::move(sums_);
   }
 
  private:
-  void add_value(std::uint64_t row, double weight) {
+  void add_value(std::uint64_t row, double weight, double loss) {
     const auto target = static_cast<double>(rows_.target(row));
     if (traits(loss_).has_log_link()) {
       sums_.add_rate(loss_, target, score_[0], weight);
       if (options_.is_detailed) sums_.add_to_sample(target, to_rate(score_[0]), weight);
       return;
     }
-    sums_.loss += weight * evaluate_prediction(loss_, target, score_[0], weights_.unit);
+    sums_.loss += weight * loss;
     sums_.add_value(target, score_[0], weight);
     if (options_.is_detailed) sums_.add_to_sample(target, score_[0], weight);
   }
 
-  void add_labels(std::uint64_t row, double weight) {
+  void add_labels(std::uint64_t row, double weight, double loss) {
     const auto positives = positive_outputs(rows_, row);
-    const bool is_multiclass = score_.size() > 1 && !sums_.is_multilabel;
-    sums_.loss += weight * (is_multiclass ? class_loss(positives) : binary_losses(positives));
     row_.weight = weight;
     row_.actual.clear();
     row_.unseen.clear();
@@ -84,41 +76,11 @@ class ChunkEvaluator {
                           : row_.unseen.push_back(rows_.labels().unseen()[c - score_.size()]);
       }
     }
+    const bool is_unseen_class = row_.actual.empty() && !sums_.is_multilabel;
+    sums_.loss += weight * (is_unseen_class ? losses_.evaluate_unseen_class(score_) : loss);
     options_.decision.predict(score_, sums_.is_multilabel, row_.predicted);
     sums_.add_labels(row_);
     if (options_.is_detailed) sums_.add_scores(row_, score_, traits(loss_).has_probabilities());
-  }
-
-  /// Returns the multiclass loss of the current row. A class that did not occur in training counts
-  /// as one more class with the score 0, but has no term in the one-vs-rest sum.
-  [[nodiscard]] double class_loss(std::span<const std::uint32_t> positives) {
-    const auto classes = static_cast<std::uint32_t>(score_.size());
-    if (!positives.empty() && positives[0] < classes) {
-      return static_cast<double>(class_weight_[positives[0]].positive) *
-             evaluate_class_scores(loss_, score_, positives[0], one_vs_rest_weight_, scratch_);
-    }
-    std::vector<double> extended(score_.begin(), score_.end());
-    extended.push_back(0.0);
-    const double own_term = traits(loss_).has_probabilities()
-                                ? 0.0
-                                : one_vs_rest_weight_ * evaluate_loss(loss_, 1.0, 0.0).value;
-    return evaluate_class_scores(loss_, extended, classes, one_vs_rest_weight_, scratch_) -
-           own_term;
-  }
-
-  /// Returns the sum of the binary losses of all outputs for the current row.
-  [[nodiscard]] double binary_losses(std::span<const std::uint32_t> positives) const {
-    double sum = 0.0;
-    auto next = positives.begin();
-    for (std::size_t c = 0; c < score_.size(); ++c) {
-      const bool is_positive = next != positives.end() && *next == c;
-      if (is_positive) ++next;
-      const double loss = evaluate_loss(loss_, is_positive ? 1.0 : -1.0, score_[c]).value;
-      sum +=
-          static_cast<double>(is_positive ? class_weight_[c].positive : class_weight_[c].negative) *
-          loss;
-    }
-    return sum;
   }
 
   // Fixed after construction.
@@ -126,14 +88,12 @@ class ChunkEvaluator {
   const TrainingRows& rows_;
   const MetricOptions& options_;
   Loss loss_ = options_.loss;
-  std::vector<ClassWeight> class_weight_{options_.class_weight.begin(),
-                                         options_.class_weight.end()};
-  double one_vs_rest_weight_ =
-      one_vs_rest_weight(weights_.w.size() / weights_.output_count(), weights_.output_count());
+  // The current block.
+  BlockLoss<double> losses_{describe_loss(loss_, weights_.w.size() / weights_.output_count(),
+                                          weights_.unit, options_.class_weight)};
   // The current row.
   std::span<double> score_;
   ClassifiedRow row_;
-  std::vector<double> scratch_;
   // Accumulated over all rows.
   MetricSums sums_ =
       MetricSums::create(is_regression(loss_) ? 0 : std::max(2U, rows_.output_count()),
@@ -154,7 +114,7 @@ MetricSums sum_metrics(const Weights& weights, const TrainingRows& rows, RowSpan
   assert(weights.output_count() == rows.output_count());
   assert(options.class_weight.empty() || options.class_weight.size() == rows.output_count());
   // Chunks are smaller if rows have many outputs, so that the threads stay balanced.
-  const std::uint64_t step = std::max<std::uint64_t>(48, 4096 / rows.output_count());
+  const std::uint64_t step = std::max<std::uint64_t>(480, 4096 / rows.output_count());
   MetricSums total;
   const auto add = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
     const MetricSums chunk =
@@ -176,37 +136,19 @@ double penalty(const Weights& weights, const UpdateRule& rule, double lambda_rat
 
 double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule& rule) {
   const std::uint32_t outputs = rows.output_count();
-  std::vector<ClassWeight> class_weight = rule.class_weight;
-  class_weight.resize(outputs);
-  double all_negative = 0.0;
-  for (const ClassWeight weight : class_weight)
-    all_negative += static_cast<double>(weight.negative);
-  // These are the losses of ChunkEvaluator if all scores are 0.
-  const bool is_multiclass = outputs > 1 && !rows.labels().is_multilabel();
-  std::vector<double> scratch;
-  const double class_loss =
-      is_multiclass
-          ? evaluate_class_scores(rule.loss, std::vector<double>(outputs), 0,
-                                  one_vs_rest_weight(rows.feature_count(), outputs), scratch)
-          : evaluate_loss(rule.loss, 1.0, 0.0).value;
-  const auto row_loss = [&](std::uint64_t row) {
-    if (traits(rule.loss).has_log_link())
-      return evaluate_loss(rule.loss, rows.target(row), rule.target.centre).value;
-    if (is_regression(rule.loss))
-      return evaluate_prediction(rule.loss, rows.target(row), rule.target.centre, rule.target.unit);
-    double weight = is_multiclass ? 0.0 : all_negative;
-    for (const std::uint32_t c : positive_outputs(rows, row)) {
-      weight += static_cast<double>(class_weight[c].positive);
-      if (!is_multiclass) weight -= static_cast<double>(class_weight[c].negative);
-    }
-    return weight * class_loss;
-  };
+  const std::size_t block_rows = choose_block_rows(rows.matrix(), outputs);
+  const std::vector<double> scores(block_rows * outputs, rule.target.centre);
+  BlockLoss<double> losses(
+      describe_loss(rule.loss, rows.feature_count(), rule.target.unit, rule.class_weight));
   double loss = 0.0;
   double total_weight = 0.0;
-  for (std::uint64_t row = span.first; row < span.last; ++row) {
-    const double weight = rows.weight(row);
-    loss += weight * row_loss(row);
-    total_weight += weight;
+  for (std::uint64_t first = span.first; first < span.last; first += block_rows) {
+    const std::size_t count = std::min<std::uint64_t>(block_rows, span.last - first);
+    losses.evaluate(rows.labels(), first, count, scores.data());
+    for (std::size_t i = 0; i < count; ++i) {
+      loss += rows.weight(first + i) * losses.values()[i];
+      total_weight += rows.weight(first + i);
+    }
   }
   return total_weight > 0.0 ? loss / total_weight : 0.0;
 }

@@ -5,14 +5,19 @@
 #include <cmath>
 
 #include "sgd/base/mix64.hpp"
-#include "sgd/data/training/training_rows.hpp"
 
 namespace hogwild::sgd {
+namespace {
+
+constexpr std::uint64_t kArcs = 255;
+
+}  // namespace
 
 // Few features need higher frequencies to spread the rows, and add up fewer rounding errors. With
 // 12 bits, doubling a value takes a row around the circle up to eight times.
 ValidationRows::ValidationRows(double share, std::size_t feature_count)
     : share_(share),
+      last_arc_(static_cast<std::uint8_t>(std::lround(share * kArcs))),
       frequency_bits_(std::max(12, 22 - static_cast<int>(std::bit_width(feature_count)))) {
   scales_.reserve(feature_count);
   offsets_.reserve(feature_count);
@@ -64,17 +69,10 @@ std::uint32_t ValidationRows::hash_row(const RowMatrix& rows, std::uint64_t row)
   return hash;
 }
 
-bool ValidationRows::contains(const TrainingRows& rows, std::uint64_t row, std::size_t turn) const {
-  constexpr std::uint64_t kArcs = 255;
-  // Relaxed ordering suffices, because all threads store the same value, which publishes nothing.
-  std::atomic<std::uint8_t>& cached = rows.cached_hash(row);
-  std::uint8_t arc = cached.load(std::memory_order_relaxed);
-  if (arc == 0) {
-    arc = static_cast<std::uint8_t>(1 + (kArcs * hash_row(rows.matrix(), row) >> 32U));
-    cached.store(arc, std::memory_order_relaxed);
-  }
-  const double position = arc - 0.5 - static_cast<double>(turn) * share_ * kArcs;
-  return position >= 0.0 && position < share_ * kArcs;
+std::uint8_t ValidationRows::find_arc(const TrainingRows& rows, std::uint64_t row) const {
+  const auto arc = static_cast<std::uint8_t>(1 + (kArcs * hash_row(rows.matrix(), row) >> 32U));
+  rows.cached_hash(row).store(arc, std::memory_order_relaxed);  // See contains().
+  return arc;
 }
 
 }  // namespace hogwild::sgd

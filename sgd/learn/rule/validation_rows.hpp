@@ -14,10 +14,9 @@
 #include <cstdint>
 #include <vector>
 
-namespace hogwild::sgd {
+#include "sgd/data/training/training_rows.hpp"
 
-class RowMatrix;
-class TrainingRows;
+namespace hogwild::sgd {
 
 /// Relates a feature of the training rows to the input, whose value is offset + scale·value.
 struct InputFeature {
@@ -39,16 +38,22 @@ class ValidationRows {
   void add_feature(const InputFeature& feature);
 
   [[nodiscard]] double share() const { return share_; }
-  /// Returns true if `row` is a validation row. Each `turn` selects other rows. Only the first call
-  /// reads the row. REQUIRES: `rows` are not lazy.
-  [[nodiscard]] bool contains(const TrainingRows& rows, std::uint64_t row,
-                              std::size_t turn = 0) const;
+  /// Returns true if `row` is a validation row. Only the first call reads the row.
+  /// REQUIRES: `rows` are not lazy.
+  [[nodiscard]] bool contains(const TrainingRows& rows, std::uint64_t row) const {
+    // Relaxed ordering suffices, because all threads store the same value, which publishes nothing.
+    const std::uint8_t arc = rows.cached_hash(row).load(std::memory_order_relaxed);
+    return (arc != 0 ? arc : find_arc(rows, row)) <= last_arc_;
+  }
 
  private:
+  /// Returns the arc of `row`, from 1 to 255, and caches it.
+  std::uint8_t find_arc(const TrainingRows& rows, std::uint64_t row) const;
   [[nodiscard]] std::uint32_t hash_value(std::size_t index, float value) const;
   [[nodiscard]] std::uint32_t hash_row(const RowMatrix& rows, std::uint64_t row) const;
 
   double share_;
+  std::uint8_t last_arc_;  ///< The validation rows are on the arcs up to this one.
   int frequency_bits_;
   std::uint32_t empty_row_hash_ = 0x9e3779b9U;
   // By feature index. Separate arrays let the compiler vectorize the loop over a dense row.

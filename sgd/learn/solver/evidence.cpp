@@ -4,7 +4,8 @@
 #include <cmath>
 #include <vector>
 
-#include "sgd/learn/solver/minimizer.hpp"
+#include "sgd/learn/solver/plan.hpp"
+#include "sgd/learn/solver/solver_state.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -15,51 +16,53 @@ constexpr double kMaxRelativeL2 = 1e3;
 
 /// Returns the squared loss. For the Huber loss, it is half the variance that its fit behaves like.
 double estimate_squared_loss(const LossPoint& point) {
-  return point.mean_squared_slope / 2.0 / std::max(0.1, point.mean_curvatures[0]);
+  return point.mean_squared_gradient / 2.0 / std::max(0.1, point.mean_curvatures[0]);
 }
 
 /// Returns the negative logarithm of the evidence of a regression for `l2`, up to a constant, with
-/// the variance of the noise integrated out. Changes the regularization of `model`.
-double compute_surprise(const LossPoint& point, QuadraticModel& model, double l2,
-                        double observations) {
-  const Eigen::Index weights = point.parameters.size() - 1;
-  model.set_l2(l2);
-  Eigen::VectorXd gradient = point.gradient;
-  gradient.tail(weights) += l2 * point.parameters.tail(weights);
-  const Eigen::VectorXd step = model.find_step(gradient);
+/// the variance of the noise integrated out. Changes the regularization of `hessian`.
+double compute_negative_log_evidence(const LossPoint& point, RegularizedHessian& hessian, double l2,
+                                     double observations) {
+  const Eigen::VectorXd start = to_eigen(point.parameters);
+  const Eigen::Index weights = start.size() - 1;
+  hessian.set_l2(l2);
+  Eigen::VectorXd gradient = to_eigen(point.gradient);
+  gradient.tail(weights) += l2 * start.tail(weights);
+  const Eigen::VectorXd step = -hessian.solve(gradient);
   const double loss = estimate_squared_loss(point);
   const auto penalty = [&](const Eigen::VectorXd& parameters) {
     return l2 / 2.0 * parameters.tail(weights).squaredNorm();
   };
-  const double minimum = std::max(loss + penalty(point.parameters) + gradient.dot(step) / 2.0,
-                                  penalty(point.parameters + step));
+  const double minimum =
+      std::max(loss + penalty(start) + gradient.dot(step) / 2.0, penalty(start + step));
   // With more columns than rows, the evidence hardly objects to a model without any noise. So the
   // prior of ln(l2) is proportional to the root of the share of the variance that is noise.
-  const double log_prior = -std::log1p(model.trace() / (observations * l2)) / 2.0;
+  // Test: test_more_columns_than_rows_do_not_make_the_model_fit_the_noise.
+  const double log_prior = -std::log1p(hessian.trace() / (observations * l2)) / 2.0;
   return (observations - 1.0) / 2.0 * std::log(minimum + kNegligibleLoss) +
-         model.measure_complexity() / 2.0 - log_prior;
+         hessian.measure_complexity() / 2.0 - log_prior;
 }
 
 /// Returns the best value from about `min_ratio` times the trace upwards. The evidence may have
 /// several maxima, but the loss of a regression is quadratic, so that comparing them takes no pass.
-double scan_evidence(const LossPoint& point, QuadraticModel model, double observations,
+double scan_evidence(const LossPoint& point, RegularizedHessian hessian, double observations,
                      double min_ratio) {
   constexpr double kCoarseFactor = 8.0;
   constexpr double kFineFactor = 1.5;
-  model.clear_steps();
   const auto scan = [&](double first, double last, double factor) {
-    std::vector<double> surprises;
+    std::vector<double> values;
     for (double ratio = first; ratio <= last; ratio *= factor) {
-      surprises.push_back(compute_surprise(point, model, ratio * model.trace(), observations));
+      values.push_back(
+          compute_negative_log_evidence(point, hessian, ratio * hessian.trace(), observations));
     }
-    const auto best = std::ranges::min_element(surprises);
-    auto position = static_cast<double>(best - surprises.begin());
-    if (best != surprises.begin() && best + 1 != surprises.end())
+    const auto best = std::ranges::min_element(values);
+    auto position = static_cast<double>(best - values.begin());
+    if (best != values.begin() && best + 1 != values.end())
       position += interpolate_minimum(best[-1], best[0], best[1]);
     return first * std::pow(factor, position);
   };
   const double coarse = scan(min_ratio, kMaxRelativeL2, kCoarseFactor);
-  return model.trace() * scan(coarse / 4.0, coarse * 4.0, kFineFactor);
+  return hessian.trace() * scan(coarse / 4.0, coarse * 4.0, kFineFactor);
 }
 
 /// Returns the loss that stands for one nat. In a regression, it is the variance of the noise.
@@ -67,7 +70,7 @@ double estimate_dispersion(const Problem& problem, const LossPoint& point, doubl
   constexpr double kMinNoise = 1e-4;  // Less would ask for penalties that are lost in rounding.
   if (!is_regression(problem.loss)) return problem.mean_class_weight;
   return std::max(kMinNoise * kMinNoise,
-                  2.0 * estimate_squared_loss(point) + l2 * point.squared_norm);
+                  2.0 * estimate_squared_loss(point) + l2 * point.weights.squared_norm);
 }
 
 /// The weights that share a penalty. The evidence is stationary if both sums are equal.
@@ -95,30 +98,32 @@ struct PenaltyGroup {
 }  // namespace
 
 EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& point,
-                                   const QuadraticModel& model, double l2, double observations) {
+                                   const RegularizedHessian& hessian, double l2,
+                                   double observations) {
   constexpr double kPerfectFit = 1e-6;
-  const double squares = point.squared_norm;
-  if (!std::isnormal(squares) || !(model.trace() > kNegligibleLoss)) return {l2};
+  const double squares = point.weights.squared_norm;
+  if (!std::isnormal(squares) || !(hessian.trace() > kNegligibleLoss)) return {l2};
   // The slopes of earlier rows are not exact. Where they have no curvature, a far smaller λ would
   // turn that error into a large gain.
   constexpr double kMaxFall = 64;
   const double min_ratio =
-      std::clamp(problem.earlier ? l2 / kMaxFall / model.trace() : 0.0, kMinRelativeL2, 1.0);
+      std::clamp(problem.earlier ? l2 / kMaxFall / hessian.trace() : 0.0, kMinRelativeL2, 1.0);
   // The quadratic model of the logistic loss holds only nearby, so classes take one step of
   // MacKay's iteration, whose fixed point has observations·l2·‖w‖² = the number of effective
   // weights.
-  const double best =
-      is_regression(problem.loss)
-          ? scan_evidence(point, model, observations, min_ratio)
-          : problem.mean_class_weight * model.count_effective_weights() / (observations * squares);
+  const double best = is_regression(problem.loss)
+                          ? scan_evidence(point, hessian, observations, min_ratio)
+                          : problem.mean_class_weight * hessian.measure_effective_shares().sum() /
+                                (observations * squares);
   if (!std::isnormal(best)) return {l2};
-  const double min_l2 = kMinRelativeL2 * model.trace();
-  return {.l2 = std::clamp(best, min_l2, kMaxRelativeL2 * model.trace()),
-          .is_at_bound = best <= min_l2 && point.mean_squared_slope > kPerfectFit};
+  const double min_l2 = kMinRelativeL2 * hessian.trace();
+  return {.l2 = std::clamp(best, min_l2, kMaxRelativeL2 * hessian.trace()),
+          .is_at_bound = best <= min_l2 && point.mean_squared_gradient > kPerfectFit};
 }
 
-ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point, QuadraticModel model,
-                            double l2, double observations, const Eigen::VectorXd& scales) {
+ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
+                            RegularizedHessian hessian, double l2, double observations,
+                            const Eigen::VectorXd& scales) {
   constexpr int kMaxSteps = 30;
   constexpr double kMinGain = 0.02;
   // The logistic and the Poisson loss flatten in a category without events. The quadratic model
@@ -127,17 +132,16 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point, Quad
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
   const Eigen::Index weights = scales.size() - outputs;
   const double precision = observations * l2 / estimate_dispersion(problem, point, l2);
-  model.clear_steps();
   ScaleEstimate estimate{scales};
   for (int step = 0; step < kMaxSteps; ++step) {
     const Eigen::VectorXd before = estimate.scales;
     const Eigen::VectorXd change = before.cwiseQuotient(scales);
-    Eigen::VectorXd parameters = point.parameters.cwiseQuotient(change);
-    Eigen::VectorXd gradient = point.gradient.cwiseProduct(change);
+    Eigen::VectorXd parameters = to_eigen(point.parameters).cwiseQuotient(change);
+    Eigen::VectorXd gradient = to_eigen(point.gradient).cwiseProduct(change);
     gradient.tail(weights) += l2 * parameters.tail(weights);
-    parameters += model.find_step(gradient);
+    parameters -= hessian.solve(gradient);
 
-    const Eigen::VectorXd shares = model.measure_effective_shares();
+    const Eigen::VectorXd shares = hessian.measure_effective_shares();
     std::vector<PenaltyGroup> groups(std::ranges::max(problem.penalty_groups) + 1);
     const auto find_group = [&](Eigen::Index parameter) -> PenaltyGroup& {
       return groups[problem.penalty_groups.data()[parameter / outputs - 1]];
@@ -145,7 +149,7 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point, Quad
     for (Eigen::Index i = outputs; i < scales.size(); ++i) {
       PenaltyGroup& group = find_group(i);
       group.scale = before[i];
-      if (!is_regression(problem.loss) || problem.loss == Loss::kPoisson)
+      if (!is_regression(problem.loss) || traits(problem.loss).has_log_link())
         group.max_scale = std::min(kMaxPenaltyScale, kMaxGrowth * scales[i]);
       group.effective_weights += shares[i - outputs];
       group.squares += precision * parameters[i] * parameters[i];
@@ -156,7 +160,7 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point, Quad
     for (Eigen::Index i = outputs; i < scales.size(); ++i) estimate.scales[i] = find_group(i).scale;
     estimate.gain += gain;
     if (gain < kMinGain) break;
-    model.rescale(estimate.scales.cwiseQuotient(before));
+    hessian.rescale(estimate.scales.cwiseQuotient(before));
   }
   return estimate;
 }

@@ -1,6 +1,7 @@
 #pragma once
 
-#include "sgd/learn/solver/quadratic_model.hpp"
+#include "sgd/learn/methods/mean_loss.hpp"
+#include "sgd/learn/methods/regularized_hessian.hpp"
 
 // The λ of a small model maximizes the evidence: the probability of the labels if the weights were
 // drawn from the Gaussian prior that λ stands for (MacKay 1992). That needs no validation rows.
@@ -15,11 +16,11 @@ struct EvidenceEstimate {
   bool is_at_bound = false;  ///< True if the rows ask for less regularization than is possible.
 };
 
-/// Returns a better value for `l2`, whose minimum is near `point`. `model` is the quadratic model
-/// there, and `observations` is Census::observations. Repeat it until the value settles.
-/// REQUIRES: the model is small, and the loss is the logistic one or that of a regression.
+/// Returns a better value for `l2`, whose minimum is near `point`. `hessian` is the Hessian there,
+/// and `observations` is Census::effective_sample_size. Repeat it until the value settles.
+/// REQUIRES: the loss has probabilities, or is that of a regression.
 [[nodiscard]] EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& point,
-                                                 const QuadraticModel& model, double l2,
+                                                 const RegularizedHessian& hessian, double l2,
                                                  double observations);
 
 /// The result of revise_scales().
@@ -28,10 +29,10 @@ struct ScaleEstimate {
   double gain = 0.0;  ///< About how much the logarithm of their posterior has risen.
 };
 
-/// Returns better `scales` (see SolverProgress) for Problem::penalty_groups, around the common
+/// Returns better `scales` (see SolverState) for Problem::penalty_groups, around the common
 /// `l2`. The other arguments and the requirements are those of maximize_evidence(). Makes no pass.
 [[nodiscard]] ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
-                                          QuadraticModel model, double l2, double observations,
-                                          const Eigen::VectorXd& scales);
+                                          RegularizedHessian hessian, double l2,
+                                          double observations, const Eigen::VectorXd& scales);
 
 }  // namespace hogwild::sgd

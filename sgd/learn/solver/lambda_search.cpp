@@ -73,6 +73,13 @@ bool LambdaSearch::surround_minimum(const LambdaTrial& a, const LambdaTrial& b) 
          kMinRatio * std::max(tolerance_, std::abs(a.loss - b.loss));
 }
 
+bool has_trial_lost(std::span<const double> losses, double best_loss) {
+  if (losses.size() < 3) return false;
+  const double before = losses[losses.size() - 2];
+  const double now = losses.back();
+  return std::min(before, now) > best_loss && before - now < now - best_loss;
+}
+
 double interpolate_minimum(double before, double middle, double after) {
   const double curvature = before - 2.0 * middle + after;
   if (!std::isfinite(curvature) || curvature <= 0.0) return 0.0;

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <vector>
 
 namespace hogwild::sgd {
@@ -22,6 +23,7 @@ struct LambdaTrial {
 /// The search walks outwards for as long as the validation loss falls. It also looks beyond a flat
 /// stretch, with longer strides: a signal in small differences of columns appears only at a far
 /// smaller λ, and a model that interpolates changes only at a far larger one.
+/// Test: the_search_finds_a_minimum_on_either_side_and_beyond_a_flat_stretch.
 class LambdaSearch {
  public:
   static constexpr double kFactor = 4.0;
@@ -49,6 +51,14 @@ class LambdaSearch {
   double tolerance_;                 ///< Losses that differ by less count as equal.
   std::size_t best_ = 0;
 };
+
+/// Returns true if more steps will hardly make a trial the best one. `losses` has its validation
+/// loss at the start and after each step, and `best_loss` is the lowest one of the earlier trials.
+///
+/// A trial has lost once two steps in a row have ended above `best_loss`, and the second has gained
+/// less than it still lacks, because gains shrink from step to step.
+/// Test: a_trial_that_has_lost_ends_after_two_steps.
+[[nodiscard]] bool has_trial_lost(std::span<const double> losses, double best_loss);
 
 /// Returns the position of the minimum of the parabola through three values at −1, 0 and 1, limited
 /// to ±0.5. Returns 0 if it has no minimum.

@@ -1,46 +1,38 @@
 #pragma once
 
-#include <cstdint>
-#include <optional>
-
-#include "sgd/learn/solver/quadratic_model.hpp"
+#include "sgd/learn/methods/search_direction.hpp"
+#include "sgd/learn/solver/plan.hpp"
+#include "sgd/learn/solver/solver_state.hpp"
 
 namespace hogwild::sgd {
 
-/// An objective below this is rounding noise, since normalized losses start near 1.
-inline constexpr double kNegligibleLoss = 1e-14;
-/// An objective is near its minimum if it is at most this fraction above it.
-inline constexpr double kNearGap = 0.01;
-
-/// Walks towards the minimum of the objective for one λ and one loss. When either changes, it
-/// continues from its point, with what it has learned about the curvature.
+/// Walks towards the minimum of the objective, with a line search along the steps of a
+/// SearchDirection. When the objective changes, it continues from its point.
 ///
-/// Functions that make passes throw PassCancelled. Thread safety: not thread-safe.
+/// Functions that make passes may throw whatever MeanLoss does. Thread safety: not thread-safe.
 class Minimizer {
  public:
-  /// Both references must outlive this object. Call move_to() first.
-  Minimizer(const Problem& problem, MeanLoss& loss, double l2);
+  /// All references must outlive this object, and `direction` must have this `l2`. If `state` has
+  /// a descent, the first call of minimize() continues it. Call move_to() first.
+  Minimizer(const Problem& problem, const SolverPlan& plan, MeanLoss& loss,
+            SearchDirection& direction, double l2, MinimizerState state = {});
 
-  /// Continues from `point`, which was evaluated with the current loss.
+  /// Continues from `point`, which was evaluated with the present function.
   void move_to(LossPoint point) { point_ = std::move(point); }
-  void set_l2(double l2) { model_.set_l2(l2_ = l2); }
-  /// Replaces SolverProgress::scales, converts point() and the curvature, and takes one step.
-  /// REQUIRES: the model is small and has no L1 term, and update_model() has been called.
-  void set_scales(const Eigen::VectorXd& scales);
-  /// Continues from `parameters` and forgets the curvature, because the loss function has changed.
-  void restart(Eigen::VectorXd parameters);
+  void set_l2(double l2) { direction_.set_l2(l2_ = l2); }
+  /// Evaluates point() again and forgets the curvature, because the loss function has changed.
+  void restart();
 
-  /// Takes steps until the next one promises less than the fraction `min_gain` of scale() and the
-  /// objective has levelled off, or the optimality gap proves that no step is needed. Returns false
-  /// if `max_passes` run out while steps still matter.
-  bool minimize(double min_gain, std::uint64_t max_passes);
+  /// Takes steps until `tolerance` ends it. Returns false if it ends while steps still matter.
+  bool minimize(const Tolerance& tolerance);
+  /// Takes one step, however little it gains.
+  void take_step() { search_line(direction_.propose(point_)); }
 
   [[nodiscard]] const LossPoint& point() const { return point_; }
-  /// Returns the quadratic model around point(). Makes a pass if the Hessian is due.
-  [[nodiscard]] const QuadraticModel& update_model();
+  [[nodiscard]] const MinimizerState& state() const { return state_; }
   [[nodiscard]] double objective(const LossPoint& point) const;
   /// Returns the size to which tolerances are relative. It is the new rows' share of the objective,
-  /// without the part of a Huber loss that only says how far away the outliers are.
+  /// without the part of a robust loss that only says how far away the outliers are.
   [[nodiscard]] double scale() const;
   /// Returns the share of scale() that is regularization.
   [[nodiscard]] double penalty_share() const { return (objective(point_) - point_.loss) / scale(); }
@@ -49,31 +41,21 @@ class Minimizer {
   [[nodiscard]] bool is_smooth() const;
 
  private:
-  [[nodiscard]] std::uint64_t passes() const { return loss_.request().progress.passes; }
-  [[nodiscard]] Eigen::VectorXd gradient() const;
-  [[nodiscard]] double linear_change(const Eigen::VectorXd& step) const;
-  [[nodiscard]] bool is_hessian_due() const;
-  [[nodiscard]] double choose_tolerance(double min_gain, double relative_gap) const;
-  /// Returns true if no step takes a weight across 0, which is how L-BFGS copes with an L1 term.
-  [[nodiscard]] bool keeps_signs() const { return problem_.l1 > 0.0 && !problem_.size.is_small(); }
-  [[nodiscard]] Eigen::VectorXd find_step(const QuadraticModel& model) const;
-  [[nodiscard]] Eigen::VectorXd apply_step(const Eigen::VectorXd& step) const;
-  bool search_line(Eigen::VectorXd step, double promised);
+  bool descend(const Tolerance& tolerance, Descent& descent);
+  [[nodiscard]] bool has_levelled_off(const Descent& descent, double relative_gap) const;
+  [[nodiscard]] double choose_min_gain(double min_gain, double relative_gap) const;
+  bool search_line(ProposedStep step);
 
   // Fixed after construction.
   const Problem& problem_;
+  const SolverPlan& plan_;
   MeanLoss& loss_;
-  Eigen::Index outputs_;
-  Eigen::Index weights_;  ///< The number of parameters after the intercepts.
+  SearchDirection& direction_;
   // The search so far.
   double l2_;
   LossPoint point_;
-  QuadraticModel model_;
-  std::optional<ColumnCovariance> covariance_;  ///< Only for dense rows, unless the model is small.
-  std::optional<std::uint64_t> hessian_age_;    ///< The steps since the Hessian was measured.
-  bool has_predicted_well_ = false;  ///< True if the last step gained what the model promised.
-  Descent resumed_;  ///< The call of minimize() in which an earlier solver was interrupted.
-  /// The steps that a resumed solver needs to know the curvature again, and to trust its promises.
+  MinimizerState state_;
+  /// The steps that a resumed L-BFGS needs to know the curvature again, and to be trusted.
   std::size_t missing_steps_ = 0;
 };
 

@@ -62,6 +62,14 @@ def test_more_columns_than_rows_do_not_make_the_model_fit_the_noise(swarm, count
     assert measure_loss(train, test) <= 1.15 * measure_loss(train, test, "--lambda", 1000)
 
 
+def test_small_files_get_the_same_model_for_any_seed(swarm):
+    rows = baskets(300 + TEST_ROWS, 900, 30, 0.5)
+    train = write_rows(swarm, "train.svm", rows[TEST_ROWS:])
+    test = write_rows(swarm, "test.svm", rows[:TEST_ROWS])
+    losses = [trained(train, "--test", test, "--seed", seed)["result"]["test_loss"] for seed in range(1, 5)]
+    assert losses == pytest.approx([losses[0]] * 4, rel=1e-4)
+
+
 def test_neither_the_unit_of_the_weights_nor_rows_without_weight_change_lambda(swarm):
     rows = measurements(300, 60)
 

@@ -6,6 +6,7 @@
 #include <numeric>
 #include <vector>
 
+#include "sgd/learn/passes/pass_layout.hpp"
 #include "tests/sgd/replica/decoding.hpp"
 #include "tests/support/print_ids.hpp"
 
@@ -135,16 +136,21 @@ BOOST_AUTO_TEST_CASE(the_messages_of_a_sum_must_fit_the_run_and_the_request) {
   const Problem problem = make_problem(spec, spec.rule());
   const ReduceFormat format{std::make_shared<RunSpec>(spec),
                             std::make_shared<UpdateRule>(spec.rule())};
-  const PassRequest pass{.loss = problem.loss,
-                         .parameters = std::vector(problem.size.parameters(), 0.5),
-                         .progress = {.l2 = problem.l2, .is_l2_final = true}};
-  const ReduceRequest request{.pass = std::make_shared<PassRequest>(pass)};
+  const PassVector halves(std::vector(problem.size.parameters(), 0.5));
+  const LossFunction function{problem.loss};
+  const ReduceRequest request{.pass = std::make_shared<SolverPass>(SolverPass{
+                                  .request = {.function = function, .parameters = halves},
+                                  .state = {.function = function, .l2 = problem.l2}})};
   const Bytes task = encode(ReduceTask{{Share{1, {{0, 2}}}}, request}, format);
-  BOOST_TEST(checked_decode<ReduceTask>(task, format).request.pass->parameters == pass.parameters);
+  BOOST_TEST(checked_decode<ReduceTask>(task, format).request.pass->request.parameters[1] == 0.5);
   BOOST_TEST(encode(ReduceTask{{Share{1, {{2, 2}}}}, request}, format).empty());
-  const ReduceAnswer sent{.pass = std::vector(count_sums(pass, problem), 0.25)};
+  ReduceAnswer sent{
+      .pass = {{halves}, std::vector(GradientLayout::kCurvatures + problem.size.outputs, 0.25)}};
   const Bytes answer = encode(sent, request, format);
-  BOOST_TEST(checked_decode<ReduceAnswer>(answer, request, format).pass == sent.pass);
+  const PassSums received = checked_decode<ReduceAnswer>(answer, request, format).pass;
+  BOOST_TEST((received.scalars == sent.pass.scalars && received.vectors.at(0)[1] == 0.5));
+  sent.pass.vectors[0] = halves.convert(/*to_floats=*/true);
+  BOOST_TEST(encode(sent, request, format).empty());
   BOOST_TEST(!decode<ReduceTask>(task, ReduceFormat()));
   const Bytes statistics =
       encode(ReduceTask{{Share{1, {{0}}}}, {ReduceKind::kStatistics}}, ReduceFormat());
@@ -157,13 +163,12 @@ BOOST_AUTO_TEST_CASE(the_messages_of_a_sum_must_fit_the_run_and_the_request) {
   BOOST_TEST(!decode<ReduceAnswer>(answer, request, wider));
 }
 
-BOOST_AUTO_TEST_CASE(single_precision_halves_a_request_and_never_overflows) {
-  PassRequest pass{.parameters = std::vector(1000, 0.1)};
-  BOOST_TEST(encode(pass, true).size() == encode(pass, false).size() - 4000);
-  pass.parameters[500] = 1e300;
-  const std::vector<double> got = decode<PassRequest>(encode(pass, true)).value().parameters;
-  std::fill_n(pass.parameters.begin(), 500, double{0.1F});
-  BOOST_TEST(got == pass.parameters);
+BOOST_AUTO_TEST_CASE(a_vector_travels_in_its_own_precision) {
+  const PassVector doubles(std::vector(1000, 0.1));
+  const PassVector floats = doubles.convert(/*to_floats=*/true);
+  BOOST_TEST(encode(floats).size() == encode(doubles).size() - 4000);
+  BOOST_TEST(decode<PassVector>(encode(doubles)).value().view<double>()[999] == 0.1);
+  BOOST_TEST(decode<PassVector>(encode(floats)).value().view<float>()[999] == 0.1F);
 }
 
 BOOST_AUTO_TEST_CASE(metric_sums_arrive_unchanged_unless_they_do_not_fit_the_run) {

@@ -7,7 +7,8 @@
 #include <random>
 #include <vector>
 
-#include "sgd/learn/solver/mean_loss.hpp"
+#include "sgd/learn/methods/mean_loss.hpp"
+#include "sgd/learn/passes/sum_rows.hpp"
 #include "sgd/learn/solver/solver.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
 
@@ -81,6 +82,7 @@ struct LocalProblem {
                 .is_multiclass = rows.output_count() > 1 && !rows.labels().is_multilabel(),
                 .has_bias = rule.has_bias,
                 .class_weight = rule.class_weight,
+                .mean_weight = rows.labels().mean_weight(),
                 .target = rule.target,
                 .l2 = rule.lambda,
                 .l1 = rule.l1} {
@@ -91,23 +93,36 @@ struct LocalProblem {
   LocalProblem(const LocalProblem&) = delete;
 
   /// Adds up the sums of the partitions, as a cluster does.
-  std::optional<std::vector<double>> sum_partitions(const PassRequest& next) {
-    BOOST_TEST_REQUIRE(is_valid(next, problem));
-    last_request = encode(next);
-    if (next.progress.passes > max_passes) return std::nullopt;
-    std::vector<double> total(count_sums(next, problem));
+  PassSums sum_partitions(const PassRequest& request) const {
+    BOOST_TEST_REQUIRE(is_valid(request, problem));
+    PassSums total;
     for (const RowSpan& span : partitions) {
-      const std::vector<double> sums = sum_rows(next, problem, rows, {&span, 1}, resources);
-      BOOST_TEST_REQUIRE(sums.size() == total.size());
-      for (std::size_t i = 0; i < total.size(); ++i) total[i] += sums[i];
+      const PassSums sums = sum_rows(request, problem, rows, {&span, 1}, resources);
+      BOOST_TEST_REQUIRE(!encode(sums, request, problem.size).empty());
+      total.add(sums);
     }
     return total;
   }
 
-  Solution solve_from_zero(const PassRequest* resume = nullptr) {
+  std::optional<PassSums> answer_pass(const SolverPass& pass) {
+    BOOST_TEST_REQUIRE(is_valid(pass, problem));
+    last_pass = encode(pass);
+    if (pass.state.passes > max_passes) return std::nullopt;
+    return sum_partitions(pass.request);
+  }
+
+  Solution solve_from_zero(const SolverPass* resume = nullptr) {
     const Weights zero{.w = std::vector<double>(problem.size.features * problem.size.outputs),
                        .bias = std::vector<double>(problem.size.outputs)};
-    return solve(problem, zero, sum, resume, {}, resources.threads);
+    return solve(problem, zero, sum, {resume, resources.threads, resources.pool});
+  }
+
+  /// Returns `parameters` in the precision that the solver would use.
+  [[nodiscard]] PassVector to_planned(const Eigen::VectorXd& parameters) const {
+    return to_pass_vector(parameters).convert(plan.has_floats());
+  }
+  LossPoint evaluate(const Eigen::VectorXd& parameters) {
+    return loss.evaluate(to_planned(parameters));
   }
 
   TrainingRows rows;
@@ -115,14 +130,16 @@ struct LocalProblem {
   std::vector<RowSpan> partitions{{0, rows.row_count()}};
   PassResources resources{};
   std::uint64_t max_passes = 10'000;
-  Bytes last_request{};
-  PassFunction sum = [this](const PassRequest& next) { return sum_partitions(next); };
-  /// The request of `loss`.
-  PassRequest request{.loss = problem.loss,
-                      .width = problem.loss == Loss::kHuber ? double{kHuberWidth} : 1.0,
-                      .parameters = std::vector<double>(problem.size.parameters()),
-                      .progress = {.l2 = problem.l2, .is_l2_final = true}};
-  MeanLoss loss{problem, sum, request};
+  Bytes last_pass{};
+  PassFunction sum = [this](const SolverPass& pass) { return answer_pass(pass); };
+  // These describe the problem as it was constructed.
+  SolverPlan plan = plan_solver(problem);
+  PassRequest first_request{
+      .function = {problem.loss, traits(problem.loss).is_robust() ? double{kHuberWidth} : 1.0},
+      .parameters = to_planned(Eigen::VectorXd::Zero(Eigen::Index(problem.size.parameters()))),
+      .hessian = plan.hessian};
+  MeanLoss loss{problem, [this](const PassRequest& request) { return sum_partitions(request); },
+                first_request, ParameterTiles(problem.size, /*threads=*/1)};
 };
 
 }  // namespace hogwild::sgd

@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "sgd/learn/kernels/kernels.hpp"
-#include "sgd/learn/kernels/row_products.hpp"
-#include "sgd/learn/solver/kronecker_hessian.hpp"
-#include "sgd/learn/solver/mean_loss.hpp"
+#include "sgd/learn/kernels/row_block.hpp"
+#include "sgd/learn/methods/kronecker_preconditioner.hpp"
+#include "sgd/learn/methods/mean_loss.hpp"
 #include "sgd/learn/solver/solver.hpp"
 #include "tests/sgd/data/training_set.hpp"
 #include "tests/sgd/learn/dense_problem.hpp"
@@ -140,13 +140,13 @@ BOOST_AUTO_TEST_CASE(the_loss_and_its_derivatives_are_the_same_in_both_layouts) 
     sparse = reshape(sparse, sparse.labels(), dense.feature_count());
     const UpdateRule rule = make_l2_rule(loss, 0.0);
     const Eigen::VectorXd point = random_matrix(12 * dense.output_count(), 1);
-    const LossPoint expected = LocalProblem(sparse, rule).loss.evaluate(point);
+    const LossPoint expected = LocalProblem(sparse, rule).evaluate(point);
     for (const InstructionSet set : list_instruction_sets()) {
       LocalProblem local(dense, rule);
       local.resources = {2, set};
-      const LossPoint actual = local.loss.evaluate(point);
+      const LossPoint actual = local.evaluate(point);
       BOOST_TEST(std::abs(actual.loss - expected.loss) < 1e-12);
-      BOOST_TEST(max_difference(actual.gradient, expected.gradient) < 1e-12);
+      BOOST_TEST(max_difference(to_eigen(actual.gradient), to_eigen(expected.gradient)) < 1e-12);
     }
     const Weights weights = toy_weights(dense.feature_count(), dense.output_count());
     const Metrics result = evaluate(weights, dense, loss, 2);
@@ -155,30 +155,44 @@ BOOST_AUTO_TEST_CASE(the_loss_and_its_derivatives_are_the_same_in_both_layouts) 
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_single_precision_of_large_problems_gives_nearly_the_same_gradient) {
-  for (const Task task : {Task::kBinary, Task::kMulticlass}) {
+BOOST_AUTO_TEST_CASE(passes_in_single_precision_give_nearly_the_same_sums) {
+  for (const auto& [task, loss] : kProblems) {
     const TrainingRows sparse = make_dense_rows(random_matrix(50, 603), task, true);
-    const Eigen::VectorXd point = random_matrix(604 * sparse.output_count(), 1) / 7;
     for (const TrainingRows& rows : {sparse, to_dense_layout(sparse)}) {
-      LocalProblem local(rows, make_l2_rule(Loss::kLogistic, 0.0));
-      const LossPoint expected = local.loss.evaluate(point);
-      local.problem.size.nonzeros = 1'000'000'000;
-      BOOST_TEST_REQUIRE(local.problem.size.uses_floats());
-      BOOST_TEST(max_difference(local.loss.evaluate(point).gradient, expected.gradient) < 1e-5);
+      LocalProblem local(rows, make_l2_rule(loss, 0.0));
+      PassRequest request = local.first_request;
+      request.parameters = local.to_planned(random_matrix(604 * rows.output_count(), 1) / 7);
+      for (const PassKind kind : {PassKind::kGradient, PassKind::kCurvature}) {
+        request.kind = kind;
+        request.computes_in_floats = false;
+        const PassSums expected = local.sum_partitions(request);
+        request.computes_in_floats = true;
+        const PassSums actual = local.sum_partitions(request);
+        BOOST_TEST(max_difference(actual.scalars, expected.scalars) < 1e-3);
+        for (std::size_t i = 0; i < expected.vectors.size(); ++i)
+          BOOST_TEST(max_difference(to_eigen(actual.vectors[i]), to_eigen(expected.vectors[i])) <
+                     5e-4);
+      }
     }
   }
 }
 
 BOOST_AUTO_TEST_CASE(squares_are_summed_across_segments_of_different_layouts) {
   const TrainingRows sparse = make_dense_rows(random_matrix(10, 3), Task::kBinary);
-  std::vector<double> sums(3);
-  ColumnAccumulator accumulator(sums.data(), 1, ColumnAccumulator::Terms::kSquares, {});
-  accumulator.add(sparse.matrix(), 9, 1, std::vector{1.0}.data());
-  accumulator.add(to_dense_layout(sparse).matrix(), 0, 2, std::vector{10.0, 100.0}.data());
-  accumulator.flush();
+  const TrainingRows dense = to_dense_layout(sparse);
+  ColumnAccumulator accumulator(Array<double>(4), 1);
+  RowBlock<double> block;
+  block.assign(sparse.matrix(), 9, 1);
+  block.square();
+  accumulator.add(block, std::vector{1.0}.data());
+  block.assign(dense.matrix(), 0, 2);
+  block.square();
+  accumulator.add(block, std::vector{10.0, 100.0}.data());
+  const Array<double> sums = std::move(accumulator).finish(/*has_ones=*/true);
+  BOOST_TEST(sums[0] == 111.0);
   for (std::size_t j = 0; j < 3; ++j) {
     const auto square = [&](std::size_t row) { return std::pow(double{sparse.values(row)[j]}, 2); };
-    BOOST_TEST(sums[j] == square(9) + 10 * square(0) + 100 * square(1));
+    BOOST_TEST(sums[1 + j] == square(9) + 10 * square(0) + 100 * square(1));
   }
 }
 
@@ -186,13 +200,18 @@ BOOST_AUTO_TEST_CASE(with_few_columns_the_kronecker_hessian_of_a_regression_is_e
   const TrainingRows rows =
       to_dense_layout(make_dense_rows(make_correlated_matrix(300, 12), Task::kRegression, true));
   LocalProblem local(rows, make_l2_rule(Loss::kSquared, 0.0));
-  Eigen::MatrixXd hessian = local.loss.compute_hessian(Eigen::VectorXd::Zero(13)).head;
+  const LossPoint point = local.evaluate(Eigen::VectorXd::Zero(13));
+  Eigen::MatrixXd hessian = local.loss.compute_hessian(point.parameters).head;
   hessian.diagonal().tail(12).array() += 0.2;
   const Eigen::VectorXd vector = random_matrix(13, 1);
-  const ColumnCovariance covariance = estimate_covariance(local.loss, local.problem);
-  const KroneckerHessian kronecker(covariance, Eigen::VectorXd::Ones(1));
   const Eigen::VectorXd expected = solve_linear_system(hessian, vector);
-  BOOST_TEST(max_difference(kronecker.solve(vector, 0.2), expected) < 1e-6);
+  KroneckerPreconditioner kronecker(local.problem, local.loss);
+  kronecker.prepare(point, 0.2);
+  std::vector<float> actual(vector.begin(), vector.end());
+  BOOST_TEST(std::abs(kronecker.measure_inverse(actual) - vector.dot(expected)) < 1e-6);
+  kronecker.solve(actual);
+  BOOST_TEST(max_difference(std::vector<double>(actual.begin(), actual.end()),
+                            std::vector<double>(expected.begin(), expected.end())) < 1e-6);
 }
 
 BOOST_AUTO_TEST_CASE(correlated_columns_are_close_to_the_minimum_after_few_passes) {

@@ -1,4 +1,4 @@
-#include "sgd/learn/solver/mean_loss.hpp"
+#include "sgd/learn/methods/mean_loss.hpp"
 
 #include <algorithm>
 #include <boost/test/unit_test.hpp>
@@ -18,14 +18,24 @@ namespace {
 using LossCheck =
     std::function<void(const TrainingRows&, const UpdateRule&, const Eigen::VectorXd& parameters)>;
 
+/// Returns `rows` with their targets rounded to counts, of which some are 0.
+TrainingRows to_counts(const TrainingRows& rows) {
+  std::vector<float> counts;
+  for (const float target : rows.targets()) counts.push_back(std::round(std::max(0.0F, target)));
+  RowLabels labels(counts);
+  labels.set_weights(rows.weights());
+  return reshape(rows, labels, rows.feature_count());
+}
+
 /// Runs `check` for each loss with each task that it supports, with and without weights.
 void for_each_objective(const LossCheck& check) {
   for (const Task task : {Task::kRegression, Task::kBinary, Task::kMulticlass, Task::kMultilabel}) {
-    for (const Loss loss :
-         {Loss::kHinge, Loss::kLogistic, Loss::kSquaredHinge, Loss::kSquared, Loss::kHuber}) {
+    for (const Loss loss : {Loss::kHinge, Loss::kLogistic, Loss::kSquaredHinge, Loss::kSquared,
+                            Loss::kHuber, Loss::kPoisson}) {
       if (is_regression(loss) != (task == Task::kRegression)) continue;
       for (const bool is_weighted : {false, true}) {
-        const TrainingRows rows = make_dense_rows(random_matrix(40, 4), task, is_weighted);
+        TrainingRows rows = make_dense_rows(random_matrix(40, 4), task, is_weighted);
+        if (traits(loss).has_log_link()) rows = to_counts(rows);
         UpdateRule rule{.loss = loss, .has_bias = true, .preconditioner = {}};
         if (is_weighted && task != Task::kRegression) {
           rule.class_weight = {{2.0F, 0.5F}, {1.0F, 1.0F}, {0.25F, 3.0F}};
@@ -49,18 +59,18 @@ BOOST_AUTO_TEST_CASE(the_gradient_and_the_hessian_match_finite_differences) {
         constexpr double kStep = 1e-6;
         LocalProblem local(rows, rule);
         local.partitions = {{0, 7}, {7, 7}, {7, 40}};
-        MeanLoss& loss = local.loss;
-        const LossPoint point = loss.evaluate(parameters);
-        const LossHessian hessian = loss.compute_hessian(parameters);
+        const LossPoint point = local.evaluate(parameters);
+        const LossHessian hessian = local.loss.compute_hessian(point.parameters);
+        const Eigen::VectorXd gradient = to_eigen(point.gradient);
         BOOST_TEST_REQUIRE(hessian.head.rows() == parameters.size());
         for (Eigen::Index i = 0; i < parameters.size(); ++i) {
           const Eigen::VectorXd step = kStep * Eigen::VectorXd::Unit(parameters.size(), i);
-          const LossPoint above = loss.evaluate(parameters + step);
-          const LossPoint below = loss.evaluate(parameters - step);
-          BOOST_TEST(std::abs((above.loss - below.loss) / (2 * kStep) - point.gradient[i]) < 1e-7);
-          const Eigen::VectorXd column = (above.gradient - below.gradient) / (2 * kStep);
+          const LossPoint above = local.evaluate(parameters + step);
+          const LossPoint below = local.evaluate(parameters - step);
+          BOOST_TEST(std::abs((above.loss - below.loss) / (2 * kStep) - gradient[i]) < 1e-7);
+          const Eigen::VectorXd column =
+              (to_eigen(above.gradient) - to_eigen(below.gradient)) / (2 * kStep);
           BOOST_TEST((column - hessian.head.col(i)).norm() < 1e-7);
-          BOOST_TEST(std::abs(column[i] - hessian.diagonal[i]) < 1e-7);
         }
       });
 }
@@ -69,13 +79,12 @@ BOOST_AUTO_TEST_CASE(the_loss_is_that_of_evaluate_apart_from_rounded_corners) {
   for_each_objective(
       [](const TrainingRows& rows, const UpdateRule& rule, const Eigen::VectorXd& parameters) {
         LocalProblem local(rows, rule);
-        if (rule.loss != Loss::kHuber) local.request.width = 1e-9;
+        if (rule.loss != Loss::kHuber) local.loss.set_function({rule.loss, 1e-9});
         const auto first_weight = parameters.begin() + rows.output_count();
         const Weights weights{.w = {first_weight, parameters.end()},
                               .bias = {parameters.begin(), first_weight}};
         const double expected = evaluate(weights, rows, rule.loss, 1, rule.class_weight).mean_loss;
-        BOOST_TEST(local.loss.evaluate(parameters).loss == expected,
-                   boost::test_tools::tolerance(1e-9));
+        BOOST_TEST(local.evaluate(parameters).loss == expected, boost::test_tools::tolerance(1e-9));
       });
 }
 
@@ -93,12 +102,12 @@ BOOST_AUTO_TEST_CASE(validation_rows_count_like_rows_of_weight_zero) {
   TrainingRows masked = rows;
   masked = reshape(masked, labels, 4);
   const Eigen::VectorXd parameters = random_matrix(5, 1);
-  local.request.validation = Validation::kByContent;
-  const LossPoint got = local.loss.evaluate(parameters);
-  const LossPoint expected = LocalProblem(masked, rule).loss.evaluate(parameters);
+  local.loss.set_function({.validation = Validation::kByContent});
+  const LossPoint got = local.evaluate(parameters);
+  const LossPoint expected = LocalProblem(masked, rule).evaluate(parameters);
   BOOST_TEST(got.validation_rows > 0.0);
-  BOOST_TEST(got.loss == expected.loss);
-  BOOST_CHECK(got.gradient == expected.gradient);
+  BOOST_TEST(std::abs(got.loss - expected.loss) < 1e-15);
+  BOOST_TEST((to_eigen(got.gradient) - to_eigen(expected.gradient)).norm() < 1e-15);
 }
 
 BOOST_AUTO_TEST_CASE(validation_rows_depend_only_on_the_input_values) {
@@ -140,7 +149,7 @@ BOOST_AUTO_TEST_CASE(the_census_counts_observations_and_not_copies_or_units) {
     rows = reshape(rows, labels, rows.feature_count());
     LocalProblem local(rows, {.loss = Loss::kSquared, .preconditioner = {}});
     local.partitions = {{0, 1'000}, {1'000, rows.row_count()}};
-    return local.loss.take_census().observations;
+    return local.loss.take_census().effective_sample_size;
   };
   const auto periodic = [](std::size_t i) { return static_cast<float>(i % 1'000); };
   const auto distinct = [](std::size_t i) { return static_cast<float>(i); };
@@ -166,21 +175,43 @@ BOOST_AUTO_TEST_CASE(different_sets_of_indicators_have_different_hashes) {
   BOOST_TEST(hashes.size() >= pairs.size() * 99 / 100);
 }
 
-BOOST_AUTO_TEST_CASE(a_request_that_does_not_fit_the_problem_is_invalid) {
+BOOST_AUTO_TEST_CASE(the_tail_of_a_wide_hessian_is_the_diagonal_for_centred_columns) {
+  const Eigen::MatrixXd x = random_matrix(100, 600).array() + 0.5;
+  LocalProblem local(make_dense_rows(x, Task::kRegression),
+                     {.loss = Loss::kSquared, .has_bias = true, .preconditioner = {}});
+  const LossHessian hessian = local.loss.compute_hessian(local.first_request.parameters);
+  BOOST_TEST_REQUIRE(hessian.tail == 128U);
+  for (std::uint32_t j = 0; j < 600; ++j) {
+    const double mean = j + 1 < hessian.tail ? 0.0 : x.col(j).mean();
+    BOOST_TEST(std::abs(hessian.centres[j + 1] - mean) < 1e-6);
+    BOOST_TEST(std::abs(hessian.diagonal[j + 1] - (x.col(j).array() - mean).square().mean()) <
+               1e-6);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_pass_that_does_not_fit_the_problem_is_invalid) {
   const LocalProblem local(make_dense_rows(random_matrix(40, 4), Task::kMulticlass),
                            {.preconditioner = {}});
-  const auto is_valid_after = [&](void (*change)(PassRequest&)) {
-    PassRequest request = local.request;
-    change(request);
-    return is_valid(request, local.problem);
+  const auto is_valid_after = [&](void (*change)(PassRequest&, SolverState&)) {
+    SolverPass pass{local.first_request,
+                    {.function = local.first_request.function, .l2 = local.problem.l2}};
+    change(pass.request, pass.state);
+    return is_valid(pass, local.problem);
   };
-  BOOST_TEST(is_valid_after([](PassRequest&) {}));
-  BOOST_TEST(!is_valid_after([](PassRequest& r) { r.parameters.pop_back(); }));
-  BOOST_TEST(!is_valid_after([](PassRequest& r) { r.loss = Loss::kSquared; }));
-  BOOST_TEST(!is_valid_after([](PassRequest& r) { r.kind = PassKind::kResiduals; }));
-  BOOST_TEST(!is_valid_after([](PassRequest& r) { r.kind = PassKind::kCovariance; }));
-  BOOST_TEST(!is_valid_after([](PassRequest& r) { r.width = 0.0; }));
-  BOOST_TEST(!is_valid_after([](PassRequest& r) { r.progress.l2 *= 2; }));
+  BOOST_TEST(is_valid_after([](auto&, auto&) {}));
+  BOOST_TEST(
+      !is_valid_after([](auto& r, auto&) { r.parameters = PassVector(std::vector(14, 0.0)); }));
+  BOOST_TEST(!is_valid_after([](auto& r, auto&) { r.parameters = r.parameters.convert(true); }));
+  BOOST_TEST(!is_valid_after([](auto& r, auto&) { r.function.loss = Loss::kSquared; }));
+  BOOST_TEST(!is_valid_after([](auto& r, auto&) { r.function.width = 0.0; }));
+  BOOST_TEST(!is_valid_after([](auto& r, auto&) { r.kind = PassKind::kResiduals; }));
+  BOOST_TEST(!is_valid_after([](auto& r, auto&) { r.kind = PassKind::kCovariance; }));
+  BOOST_TEST(!is_valid_after([](auto& r, auto&) { ++r.hessian.head_columns; }));
+  BOOST_TEST(!is_valid_after([](auto&, auto& s) { s.l2 *= 2; }));
+  BOOST_TEST(!is_valid_after([](auto&, auto& s) { s.scales = {1.0}; }));
+  BOOST_TEST(!is_valid_after([](auto&, auto& s) { s.function.loss = Loss::kLogistic; }));
+  BOOST_TEST(!is_valid_after([](auto&, auto& s) { s.stage = SolverStage::kCommonPenalty; }));
+  BOOST_TEST(!is_valid_after([](auto&, auto& s) { s.stage = SolverStage::kSearch; }));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

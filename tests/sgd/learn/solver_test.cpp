@@ -6,6 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/learn/methods/diagonal_preconditioner.hpp"
+#include "sgd/learn/methods/newton.hpp"
+#include "sgd/learn/methods/orthant_lbfgs.hpp"
 #include "sgd/learn/solver/minimizer.hpp"
 #include "tests/sgd/learn/dense_problem.hpp"
 #include "tests/support/labels.hpp"
@@ -24,6 +27,7 @@ struct TestOptions {
   std::uint64_t max_passes = 1'000;
   bool chooses_lambda = false;
   unsigned threads = 1;
+  bool is_reproducible = false;
 };
 
 Solution solve_from_zero(const TrainingRows& rows, const UpdateRule& rule,
@@ -32,7 +36,48 @@ Solution solve_from_zero(const TrainingRows& rows, const UpdateRule& rule,
   local.max_passes = options.max_passes;
   local.problem.chooses_l2 = options.chooses_lambda;
   local.resources.threads = options.threads;
+  local.resources.is_reproducible = options.is_reproducible;
   return local.solve_from_zero();
+}
+
+/// Returns Newton's method for a small problem, and otherwise L-BFGS.
+std::unique_ptr<SearchDirection> make_direction(LocalProblem& local) {
+  const Problem& problem = local.problem;
+  if (local.plan.method == Method::kNewton)
+    return std::make_unique<Newton>(problem, local.loss, local.plan.hessian, problem.l2);
+  return std::make_unique<Lbfgs>(local.loss,
+                                 std::make_unique<DiagonalPreconditioner>(problem, local.loss),
+                                 local.plan.max_pairs, problem.l2);
+}
+
+/// A preconditioner that does nothing.
+struct Identity final : Preconditioner {
+  void prepare(const LossPoint& /*point*/, double /*l2*/) override {}
+  void solve(std::span<float> /*vector*/) override {}
+  double measure_inverse(std::span<const float> vector) override {
+    return Eigen::VectorXf::Map(vector.data(), std::ssize(vector)).cast<double>().squaredNorm();
+  }
+};
+
+/// Returns the step of L-BFGS from the last of `points`, by the textbook's two-loop recursion.
+Eigen::VectorXd compute_two_loop_step(std::span<const LossPoint> points, double l2) {
+  const auto gradient = [&](const LossPoint& point) {
+    Eigen::VectorXd penalty = l2 * to_eigen(point.parameters);
+    penalty[0] = 0.0;
+    return Eigen::VectorXd(to_eigen(point.gradient) + penalty);
+  };
+  std::vector<Eigen::VectorXd> s;
+  std::vector<Eigen::VectorXd> y;
+  for (std::size_t i = 1; i < points.size(); ++i) {
+    s.push_back(to_eigen(points[i].parameters) - to_eigen(points[i - 1].parameters));
+    y.push_back(gradient(points[i]) - gradient(points[i - 1]));
+  }
+  Eigen::VectorXd q = gradient(points.back());
+  std::vector<double> alpha(s.size());
+  for (std::size_t i = s.size(); i-- > 0;) q -= (alpha[i] = s[i].dot(q) / s[i].dot(y[i])) * y[i];
+  if (!s.empty()) q *= s.back().dot(y.back()) / y.back().squaredNorm();
+  for (std::size_t i = 0; i < s.size(); ++i) q += (alpha[i] - y[i].dot(q) / s[i].dot(y[i])) * s[i];
+  return -q;
 }
 
 /// Returns the result of a search whose trials come from `run_trial`.
@@ -157,12 +202,12 @@ BOOST_AUTO_TEST_CASE(the_gap_bounds_the_distance_to_the_minimum_after_any_number
     BOOST_TEST_REQUIRE(best.has_converged);
     const double minimum = compute_objective(best.weights, rows, rule);
     LocalProblem local(rows, rule);
-    Minimizer minimizer(local.problem, local.loss, rule.lambda);
-    minimizer.move_to(
-        local.loss.evaluate(Eigen::VectorXd::Zero(std::ssize(local.request.parameters))));
+    const auto direction = make_direction(local);
+    Minimizer minimizer(local.problem, local.plan, local.loss, *direction, rule.lambda);
+    minimizer.move_to(local.loss.evaluate(local.first_request.parameters));
     for (int round = 0; round < 20; ++round) {
       BOOST_TEST(minimizer.objective(minimizer.point()) - minimum <= minimizer.gap() + 1e-15);
-      minimizer.minimize(0.0, /*max_passes=*/2);
+      minimizer.minimize({.max_passes = 2});
     }
     BOOST_TEST(minimizer.gap() <= kGapTolerance * minimum);
   }
@@ -185,42 +230,93 @@ BOOST_AUTO_TEST_CASE(there_is_no_gap_for_the_hinge_loss_or_without_regularizatio
   }
 }
 
-BOOST_AUTO_TEST_CASE(parameter_ranges_cover_each_parameter_once_and_keep_features_whole) {
-  for (const std::uint32_t outputs : {1U, 3U}) {
-    for (const std::uint64_t features : {1UL, ParameterRanges::kRangeSize + 1, 300'000UL}) {
-      const ProblemSize size{.features = features, .outputs = outputs};
+BOOST_AUTO_TEST_CASE(the_hinge_ends_within_a_ten_thousandth_of_its_sharp_minimum) {
+  const TrainingRows rows = make_dense_rows(random_matrix(300, 6), Task::kBinary);
+  const UpdateRule rule = make_rule(Loss::kHinge, 0.001);
+  const auto minimize_at = [&](std::optional<double> width) {
+    LocalProblem local(rows, rule);
+    local.problem.fixed_width = width;
+    return compute_objective(local.solve_from_zero().weights, rows, rule);
+  };
+  const double minimum = minimize_at(1.0 / 256);
+  BOOST_TEST(minimize_at(std::nullopt) < 1.0001 * minimum);
+  BOOST_TEST(minimize_at(1.0) > 1.0001 * minimum);
+}
+
+BOOST_AUTO_TEST_CASE(parameter_tiles_cover_each_parameter_once_and_keep_features_whole) {
+  for (const std::uint32_t outputs : {1U, 3U, 1'500U}) {
+    for (const std::uint64_t weights : {1UL, 65'537UL, 300'000UL}) {
+      const ProblemSize size{.features = (weights + outputs - 1) / outputs, .outputs = outputs};
       Eigen::VectorXd visits = Eigen::VectorXd::Zero(static_cast<Eigen::Index>(size.parameters()));
-      const double counted = ParameterRanges(size, /*threads=*/3).sum([&](ParameterRange range) {
-        range.of(visits).array() += 1.0;
-        return range.has_weights() ? std::floor(range.of(visits).sum() / outputs) : 0.0;
-      });
+      const ParameterTiles tiles(size, /*threads=*/3);
+      const double counted = tiles.sum(1, [&](ParameterTile tile, double* sums) {
+        tile.of(visits.data()) += 1.0;
+        sums[0] += tile.has_weights() ? static_cast<double>(tile.size / outputs) : 0.0;
+      })[0];
       BOOST_TEST(visits.isOnes());
-      BOOST_TEST(counted == static_cast<double>(features));
+      BOOST_TEST(counted == static_cast<double>(size.features));
     }
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_model_of_several_parameter_ranges_reaches_the_minimum) {
+BOOST_AUTO_TEST_CASE(the_steps_of_lbfgs_are_those_of_the_two_loop_recursion) {
+  constexpr std::size_t kPairs = 3;
+  LocalProblem local(toy_rows(500, 3'000, 0.1), make_rule(Loss::kLogistic, 1e-3));
+  Lbfgs lbfgs(local.loss, std::make_unique<Identity>(), kPairs, 1e-3);
+  std::vector points{local.loss.evaluate(local.first_request.parameters)};
+  for (std::size_t step = 0; step < 8; ++step) {
+    const double l2 = step < 5 ? 1e-3 : 1e-2;
+    lbfgs.set_l2(l2);
+    const ProposedStep proposed = lbfgs.propose(points.back());
+    const Eigen::VectorXd expected =
+        compute_two_loop_step(std::span(points).last(std::min(step, kPairs) + 1), l2);
+    const PassVector moved = lbfgs.advance(points.back(), 0.5);
+    const Eigen::VectorXd actual = 2 * (to_eigen(moved) - to_eigen(points.back().parameters));
+    BOOST_TEST((actual - expected).norm() < 1e-4 * expected.norm());
+    BOOST_TEST(proposed.norm == expected.norm(), boost::test_tools::tolerance(1e-4));
+    points.push_back(local.loss.evaluate(moved));
+    lbfgs.update(points[step], points[step + 1], /*was_predicted=*/false);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_model_of_many_tiles_reaches_the_minimum) {
   const TrainingRows rows = toy_rows(500, 300'000, 0.1);
   const UpdateRule rule = make_rule(Loss::kLogistic, 1e-3);
   LocalProblem local(rows, rule);
-  Minimizer minimizer(local.problem, local.loss, rule.lambda);
-  minimizer.move_to(local.loss.evaluate(Eigen::VectorXd::Zero(300'001)));
-  BOOST_TEST_REQUIRE(minimizer.minimize(0.0, /*max_passes=*/30));
+  const auto direction = make_direction(local);
+  Minimizer minimizer(local.problem, local.plan, local.loss, *direction, rule.lambda);
+  minimizer.move_to(local.loss.evaluate(local.first_request.parameters));
+  BOOST_TEST_REQUIRE(minimizer.minimize({.max_passes = 30}));
   const LossPoint& point = minimizer.point();
-  BOOST_TEST((point.gradient + rule.lambda * point.parameters).tail(300'000).norm() < 1e-4);
-  const Weights weights{.w = {point.parameters.begin() + 1, point.parameters.end()},
-                        .bias = {point.parameters[0]}};
+  const Eigen::VectorXd parameters = to_eigen(point.parameters);
+  BOOST_TEST((to_eigen(point.gradient) + rule.lambda * parameters).tail(300'000).norm() < 1e-4);
+  const Weights weights{.w = {parameters.begin() + 1, parameters.end()}, .bias = {parameters[0]}};
   BOOST_TEST(std::abs(minimizer.objective(point) - compute_objective(weights, rows, rule)) < 1e-6);
 }
 
+BOOST_AUTO_TEST_CASE(later_steps_of_lbfgs_allocate_no_vector) {
+  for (const double l1 : {0.0, 1e-5}) {
+    LocalProblem local(toy_rows(2'000, 100'000, 0.1), make_rule(Loss::kLogistic, 1e-9, l1));
+    std::vector<std::size_t> allocations;
+    local.sum = [&](const SolverPass& pass) {
+      allocations.push_back(local.resources.pool.allocation_count());
+      return local.answer_pass(pass);
+    };
+    local.max_passes = 24;
+    BOOST_TEST_REQUIRE(local.solve_from_zero().is_cancelled);
+    BOOST_TEST(allocations.back() == allocations[14]);
+  }
+}
+
 // A pass is divided among threads only if it is as long as these are.
-BOOST_AUTO_TEST_CASE(the_solution_has_the_same_bits_for_any_number_of_threads) {
+BOOST_AUTO_TEST_CASE(a_reproducible_solution_has_the_same_bits_for_any_number_of_threads) {
   for (const std::uint32_t features : {64U, 800U, 300'000U}) {
     const TrainingRows rows = toy_rows(24'000, features, 0.1);
     const UpdateRule rule = make_rule(Loss::kLogistic, 1e-4);
-    const Solution one = solve_from_zero(rows, rule, {.max_passes = 4, .threads = 1});
-    const Solution three = solve_from_zero(rows, rule, {.max_passes = 4, .threads = 3});
+    TestOptions options{.max_passes = 4, .is_reproducible = !is_small_model(features, 1)};
+    const Solution one = solve_from_zero(rows, rule, options);
+    options.threads = 3;
+    const Solution three = solve_from_zero(rows, rule, options);
     BOOST_TEST(one.weights.w == three.weights.w);
     BOOST_TEST(one.weights.bias == three.weights.bias);
     BOOST_CHECK(one.gap == three.gap);
@@ -305,7 +401,7 @@ BOOST_AUTO_TEST_CASE(a_solver_resumes_from_any_request_with_at_most_ten_more_pas
     for (std::uint64_t passes = 0; passes < whole.passes; ++passes) {
       local.max_passes = passes;
       local.solve_from_zero();
-      const PassRequest last = decode<PassRequest>(local.last_request).value();
+      const SolverPass last = decode<SolverPass>(local.last_pass).value();
       local.max_passes = whole.passes + 10;
       const Solution resumed = local.solve_from_zero(&last);
       BOOST_TEST(resumed.has_converged, features << " features, after " << passes);
@@ -323,13 +419,30 @@ BOOST_AUTO_TEST_CASE(the_penalties_of_groups_survive_a_resume_from_any_request) 
   for (std::uint64_t passes = 0; passes < whole.passes; ++passes) {
     local.max_passes = passes;
     local.solve_from_zero();
-    const PassRequest last = decode<PassRequest>(local.last_request).value();
+    const SolverPass last = decode<SolverPass>(local.last_pass).value();
     local.max_passes = whole.passes + 10;
     const Solution resumed = local.solve_from_zero(&last);
     BOOST_TEST(resumed.has_converged);
     for (std::size_t j = 0; j < whole.weights.w.size(); ++j)
       BOOST_TEST(std::abs(resumed.weights.w[j] - whole.weights.w[j]) < 0.005);
   }
+}
+
+BOOST_AUTO_TEST_CASE(a_trial_that_has_lost_ends_after_two_steps) {
+  const auto has_lost = [](std::vector<double> losses) { return has_trial_lost(losses, 1.0); };
+  BOOST_TEST(!has_lost({1.01, 1.05}));
+  BOOST_TEST(has_lost({1.0, 1.01, 1.05}));
+  BOOST_TEST(!has_lost({1.0, 1.1, 0.99, 1.1}));
+  BOOST_TEST(!has_lost({3.0, 2.0, 1.3}));  // It may catch up while it falls fast.
+  BOOST_TEST(has_lost({3.0, 2.0, 1.3, 1.29}));
+
+  LocalProblem local(toy_rows(1'000, 800, 0.1), make_rule(Loss::kLogistic, 1e-6));
+  local.loss.set_function({.validation = Validation::kByContent});
+  const auto direction = make_direction(local);
+  Minimizer minimizer(local.problem, local.plan, local.loss, *direction, local.problem.l2);
+  minimizer.move_to(local.loss.evaluate(local.first_request.parameters));
+  BOOST_TEST(!minimizer.minimize({.max_passes = 30, .best_validation_loss = 0.0}));
+  BOOST_TEST(direction->pairs().size() == 2U);
 }
 
 BOOST_AUTO_TEST_CASE(the_search_finds_a_minimum_on_either_side_and_beyond_a_flat_stretch) {

@@ -1,0 +1,227 @@
+#pragma once
+
+// The BlockKernels as templates on their precision and on the size of a vector register.
+//
+// A product with sparse rows waits for memory, so it is fast only if many loads are under way at a
+// time. The branch at the end of a row is often mispredicted, which discards them. With one output,
+// the loops that miss the cache therefore run over all entries of a block at once, and other loops
+// relate entries to rows. With several outputs, the loops prefetch across the ends of rows.
+//
+// Like kernel_body.hpp, this header must be included after the pragma that selects the target.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <type_traits>
+
+#include "sgd/learn/kernels/block_kernels.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// `kLanes` consecutive elements of an array, at any position in it.
+template <class T, std::size_t kLanes>
+struct Lanes {
+  using Vector [[gnu::vector_size(kLanes * sizeof(T)), gnu::aligned(sizeof(T)), gnu::may_alias]] =
+      T;
+
+  [[nodiscard]] static Vector& at(T* first) { return *reinterpret_cast<Vector*>(first); }
+  [[nodiscard]] static const Vector& at(const T* first) {
+    return *reinterpret_cast<const Vector*>(first);
+  }
+};
+
+/// The products of a model with one output.
+template <class T, std::size_t kLanes>
+struct SingleOutput {
+  using Values = Lanes<T, kLanes>;
+  using Bits = std::conditional_t<std::is_same_v<T, float>, std::int32_t, std::int64_t>;
+  using Mask = Lanes<Bits, kLanes>;
+  static constexpr std::size_t kStride = 2 * kLanes;
+  static_assert(kStride <= SparseBlock::kScratchPadding);
+
+  /// Returns the sum of `count` terms. Reads and ignores fewer than kStride further ones.
+  static T sum_terms(const T* terms, std::size_t count) {
+    static constexpr Bits kMasks[32] = {-1, -1, -1, -1, -1, -1, -1, -1,
+                                        -1, -1, -1, -1, -1, -1, -1, -1};
+    typename Values::Vector sums{};
+    for (std::size_t first = 0; first < count; first += kStride) {
+      const Bits* const mask = kMasks + 16 - std::min(kStride, count - first);
+      const auto* const bits = reinterpret_cast<const Bits*>(terms + first);
+      sums += reinterpret_cast<Values::Vector>(Mask::at(bits) & Mask::at(mask)) +
+              reinterpret_cast<Values::Vector>(Mask::at(bits + kLanes) & Mask::at(mask + kLanes));
+    }
+    T pairs[kLanes / 2];
+    for (std::size_t k = 0; k < kLanes / 2; ++k) pairs[k] = sums[k] + sums[k + kLanes / 2];
+    if constexpr (kLanes == 8) return (pairs[0] + pairs[2]) + (pairs[1] + pairs[3]);
+    if constexpr (kLanes == 4) return pairs[0] + pairs[1];
+    return pairs[0];
+  }
+
+  static void multiply(SparseBlock x, const T* __restrict weights, T* __restrict scores,
+                       T* __restrict terms) {
+    const std::size_t entries = x.entries();
+#pragma GCC unroll 4
+    for (std::size_t k = 0; k < entries; ++k) terms[k] = x.values[k] * weights[x.features[k]];
+    for (std::size_t i = 0; i < x.rows; ++i)
+      scores[i] = sum_terms(terms + (x.starts[i] - x.starts[0]), x.starts[i + 1] - x.starts[i]);
+  }
+
+  static void add_transposed(SparseBlock x, const T* __restrict factors, T* __restrict sums,
+                             T* __restrict by_entry) {
+    const std::size_t entries = x.entries();
+    const std::uint64_t base = x.starts[0];
+    for (std::size_t i = 0; i < x.rows; ++i) {  // The next row overwrites the excess.
+      const auto repeated = factors[i] - typename Values::Vector{};
+      for (std::size_t k = x.starts[i] - base, end = x.starts[i + 1] - base; k < end;
+           k += kStride) {
+        Values::at(by_entry + k) = Values::at(by_entry + k + kLanes) = repeated;
+        __builtin_prefetch(x.features + entries + k);  // for the next block
+        __builtin_prefetch(x.values + entries + k);
+      }
+    }
+#pragma GCC unroll 4
+    for (std::size_t k = 0; k < entries; ++k) sums[x.features[k]] += x.values[k] * by_entry[k];
+  }
+};
+
+/// The entries of one sparse row, and some consecutive outputs.
+struct RowSlice {
+  SparseBlock x;
+  std::size_t first;    ///< The first entry.
+  std::size_t last;     ///< The end of the entries.
+  std::size_t outputs;  ///< The number of all outputs.
+  std::size_t width;    ///< The number of outputs in this slice.
+};
+
+/// The products for a slice of kLanes to kLanes·kCount outputs, which stay in registers. Unless the
+/// vectors fit exactly, the last ones overlap, and compute some outputs twice.
+template <class T, std::size_t kLanes, std::size_t kCount>
+struct SliceProducts {
+  using Values = Lanes<T, kLanes>;
+
+  static std::size_t offset(const RowSlice& slice, std::size_t vector) {
+    return std::min(vector * kLanes, slice.width - kLanes);
+  }
+
+  /// Starts to load the elements of `matrix` that a later entry than `entry` needs.
+  static void prefetch(const RowSlice& slice, std::size_t entry, const T* matrix) {
+    constexpr std::size_t kDistance = 12;
+    constexpr std::size_t kPerLine = 64 / sizeof(T);
+    const std::size_t later = std::min(entry + kDistance, slice.x.entries() - 1);
+    const T* const first = matrix + slice.x.features[later] * slice.outputs;
+    for (std::size_t c = 0; c < kLanes * kCount; c += kPerLine) __builtin_prefetch(first + c);
+    __builtin_prefetch(first + slice.width - 1);
+  }
+
+  static void multiply(const RowSlice& slice, const T* __restrict weights, T* __restrict scores) {
+    typename Values::Vector sums[kCount] = {};
+    for (std::size_t k = slice.first; k < slice.last; ++k) {
+      prefetch(slice, k, weights);
+      const T* const row = weights + slice.x.features[k] * slice.outputs;
+      const T value = slice.x.values[k];
+      for (std::size_t v = 0; v < kCount; ++v)
+        sums[v] += value * Values::at(row + offset(slice, v));
+    }
+    for (std::size_t v = 0; v < kCount; ++v) Values::at(scores + offset(slice, v)) = sums[v];
+  }
+
+  static void add_transposed(const RowSlice& slice, const T* __restrict factors, T* sums) {
+    typename Values::Vector by_output[kCount];
+    for (std::size_t v = 0; v < kCount; ++v) by_output[v] = Values::at(factors + offset(slice, v));
+    for (std::size_t k = slice.first; k < slice.last; ++k) {
+      prefetch(slice, k, sums);
+      T* const row = sums + slice.x.features[k] * slice.outputs;
+      const T value = slice.x.values[k];
+      typename Values::Vector updated[kCount];  // All loads come first, because vectors overlap.
+      for (std::size_t v = 0; v < kCount; ++v)
+        updated[v] = Values::at(row + offset(slice, v)) + value * by_output[v];
+      for (std::size_t v = 0; v < kCount; ++v) Values::at(row + offset(slice, v)) = updated[v];
+    }
+  }
+};
+
+/// The BlockKernels for registers of `kBytes` bytes.
+template <class T, std::size_t kBytes>
+struct BlockLoops {
+  static constexpr std::size_t kLanes = kBytes / sizeof(T);
+
+  /// Calls visit(products, slice, row, first_output) for slices that cover all rows and outputs.
+  /// REQUIRES: outputs ≥ 2.
+  template <class Visit>
+  static void for_each_slice(SparseBlock x, std::size_t outputs, const Visit& visit) {
+    constexpr std::size_t kMaxWidth = 4 * kLanes;
+    for (std::size_t row = 0; row < x.rows; ++row) {
+      RowSlice slice{x, x.starts[row] - x.starts[0], x.starts[row + 1] - x.starts[0], outputs, 0};
+      for (std::size_t c = 0; c < outputs; c += slice.width) {
+        // No slice is left with a single output.
+        slice.width = outputs - c > kMaxWidth ? std::min(kMaxWidth, outputs - c - 2) : outputs - c;
+        if (slice.width > 2 * kLanes) {
+          visit(SliceProducts<T, kLanes, 4>(), slice, row, c);
+        } else if (slice.width >= kLanes) {
+          visit(SliceProducts<T, kLanes, 2>(), slice, row, c);
+        } else if (kLanes > 4 && slice.width >= 4) {
+          visit(SliceProducts<T, std::min<std::size_t>(kLanes, 4), 2>(), slice, row, c);
+        } else {
+          visit(SliceProducts<T, 2, 2>(), slice, row, c);
+        }
+      }
+    }
+  }
+
+  [[gnu::flatten]] static void multiply(SparseBlock x, const T* weights, std::size_t outputs,
+                                        T* scores, T* scratch) {
+    if (outputs == 1) return SingleOutput<T, kLanes>::multiply(x, weights, scores, scratch);
+    for_each_slice(x, outputs,
+                   [&](auto products, const RowSlice& slice, std::size_t row, std::size_t c) {
+                     products.multiply(slice, weights + c, scores + row * outputs + c);
+                   });
+  }
+
+  [[gnu::flatten]] static void add_transposed(SparseBlock x, const T* factors, std::size_t outputs,
+                                              T* sums, T* scratch) {
+    if (outputs == 1) return SingleOutput<T, kLanes>::add_transposed(x, factors, sums, scratch);
+    for_each_slice(x, outputs,
+                   [&](auto products, const RowSlice& slice, std::size_t row, std::size_t c) {
+                     products.add_transposed(slice, factors + row * outputs + c, sums + c);
+                   });
+  }
+
+  template <class LossType>
+  static void evaluate_each(LossType loss, const ScoreBlock<T>& block, T* __restrict values,
+                            T* __restrict gradients, T* __restrict curvatures) {
+    for (std::size_t i = 0; i < block.size; ++i) {
+      const Derivatives<T> result = loss.evaluate(block.targets[i], block.offset + block.scores[i]);
+      values[i] = block.factors[i] * result.value;
+      gradients[i] = block.factors[i] * result.gradient;
+      curvatures[i] = block.factors[i] * result.curvature;
+    }
+  }
+
+  [[gnu::flatten]] static void evaluate_scores(Loss loss, double width,
+                                               const ScoreBlock<T>& block) {
+    visit_loss(loss, width, [&](auto typed) {
+      evaluate_each(typed, block, block.values, block.gradients, block.curvatures);
+    });
+  }
+
+  [[gnu::flatten]] static void evaluate_block_of_classes(Loss loss, double width,
+                                                         const ClassBlock<T>& block) {
+    visit_loss(loss, width, [&]<class LossType>(LossType typed) {
+      if constexpr (!LossType::kTraits.is_regression()) evaluate_classes(typed, block);
+    });
+  }
+
+  static constexpr BlockKernels<T> make(const DenseProducts<T>& dense) {
+    return {dense, multiply, add_transposed, evaluate_scores, evaluate_block_of_classes};
+  }
+};
+
+template <std::size_t kBytes>
+constexpr BlockKernelTable make_block_kernels(const DenseKernels& dense) {
+  return {BlockLoops<float, kBytes>::make(dense.floats),
+          BlockLoops<double, kBytes>::make(dense.doubles)};
+}
+
+}  // namespace
+}  // namespace hogwild::sgd

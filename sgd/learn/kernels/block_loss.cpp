@@ -1,0 +1,134 @@
+#include "sgd/learn/kernels/block_loss.hpp"
+
+#include <algorithm>
+
+namespace hogwild::sgd {
+
+template <class T>
+void BlockLoss<T>::evaluate(const RowLabels& labels, std::size_t first, std::size_t count,
+                            const T* scores) {
+  const std::size_t outputs = outputs_ = labels.output_count();
+  const std::size_t size = count * outputs;
+  for (std::vector<T>* buffer : {&targets_, &factors_, &values_, &gradients_, &curvatures_})
+    buffer->resize(size);
+  if (outputs > 1 && !labels.is_multilabel())
+    return evaluate_multiclass(labels, first, count, scores);
+  const LossTraits& loss = traits(options_.loss);
+  loss.is_regression() ? load_targets(labels, first, count) : load_signs(labels, first, count);
+  const auto offset = static_cast<T>(loss.has_log_link() ? options_.target.centre : 0.0);
+  get_block_kernels<T>(options_.instruction_set)
+      .evaluate_scores(options_.loss, options_.width,
+                       {size, targets_.data(), scores, offset, factors_.data(), values_.data(),
+                        gradients_.data(), curvatures_.data()});
+  for (std::size_t i = 0; outputs > 1 && i < count; ++i) {
+    const T* const by_output = values_.data() + i * outputs;
+    values_[i] = vector_math::sum(outputs, [&](std::size_t c) { return by_output[c]; });
+  }
+}
+
+// Under the log link, the centre belongs to the scores, and the loss is divided by its curvature.
+template <class T>
+void BlockLoss<T>::load_targets(const RowLabels& labels, std::size_t first, std::size_t count) {
+  const TargetScale scale = options_.target;
+  const double centre = traits(options_.loss).has_log_link() ? 0.0 : scale.centre;
+  const float* const __restrict from = labels.targets().data() + first;
+  T* const __restrict to = targets_.data();
+  for (std::size_t i = 0; i < count; ++i) to[i] = static_cast<T>((from[i] - centre) / scale.unit);
+  std::ranges::fill(factors_, static_cast<T>(1.0 / scale.rate));
+}
+
+template <class T>
+void BlockLoss<T>::load_signs(const RowLabels& labels, std::size_t first, std::size_t count) {
+  T* const __restrict signs = targets_.data();
+  T* const __restrict factors = factors_.data();
+  if (outputs_ == 1) {
+    const float* const __restrict from = labels.targets().data() + first;
+    const T positive = class_weight(0).positive;
+    const T negative = class_weight(0).negative;
+    for (std::size_t i = 0; i < count; ++i) {
+      signs[i] = from[i] > 0.0F ? 1 : -1;
+      factors[i] = from[i] > 0.0F ? positive : negative;
+    }
+    return;
+  }
+  std::fill_n(signs, count * outputs_, T{-1});
+  for (std::size_t c = 0; c < outputs_; ++c) factors[c] = class_weight(c).negative;
+  for (std::size_t i = 1; i < count; ++i) std::copy_n(factors, outputs_, factors + i * outputs_);
+  for (std::size_t i = 0; i < count; ++i) {
+    for (const std::uint32_t c : labels.positives(first + i)) {
+      if (c >= outputs_) break;
+      signs[i * outputs_ + c] = 1;
+      factors[i * outputs_ + c] = class_weight(c).positive;
+    }
+  }
+}
+
+template <class T>
+void BlockLoss<T>::evaluate_multiclass(const RowLabels& labels, std::size_t first,
+                                       std::size_t count, const T* scores) {
+  const std::size_t classes = outputs_;
+  classes_.resize(count);
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto positives = labels.positives(first + i);
+    classes_[i] = positives.empty() || positives[0] >= classes ? 0 : positives[0];
+    factors_[i] = class_weight(classes_[i]).positive;
+  }
+  ClassBlock<T> block{count,
+                      classes,
+                      classes_.data(),
+                      scores,
+                      one_vs_rest_weight(options_.features, classes),
+                      values_.data(),
+                      gradients_.data(),
+                      curvatures_.data()};
+  if (options_.has_hessians) {
+    added_.resize(count * classes);
+    subtracted_.resize(count * classes);
+    block.added = added_.data();
+    block.subtracted = subtracted_.data();
+  }
+  get_block_kernels<T>(options_.instruction_set)
+      .evaluate_classes(options_.loss, options_.width, block);
+  for (std::size_t i = 0; i < count; ++i) {
+    const T factor = factors_[i];
+    if (factor == 1) continue;
+    values_[i] *= factor;
+    for (T& gradient : std::span(gradients_).subspan(i * classes, classes)) gradient *= factor;
+    for (T& curvature : std::span(curvatures_).subspan(i * classes, classes)) curvature *= factor;
+  }
+}
+
+template <class T>
+T BlockLoss<T>::evaluate_unseen_class(std::span<const T> scores) const {
+  const auto label = static_cast<std::uint32_t>(scores.size());
+  std::vector<T> all_scores(scores.size() + 1);
+  std::ranges::copy(scores, all_scores.begin());
+  std::vector<T> gradients(all_scores.size());
+  std::vector<T> curvatures(all_scores.size());
+  const T one_vs_rest = one_vs_rest_weight(options_.features, scores.size());
+  T value = 0;
+  get_block_kernels<T>(options_.instruction_set)
+      .evaluate_classes(options_.loss, options_.width,
+                        {1, all_scores.size(), &label, all_scores.data(), one_vs_rest, &value,
+                         gradients.data(), curvatures.data()});
+  if (traits(options_.loss).has_probabilities()) return value;
+  return value - one_vs_rest * static_cast<T>(evaluate_loss(options_.loss, 1.0, 0.0).value);
+}
+
+template <class T>
+void BlockLoss<T>::hessian(std::size_t row, T factor, T* triangle) const {
+  const std::size_t first = row * outputs_;
+  for (std::size_t a = first; a < first + outputs_; ++a) {
+    for (std::size_t b = first; b < a; ++b) {
+      *triangle++ = added_.empty() ? 0
+                                   : factor * factors_[row] *
+                                         (added_[a] * added_[b] - subtracted_[a] * subtracted_[b]);
+    }
+    *triangle++ = factor * curvatures_[a];
+  }
+}
+
+template class BlockLoss<float>;
+template class BlockLoss<double>;
+
+}  // namespace hogwild::sgd

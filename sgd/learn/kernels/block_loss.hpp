@@ -1,0 +1,77 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "sgd/data/dataset/labels.hpp"
+#include "sgd/learn/kernels/block_kernels.hpp"
+#include "sgd/learn/rule/class_weight.hpp"
+#include "sgd/learn/rule/target_scale.hpp"
+
+namespace hogwild::sgd {
+
+/// Defines the loss of a row, apart from its sample weight.
+struct RowLossOptions {
+  Loss loss = Loss::kLogistic;
+  double width = 0.0;                           ///< Ignored unless LossTraits::width has a meaning.
+  std::uint64_t features = 0;                   ///< Decides on one_vs_rest_weight().
+  std::span<const ClassWeight> class_weight{};  ///< One per output, or empty if all are 1.
+  TargetScale target{};                         ///< Relates the scores to the targets.
+  bool has_hessians = false;                    ///< True if BlockLoss::hessian() will be called.
+  InstructionSet instruction_set = best_instruction_set();
+};
+
+/// The losses of a block of rows, and their derivatives by the scores, in the precision T (float or
+/// double). The results are valid until the next evaluation. Thread safety: not thread-safe.
+template <class T>
+class BlockLoss {
+ public:
+  /// The class weights of `options` must outlive this object.
+  explicit BlockLoss(const RowLossOptions& options) : options_(options) {}
+
+  /// Evaluates the `count` rows from `first` on, for their `scores` (count, outputs). Labels that
+  /// have no output are ignored. A multiclass row without another label gets results without
+  /// meaning.
+  void evaluate(const RowLabels& labels, std::size_t first, std::size_t count, const T* scores);
+  /// Returns the multiclass loss of one row whose class has no output. That class has the score 0,
+  /// and no term in the one-vs-rest sum.
+  [[nodiscard]] T evaluate_unseen_class(std::span<const T> scores) const;
+
+  /// Returns the losses (rows).
+  [[nodiscard]] const T* values() const { return values_.data(); }
+  /// Returns the first derivatives (rows, outputs), which the caller may overwrite.
+  [[nodiscard]] T* gradients() { return gradients_.data(); }
+  /// Returns the second derivatives (rows, outputs), which the caller may overwrite.
+  [[nodiscard]] T* curvatures() { return curvatures_.data(); }
+  /// Returns the targets (rows) in the unit of the scores. REQUIRES: a regression.
+  [[nodiscard]] const T* targets() const { return targets_.data(); }
+  /// Writes the lower triangle of the Hessian of `row` by its scores, times `factor`, to
+  /// `triangle`. REQUIRES: RowLossOptions::has_hessians.
+  void hessian(std::size_t row, T factor, T* triangle) const;
+
+ private:
+  void load_targets(const RowLabels& labels, std::size_t first, std::size_t count);
+  void load_signs(const RowLabels& labels, std::size_t first, std::size_t count);
+  void evaluate_multiclass(const RowLabels& labels, std::size_t first, std::size_t count,
+                           const T* scores);
+  [[nodiscard]] ClassWeight class_weight(std::size_t output) const {
+    return options_.class_weight.empty() ? ClassWeight() : options_.class_weight[output];
+  }
+
+  RowLossOptions options_;
+  std::size_t outputs_ = 0;
+  // The inputs of the kernels.
+  std::vector<std::uint32_t> classes_;
+  std::vector<T> targets_;
+  std::vector<T> factors_;  ///< One per score, or for several classes one per row.
+  // Their results.
+  std::vector<T> values_;
+  std::vector<T> gradients_;
+  std::vector<T> curvatures_;
+  std::vector<T> added_;  ///< Empty if the Hessians are diagonal, or not needed.
+  std::vector<T> subtracted_;
+};
+
+}  // namespace hogwild::sgd

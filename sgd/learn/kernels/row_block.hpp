@@ -1,0 +1,110 @@
+#pragma once
+
+// The two products of a linear model with blocks of rows, for rows in either layout. Evaluation,
+// prediction and the exact passes use them, and so need not know the layout.
+//
+// T is the precision of the weights and of the results: float or double. Floats are up to twice as
+// fast, and give about six correct digits.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "sgd/data/dataset/row_matrix.hpp"
+#include "sgd/learn/kernels/block_kernels.hpp"
+
+namespace hogwild::sgd {
+
+/// Returns a good number of `rows` for one block: enough to fill vectors and to reuse the weights
+/// of several outputs, and few enough to stay in the CPU cache for a second product.
+[[nodiscard]] std::size_t choose_block_rows(const RowMatrix& rows, std::size_t outputs);
+
+/// A block X of consecutive rows. Thread safety: not thread-safe.
+template <class T>
+class RowBlock {
+ public:
+  explicit RowBlock(InstructionSet instruction_set = best_instruction_set())
+      : instruction_set_(instruction_set) {}
+
+  /// Refers to the `count` rows from `first` on. `rows` must stay alive until the next call.
+  void assign(const RowMatrix& rows, std::size_t first, std::size_t count);
+  /// Replaces each value of the block by its square. The RowMatrix does not change.
+  void square();
+  /// Sets `scores` (rows, outputs) to X·W + b. `weights` (features, outputs) is W, and `bias`
+  /// (outputs) is b. Column j of dense rows is multiplied by the weights of feature j.
+  void score(const T* weights, std::span<const T> bias, T* scores);
+
+ private:
+  template <class>
+  friend class ColumnAccumulator;
+
+  [[nodiscard]] const BlockKernels<T>& kernels() const {
+    return get_block_kernels<T>(instruction_set_);
+  }
+  [[nodiscard]] bool is_dense() const { return dense_.columns > 0; }
+
+  InstructionSet instruction_set_;
+  // The present rows. Only one of the two blocks has any.
+  SparseBlock sparse_{};
+  DenseBlock<T> dense_{};
+  // Buffers.
+  std::vector<T> scratch_;  ///< The scratch space of sparse products, or converted dense values.
+  std::vector<float> squares_;
+};
+
+/// Calls visit(row, scores) for each of the rows [first, last) in order, with a std::span of the
+/// row's scores that `visit` may change. `weights` has the shape (features, outputs).
+template <class Visit>
+void for_each_scored_row(const RowMatrix& rows, std::uint64_t first, std::uint64_t last,
+                         std::span<const double> weights, std::span<const double> bias,
+                         const Visit& visit) {
+  const std::size_t outputs = bias.size();
+  const std::size_t block_rows = choose_block_rows(rows, outputs);
+  std::vector<double> scores(std::min<std::uint64_t>(block_rows, last - first) * outputs);
+  RowBlock<double> block;
+  for (; first < last; first += block_rows) {
+    const std::size_t count = std::min<std::uint64_t>(block_rows, last - first);
+    block.assign(rows, first, count);
+    block.score(weights.data(), bias, scores.data());
+    for (std::size_t i = 0; i < count; ++i)
+      visit(first + i, std::span(scores).subspan(i * outputs, outputs));
+  }
+}
+
+/// Adds the rows of `matrix` (rows, totals.size()) to `totals`. REQUIRES: few rows, like a block's.
+template <class T>
+void add_column_totals(const T* matrix, std::size_t rows, std::span<double> totals);
+
+/// Adds up [1 X]ᵀ·F over blocks X of rows, where F has one factor for each row and output. With the
+/// derivatives of the loss as factors, that is the gradient by the intercepts and the weights.
+///
+/// A float would lose digits in a sum of millions of terms, so sums are carried over into doubles
+/// before they have many terms. Features are ordered by frequency, so the later ones can wait
+/// longer, and most never need a double. Thread safety: not thread-safe.
+template <class T>
+class ColumnAccumulator {
+ public:
+  /// Creates an accumulator that overwrites `sums` (1 + features, outputs).
+  ColumnAccumulator(Array<T> sums, std::size_t outputs);
+
+  /// Adds the rows of `block`, with `factors` (rows, outputs).
+  void add(RowBlock<T>& block, const T* factors);
+  /// Returns the sums. Those of the leading column of ones are 0 unless `has_ones`.
+  [[nodiscard]] Array<T> finish(bool has_ones) &&;
+
+ private:
+  void carry_dense_sums();
+  void carry_sparse_sums(std::size_t features);
+
+  std::size_t outputs_;
+  Array<T> sums_;                ///< The sums of sparse rows.
+  std::vector<T> dense_sums_;    ///< (outputs, columns): the sums of dense rows.
+  std::vector<double> carried_;  ///< Belongs to the leading elements of `sums_`.
+  std::size_t recent_rows_ = 0;  ///< The rows since the last carry.
+  std::size_t carries_ = 0;
+  bool has_sparse_rows_ = false;
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <Eigen/Cholesky>
+#include <Eigen/Core>
+
+namespace hogwild::sgd {
+
+/// Is added to the diagonal of a Hessian, because columns may be linearly dependent or have no
+/// curvature. It changes the steps, but not the minimum.
+inline constexpr double kHessianDamping = 1e-11;
+
+/// The full Hessian H of the mean loss plus l2/2·‖w‖², with its Cholesky factor. The parameters
+/// begin with the intercepts, which are not regularized. Each change takes cubic time.
+class RegularizedHessian {
+ public:
+  /// `loss_hessian` is the symmetric Hessian of the loss alone.
+  RegularizedHessian(Eigen::MatrixXd loss_hessian, Eigen::Index intercepts, double l2);
+
+  void set_l2(double l2);
+  /// Converts to parameters that are divided by `scales`, and applies the L2 term to these.
+  void rescale(const Eigen::VectorXd& scales);
+
+  /// Returns H, with the damping.
+  [[nodiscard]] Eigen::MatrixXd matrix() const;
+  /// Returns H⁻¹·vector.
+  [[nodiscard]] Eigen::VectorXd solve(const Eigen::VectorXd& vector) const;
+  /// Returns for each weight how far the rows, and not the regularization, determine it:
+  /// 1 − l2·(H⁻¹)_jj (MacKay 1992). Their sum is the effective number of weights.
+  [[nodiscard]] Eigen::VectorXd measure_effective_shares() const;
+  /// Returns ln det(H/l2) for the weights, up to a constant. It is twice the price that the
+  /// evidence charges for their freedom.
+  [[nodiscard]] double measure_complexity() const;
+  /// Returns the summed curvature of the loss by the weights, as if their columns were centred.
+  [[nodiscard]] double trace() const;
+
+ private:
+  Eigen::MatrixXd loss_hessian_;
+  Eigen::Index intercepts_;
+  double l2_;
+  Eigen::LLT<Eigen::MatrixXd> factors_;
+};
+
+}  // namespace hogwild::sgd

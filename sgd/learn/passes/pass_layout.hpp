@@ -1,0 +1,70 @@
+#pragma once
+
+// The positions of the sums that answer each kind of PassRequest. sum_rows() writes them, and
+// MeanLoss reads their totals. In PassSums::vectors, a row x begins with a 1 for the intercept, or
+// with a 0 if the model has none.
+
+#include <algorithm>
+#include <cmath>
+#include <cstddef>
+#include <cstdint>
+
+namespace hogwild::sgd {
+
+/// Returns the number of entries in the lower triangle of a matrix of `size` rows.
+constexpr std::size_t triangle_size(std::size_t size) { return size * (size + 1) / 2; }
+
+/// Returns the position of the entry (a, b) of a symmetric matrix in its packed lower triangle.
+constexpr std::size_t packed_index(std::size_t a, std::size_t b) {
+  return triangle_size(std::max(a, b)) + std::min(a, b);
+}
+
+/// The scalars of PassKind::kGradient. Its one vector is the gradient.
+struct GradientLayout {
+  enum : std::uint8_t {
+    kWeight,
+    kLoss,
+    kSquaredGradient,  ///< ℓ′² of the first output.
+    kValidationWeight,
+    kValidationRows,  ///< Each positive weight counts as 1.
+    kValidationLoss,
+    kOverconfidence,  ///< ℓ′·score of the validation rows.
+    kCurvatures,      ///< The first of the sums of ℓ″, one for each output.
+  };
+};
+
+/// The scalars of PassKind::kCurvature. Its vectors are the sums of ℓ″·x and of ℓ″·x².
+///
+/// The head has a block for each pair of leading columns: the sum of x_a·x_b times the row's
+/// Hessian by its scores. Pairs and blocks are packed triangles.
+struct CurvatureLayout {
+  enum : std::uint8_t { kDiagonalWeight, kHeadWeight, kHead };
+};
+
+/// Returns the number of sums in a head of so many `columns`.
+constexpr std::size_t count_head_sums(std::size_t columns, std::size_t outputs) {
+  return triangle_size(columns) * triangle_size(outputs);
+}
+
+/// PassKind::kCovariance has the sums of x·xᵀ·directions, of x and of x² as its vectors, and the
+/// weight as its one scalar. It samples this many rows.
+inline constexpr std::uint64_t kCovarianceRows = 4096;
+
+/// The scalars of PassKind::kResiduals: the weight in each logarithmic bin of absolute residuals.
+/// A row divides its weight between the two nearest bins, so the sums are continuous in the model.
+struct ResidualLayout {
+  static constexpr double kBinsPerOctave = 32;
+  static constexpr double kMinExponent = -20;
+  static constexpr std::size_t kCount = 1280;
+
+  /// Returns the position of `residual` among the bins, from 0 to kCount − 2.
+  [[nodiscard]] static double to_bin(double residual) {
+    const double bin = kBinsPerOctave * (std::log2(std::abs(residual)) - kMinExponent);
+    return bin < kCount - 2 ? std::max(bin, 0.0) : kCount - 2;
+  }
+  [[nodiscard]] static double to_residual(double bin) {
+    return std::exp2(bin / kBinsPerOctave + kMinExponent);
+  }
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,69 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "sgd/learn/metrics/evaluate.hpp"
+#include "sgd/learn/rule/validation_rows.hpp"
+
+namespace hogwild::sgd {
+
+struct EarlierRows;
+
+/// The size of a training problem, from which the cost of solving it is estimated.
+struct ProblemSize {
+  std::uint64_t rows = 0;
+  std::uint64_t nonzeros = 0;
+  std::uint64_t features = 0;
+  std::uint64_t outputs = 1;
+
+  /// Returns the number of weights and intercepts.
+  [[nodiscard]] std::size_t parameters() const { return (features + 1) * outputs; }
+  /// Returns the mean number of nonzeros in a row.
+  [[nodiscard]] double row_length() const {
+    return static_cast<double>(nonzeros) / static_cast<double>(rows);
+  }
+  /// Returns true if the rows are dense enough for the dense layout.
+  [[nodiscard]] bool is_dense() const { return is_dense_enough(nonzeros, rows, features); }
+  /// Returns the multiplications that an average row adds to a gradient.
+  [[nodiscard]] double cost_per_row() const;
+  /// Returns the cost of one pass over the rows and of the step that follows it, in
+  /// multiplications.
+  [[nodiscard]] double pass_cost() const;
+  /// Returns the multiplications that an average row adds to a full Hessian of so many `columns`.
+  [[nodiscard]] double hessian_cost_per_row(std::uint64_t columns) const;
+};
+
+/// Defines the objective: the weighted mean loss + l2/2·‖w‖² + l1·‖w‖₁, for normalized targets.
+/// It is the same on all nodes.
+struct Problem {
+  ProblemSize size{};  ///< Of all rows, wherever they are.
+  Loss loss = Loss::kLogistic;
+  bool is_multiclass = false;
+  bool has_bias = true;
+  std::vector<ClassWeight> class_weight{};  ///< One per output, or empty if all are 1.
+  /// The mean class weight of the rows. A common factor of these weights says nothing about λ.
+  double mean_class_weight = 1.0;
+  double mean_weight = 1.0;  ///< The mean sample weight.
+  TargetScale target{};
+  double l2 = 0.0;
+  double l1 = 0.0;
+  /// If true, `l2` is only the start of a search. REQUIRES: a positive `l2`, and no `l1`.
+  bool chooses_l2 = false;
+  /// The rows on which a model that is not small chooses `l2`, or null.
+  std::shared_ptr<const ValidationRows> validation{};
+  /// The rows that count in the mean loss although no pass reaches them, or null. Only solve()
+  /// reads this and the remaining fields.
+  std::shared_ptr<const EarlierRows> earlier{};
+  double new_share = 1.0;               ///< The share of the total weight that the other rows have.
+  std::optional<double> fixed_width{};  ///< The width of the loss, unless the solver chooses it.
+  /// For each feature of a small model, the number of the group with which it shares a penalty, if
+  /// the solver chooses `l2`. Empty if one penalty serves all features.
+  std::vector<std::uint32_t> penalty_groups{};
+  std::vector<double> scales{};  ///< SolverState::scales, unless the solver chooses `l2`.
+};
+
+}  // namespace hogwild::sgd
