@@ -360,6 +360,7 @@ DataResult<TrainingOutcome> train(const TrainJob& job) {
   EvaluationTable table(sgd::is_regression(job.spec.settings.loss));
   auto trained = run_epochs(job, trainer, table);
   if (!trained) return trained;
+  trainer.release();
   conclude(job, trainer, *trained);
   trained->rule = trainer.rule();
   if (trained->evaluation.solution) {

@@ -46,11 +46,11 @@ LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::UpdateRule rule,
       is_interrupted_(is_interrupted),
       max_updates_(max_updates(spec)),
       sampler_(row_count_, settings_.seed, /*self=*/0),
-      sums_({rule_.feature_count(), rows.output_count()}),
-      pending_(sums_.layout()),
+      sums_(std::in_place, sgd::SumsLayout{rule_.feature_count(), rows.output_count()}),
+      pending_(std::in_place, sums_->layout()),
       queue_(queue_capacity(row_count_)),
       pool_(std::in_place,
-            sgd::WorkerContext{rows, rule_, sums_, pending_, queue_, control_, kernels, threads},
+            sgd::WorkerContext{rows, rule_, *sums_, *pending_, queue_, control_, kernels, threads},
             nullptr, select_cpus_for_pinning(pinning, threads)) {
   sampler_.start(0, {});
 }
@@ -81,7 +81,7 @@ void LocalTrainer::run_workers() {
     }
   } while (ended.wait_for(std::min(kInterruptPollInterval, seconds_left())) !=
            std::future_status::ready);
-  pending_.publish_to(sums_);
+  pending_->publish_to(*sums_);
 }
 
 std::chrono::duration<double> LocalTrainer::seconds_left() const {
@@ -99,11 +99,11 @@ bool LocalTrainer::should_stop() const {
 }
 
 bool LocalTrainer::is_done() const {
-  return sums_.updates() >= max_updates_ || control_.has_overflowed.load() || should_stop();
+  return sums_->updates() >= max_updates_ || control_.has_overflowed.load() || should_stop();
 }
 
 std::uint64_t LocalTrainer::next_evaluation_epoch() const {
-  const std::uint64_t done = sums_.updates() / row_count_;
+  const std::uint64_t done = sums_->updates() / row_count_;
   if (!is_small_ || settings_.stops_on_test_loss() || done == 0) return done + 1;
   return static_cast<std::uint64_t>(sgd::next_milestone_epoch(static_cast<double>(done)));
 }
@@ -115,14 +115,20 @@ LocalProgress LocalTrainer::train_to_next_evaluation() {
     fill_queue(epoch);
     queue_.close();
     run_workers();
-  } while (!is_done() && sums_.updates() / row_count_ < epoch);
+  } while (!is_done() && sums_->updates() / row_count_ < epoch);
 
   LocalProgress progress{
-      .train_s = elapsed_s(), .updates = sums_.updates(), .nonzeros = pool_->nonzeros()};
+      .train_s = elapsed_s(), .updates = sums_->updates(), .nonzeros = pool_->nonzeros()};
   progress.has_overflowed = control_.has_overflowed.load();
   progress.is_done = is_done();
-  if (progress.is_done) pool_.reset();  // Frees the workers' memory for the model export.
+  if (progress.is_done) pool_.reset();  // Its memory serves the last snapshot.
   return progress;
+}
+
+void LocalTrainer::release() {
+  pool_.reset();
+  pending_.reset();
+  sums_.reset();
 }
 
 }  // namespace hogwild::daemon

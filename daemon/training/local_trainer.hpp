@@ -54,7 +54,9 @@ class LocalTrainer {
   LocalProgress train_to_next_evaluation();
   /// Returns a copy of the accumulated gradient sums, from which rule() computes the weights.
   /// REQUIRES: train_to_next_evaluation() is not running.
-  [[nodiscard]] sgd::SumsSnapshot snapshot() const { return sums_.snapshot(); }
+  [[nodiscard]] sgd::SumsSnapshot snapshot() const { return sums_->snapshot(); }
+  /// Frees the memory of the workers and of the sums. Only the functions below may be called then.
+  void release();
   /// Returns the rule that computes the model's weights from the accumulated gradient sums.
   [[nodiscard]] const sgd::UpdateRule& rule() const { return rule_; }
 
@@ -79,12 +81,12 @@ class LocalTrainer {
   const std::atomic<bool>* is_interrupted_;  ///< May be null.
   std::uint64_t max_updates_;
   sgd::BlockSampler sampler_;
-  sgd::SharedSums sums_;
-  sgd::PendingDelta pending_;
+  std::optional<sgd::SharedSums> sums_;  ///< Empty after release(), like `pending_` and `pool_`.
+  std::optional<sgd::PendingDelta> pending_;
   sgd::RowQueue queue_;
   sgd::WorkerControl control_;
   std::uint64_t pushed_updates_ = 0;
-  std::optional<WorkerPool> pool_;  ///< Empty once training is done.
+  std::optional<WorkerPool> pool_;
   std::chrono::steady_clock::time_point started_at_ = std::chrono::steady_clock::now();
 };
 
