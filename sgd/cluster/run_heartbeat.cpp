@@ -133,6 +133,7 @@ RunningSection Run::build_running_section() const {
   return {.origin = replica.self(),
           .has_workers = is_training(),
           .lacks_memory = run_->lacks_memory(),
+          .is_slow = run_->is_slow(),
           .awaits_download = run_->awaits_download(),
           .updates = run_->updates(),
           .last_seq = replica.last_seq(),

@@ -425,6 +425,32 @@ BOOST_AUTO_TEST_CASE(a_member_with_a_slow_cpu_or_link_loses_its_rows_at_any_plac
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_slow_coordinator_hands_over_the_finish_and_ends_it_if_its_successors_die) {
+  for (const std::uint64_t seed : seeds_to_run(6)) {
+    BOOST_TEST_CONTEXT("HOGWILD_SIM_SEED=" << seed) {
+      SimOptions options = make_shared_finish(4, seed);
+      options.is_sync = seed % 2 == 0;
+      StartedCluster cluster(options);
+      await_sum(cluster, 2);
+      const std::size_t slow = *cluster.coordinator();
+      cluster.node(slow).sum_delay = 3s;
+      require_within(cluster, 30s, [&] { return cluster.coordinator().value_or(slow) != slow; });
+      const std::size_t successor = *cluster.coordinator();
+      require_within(cluster, 3 * 1500ms, [&, first = cluster.started_sums()] {
+        return cluster.started_sums() >= first + 3;
+      });
+      for (const std::size_t node : cluster.up_nodes()) {
+        if (seed % 3 == 0 && node != slow) cluster.crash(node);
+      }
+      cluster.node(slow).sum_delay = cluster.options().sum_time = 0s;
+      require_finish(cluster);
+      BOOST_TEST((cluster.run(slow).final_record()->coordinator ==
+                  cluster.peer_id(seed % 3 == 0 ? slow : successor)));
+      BOOST_TEST(cluster.warnings("slow_node").size() == 1U);
+    }
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_slow_member_gets_its_rows_back_if_the_others_die) {
   StartedCluster cluster(make_shared_finish(3, 1));
   await_sum(cluster, 2);

@@ -27,9 +27,11 @@ void FinalReductions::cancel(Instant now) {
 
 std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
   if (!reduction_) return std::nullopt;
-  if (reduction_->is_pass &&
-      run_.finish().saved_pass() >= reduction_->pass + FinishProgress::kMaxLag) {
-    // A checkpoint or another coordinator has got further, so Termination starts again from there.
+  // A checkpoint or another coordinator may have got further.
+  const bool is_overtaken =
+      run_.finish().saved_pass() >= reduction_->pass + FinishProgress::kMaxLag;
+  if (reduction_->is_pass && (is_overtaken || try_step_down())) {
+    // Termination decides anew who continues from the saved pass.
     run_.evaluator().cancel();
     abandon(out);
   } else if (should_interrupt(now)) {
@@ -43,6 +45,15 @@ std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
     abandon(out);
   }
   return std::nullopt;
+}
+
+// A slow coordinator delays each pass even without rows, because it runs the solver and adds all
+// answers. It steps down only once, so it still finishes if its successor does not.
+bool FinalReductions::try_step_down() {
+  if (run_.is_slow() || !collector_.has_relieved_itself()) return false;
+  run_.note_slow();
+  run_.local().ticks().note_change();
+  return may_wait_ && !run_.lifecycle().has_left() && run_.ranking().members_ahead() > 0;
 }
 
 void FinalReductions::abandon(RunOutbox& out) {

@@ -46,6 +46,8 @@ class FinalReductions {
     Instant started_at;
   };
 
+  /// Returns true if this member has just found itself slow, and another should lead from now on.
+  [[nodiscard]] bool try_step_down();
   [[nodiscard]] bool is_out_of_time(Instant now) const;
   [[nodiscard]] bool should_interrupt(Instant now);
   [[nodiscard]] bool should_give_up(Instant now) const;

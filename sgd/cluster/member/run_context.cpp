@@ -136,24 +136,26 @@ CoordinatorRanking RunContext::ranking(Instant seen_since) const {
   const std::optional<FinalRecord>& record = final_record();
   const bool has_stopped = phase() >= Phase::kStopped;
   const auto compute_rank = [&](PeerId id, std::uint64_t start_time, std::uint64_t updates,
-                                bool has_test, bool has_train, bool is_small) {
+                                bool has_test, bool has_train, bool is_small, bool is_slow) {
     return CoordinatorRank{.is_not_record_author = record && record->coordinator != id,
                            .is_unable = has_stopped && !has_train,
                            .lacks_memory = has_stopped && is_small,
                            .is_behind = has_stopped && is_clearly_ahead(max_seen, updates),
                            .is_missing_test = !has_test,
                            .is_missing_train = !has_train,
+                           .is_slow = has_stopped && is_slow,
                            .is_not_incumbent = incumbent && *incumbent != id,
                            .start_time = start_time,
                            .id = id};
   };
   CoordinatorRanking ranking(compute_rank(local_.id(), local_.start_time(), updates(),
-                                          can_evaluate(), can_train(), lacks_memory()));
+                                          can_evaluate(), can_train(), lacks_memory(), is_slow_));
   for (const auto& [id, peer] : peers().in_run()) {
     const Heartbeat& heartbeat = peer.heartbeat;
     if (!heartbeat.running || peer.last_heartbeat_at < seen_since) continue;
     ranking.add(compute_rank(id, peer.start_time, heartbeat.running->updates, heartbeat.has_test,
-                             heartbeat.has_train(), heartbeat.running->lacks_memory),
+                             heartbeat.has_train(), heartbeat.running->lacks_memory,
+                             heartbeat.running->is_slow),
                 peer.last_active_at);
   }
   return ranking;

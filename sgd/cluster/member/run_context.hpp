@@ -147,6 +147,10 @@ class RunContext {
   [[nodiscard]] bool lacks_memory() const {
     return local_.data() && local_.data()->memory_bytes < finish_bytes_;
   }
+  /// Returns true if this member has kept delaying a finish that it led. It then ranks behind
+  /// equally capable members.
+  [[nodiscard]] bool is_slow() const { return is_slow_; }
+  void note_slow() { is_slow_ = true; }
   /// Returns the members whose saved request is FinishProgress::kMaxLag passes ahead, or more.
   [[nodiscard]] std::vector<PeerId> find_members_ahead_in_finish() const;
 
@@ -250,6 +254,7 @@ class RunContext {
   Instant created_at_;  ///< The creation of the run. A joiner's estimate is somewhat later.
   Instant start_;       ///< The run's first update, moved forward by pauses.
   bool has_taken_rows_ = false;
+  bool is_slow_ = false;
   std::optional<double> stopped_at_s_;
   std::optional<ResumeInfo> resumed_;
 

@@ -58,7 +58,7 @@ static void code(Codec& codec, WaitingSection& waiting) {
 static void code(Codec& codec, RunningSection& running) {
   codec.fixed(running.origin, running.applied_hash, running.digest);
   codec.flags(running.has_workers, running.lacks_memory, running.awaits_download,
-              running.rate_limit);
+              running.rate_limit, running.is_slow);
   if (running.rate_limit) codec.fixed(*running.rate_limit);
   codec.counter(running.updates, running.last_seq, running.rate, running.first_epoch,
                 running.history_size);

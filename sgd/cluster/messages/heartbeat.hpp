@@ -90,6 +90,7 @@ struct RunningSection {
   OriginId origin = 0;        ///< The id under which the sender publishes deltas. Never 0.
   bool has_workers = false;   ///< True if the sender's workers run, so that more deltas may follow.
   bool lacks_memory = false;  ///< See RunContext::lacks_memory().
+  bool is_slow = false;       ///< See RunContext::is_slow().
   bool awaits_download = false;        ///< See RunContext::awaits_download().
   std::uint64_t updates = 0;           ///< The updates of all members in the sender's replica.
   std::uint64_t last_seq = 0;          ///< The sequence number of the sender's last delta.

@@ -108,7 +108,10 @@ std::optional<ReduceAnswer> ReduceCollector::on_tick(const std::vector<PeerId>& 
   TreeSum& sum = reduction_->sum;
   for (const Branch& branch : sum.branches()) watch_progress(branch, now);
   const bool adapts_to_speed = format_.spec && !is_reproducible();
-  if (adapts_to_speed) bypass_stragglers(now);
+  if (adapts_to_speed) {
+    relieve_slow_predecessors(readers);
+    bypass_stragglers(now);
+  }
   review_branches(now);
   for (const BranchResult& result : sum.on_tick(now, out)) on_branch_ended(result, now);
   if (sum.is_idle() && reduction_->unassigned.empty()) {
@@ -326,6 +329,16 @@ void ReduceCollector::relieve_slow_members(std::vector<ShareTime> times, RunOutb
     out.warn("slow_node",
              {{"node", member},
               {"reason", "it delays the exact passes, so the other nodes take over its rows"}});
+  }
+}
+
+// An earlier coordinator that has found itself slow need not prove that again.
+void ReduceCollector::relieve_slow_predecessors(const std::vector<PeerId>& readers) {
+  for (const auto& [id, peer] : local_.peers()) {
+    const auto& running = peer.heartbeat.running;
+    if (running && running->is_slow && !owners_.is_relieved(id) &&
+        std::ranges::count(readers, id) > 0)
+      std::ignore = owners_.try_relieve(id);
   }
 }
 

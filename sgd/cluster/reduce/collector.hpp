@@ -55,6 +55,8 @@ class ReduceCollector {
                                                     RunOutbox& out);
 
   [[nodiscard]] const std::vector<Partition>& partitions() const { return owners_.partitions(); }
+  /// Returns true if this member itself was so slow that the others have taken over its rows.
+  [[nodiscard]] bool has_relieved_itself() const { return owners_.is_relieved(local_.id()); }
 
   // ── The state of the reduction after on_tick(). REQUIRES: a reduction is under way. ──
   /// Returns true if a missing partition has no reader.
@@ -78,6 +80,7 @@ class ReduceCollector {
   [[nodiscard]] std::set<PeerId> find_working_members(const Branch& branch) const;
   void watch_progress(const Branch& branch, Instant now);
   void bypass_stragglers(Instant now);
+  void relieve_slow_predecessors(const std::vector<PeerId>& readers);
   void relieve_slow_members(std::vector<ShareTime> times, RunOutbox& out);
   void review_branches(Instant now);
   void on_branch_ended(const BranchResult& result, Instant now);

@@ -70,8 +70,8 @@ std::uint64_t ReduceOwners::find_name_key(PeerId member) const {
 }
 
 bool ReduceOwners::try_relieve(PeerId member) {
-  const auto is_relieved = [this](PeerId id) { return relieved_.contains(id); };
-  if (std::ranges::count_if(readers_, is_relieved) >= std::ssize(readers_) / 2) return false;
+  const auto has_no_rows = [this](PeerId id) { return is_relieved(id); };
+  if (std::ranges::count_if(readers_, has_no_rows) >= std::ssize(readers_) / 2) return false;
   relieved_.insert(member);
   suspects_.erase(member);
   owners_ = divide(suspects_);

@@ -36,6 +36,7 @@ class ReduceOwners {
   /// Returns the member that should sum the partition `index`, or 0 if it has no reader.
   [[nodiscard]] PeerId owner(std::uint32_t index) const { return owners_[index]; }
   [[nodiscard]] bool is_suspect(PeerId member) const { return suspects_.contains(member); }
+  [[nodiscard]] bool is_relieved(PeerId member) const { return relieved_.contains(member); }
   /// Returns the partitions that each suspect has lost to other members.
   [[nodiscard]] std::map<PeerId, PartitionSet> find_lost_shares() const;
   /// Returns the fraction of all rows that each owner has.
