@@ -228,7 +228,7 @@ BOOST_AUTO_TEST_CASE(a_member_without_tasks_continues_the_finish_after_all_other
   const SimOptions options = make_long_finish(4);
   const sgd::EvaluationReport expected = finish_undisturbed(options);
   StartedCluster cluster(options);
-  await_sum(cluster, 30);
+  await_sum(cluster, 20);
   const std::size_t survivor = cluster
                                    .find([&](std::size_t node) {
                                      return cluster.run(node).joined()->finish().last_pass() == 0;
@@ -264,13 +264,13 @@ BOOST_AUTO_TEST_CASE(a_coordinator_with_an_old_checkpoint_continues_from_a_newer
   StartedCluster cluster(options);
   await_sum(cluster, 5);
   const sgd::Snapshot old = cluster.checkpoint(0);
-  await_sum(cluster, 35);
+  await_sum(cluster, 20);
   for (const std::size_t node : cluster.up_nodes()) cluster.crash(node);
   const std::size_t coordinator = cluster.start_process(cluster.node(0).process, old);
   cluster.run_for(1s);
   cluster.start_process(cluster.node(1).process, cluster.checkpoint(1));
   require_within(cluster, 4s,
-                 [&] { return cluster.run(coordinator).joined()->finish().saved_pass() > 35; });
+                 [&] { return cluster.run(coordinator).joined()->finish().saved_pass() > 20; });
   require_finish(cluster);
 }
 

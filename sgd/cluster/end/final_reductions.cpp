@@ -51,9 +51,11 @@ std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
 // answers. It steps down only once, so it still finishes if its successor does not.
 bool FinalReductions::try_step_down() {
   if (run_.is_slow() || !collector_.has_relieved_itself()) return false;
+  // A member that is ending in a hurry, or that has replaced a stuck one, stays.
+  if (!may_wait_ || run_.lifecycle().has_left() || run_.ranking().members_ahead() > 0) return false;
   run_.note_slow();
   run_.local().ticks().note_change();
-  return may_wait_ && !run_.lifecycle().has_left() && run_.ranking().members_ahead() > 0;
+  return run_.ranking().members_ahead() > 0;
 }
 
 void FinalReductions::abandon(RunOutbox& out) {

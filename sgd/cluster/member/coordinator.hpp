@@ -33,8 +33,8 @@ struct CoordinatorRank {
   bool is_behind = false;
   bool is_missing_test = false;   ///< True if the member has no test rows.
   bool is_missing_train = false;  ///< True if the member cannot train.
-  bool is_slow =
-      false;  ///< True if the run has stopped, and the member has delayed its own finish.
+  /// True if the run has stopped, and the member has delayed its own finish.
+  bool is_slow = false;
   /// True in a synchronous run unless the member coordinates. The coordinator has the newest state.
   bool is_not_incumbent = false;
   std::uint64_t start_time = 0;  ///< When the member's process started. Older members come first.

@@ -26,7 +26,8 @@ void BlockLoss<T>::evaluate(const RowLabels& labels, std::size_t first, std::siz
   }
 }
 
-// Under the log link, the centre belongs to the scores, and the loss is divided by its curvature.
+// Under the log link, TargetScale::centre is added to the scores instead, and the loss is divided
+// by TargetScale::rate.
 template <class T>
 void BlockLoss<T>::load_targets(const RowLabels& labels, std::size_t first, std::size_t count) {
   const TargetScale scale = options_.target;

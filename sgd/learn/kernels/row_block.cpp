@@ -127,8 +127,9 @@ void ColumnAccumulator<T>::add(RowBlock<T>& block, const T* factors) {
   if (std::is_same_v<T, double> || recent_rows_ < kRowsPerCarry) return;
   recent_rows_ = 0;
   carry_dense_sums();
-  // Twice as many features take part in every second carry, and so on. The feature of rank r has at
-  // most 1/r of all entries, so no float gets more terms than about 32 rows have entries.
+  // Every second carry covers twice as many features, every fourth four times as many, and so on.
+  // So the feature of rank r waits for at most 32·r rows. It has at most 1/r of their entries,
+  // which limits its sum to 32 times the mean row length in terms.
   if (has_sparse_rows_) carry_sparse_sums(kFrequentFeatures << std::countr_zero(++carries_));
 }
 

@@ -13,7 +13,8 @@ namespace hogwild::sgd {
 ///
 /// The usual two-loop recursion sweeps over the weights four times for each pair. Here it runs on
 /// the small matrix of the pairs' dot products (Chen, Wang and Zhou 2014), so a step takes the same
-/// few sweeps for any number of pairs. All vectors come from the pool of ParameterTiles.
+/// few sweeps for any number of pairs, though with L1 they compute all dot products anew. All
+/// vectors come from the pool of ParameterTiles.
 class Lbfgs : public SearchDirection {
  public:
   /// Keeps up to `max_pairs` pairs, and begins with `pairs`. `loss` must outlive this object.

@@ -45,17 +45,24 @@ void load_weights(const LoadedBlock& block, const Problem& problem, std::vector<
   for (std::size_t i = 0; i < block.count; ++i) to[i] = static_cast<T>(factor * from[i]);
 }
 
+/// Returns weight·value, or 0 for the weight 0 even if `value` has overflowed.
+template <class T>
+T weigh(T weight, T value) {
+  return weight == 0 ? 0 : weight * value;
+}
+
 /// Multiplies each row of `matrix` (weights.size(), columns) by its weight.
 template <class T>
 void scale_rows(const std::vector<T>& weights, std::size_t columns, T* __restrict matrix) {
   const T* const __restrict by_row = weights.data();
   if (columns == 1) {
-    for (std::size_t i = 0; i < weights.size(); ++i) matrix[i] *= by_row[i];
+    for (std::size_t i = 0; i < weights.size(); ++i) matrix[i] = weigh(by_row[i], matrix[i]);
     return;
   }
   for (std::size_t i = 0; i < weights.size(); ++i) {
-    for (std::size_t c = 0; by_row[i] != 1 && c < columns; ++c)
-      matrix[i * columns + c] *= by_row[i];
+    if (by_row[i] == 1) continue;
+    T* const row = matrix + i * columns;
+    for (std::size_t c = 0; c < columns; ++c) row[c] = weigh(by_row[i], row[c]);
   }
 }
 
@@ -70,7 +77,7 @@ class ScoredBlock {
  public:
   explicit ScoredBlock(const PassContext& context)
       : problem_(context.problem),
-        validation_(context.request.function.validation),
+        function_(context.request.function),
         parameters_(context.request.parameters.view<T>()),
         rows_(context.resources.instruction_set) {}
 
@@ -80,12 +87,16 @@ class ScoredBlock {
     rows_.assign(block.rows.matrix(), block.first, block.count);
     rows_.score(parameters_.data() + outputs, parameters_.first(outputs), scores_.data());
     load_weights(block, problem_, weights_);
-    if (validation_ == Validation::kByContent) {
+    if (function_.validation == Validation::kByContent) {
       const ValidationRows& selected = *problem_.validation;
-      set_aside([&](std::size_t i) { return selected.contains(block.rows, block.first + i); });
-    } else if (validation_ == Validation::kByPosition) {
-      const auto end = static_cast<std::uint64_t>(problem_.validation->share() * 0x1p64);
-      set_aside([&](std::size_t i) { return mix64(1 + block.position + i) < end; });
+      set_aside([&](std::size_t i) {
+        return selected.contains(block.rows, block.first + i, function_.fold);
+      });
+    } else if (function_.validation == Validation::kByPosition) {
+      const auto width = static_cast<std::uint64_t>(problem_.validation->share() * 0x1p64);
+      set_aside([&](std::size_t i) {
+        return mix64(1 + block.position + i) - function_.fold * width < width;
+      });
     }
   }
 
@@ -119,7 +130,7 @@ class ScoredBlock {
 
   // Fixed after construction.
   const Problem& problem_;
-  Validation validation_;
+  LossFunction function_;
   std::span<const T> parameters_;
   // The present block.
   RowBlock<T> rows_;
@@ -144,7 +155,7 @@ class GradientSummer final : public BlockSummer {
     T* const gradients = loss_.gradients();
     sums_[At::kWeight] += add_elements(block_.weights());
     sums_[At::kLoss] +=
-        vector_math::sum(block.count, [&](std::size_t i) { return weights[i] * values[i]; });
+        vector_math::sum(block.count, [&](std::size_t i) { return weigh(weights[i], values[i]); });
     add_squared_gradients(block.count);
     scale_rows(block_.weights(), outputs_, gradients);
     scale_rows(block_.weights(), outputs_, loss_.curvatures());
@@ -178,7 +189,7 @@ class GradientSummer final : public BlockSummer {
     sums_[GradientLayout::kSquaredGradient] += vector_math::sum(count, [&](std::size_t i) {
       const T weight = weights[i];
       const T gradient = gradients[i * outputs_];
-      return (has_exposures ? weight : 1) * weight * gradient * gradient;
+      return (has_exposures ? weight : 1) * weigh(weight, gradient * gradient);
     });
   }
 
@@ -232,6 +243,7 @@ class HeadSummer final : public BlockSummer {
     loss_.evaluate(block.rows.labels(), block.first, block.count, scores_.data());
     sums_[0] += add_elements(block_.weights());
     for (std::size_t i = 0; i < block.count; ++i) {
+      if (block_.weights()[i] == 0) continue;
       loss_.hessian(i, block_.weights()[i], by_scores_.data());
       if (std::ranges::all_of(by_scores_, [](double entry) { return entry == 0.0; })) continue;
       const RowMatrix& rows = block.rows.matrix();

@@ -55,6 +55,7 @@ bool PassSums::is_finite() const {
 void code(Codec& codec, LossFunction& function) {
   codec.bounded(function.loss, kLossNames.size() - 1);
   codec.bounded(function.validation, Validation::kByPosition);
+  codec.bounded(function.fold, kMaxFolds - 1);
   codec.fixed(function.width);
 }
 

@@ -4,9 +4,9 @@
 // them.
 //
 // A PassRequest says what to sum for a Problem. Whoever holds some of the rows calls sum_rows() on
-// them, and the PassSums of disjoint rows are added element by element. A result depends only on
-// the request and the rows, so any thread or node may compute it, at any time and more than once.
-// pass_layout.hpp says what each sum means.
+// them, and the PassSums of disjoint rows are added element by element. Apart from rounding, a
+// result depends only on the request and the rows, so any thread or node may compute it, at any
+// time and more than once. pass_layout.hpp says what each sum means.
 
 #include <cstddef>
 #include <cstdint>
@@ -33,11 +33,15 @@ enum class Validation : std::uint8_t {
   kByPosition,  ///< The same share of the rows, by a hash of their numbers.
 };
 
+/// The most sets of validation rows.
+inline constexpr std::size_t kMaxFolds = 5;
+
 /// Selects the function of the parameters that a pass measures.
 struct LossFunction {
   Loss loss = Loss::kLogistic;  ///< That of the problem, or the logistic loss in place of a hinge.
   double width = 1.0;           ///< See LossTraits::width.
   Validation validation = Validation::kNone;
+  std::uint8_t fold = 0;  ///< Selects one of kMaxFolds disjoint sets of validation rows.
 };
 
 /// The parts of the Hessian that PassKind::kCurvature measures. The row counts refer to all rows of

@@ -74,7 +74,8 @@ class ParallelPass {
           std::max(kMinRangeCost, cost_per_sum * static_cast<double>(size.sum_count));
       return static_cast<std::size_t>(std::clamp<double>(cost / range_cost, 1.0, max_ranges));
     };
-    // A range with a thread of its own pays if its rows cost as much as its sums.
+    // A range with a thread of its own pays if its rows cost more than clearing and adding its
+    // sums.
     if (has_floats_ && !resources_.is_reproducible) return count_affordable(2, resources_.threads);
     // A fixed number of ranges must cost next to nothing on one thread too, also in memory.
     return std::bit_floor(count_affordable(20, has_floats_ ? 8 : 128));

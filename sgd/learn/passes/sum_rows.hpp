@@ -15,7 +15,7 @@ struct PassResources {
   CancelCheck is_cancelled{};
   ArrayPool pool{};  ///< Provides the vectors.
   /// If true, the number of threads does not change the bits of a sum. Otherwise it may, if the
-  /// parameters are floats: each thread then needs vectors of its own, so none is made in vain.
+  /// parameters are floats, because the rows are then divided into one range for each thread.
   bool is_reproducible = false;
 };
 

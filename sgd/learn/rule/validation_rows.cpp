@@ -17,7 +17,7 @@ constexpr std::uint64_t kArcs = 255;
 // 12 bits, doubling a value takes a row around the circle up to eight times.
 ValidationRows::ValidationRows(double share, std::size_t feature_count)
     : share_(share),
-      last_arc_(static_cast<std::uint8_t>(std::lround(share * kArcs))),
+      fold_arcs_(static_cast<unsigned>(std::lround(share * kArcs))),
       frequency_bits_(std::max(12, 22 - static_cast<int>(std::bit_width(feature_count)))) {
   scales_.reserve(feature_count);
   offsets_.reserve(feature_count);

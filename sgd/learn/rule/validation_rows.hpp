@@ -38,12 +38,13 @@ class ValidationRows {
   void add_feature(const InputFeature& feature);
 
   [[nodiscard]] double share() const { return share_; }
-  /// Returns true if `row` is a validation row. Only the first call reads the row.
-  /// REQUIRES: `rows` are not lazy.
-  [[nodiscard]] bool contains(const TrainingRows& rows, std::uint64_t row) const {
+  /// Returns true if `row` is a validation row. Each `fold` selects other rows. Only the first call
+  /// reads the row. REQUIRES: `rows` are not lazy.
+  [[nodiscard]] bool contains(const TrainingRows& rows, std::uint64_t row,
+                              unsigned fold = 0) const {
     // Relaxed ordering suffices, because all threads store the same value, which publishes nothing.
     const std::uint8_t arc = rows.cached_hash(row).load(std::memory_order_relaxed);
-    return (arc != 0 ? arc : find_arc(rows, row)) <= last_arc_;
+    return (arc != 0 ? arc : find_arc(rows, row)) - 1U - fold * fold_arcs_ < fold_arcs_;
   }
 
  private:
@@ -53,7 +54,7 @@ class ValidationRows {
   [[nodiscard]] std::uint32_t hash_row(const RowMatrix& rows, std::uint64_t row) const;
 
   double share_;
-  std::uint8_t last_arc_;  ///< The validation rows are on the arcs up to this one.
+  unsigned fold_arcs_;  ///< The number of consecutive arcs in each fold.
   int frequency_bits_;
   std::uint32_t empty_row_hash_ = 0x9e3779b9U;
   // By feature index. Separate arrays let the compiler vectorize the loop over a dense row.

@@ -71,6 +71,7 @@ bool Minimizer::descend(const Tolerance& tolerance, Descent& descent) {
 // Far from the minimum, L-BFGS may crawl for a hundred steps, whose predicted gains vary tenfold.
 // So the last third of the steps must have gained at most kNearGap too. If the error falls like
 // 1/steps², as it does on badly conditioned problems, that gain is about the error that remains.
+// Test: one_small_prediction_after_large_gains_does_not_end_the_descent.
 bool Minimizer::has_levelled_off(const Descent& descent, double relative_gap) const {
   const std::vector<double>& objectives = descent.objectives;
   const double recent_gain = (objectives[2 * objectives.size() / 3] - objectives.back()) / scale();
@@ -79,10 +80,12 @@ bool Minimizer::has_levelled_off(const Descent& descent, double relative_gap) co
 }
 
 // A preconditioner may not know that two columns are nearly equal. It then predicts almost no gain
-// along their difference, until all other errors are tiny. That shows in a predicted gain 50 times
-// the least one so far, or in a penalty that hardly affects the objective: only such a penalty
-// allows the large weights that a difference needs. Test:
-// test_a_signal_in_the_differences_of_many_columns_is_found.
+// along their difference, until all other errors are tiny. There are two signs of that:
+//  * A predicted gain was 50 times the least one before it, and the gap is still over 25 %.
+//    Test: a_direction_that_has_misled_once_is_not_believed_far_from_the_minimum.
+//  * The penalty hardly affects the objective, as it must for the large weights of a difference. So
+//    a gain matters if it is a quarter of the penalty.
+//    Test: test_a_signal_in_the_differences_of_many_columns_is_found.
 double Minimizer::choose_min_gain(double min_gain, double relative_gap) const {
   constexpr double kMaxHiddenGain = 0.25;
   if (direction_.predicts_minimum()) return min_gain;

@@ -76,12 +76,12 @@ HessianSample sample_wide_hessian(const ProblemSize& size) {
           std::max(kFewRows, size.rows / 4)};
 }
 
-/// Returns true if the validation rows are so few that the trials are close, and the timing of SGD
-/// would decide between them. Test: test_small_files_get_the_same_model_for_any_seed.
-bool has_close_trials(const Problem& problem) {
+/// Returns the number of folds that together have 800 validation rows, unless passes are costly.
+std::size_t count_folds(const Problem& problem) {
   constexpr double kEnoughRows = 800;
-  return problem.validation && measure_relative_cost(problem.size) < 1.0 &&
-         problem.validation->share() * static_cast<double>(problem.size.rows) < kEnoughRows;
+  if (!problem.validation || measure_relative_cost(problem.size) == 1.0) return 1;
+  const double rows = problem.validation->share() * static_cast<double>(problem.size.rows);
+  return std::min(kMaxFolds, static_cast<std::size_t>(std::ceil(kEnoughRows / rows)));
 }
 
 SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
@@ -108,7 +108,10 @@ SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
           .hessian = sample_wide_hessian(size),
           .max_pairs = size.parameters() < kManyParameters ? kMaxCorrectionPairs : kFewPairs,
           .computes_in_floats = computes_in_floats,
-          .starts_from_zero = searches && has_close_trials(problem),
+          // Few rows give close trials, between which the timing of SGD must not decide.
+          // Test: test_small_files_get_the_same_model_for_any_seed.
+          .starts_from_zero = searches && count_folds(problem) > 1,
+          .max_folds = count_folds(problem),
           .trial = {trial_gain, trial_gain, kMaxTrialPasses},
           .last = {last_gain, std::max(kGapTolerance, last_gain), kMaxPasses},
           .resolution = computes_in_floats ? 1e-10 : 1e-13,

@@ -47,6 +47,7 @@ struct SolverPlan {
   std::size_t max_pairs = 0;        ///< The steps that L-BFGS remembers.
   bool computes_in_floats = false;  ///< See PassRequest.
   bool starts_from_zero = false;    ///< True to ignore the model of SGD.
+  std::size_t max_folds = 1;        ///< The most searches for λ, each on other validation rows.
   Tolerance trial{};                ///< For judging an L2 strength or the width of a loss.
   Tolerance last{};                 ///< For the last steps.
   /// The gain in the logarithm of the evidence, per observation, that is worth further passes.

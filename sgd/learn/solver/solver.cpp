@@ -175,7 +175,7 @@ class Solver {
       case SolverStage::kWidth:
         // Validation rows have judged their width. A sharper hinge takes many passes, and predicts
         // worse.
-        if (state_.trials.empty())
+        if (state_.folds.empty())
           minimizer_.is_smooth() ? settle_robust_width() : sharpen_corners();
         state_.stage = SolverStage::kLastSteps;
         return;
@@ -193,7 +193,7 @@ class Solver {
     if (before.loss != problem_.loss) minimizer_.restart();
     if (before.validation == Validation::kNone) return;
     // The prior stays the same, and more rows outweigh it more.
-    if (!state_.trials.empty()) set_l2(state_.l2 * (1.0 - problem_.validation->share()));
+    if (!state_.folds.empty()) set_l2(state_.l2 * (1.0 - problem_.validation->share()));
     minimizer_.move_to(loss_.evaluate(point().parameters));
   }
 
@@ -284,12 +284,16 @@ class Solver {
     return std::ranges::min(state_.trials, {}, &LambdaTrial::loss).loss;
   }
 
+  /// Returns the loss that stands for one nat. In a regression, it is the variance of the noise.
+  [[nodiscard]] double estimate_nat() const {
+    return is_regression(problem_.loss) ? 2.0 * find_best_validation_loss()
+                                        : problem_.mean_class_weight;
+  }
+
   /// By chance, one fitted number gains a median of a quarter nat on all validation rows together.
   [[nodiscard]] LambdaSearch review_trials() const {
     constexpr double kPerfectFit = 1e-10;
-    const double nat = is_regression(problem_.loss) ? 2.0 * find_best_validation_loss()
-                                                    : problem_.mean_class_weight;
-    return {state_.trials, std::max(kPerfectFit, nat / 4.0 / point().validation_rows)};
+    return {state_.trials, std::max(kPerfectFit, estimate_nat() / 4.0 / point().validation_rows)};
   }
 
   void return_to_best_trial() {
@@ -328,9 +332,8 @@ class Solver {
             .may_hide_signal = loss_.passes() < last_pass && should_probe_smaller_l2()};
   }
 
-  /// Sets the best λ, and ends at the model of the nearest trial.
-  void search_on_validation_rows() {
-    if (!(point().validation_rows > 0.0)) return;
+  /// Returns the best step on the present fold, and ends at the model of the nearest trial.
+  FoldResult search_fold() {
     std::vector<LambdaTrial>& trials = state_.trials;
     const auto move_near = [&](double step) {
       if (best_trial_ && std::abs(step - best_trial_->step) < std::abs(step - trials.back().step))
@@ -345,14 +348,45 @@ class Solver {
     }
     const LambdaSearch search = review_trials();
     move_near(search.interpolate_best_step());
-    state_.is_l2_at_bound = std::abs(search.best_step()) == LambdaSearch::kMaxStep;
+    state_.is_l2_at_bound |= std::abs(search.best_step()) == LambdaSearch::kMaxStep;
+    const double nats_per_row =
+        is_regression(problem_.loss) ? 0.5 : find_best_validation_loss() / estimate_nat();
     best_trial_.reset();
+    trials.clear();
+    return {search.interpolate_best_step(), nats_per_row * point().validation_rows};
+  }
+
+  /// Sets λ to the geometric mean of the best ones on as many folds as it takes.
+  ///
+  /// Only rows that the model gets wrong speak against a smaller λ. A few validation rows often
+  /// have none, so further folds follow until their losses add up to kEnoughNats, or some twenty
+  /// errors. Test: test_few_validation_rows_without_errors_do_not_make_the_model_overconfident.
+  void search_on_validation_rows() {
+    constexpr double kEnoughNats = 50;
+    std::vector<FoldResult>& folds = state_.folds;
+    const auto add_up = [&](double FoldResult::*field) {
+      double sum = 0.0;
+      for (const FoldResult& fold : folds) sum += fold.*field;
+      return sum;
+    };
+    while (true) {
+      if (point().validation_rows > 0.0) folds.push_back(search_fold());
+      LossFunction next = state_.function;
+      if (++next.fold >= plan_.max_folds || add_up(&FoldResult::nats) >= kEnoughNats) break;
+      set_function(next);
+      direction_->reset();
+      minimizer_.move_to(evaluate_zero_model());  // The present model has seen the next fold.
+    }
+    if (folds.empty()) return;
+    set_l2(to_l2(add_up(&FoldResult::best_step) / static_cast<double>(folds.size())));
   }
 
   // ── The width of the loss ──
 
   void set_width(double width) {
-    set_function({state_.function.loss, width, state_.function.validation});
+    LossFunction function = state_.function;
+    function.width = width;
+    set_function(function);
     minimizer_.restart();
   }
 

@@ -15,6 +15,11 @@ static void code(Codec& codec, LambdaTrial& trial) {
   codec.flags(trial.is_overconfident, trial.may_hide_signal);
 }
 
+static void code(Codec& codec, FoldResult& fold) {
+  codec.fixed(fold.best_step, fold.nats);
+  codec.check([&] { return std::abs(fold.best_step) <= LambdaSearch::kMaxStep; });
+}
+
 static void code(Codec& codec, MinimizerState& state) {
   codec.counter(state.accepted_pass);
   codec.flags(state.was_misled, state.descent);
@@ -34,6 +39,7 @@ void code(Codec& codec, SolverPass& pass) {
   codec.array(state.scales, kMaxSmallModelParameters);
   codec.flags(state.is_l2_at_bound);
   codec.list(state.trials, LambdaSearch::kMaxTrials);
+  codec.list(state.folds, kMaxFolds);
   code(codec, state.minimizer);
   code(codec, pass.request);
 }
@@ -44,7 +50,8 @@ static bool has_valid_stage(const SolverState& state, const Problem& problem,
   const bool validates = state.function.validation != Validation::kNone;
   if (state.stage >= SolverStage::kWidth) return has_own_loss && !validates;
   if (state.stage >= SolverStage::kSearchSetup)
-    return selection == L2Selection::kValidation && has_own_loss && validates;
+    return selection == L2Selection::kValidation && has_own_loss && validates &&
+           state.folds.size() <= state.function.fold;
   return selection == L2Selection::kEvidence && !validates;
 }
 

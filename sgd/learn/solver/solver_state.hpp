@@ -41,6 +41,12 @@ struct MinimizerState {
   bool was_misled = false;
 };
 
+/// The result of the search for λ on one fold of validation rows.
+struct FoldResult {
+  double best_step = 0.0;  ///< See LambdaSearch::interpolate_best_step().
+  double nats = 0.0;       ///< The least summed loss of these rows.
+};
+
 /// The range of SolverState::scales.
 inline constexpr double kMinPenaltyScale = 1e-6;
 inline constexpr double kMaxPenaltyScale = 1e6;
@@ -54,7 +60,8 @@ struct SolverState {
   /// Gives parameter i of a small model the penalty l2/scales[i]². Empty if all scales are 1.
   std::vector<double> scales{};
   bool is_l2_at_bound = false;
-  std::vector<LambdaTrial> trials{};  ///< Stays empty if there are no validation rows.
+  std::vector<LambdaTrial> trials{};  ///< Those on the present fold.
+  std::vector<FoldResult> folds{};    ///< Those of the earlier folds that had any rows.
   MinimizerState minimizer{};
 };
 

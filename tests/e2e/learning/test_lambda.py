@@ -62,12 +62,25 @@ def test_more_columns_than_rows_do_not_make_the_model_fit_the_noise(swarm, count
     assert measure_loss(train, test) <= 1.15 * measure_loss(train, test, "--lambda", 1000)
 
 
+def topics(rng, count):
+    """Returns rows with eight words that tell the label, which is wrong in 5 % of the rows, and eight rare words."""
+    labels = [rng.randrange(2) for _ in range(count)]
+    words = [rng.sample(range(10 * y, 10 * y + 10), 8) + rng.sample(range(20, 3000), 8) for y in labels]
+    return [(y ^ (rng.random() < 0.05), dict.fromkeys(row, 1)) for y, row in zip(labels, words)]
+
+
 def test_small_files_get_the_same_model_for_any_seed(swarm):
-    rows = baskets(300 + TEST_ROWS, 900, 30, 0.5)
-    train = write_rows(swarm, "train.svm", rows[TEST_ROWS:])
-    test = write_rows(swarm, "test.svm", rows[:TEST_ROWS])
+    rng = random.Random(1)
+    train, test = (write_rows(swarm, name, topics(rng, 2000)) for name in ("train.svm", "test.svm"))
     losses = [trained(train, "--test", test, "--seed", seed)["result"]["test_loss"] for seed in range(1, 5)]
-    assert losses == pytest.approx([losses[0]] * 4, rel=1e-4)
+    assert losses == pytest.approx([losses[0]] * 4, rel=1e-6)
+
+
+def test_few_validation_rows_without_errors_do_not_make_the_model_overconfident(swarm):
+    rng = random.Random(1)
+    test = write_rows(swarm, "test.svm", topics(rng, 2000))
+    losses = [measure_loss(write_rows(swarm, "train.svm", topics(rng, 100)), test) for _ in range(6)]
+    assert max(losses) < 0.24  # The best possible loss is 0.2. With one fold, two of these files have over 0.25.
 
 
 def test_neither_the_unit_of_the_weights_nor_rows_without_weight_change_lambda(swarm):

@@ -110,6 +110,30 @@ BOOST_AUTO_TEST_CASE(validation_rows_count_like_rows_of_weight_zero) {
   BOOST_TEST((to_eigen(got.gradient) - to_eigen(expected.gradient)).norm() < 1e-15);
 }
 
+BOOST_AUTO_TEST_CASE(the_folds_divide_the_rows_among_them) {
+  LocalProblem local(make_dense_rows(random_matrix(500, 4), Task::kBinary), {.preconditioner = {}});
+  for (const Validation validation : {Validation::kByContent, Validation::kByPosition}) {
+    double rows = 0.0;
+    for (std::uint8_t fold = 0; fold < kMaxFolds; ++fold) {
+      local.loss.set_function({.validation = validation, .fold = fold});
+      const double count = local.evaluate(Eigen::VectorXd::Zero(5)).validation_rows;
+      BOOST_TEST(std::abs(count - 100) < 30);
+      rows += count;
+    }
+    BOOST_TEST(rows == 500);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_row_of_weight_zero_may_have_a_loss_that_overflows) {
+  RowLabels labels({1.0F, 1e30F});
+  labels.set_weights(std::vector{1.0F, 0.0F});
+  const LocalProblem local(make_rows({{{0, 1.0F}}, {{0, 1.0F}}}, labels, 1),
+                           {.loss = Loss::kSquared, .preconditioner = {}});
+  PassRequest request = local.first_request;
+  request.computes_in_floats = true;
+  BOOST_TEST(local.sum_partitions(request).is_finite());
+}
+
 BOOST_AUTO_TEST_CASE(validation_rows_depend_only_on_the_input_values) {
   static constexpr std::uint32_t kRows = 1'000;
   static constexpr std::uint32_t kColumns = 600;

@@ -40,6 +40,10 @@ Solution solve_from_zero(const TrainingRows& rows, const UpdateRule& rule,
   return local.solve_from_zero();
 }
 
+double compute_objective(const Weights& weights, const TrainingRows& rows, const UpdateRule& rule) {
+  return objective(weights, rule, evaluate(weights, rows, rule.loss, 1).mean_loss);
+}
+
 /// Returns Newton's method for a small problem, and otherwise L-BFGS.
 std::unique_ptr<SearchDirection> make_direction(LocalProblem& local) {
   const Problem& problem = local.problem;
@@ -58,6 +62,48 @@ struct Identity final : Preconditioner {
     return Eigen::VectorXf::Map(vector.data(), std::ssize(vector)).cast<double>().squaredNorm();
   }
 };
+
+/// Shortens the steps of another direction, as a poor preconditioner does.
+class HesitantDirection final : public SearchDirection {
+ public:
+  /// Step i is multiplied by factors[i]. Later steps stay as they are.
+  HesitantDirection(std::unique_ptr<SearchDirection> inner, std::vector<double> factors)
+      : inner_(std::move(inner)), factors_(std::move(factors)) {}
+
+  ProposedStep propose(const LossPoint& point) override {
+    const ProposedStep step = inner_->propose(point);
+    return {factor() * step.slope, factor() * step.norm};
+  }
+  PassVector advance(const LossPoint& point, double length) override {
+    return inner_->advance(point, factor() * length);
+  }
+  void update(const LossPoint& before, const LossPoint& after, bool was_predicted) override {
+    ++steps_;
+    inner_->update(before, after, was_predicted);
+  }
+  void set_l2(double l2) override { inner_->set_l2(l2); }
+  void reset() override { inner_->reset(); }
+  [[nodiscard]] bool predicts_minimum() const override { return false; }
+
+ private:
+  [[nodiscard]] double factor() const { return steps_ < factors_.size() ? factors_[steps_] : 1.0; }
+
+  std::unique_ptr<SearchDirection> inner_;
+  std::vector<double> factors_;
+  std::size_t steps_ = 0;
+};
+
+/// Returns the objective at which a HesitantDirection ends on `rows`, over the minimum.
+double hesitate(const TrainingRows& rows, std::vector<double> factors) {
+  const UpdateRule rule = make_rule(Loss::kLogistic, 1e-2);
+  LocalProblem local(rows, rule);
+  HesitantDirection direction(make_direction(local), std::move(factors));
+  Minimizer minimizer(local.problem, local.plan, local.loss, direction, rule.lambda);
+  minimizer.move_to(local.loss.evaluate(local.first_request.parameters));
+  minimizer.minimize({.min_gain = kInvisibleGain, .max_passes = 100, .forces_step = true});
+  return minimizer.objective(minimizer.point()) /
+         compute_objective(local.solve_from_zero().weights, rows, rule);
+}
 
 /// Returns the step of L-BFGS from the last of `points`, by the textbook's two-loop recursion.
 Eigen::VectorXd compute_two_loop_step(std::span<const LossPoint> points, double l2) {
@@ -87,10 +133,6 @@ double search_lambda(LambdaTrial (*run_trial)(std::int32_t)) {
     trials.push_back(run_trial(*step));
   BOOST_TEST(trials.size() <= 18U);
   return LambdaSearch(trials, 0.0).interpolate_best_step();
-}
-
-double compute_objective(const Weights& weights, const TrainingRows& rows, const UpdateRule& rule) {
-  return objective(weights, rule, evaluate(weights, rows, rule.loss, 1).mean_loss);
 }
 
 /// Solves the normal equations of a weighted ridge regression on `x`. The intercept is last.
@@ -279,6 +321,17 @@ BOOST_AUTO_TEST_CASE(the_steps_of_lbfgs_are_those_of_the_two_loop_recursion) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(one_small_prediction_after_large_gains_does_not_end_the_descent) {
+  const TrainingRows rows = make_dense_rows(random_matrix(200, 600), Task::kBinary);
+  const TrainingRows sparse = reshape(rows, rows.labels(), /*feature_count=*/3'000);
+  BOOST_TEST(hesitate(sparse, {0.3, 0.3, 0.3, 1e-4}) < 1.01);
+}
+
+BOOST_AUTO_TEST_CASE(a_direction_that_has_misled_once_is_not_believed_far_from_the_minimum) {
+  const TrainingRows rows = make_dense_rows(random_matrix(200, 600), Task::kBinary);
+  BOOST_TEST(hesitate(rows, {1e-4, 0.3, 1e-4, 1e-4, 1e-4}) < 1.01);
+}
+
 BOOST_AUTO_TEST_CASE(a_model_of_many_tiles_reaches_the_minimum) {
   const TrainingRows rows = toy_rows(500, 300'000, 0.1);
   const UpdateRule rule = make_rule(Loss::kLogistic, 1e-3);
@@ -405,7 +458,9 @@ BOOST_AUTO_TEST_CASE(a_solver_resumes_from_any_request_with_at_most_ten_more_pas
       local.max_passes = whole.passes + 10;
       const Solution resumed = local.solve_from_zero(&last);
       BOOST_TEST(resumed.has_converged, features << " features, after " << passes);
-      BOOST_TEST(resumed.lambda_ratio == whole.lambda_ratio, boost::test_tools::tolerance(0.15));
+      // Trials are a factor of 4 apart. Other steps within them move the interpolated λ a little.
+      BOOST_TEST(resumed.lambda_ratio == whole.lambda_ratio,
+                 boost::test_tools::tolerance(is_small_model(features, 1) ? 0.15 : 0.25));
     }
   }
 }
