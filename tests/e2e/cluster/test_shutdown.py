@@ -106,7 +106,7 @@ def test_sighup_during_startup_does_not_terminate_the_node(swarm):
     os.mkfifo(pipe)
     node = swarm.launch("node", "--train", TEST, "--init", pipe)
     status = pathlib.Path(f"/proc/{node.process.pid}/status")
-    wait_until(lambda: re.search(r"SigBlk:\s*0*1\n", status.read_text()), "SIGHUP is blocked")
+    wait_until(lambda: re.search(r"SigBlk:\s*0*4003\n", status.read_text()), "SIGHUP, SIGINT and SIGTERM are blocked")
     node.signal(SIGHUP)
     pipe.write_bytes(hogwild("train", TEST, "--epochs", 1, "--model", "-", text=False).stdout)
     node.assert_ends(0)
