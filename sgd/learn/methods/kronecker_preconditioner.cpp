@@ -156,7 +156,9 @@ ColumnCovariance estimate_covariance(MeanLoss& loss, const Problem& problem) {
 
 void KroneckerPreconditioner::prepare(const LossPoint& point, double l2) {
   if (!covariance_) covariance_ = estimate_covariance(loss_, problem_);
-  curvatures_ = point.mean_curvatures.cwiseMax(kMinCurvature);
+  // A hinge has no curvature at the score 0. Without that of one row, the intercepts would take so
+  // long a step that the line search leaves nothing for the weights.
+  curvatures_ = point.mean_curvatures.cwiseMax(1.0 / static_cast<double>(problem_.size.rows));
   l2_ = l2;
 }
 

@@ -25,11 +25,16 @@ double measure_relative_cost(const ProblemSize& size) {
   return std::clamp(size.pass_cost() / kCostlyPass, 0.01, 1.0);
 }
 
-/// Returns the gain that is worth another pass for a given L2 strength: kInvisibleGain·cost³. Users
-/// compare such a model with that of other programs, so cheap passes go far beyond what predictions
-/// show. Test: a_model_too_wide_for_a_full_hessian_reaches_the_minimum.
+/// Returns the gain that is worth another pass: kInvisibleGain·cost³.
+double scale_gain_by_cost(const ProblemSize& size) {
+  return kInvisibleGain * std::pow(measure_relative_cost(size), 3);
+}
+
+/// Returns the tolerance for a given L2 strength. Users compare such a model with that of other
+/// programs, so cheap passes go far beyond what predictions show.
+/// Test: a_model_too_wide_for_a_full_hessian_reaches_the_minimum.
 double choose_min_gain(const Problem& problem) {
-  const double gain = kInvisibleGain * std::pow(measure_relative_cost(problem.size), 3);
+  const double gain = scale_gain_by_cost(problem.size);
   return is_smooth(problem.loss, problem.is_multiclass) ? gain : std::max(kGapTolerance, gain);
 }
 
@@ -87,18 +92,29 @@ std::size_t count_folds(const Problem& problem) {
 SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
   constexpr std::size_t kManyParameters = 100'000;
   constexpr std::size_t kFewPairs = 4;
+  constexpr double kExactTrialGain = 1e-7;
   // Sums of floats resolve gains of about 10⁻⁸, unless single rows have losses far above the mean.
   constexpr double kMinGainOfFloats = 1e-5;
   const ProblemSize& size = problem.size;
   const LossTraits& loss = traits(problem.loss);
   const bool has_huge_losses = loss.is_robust() || loss.has_log_link();
   const bool searches = selection == L2Selection::kValidation;
+  // Few rows give close trials, between which the timing of SGD must not decide.
+  // Test: test_small_files_get_the_same_model_for_any_seed.
+  const bool has_close_trials = searches && count_folds(problem) > 1;
+  // Those of a hinge are closer still, because its validation loss is flat for all small λ. Only
+  // their minima are the same on all routes.
+  // Test: test_the_other_losses_give_the_same_model_on_every_route.
+  const bool needs_exact_trials = has_close_trials && loss.width == WidthKind::kCorner;
   // A λ from validation rows is too rough for its exact minimum to be of interest.
   const double last_gain = searches ? kInvisibleGain : choose_min_gain(problem);
-  const double trial_gain =
-      std::max(kNewtonTrialGain,
-               kTrialGainFactor * kInvisibleGain * (searches ? 1.0 : measure_relative_cost(size)));
-  const bool computes_in_floats = last_gain >= kMinGainOfFloats && !has_huge_losses;
+  const double rough_gain =
+      kTrialGainFactor * kInvisibleGain * (searches ? 1.0 : measure_relative_cost(size));
+  const double exact_gain = kTrialGainFactor * scale_gain_by_cost(size);
+  const double trial_gain = needs_exact_trials ? std::max(kExactTrialGain, exact_gain)
+                                               : std::max(kNewtonTrialGain, rough_gain);
+  const bool computes_in_floats =
+      std::min(last_gain, trial_gain) >= kMinGainOfFloats && !has_huge_losses;
   // The covariance of the new rows says nothing about the earlier ones.
   const bool fits_kronecker = size.is_dense() && !problem.earlier;
   return {.method = problem.l1 > 0.0 ? Method::kOrthantLbfgs
@@ -108,11 +124,10 @@ SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
           .hessian = sample_wide_hessian(size),
           .max_pairs = size.parameters() < kManyParameters ? kMaxCorrectionPairs : kFewPairs,
           .computes_in_floats = computes_in_floats,
-          // Few rows give close trials, between which the timing of SGD must not decide.
-          // Test: test_small_files_get_the_same_model_for_any_seed.
-          .starts_from_zero = searches && count_folds(problem) > 1,
+          .starts_from_zero = has_close_trials,
           .max_folds = count_folds(problem),
-          .trial = {trial_gain, trial_gain, kMaxTrialPasses},
+          .ends_lost_trials = !needs_exact_trials,
+          .trial = {trial_gain, std::max(kGapTolerance, trial_gain), kMaxTrialPasses},
           .last = {last_gain, std::max(kGapTolerance, last_gain), kMaxPasses},
           .resolution = computes_in_floats ? 1e-10 : 1e-13,
           // With a given λ, SGD is already closer to the minimum than a wider corner would get.

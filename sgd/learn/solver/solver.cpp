@@ -321,7 +321,8 @@ class Solver {
     // them.
     if (trials.empty()) tolerance.max_passes = plan_.last.max_passes;
     // A long probe towards smaller λ needs many steps before its signal shows.
-    if (!trials.empty() && step + 1 >= std::ranges::min(trials, {}, &LambdaTrial::step).step)
+    if (plan_.ends_lost_trials && !trials.empty() &&
+        step + 1 >= std::ranges::min(trials, {}, &LambdaTrial::step).step)
       tolerance.best_validation_loss = find_best_validation_loss();
     const std::uint64_t last_pass = loss_.passes() + tolerance.max_passes;
     minimizer_.minimize(tolerance);
