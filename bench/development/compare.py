@@ -1,7 +1,7 @@
 """The speed of two hogwild programs on the jobs of the other benchmarks.
 
 svmlight, clicks, reviews             files on one machine
-fashion, table, wide, small           its arrays; both programs use the Python package of this checkout
+fashion, table, wide, small           its arrays, as NumPy files
 serve-text, serve-batch, serve-table  16 clients that send one text, 100 texts, or one row of a table per request;
                                       times are per 1,000 requests, and the CPU time is the server's
 replicas-async, replicas-sync         run.sh of this checkout with 100 nodes
@@ -17,6 +17,8 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
+import numpy as np
+
 from bench.cluster import replicas
 from bench.data.arrays import load_arrays, prepare_arrays
 from bench.data.tables import click_files, review_files
@@ -25,6 +27,7 @@ from bench.harness import (
     RunError,
     Timing,
     add_jobs,
+    cached_file,
     find_program,
     make_parser,
     print_header,
@@ -36,7 +39,6 @@ from bench.harness import (
     synthetic_text,
     take_turns,
     time_command,
-    use_python_package,
 )
 from bench.speed import arrays, serving, svmlight, tables
 
@@ -69,14 +71,15 @@ def prepare_reviews(hogwild: Path, scale: float) -> Timer:
 
 
 def prepare_array(name: str, hogwild: Path, scale: float) -> Timer:
-    X, y = load_arrays(prepare_arrays(name, scale), "train")
+    # The Python package reads only the models of its own commit, so the program gets the arrays as files.
+    source = prepare_arrays(name, scale)
 
-    def time_fit() -> Timing:
-        with use_python_package(hogwild):
-            return arrays.time_fit(arrays.make_estimator("hogwild", len(X)), X, y)
+    def save(index: int, path: Path) -> None:
+        with path.open("wb") as file:
+            np.save(file, load_arrays(source, "train")[index])
 
-    time_fit()
-    return time_fit
+    X, y = (cached_file(f"{source.stem}.{part}.npy", partial(save, index)) for index, part in enumerate("Xy"))
+    return prepare_command([hogwild, "train", f"{X},{y}", "--threads", arrays.THREADS, "--model", "model.bin"])
 
 
 def prepare_serving(make_job: Callable[[], serving.Job], rows: int, hogwild: Path, _scale: float) -> Timer:
