@@ -149,7 +149,7 @@ def test_the_default_run_is_as_accurate_as_the_best_of_several_strengths(swarm, 
     assert report["settings"]["loss"] == "logistic"
     # The search takes more passes if they are cheap, so limit the multiplications: those of 20 costly passes.
     pass_cost = 2 * X.size * (classes if classes > 2 else 1)
-    assert report["result"]["exact_passes"] * pass_cost < 20 * 3e7  # see ProblemSize::relative_cost()
+    assert report["result"]["exact_passes"] * pass_cost < 20 * 3e7  # see measure_relative_cost()
     assert report["result"]["test_accuracy"] > best - 0.003
     for loss in "hinge", "squared-hinge":
         assert trained(*data, "--loss", loss)["result"]["test_accuracy"] > best - 0.015
