@@ -48,7 +48,7 @@ constexpr float kMaxMergeUnits = 1 << 22;
 /// because floats of that size are 1 apart. A call to nearbyint() would prevent vectorization.
 constexpr float kRoundingConstant = 0x1.8p23F;
 
-/// What one score of a row adds to a window, before the row's sample weight applies.
+/// Holds the terms that one score of a row adds to a window, without the row's sample weight.
 struct ScoreTerms {
   float loss;
   float slope;          ///< The negative derivative of `loss` by the score.

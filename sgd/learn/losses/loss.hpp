@@ -117,8 +117,8 @@ inline constexpr std::uint64_t kMaxSmallModelParameters = 512;
 }
 
 /// Returns the factor r of the one-vs-rest sum in the multiclass hinge losses (multiclass.hpp).
-/// That sum steadies SGD on text. Small models omit it, because with few features a class often
-/// lies between others, and cannot be separated from all of them at once.
+/// The one-vs-rest sum steadies SGD on text. Small models have r = 0, because with few features a
+/// class often lies between others, and cannot be separated from all of them at once.
 [[nodiscard]] constexpr float one_vs_rest_weight(std::uint64_t features, std::uint64_t outputs) {
   return is_small_model(features, outputs) ? 0.0F : 0.25F;
 }
