@@ -18,9 +18,9 @@
 #include "http/util/strings.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/data/data_source.hpp"
-#include "sgd/data/features/parse_values.hpp"
 #include "sgd/data/io/line_reader.hpp"
 #include "sgd/data/io/storage_call.hpp"
+#include "sgd/data/values/parse_values.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -11,9 +11,9 @@
 #include "daemon/serving/json_output.hpp"
 #include "daemon/serving/json_rows.hpp"
 #include "http/util/strings.hpp"
-#include "sgd/data/features/parse_values.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/io/line_reader.hpp"
+#include "sgd/data/values/parse_values.hpp"
 #include "sgd/model/feature_importance.hpp"
 #include "sgd/model/prediction_table.hpp"
 

@@ -13,7 +13,7 @@
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
-#include "sgd/data/features/tokenizer.hpp"
+#include "sgd/data/values/tokenizer.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -15,8 +15,8 @@
 
 #include "sgd/data/dataset/source.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/data/features/tokenizer.hpp"
 #include "sgd/data/training/feature_index.hpp"
+#include "sgd/data/values/tokenizer.hpp"
 
 namespace hogwild::sgd {
 

@@ -35,7 +35,7 @@
 #include "sgd/data/dataset/holdout.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/csv_reader.hpp"
-#include "sgd/data/features/parse_values.hpp"
+#include "sgd/data/values/parse_values.hpp"
 
 namespace hogwild::sgd {
 

@@ -13,7 +13,7 @@
 
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/spline.hpp"
-#include "sgd/data/features/tokenizer.hpp"
+#include "sgd/data/values/tokenizer.hpp"
 
 namespace hogwild::sgd {
 namespace {

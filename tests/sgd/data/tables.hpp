@@ -12,8 +12,8 @@
 
 #include "sgd/data/features/row_converter.hpp"
 #include "sgd/data/features/table_stream.hpp"
-#include "sgd/data/features/tokenizer.hpp"
 #include "sgd/data/table_source.hpp"
+#include "sgd/data/values/tokenizer.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
 

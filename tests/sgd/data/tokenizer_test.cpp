@@ -1,4 +1,4 @@
-#include "sgd/data/features/tokenizer.hpp"
+#include "sgd/data/values/tokenizer.hpp"
 
 #include <boost/test/unit_test.hpp>
 #include <string>

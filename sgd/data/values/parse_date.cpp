@@ -14,7 +14,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
-#include "sgd/data/features/parse_values.hpp"
+#include "sgd/data/values/parse_values.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -1,4 +1,4 @@
-#include "sgd/data/features/parse_values.hpp"
+#include "sgd/data/values/parse_values.hpp"
 
 #include <algorithm>
 #include <cctype>

@@ -1,4 +1,4 @@
-#include "sgd/data/features/tokenizer.hpp"
+#include "sgd/data/values/tokenizer.hpp"
 
 #include <utf8proc.h>
 
