@@ -125,7 +125,7 @@ SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
           .max_pairs = size.parameters() < kManyParameters ? kMaxCorrectionPairs : kFewPairs,
           .computes_in_floats = computes_in_floats,
           .starts_from_zero = has_close_trials,
-          .max_folds = count_folds(problem),
+          .fold_count = count_folds(problem),
           .ends_lost_trials = !needs_exact_trials,
           .trial = {trial_gain, std::max(kGapTolerance, trial_gain), kMaxTrialPasses},
           .last = {last_gain, std::max(kGapTolerance, last_gain), kMaxPasses},

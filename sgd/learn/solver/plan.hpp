@@ -47,7 +47,7 @@ struct SolverPlan {
   std::size_t max_pairs = 0;        ///< The steps that L-BFGS remembers.
   bool computes_in_floats = false;  ///< See PassRequest.
   bool starts_from_zero = false;    ///< True to ignore the model of SGD.
-  std::size_t max_folds = 1;        ///< The most searches for λ, each on other validation rows.
+  std::size_t fold_count = 1;       ///< The searches for λ, each on other validation rows.
   bool ends_lost_trials = false;    ///< See has_trial_lost().
   Tolerance trial{};                ///< For judging an L2 strength or the width of a loss.
   Tolerance last{};                 ///< For the last steps.

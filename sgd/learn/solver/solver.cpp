@@ -4,6 +4,7 @@
 #include <cassert>
 #include <cmath>
 #include <memory>
+#include <numeric>
 #include <optional>
 #include <utility>
 
@@ -334,7 +335,7 @@ class Solver {
   }
 
   /// Returns the best step on the present fold, and ends at the model of the nearest trial.
-  FoldResult search_fold() {
+  double search_fold() {
     std::vector<LambdaTrial>& trials = state_.trials;
     const auto move_near = [&](double step) {
       if (best_trial_ && std::abs(step - best_trial_->step) < std::abs(step - trials.back().step))
@@ -350,36 +351,27 @@ class Solver {
     const LambdaSearch search = review_trials();
     move_near(search.interpolate_best_step());
     state_.is_l2_at_bound |= std::abs(search.best_step()) == LambdaSearch::kMaxStep;
-    const double nats_per_row =
-        is_regression(problem_.loss) ? 0.5 : find_best_validation_loss() / estimate_nat();
     best_trial_.reset();
     trials.clear();
-    return {search.interpolate_best_step(), nats_per_row * point().validation_rows};
+    return search.interpolate_best_step();
   }
 
-  /// Sets λ to the geometric mean of the best ones on as many folds as it takes.
+  /// Sets λ to the geometric mean of the best ones on SolverPlan::fold_count folds.
   ///
-  /// Only rows that the model gets wrong speak against a smaller λ. A few validation rows often
-  /// have none, so further folds follow until their losses add up to kEnoughNats, or some twenty
-  /// errors. Test: test_few_validation_rows_without_errors_do_not_make_the_model_overconfident.
+  /// Only rows that the model gets wrong speak against a smaller λ, and a few validation rows often
+  /// have none. Test: test_few_validation_rows_without_errors_do_not_make_the_model_overconfident.
   void search_on_validation_rows() {
-    constexpr double kEnoughNats = 50;
-    std::vector<FoldResult>& folds = state_.folds;
-    const auto add_up = [&](double FoldResult::*field) {
-      double sum = 0.0;
-      for (const FoldResult& fold : folds) sum += fold.*field;
-      return sum;
-    };
+    std::vector<double>& folds = state_.folds;
     while (true) {
       if (point().validation_rows > 0.0) folds.push_back(search_fold());
       LossFunction next = state_.function;
-      if (++next.fold >= plan_.max_folds || add_up(&FoldResult::nats) >= kEnoughNats) break;
+      if (++next.fold >= plan_.fold_count) break;
       set_function(next);
       direction_->reset();
       minimizer_.move_to(evaluate_zero_model());  // The present model has seen the next fold.
     }
     if (folds.empty()) return;
-    set_l2(to_l2(add_up(&FoldResult::best_step) / static_cast<double>(folds.size())));
+    set_l2(to_l2(std::reduce(folds.begin(), folds.end()) / static_cast<double>(folds.size())));
   }
 
   // ── The width of the loss ──

@@ -15,11 +15,6 @@ static void code(Codec& codec, LambdaTrial& trial) {
   codec.flags(trial.is_overconfident, trial.may_hide_signal);
 }
 
-static void code(Codec& codec, FoldResult& fold) {
-  codec.fixed(fold.best_step, fold.nats);
-  codec.check([&] { return std::abs(fold.best_step) <= LambdaSearch::kMaxStep; });
-}
-
 static void code(Codec& codec, MinimizerState& state) {
   codec.counter(state.accepted_pass);
   codec.flags(state.was_misled, state.descent);
@@ -39,7 +34,11 @@ void code(Codec& codec, SolverPass& pass) {
   codec.array(state.scales, kMaxSmallModelParameters);
   codec.flags(state.is_l2_at_bound);
   codec.list(state.trials, LambdaSearch::kMaxTrials);
-  codec.list(state.folds, kMaxFolds);
+  codec.array(state.folds, kMaxFolds);
+  codec.check([&] {
+    return std::ranges::all_of(
+        state.folds, [](double step) { return std::abs(step) <= LambdaSearch::kMaxStep; });
+  });
   code(codec, state.minimizer);
   code(codec, pass.request);
 }

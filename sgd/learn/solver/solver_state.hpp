@@ -41,12 +41,6 @@ struct MinimizerState {
   bool was_misled = false;
 };
 
-/// The result of the search for λ on one fold of validation rows.
-struct FoldResult {
-  double best_step = 0.0;  ///< See LambdaSearch::interpolate_best_step().
-  double nats = 0.0;       ///< The least summed loss of these rows.
-};
-
 /// The range of SolverState::scales.
 inline constexpr double kMinPenaltyScale = 1e-6;
 inline constexpr double kMaxPenaltyScale = 1e6;
@@ -61,7 +55,7 @@ struct SolverState {
   std::vector<double> scales{};
   bool is_l2_at_bound = false;
   std::vector<LambdaTrial> trials{};  ///< Those on the present fold.
-  std::vector<FoldResult> folds{};    ///< Those of the earlier folds that had any rows.
+  std::vector<double> folds{};        ///< The best step on each earlier fold that had any rows.
   MinimizerState minimizer{};
 };
 

@@ -50,7 +50,7 @@ BOOST_FIXTURE_TEST_CASE(equal_members_on_a_noisy_host_are_not_slow, FourMembers)
   std::mt19937_64 random(1);
   for (int pass = 0; pass < 1000; ++pass) {
     std::array seconds{0.005F, 0.005F, 0.005F, 0.005F};
-    seconds[random() % 4] *= pass % 100 == 0 ? 1000 : 4;
+    seconds[random() % 4] *= pass % 100 == 0 ? 1000.0F : 4.0F;
     BOOST_TEST(compute(seconds).empty());
   }
 }
