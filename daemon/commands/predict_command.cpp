@@ -102,6 +102,7 @@ std::optional<sgd::TableFormat> find_table_format(const std::filesystem::path& p
 }
 
 sgd::PredictionFormat select_prediction_format(const Options& options) {
+  if (options.binary_scores) return sgd::PredictionFormat::kBinaryScores;
   if (options.probabilities) return sgd::PredictionFormat::kProbabilities;
   return options.scores ? sgd::PredictionFormat::kScores : sgd::PredictionFormat::kLabels;
 }
@@ -221,6 +222,9 @@ int run_predict(const Options& options) {
                          ? find_table_format(options.output)
                          : std::nullopt;
   const sgd::Predictor predictor(*model, classes);
+  if (options.binary_scores && (find_table_format(options.output) || is_terminal(options.output)))
+    return report_error(
+        "predict", "--binary-scores: expected an --output such as scores.bin, or a pipe", kUsage);
   if (find_table_format(options.output) && !table &&
       !writes_single_column(predictor, select_prediction_format(options)))
     return report_error("predict", "--output: only the predictions for CSV form a table; use .txt",

@@ -10,7 +10,7 @@
 #include <expected>
 
 #include "sgd/base/block_hash.hpp"
-#include "sgd/data/features/feature_names.hpp"
+#include "sgd/data/fitting/table_evidence.hpp"
 #include "sgd/data/formats/row_file.hpp"
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/job/outlier_warning.hpp"
@@ -133,8 +133,7 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
   auto spec = decide();
   if (!spec) return std::unexpected(spec.error());
   if (const auto done = encode(*spec); !done) return std::unexpected(done.error());
-  spec->feature_names = description_.names =
-      sgd::join_names(std::exchange(names_, {}), data_.encoding->index);
+  spec->feature_names = description_.names = std::exchange(names_, {});
   constexpr std::uint64_t kManyValues = 10'000'000;  // Parsing them takes about a second.
   if (context_.handlers && settings.is_split) {
     data_.notes.emplace_back(
@@ -167,7 +166,7 @@ DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit s
   LocatedInput& located = located_.at(split);
   const sgd::DataSource& input = located.source;
   const bool is_table = input.kind == sgd::DataSource::Kind::kCsvOrText;
-  if (is_table && !recipe && (trained_ || !is_train)) {
+  if (is_table && !recipe && !round_.request && (trained_ || !is_train)) {
     return bad_data(
         {.file = input.path,
          .reason =
@@ -181,6 +180,7 @@ DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit s
                              .threads = learn_.threads,
                              .create_file = limits_.create_file};
   options.fitting.holdout = find_holdout(learn_.settings);
+  if (learn_.settings.is_sharded && !recipe) options.shard = round_;
   auto source = open_input(located, options, handlers_);
   if (!source) return explain(source.error(), split);
   located.was_present = true;
@@ -251,8 +251,7 @@ DataResult<void> RowLoader::read_own_rows() {
   }
   train_fingerprint_ = compute_fingerprint(train_);
   summary->fingerprint = train_fingerprint_ + learn_.shard_id.value_or(0);
-  if (is_shard && description_.recipe && !inputs_.recipe)
-    return propose_recipe(std::move(*summary));
+  if (evidence_) return share_profile(std::move(*summary));
   if (is_shard) description_.shard = {summary->fingerprint, summary->rows()};
   if (holdout && !is_shard)
     description_.test_fingerprint = sgd::mix64(summary->fingerprint + summary->rows());
@@ -260,33 +259,53 @@ DataResult<void> RowLoader::read_own_rows() {
   return set_summary(std::move(*summary));
 }
 
-// The shard keeps the key of this first reading, which a restarted node can repeat alone. Its
-// test rows wait for the common recipe.
-DataResult<void> RowLoader::propose_recipe(sgd::DataSummary summary) {
+// The shard keeps the fingerprint of this first reading, which a restarted node can repeat alone.
+// Its test rows wait for the common recipe.
+DataResult<void> RowLoader::share_profile(sgd::DataSummary summary) {
   if (!can_divide())
     return data_failure(kUsage, "--shard reads CSV or text twice; use regular files, or --recipe");
-  summary.proposed_recipe = description_.recipe;
-  summary.fingerprint += sgd::hash_chunk(sgd::hash_recipe(description_.recipe));
+  // The features of this reading mean nothing to the other shards, and may reveal ignored columns.
+  summary = {
+      .columns = {.rows = summary.rows()},
+      .fingerprint = summary.fingerprint + sgd::hash_chunk(sgd::hash_recipe(description_.recipe)),
+      .evidence = evidence_};
   description_.shard = {summary.fingerprint, summary.rows()};
+  description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
+  shard_records_ = sgd::RowSelection(train_).row_count() + skipped_records_;
   train_.clear();
-  return set_summary(std::move(summary));
+  return {};
 }
 
-DataResult<void> RowLoader::adopt_recipe(const sgd::SharedRecipe& recipe) {
-  assert(description_.proposes_recipe());
+DataResult<void> RowLoader::answer_round(sgd::SharedEvidence request) {
+  assert(description_.shares_evidence());
+  round_.request = std::move(request);
+  if (round_.request->sample) return read_shard_again(nullptr);
+  if (const auto found = locate(sgd::DataSplit::kTrain); !found) return found;
+  const auto source = open_source(sgd::DataSplit::kTrain, nullptr, /*is_divided=*/false);
+  if (!source) return std::unexpected(source.error());
+  const auto summary = std::make_shared<sgd::DataSummary>(*description_.summary);
+  summary->evidence = evidence_ = (*source)->findings().evidence;
+  description_.summary = summary;
+  return {};
+}
+
+DataResult<void> RowLoader::read_shard_again(const sgd::SharedRecipe& recipe) {
   auto batches = read(sgd::DataSplit::kTrain, recipe);
   if (!batches) return std::unexpected(batches.error());
   train_ = std::move(*batches);
   train_fingerprint_ = compute_fingerprint(train_);
-  const sgd::RowSelection rows(train_, find_holdout(learn_.settings));
-  if (rows.row_count() != description_.shard->rows)
+  if (sgd::RowSelection(train_).row_count() + skipped_records_ != shard_records_)
     return bad_data({.file = learn_.train, .reason = kChangedRowsMessage});
+  const sgd::RowSelection rows(train_, find_holdout(learn_.settings));
   auto summary = sgd::summarize_rows(rows, label_kind(), learn_.threads);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
   summary->fingerprint = description_.summary->fingerprint;
-  summary->proposed_recipe = description_.summary->proposed_recipe;
-  description_.common_recipe = sgd::hash_recipe(recipe);
-  if (auto done = identify_test_rows(recipe, /*is_read_in_parts=*/true); !done) return done;
+  summary->evidence = evidence_;
+  // The other shards may show that a label such as "NA" is a class, or that it is none.
+  description_.shard->rows = summary->rows();
+  has_common_recipe_ = true;
+  if (auto done = identify_test_rows(description_.recipe, /*is_read_in_parts=*/true); !done)
+    return done;
   return set_summary(std::move(*summary));
 }
 
@@ -334,6 +353,9 @@ void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit spl
   if (split == sgd::DataSplit::kTest) return;
   description_.has_train = true;
   names_ = std::move(findings.names);
+  skipped_records_ = findings.skipped_records;
+  if (findings.evidence) evidence_ = findings.evidence;
+  if (findings.fitter) round_.fitter = findings.fitter;
   // Rows that are converted already do not show which dates and categories they had, so their
   // recipe must not clamp or drop any.
   description_.recipe =
@@ -398,8 +420,9 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
   const sgd::RunConstants& constants = spec.constants;
   const std::uint64_t key = sgd::hash_encoding(constants);
   if (description_.encoding_key == key) return {};
-  if (description_.proposes_recipe() && description_.common_recipe != spec.settings.recipe) {
-    if (auto done = adopt_recipe(spec.recipe); !done) return done;
+  if (evidence_ &&
+      (!has_common_recipe_ || sgd::hash_recipe(description_.recipe) != spec.settings.recipe)) {
+    if (auto done = read_shard_again(spec.recipe); !done) return done;
   }
   data_.train = data_.test = std::nullopt;
   data_.encoding =

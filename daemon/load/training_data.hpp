@@ -86,9 +86,9 @@ class RowLoader {
   [[nodiscard]] DataResult<void> read_ahead(std::span<const std::uint32_t> segments);
   /// Reads and summarizes some segments. REQUIRES: open() has listed them, and there is one.
   [[nodiscard]] DataResult<void> summarize(std::span<const std::uint32_t> segments);
-  /// Reads and summarizes the shard again, by the `recipe` on which all shards agree.
-  /// REQUIRES: LocalData::proposes_recipe().
-  [[nodiscard]] DataResult<void> adopt_recipe(const sgd::SharedRecipe& recipe);
+  /// Answers the `request` of the shards that fit a recipe together; see table_evidence.hpp.
+  /// REQUIRES: LocalData::shares_evidence().
+  [[nodiscard]] DataResult<void> answer_round(std::shared_ptr<const sgd::TableEvidence> request);
   /// Encodes the rows for the run `spec`. Rows that were encoded differently are read again.
   [[nodiscard]] DataResult<void> encode(const sgd::RunSpec& spec);
   /// Adds the `split` of the run `spec` from the row file `path`, which another member has sent.
@@ -114,7 +114,9 @@ class RowLoader {
   [[nodiscard]] DataResult<sgd::Batches> read(sgd::DataSplit split, sgd::SharedRecipe recipe);
   [[nodiscard]] DataResult<void> open_segments();
   [[nodiscard]] DataResult<void> read_own_rows();
-  [[nodiscard]] DataResult<void> propose_recipe(sgd::DataSummary summary);
+  [[nodiscard]] DataResult<void> share_profile(sgd::DataSummary summary);
+  /// Reads and summarizes the shard again: by `recipe`, or if that is null by the one of `round_`.
+  [[nodiscard]] DataResult<void> read_shard_again(const sgd::SharedRecipe& recipe);
   [[nodiscard]] DataResult<void> identify_test_rows(const sgd::SharedRecipe& recipe,
                                                     bool is_read_in_parts);
   [[nodiscard]] DataResult<void> validate_schema(const sgd::InputSchema& given,
@@ -148,6 +150,12 @@ class RowLoader {
   std::uint64_t train_fingerprint_ = 0;
   sgd::Batches test_;
   sgd::HashedNames names_;
+  std::uint64_t skipped_records_ = 0;
+  // For a shard that fits its recipe with the others.
+  sgd::ShardRound round_;
+  std::shared_ptr<const sgd::TableEvidence> evidence_;
+  std::uint64_t shard_records_ = 0;  ///< With or without a label, in round 1.
+  bool has_common_recipe_ = false;
   std::shared_ptr<SplitSegments> segments_;  ///< Replaces `train_` if the nodes divide the files.
 };
 

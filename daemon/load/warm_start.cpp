@@ -59,7 +59,9 @@ std::string_view find_conflicting_option(const sgd::SharedRecipe& recipe,
     };
     if (std::ranges::none_of(recipe->crosses, is_it)) return "--cross";
   }
-  const auto has_knots = [](const sgd::RecipeColumn& column) { return !column.knots.empty(); };
+  const auto has_knots = [](const sgd::Column& column) {
+    return column.scale() && column.count_features().listed > 0;
+  };
   if (recipe_options.has_splines && std::ranges::none_of(recipe->columns, has_knots))
     return "--splines";
   if (recipe_options.hash_bits != unset.hash_bits && recipe_options.hash_bits != recipe->hash_bits)
@@ -67,9 +69,9 @@ std::string_view find_conflicting_option(const sgd::SharedRecipe& recipe,
   if (recipe_options.ngrams != unset.ngrams && recipe_options.ngrams != recipe->ngrams)
     return "--ngrams";
   for (const sgd::DeclaredColumn& declared : recipe_options.columns) {
-    const auto column = std::ranges::find(recipe->columns, declared.name, &sgd::RecipeColumn::name);
+    const auto column = std::ranges::find(recipe->columns, declared.name, &sgd::Column::name);
     const bool is_known = column != recipe->columns.end();
-    if (!declared.matches(is_known ? *column : sgd::RecipeColumn())) return "--columns";
+    if (!declared.matches(is_known ? *column : sgd::Column())) return "--columns";
   }
   return {};
 }

@@ -315,6 +315,10 @@ constexpr OptionSpec kOptions[] = {
     {"probabilities", {}, kPredictCommand, {}, "off",
      "Also print LABEL:PROBABILITY for each class. The model needs the logistic loss.",
      member_target<&Options::probabilities>()},
+    {"binary-scores", {}, kPredictCommand, {}, "off",
+     "Write only the scores, as little-endian doubles without a header: one per row, or one per class "
+     "for a multiclass model.",
+     member_target<&Options::binary_scores>()},
     {"threshold", "P", kLearning | kPredictCommand | kExportCommand, {}, "the model's, or 0.5",
      "Predict the second of two classes above probability P. Lower P to find more of that class, or "
      "raise it for the first. The model stores it, and needs the logistic loss.",

@@ -375,6 +375,8 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
   }
   errors.add_if(options.http_cert.empty() != options.http_key.empty(),
                 "--http-cert and --http-key: use both or neither");
+  errors.add_if(options.binary_scores && (options.scores || options.probabilities),
+                "--binary-scores: it replaces --scores and --probabilities");
   errors.add_if(options.scores && options.probabilities,
                 "--scores and --probabilities: use only one of them");
 }

@@ -110,7 +110,6 @@ struct LearnOptions {
     options.needs_labels = true;
     options.label_kind = label_kind();
     options.has_intercept = settings.bias;
-    options.is_proposal = settings.is_sharded;
     return options;
   }
   /// Returns how labels are interpreted. Without a loss or an option for classes, that is guessed.
@@ -226,6 +225,7 @@ struct Options : NodeOptions {
   std::string data;              ///< The source of the input data.
   std::filesystem::path output;  ///< Standard output if empty.
   unsigned folds = 0;            ///< The number of cross-validation folds; 0 disables it.
+  bool binary_scores = false;    ///< True if `predict` writes only the scores, as doubles.
   bool scores = false;           ///< True if `predict` also prints the scores.
   bool probabilities = false;    ///< True to print the probability of each class.
   OutputFormat format = OutputFormat::kText;

@@ -97,12 +97,11 @@ void add_times(std::span<const sgd::HistoryPoint> history, http::ResultInfo& res
 std::vector<ReportedCurve> list_curves(const sgd::LinearModel& model, const sgd::Recipe& recipe) {
   const std::size_t outputs = model.output_count();
   std::vector<ReportedCurve> curves;
-  for (const auto& [name, knots, scores] : sgd::compute_curves(model, recipe)) {
-    const auto column = std::ranges::find(recipe.columns, name, &sgd::RecipeColumn::name);
+  for (const auto& [name, unit, knots, scores] : sgd::compute_curves(model, recipe)) {
     for (std::size_t c = 0; c < outputs; ++c) {
       ReportedCurve& curve = curves.emplace_back();
       curve.column = name;
-      curve.unit = column->type.is_duration ? "seconds" : column->unit;
+      curve.unit = unit;
       if (!model.is_regression()) curve.label = sgd::format_label(model.labels[c], recipe.classes);
       for (std::size_t k = 0; k < knots.size(); ++k)
         curve.points.push_back({knots[k], scores[k * outputs + c]});

@@ -4,15 +4,18 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <deque>
 #include <iterator>
-#include <memory>
+#include <numeric>
 #include <set>
 #include <unordered_map>
 #include <utility>
 
 #include "http/util/format.hpp"
 #include "http/util/strings.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/data/features/table_notes.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 
 namespace hogwild::daemon {
@@ -64,59 +67,79 @@ class KeyAudit {
   bool has_known_ = false;
 };
 
-/// Writes JSON rows as a table in the format of a recipe, and converts that table.
-class JsonTable {
+/// Arranges JSON rows by the columns of a recipe, and converts them. Numbers stay text, as in CSV.
+class JsonTable final : public sgd::BatchReader {
  public:
   explicit JsonTable(const sgd::RowConverter& converter) : converter_(converter) {
-    if (is_text()) add_column(kTextKey);
-    for (const sgd::RecipeColumn& column : recipe_.columns) {
-      const bool is_unused =
-          column.kind == sgd::ColumnKind::kIgnored || column.kind == sgd::ColumnKind::kWeight;
-      if (is_unused) {
-        field_of_key_.emplace(column.name, sgd::kNoField);
-      } else {
-        add_column(column.name);
-      }
+    // The first field of a line of text is its label.
+    if (is_text()) file_.names.emplace_back();
+    for (const sgd::Column& column : recipe_.columns) {
+      const std::string_view key = is_text() ? kTextKey : column.name;
+      field_of_key_.emplace(key, column.traits().is_input() ? file_.names.size() : sgd::kNoField);
+      if (!column.traits().is_input()) continue;
+      file_.fields.emplace(column.name, file_.names.size());
+      file_.names.push_back(column.name);
+      keys_.emplace_back(key);
     }
     if (!recipe_.label_column.empty()) field_of_key_.emplace(recipe_.label_column, sgd::kNoField);
   }
 
   std::expected<JsonInput, std::string> convert(std::span<const JsonRow> rows) && {
-    if (rows.size() * names_.size() > kMaxJsonFields) {
+    if (rows.size() * keys_.size() > kMaxJsonFields) {
       return std::unexpected(
           fmt::format("expected {} rows at most, since the model has {} columns; got {}",
-                      kMaxJsonFields / names_.size(), names_.size(), rows.size()));
+                      kMaxJsonFields / keys_.size(), keys_.size(), rows.size()));
     }
+    rows_ = rows.size();
+    values_.resize(rows_ * file_.names.size());
+    is_present_.resize(file_.names.size());
     for (std::size_t i = 0; i < rows.size(); ++i) {
-      if (const auto added = add_row(rows[i]); !added) return row_error(i, added.error());
+      if (const auto added = add_row(rows[i], i); !added) return row_error(i, added.error());
     }
-    auto warnings = keys_.finish("the keys " + format_keys(names_));
+    auto warnings = audit_.finish("the keys " + format_keys(keys_));
     if (!warnings) return std::unexpected(std::move(warnings.error()));
     warn_of_absent_columns(*warnings);
-    auto converted = converter_.convert(make_chunk());
-    if (!converted) return row_error(find_row(converted.error().line), converted.error().reason);
-    warn_of_values(converted->stats, *warnings);
+    auto converted = converter_.convert(*this);
+    if (!converted) return row_error(converted.error().line - 1, converted.error().reason);
+    for (const auto describe : {sgd::describe_invalid_values, sgd::describe_novel_values})
+      std::ranges::move(describe(recipe_, converted->stats), std::back_inserter(*warnings));
     return JsonInput{std::move(converted->rows), std::move(*warnings)};
   }
 
  private:
-  [[nodiscard]] bool is_text() const { return recipe_.format == sgd::InputFormat::kText; }
+  const sgd::TableFile& file() const override { return file_; }
 
-  void add_column(std::string_view name) {
-    field_of_key_.emplace(name, names_.size());
-    names_.emplace_back(name);
-    is_present_.push_back(false);
+  bool read(std::span<const std::size_t> fields, sgd::RecordBatch& batch) override {
+    first_ = end_;
+    const std::size_t rows = std::min(rows_ - first_, batch.choose_row_limit(fields.size()));
+    end_ += rows;
+    batch.columns.resize(fields.size());
+    for (std::size_t i = 0; i < fields.size(); ++i) {
+      batch.columns[i].assign_missing(rows);
+      if (fields[i] != sgd::kNoField)
+        std::copy_n(values_.data() + fields[i] * rows_ + first_, rows,
+                    batch.columns[i].strings.data());
+    }
+    batch.lines.resize(rows);
+    std::iota(batch.lines.begin(), batch.lines.end(), first_ + 1);
+    return rows > 0;
   }
 
-  std::expected<void, std::string> add_row(const JsonRow& row) {
+  // The client knows rows and not lines. Without a true line, a message names only the file.
+  sgd::Occurrences locate(std::size_t row, std::size_t /*field*/) const override {
+    return {.file = fmt::format("row {}", first_ + row + 1), .position = {first_ + row + 1}};
+  }
+
+  [[nodiscard]] bool is_text() const { return recipe_.format == sgd::InputFormat::kText; }
+
+  std::expected<void, std::string> add_row(const JsonRow& row, std::size_t index) {
     const bool is_bare_text = is_text() && row.shape == JsonShape::kScalar;
     if (row.shape != JsonShape::kObject && !is_bare_text) {
-      return std::unexpected("expected an object with the keys " + format_keys(names_));
+      return std::unexpected("expected an object with the keys " + format_keys(keys_));
     }
-    values_.assign(names_.size(), {});
     for (const JsonField& field : row.fields) {
       const auto known = field_of_key_.find(is_bare_text ? kTextKey : field.key);
-      keys_.add(field.key, known != field_of_key_.end());
+      audit_.add(field.key, known != field_of_key_.end());
       if (known == field_of_key_.end() || known->second == sgd::kNoField) continue;
       if (field.type == JsonType::kNested) {
         return std::unexpected(fmt::format(
@@ -124,84 +147,40 @@ class JsonTable {
             sgd::quote_value(field.key)));
       }
       is_present_[known->second] = true;
-      values_[known->second] = field.text;
-      if (field.type == JsonType::kNumber)
-        std::ranges::replace(values_[known->second], '.', recipe_.decimal_separator);
+      std::string_view& value = values_[known->second * rows_ + index];
+      value = sgd::trim(field.text);
+      if (field.type != JsonType::kNumber || file_.decimal_separator == '.') continue;
+      std::ranges::replace(rewritten_.emplace_back(value), '.', file_.decimal_separator);
+      value = rewritten_.back();
     }
-    first_lines_.push_back(next_line_++);
-    is_text() ? write_text_line() : write_csv_record();
     return {};
-  }
-
-  // The tokenizer separates words at line breaks as it does at spaces.
-  void write_text_line() {
-    std::ranges::replace(values_[0], '\n', ' ');
-    table_.append(1, '\t').append(values_[0]).append(1, '\n');
-  }
-
-  // Each field ends with a delimiter, so that no record is a blank line.
-  void write_csv_record() {
-    for (const std::string& value : values_) {
-      sgd::append_field(value, table_);
-      table_ += ',';
-      next_line_ += static_cast<std::uint64_t>(std::ranges::count(value, '\n'));
-    }
-    table_ += '\n';
-  }
-
-  /// Returns the table with its known syntax, so that nothing is guessed from the values.
-  [[nodiscard]] sgd::TableChunk make_chunk() const {
-    const auto file = std::make_shared<sgd::TableFile>(
-        sgd::TableFile{.format = recipe_.format, .decimal_separator = recipe_.decimal_separator});
-    file->names = names_;
-    file->names.emplace_back();
-    for (std::size_t i = 0; i < names_.size(); ++i) file->fields.emplace(names_[i], i);
-    sgd::TableChunk chunk{.file = file, .line_count = next_line_};
-    chunk.text.append(table_);
-    return chunk;
-  }
-
-  /// Returns the index of the row that includes the one-based `line` of the table.
-  [[nodiscard]] std::size_t find_row(std::uint64_t line) const {
-    const auto after = std::ranges::upper_bound(first_lines_, std::max<std::uint64_t>(line, 1));
-    return static_cast<std::size_t>(after - first_lines_.begin()) - 1;
   }
 
   void warn_of_absent_columns(std::vector<std::string>& warnings) const {
     std::vector<std::string> absent;
-    for (std::size_t i = 0; i < names_.size(); ++i) {
-      if (!is_present_[i]) absent.push_back(names_[i]);
+    for (const std::string& key : keys_) {
+      if (!is_present_[field_of_key_.at(key)]) absent.push_back(key);
     }
     if (absent.empty()) return;
     warnings.push_back("no row has these columns, so they count as missing: " +
                        format_keys(absent));
   }
 
-  void warn_of_values(sgd::TableStats& stats, std::vector<std::string>& warnings) const {
-    for (auto& [column, values] : stats.unexpected) {
-      for (sgd::Occurrences* const first :
-           {&values.invalid, &values.other_type, &values.novel, &values.other_offset}) {
-        // The client knows rows and not lines. Without a line, a message names only the file.
-        first->file = fmt::format("row {}", find_row(std::exchange(first->position.line, 0)) + 1);
-      }
-    }
-    std::ranges::move(sgd::describe_invalid_values(recipe_, stats), std::back_inserter(warnings));
-    std::ranges::move(sgd::describe_novel_values(recipe_, stats), std::back_inserter(warnings));
-  }
-
   const sgd::RowConverter& converter_;
   const sgd::Recipe& recipe_ = converter_.recipe();
+  sgd::TableFile file_{.format = recipe_.format, .decimal_separator = recipe_.decimal_separator};
   /// Maps each column of the training data to its field, or to kNoField if it gives no features.
   std::unordered_map<std::string_view, std::size_t> field_of_key_;
-  // One element per field.
-  std::vector<std::string> names_;
-  std::vector<bool> is_present_;     ///< True if any row has the key.
-  std::vector<std::string> values_;  ///< The current row.
-  // The rows so far.
-  KeyAudit keys_;
-  std::string table_;
-  std::vector<std::uint64_t> first_lines_;  ///< One per row. A value may span several lines.
-  std::uint64_t next_line_ = 1;
+  std::vector<std::string> keys_;  ///< Those that give features.
+  // The request.
+  KeyAudit audit_;
+  std::size_t rows_ = 0;
+  std::vector<bool> is_present_;          ///< For each field, true if any row has its key.
+  std::vector<std::string_view> values_;  ///< Of shape [fields, rows].
+  std::deque<std::string> rewritten_;     ///< Numbers with a decimal comma.
+  // The rows of the last batch.
+  std::size_t first_ = 0;
+  std::size_t end_ = 0;
 };
 
 /// Appends ` ID:VALUE` to `line`, unless the value is null.

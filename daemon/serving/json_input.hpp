@@ -1,8 +1,8 @@
 #pragma once
 
 // Converts the rows of a JSON request to features. JSON has no feature extraction of its own: the
-// rows are written as CSV, text or svmlight, in a fixed syntax, and passed to the reader that
-// training used. So a row gives the same prediction in JSON as in a file.
+// rows become a batch of columns for the converter that training used, or else svmlight text. So
+// a row gives the same prediction in JSON as in a file.
 
 #include <expected>
 #include <span>

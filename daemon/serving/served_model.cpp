@@ -26,26 +26,17 @@ using http::RowFormat;
 /// Bounds the response size: a row of two bytes can produce one score per class.
 constexpr std::size_t kMaxScoresPerRequest = std::size_t{1} << 19U;
 
-/// Returns a typical value of a column of categories or times, or "" if it has none.
-std::string choose_example(const sgd::RecipeColumn& column) {
-  for (const std::string& category : column.categories) {
-    if (!sgd::is_missing(category) && http::to_printable(category) == category) return category;
-  }
-  if (column.kind != sgd::ColumnKind::kDate || column.type.is_time_of_day)
-    return sgd::format_example_time(column);
-  return sgd::format_date(std::floor(column.mean)) + (column.type.zone ? "T14:30Z" : "");
-}
-
 std::vector<http::InputColumn> list_input_columns(const sgd::Recipe& recipe) {
   if (recipe.format == sgd::InputFormat::kText) return {{std::string(kTextKey), "text", {}}};
   std::vector<http::InputColumn> columns;
-  for (const sgd::RecipeColumn& column : recipe.columns) {
-    if (column.kind == sgd::ColumnKind::kIgnored || column.kind == sgd::ColumnKind::kWeight)
-      continue;
-    const bool is_numeric = column.kind == sgd::ColumnKind::kNumeric;
-    columns.push_back({column.name, sgd::enum_name(sgd::kColumnKindNames, column.kind),
-                       is_numeric ? std::optional(column.mean) : std::nullopt,
-                       choose_example(column), column.categories});
+  for (const sgd::Column& column : recipe.columns) {
+    const sgd::ColumnTraits& traits = column.traits();
+    if (!traits.is_input()) continue;
+    const bool has_mean = traits.has_numbers && column.scale() != nullptr;
+    columns.push_back({column.name, std::string(traits.name),
+                       has_mean ? std::optional(column.scale()->mean) : std::nullopt,
+                       column.format_example(),
+                       traits.lists_values ? column.list_levels() : std::vector<std::string>()});
   }
   return columns;
 }

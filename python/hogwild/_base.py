@@ -8,7 +8,6 @@ import os
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
-from functools import partial
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
@@ -20,12 +19,11 @@ from sklearn.utils.validation import check_is_fitted
 
 from . import _options, _validation
 from ._cluster.dispatch import reject_distributed
-from ._data import Rows, canonicalize_rows, open_rows
+from ._data import Rows, open_rows
 from ._frames import make_unique_name, name_positions
 from ._messages import warn
 from ._model import Model
 from ._model_files import export_feature_names, load_model, read_feature_names, save_model
-from ._number_tables import is_large_and_numeric, train_on_numbers
 from ._prediction import score_matrix, score_table
 from ._training import TrainingResult, train
 from ._validation import Features
@@ -113,15 +111,11 @@ class LinearModel(BaseEstimator):
         if rows.is_table and rows.weights is not None and initial_model is not None:
             initial_model = _add_weight_column(initial_model)
         columns = list(getattr(self, "feature_names_in_", ()))
-        run = partial(train, join=self.join, key_file=self.key_file, verbose=bool(self.verbose), columns=columns)
-        needs_recipe = rows.is_table and initial_model is None
-        if needs_recipe and not _options.changes_columns(self) and is_large_and_numeric(rows.X):
-            result = train_on_numbers(rows, self.fit_intercept, partial(run, options=options))
-        else:
-            options += _options.make_recipe_options(self) if needs_recipe else []
-            recipe = initial_model.recipe if initial_model else None
-            with open_rows([canonicalize_rows(rows)], recipe, _options.resolve_column_kinds(self), threads) as data:
-                result = run(data, options, initial_model)
+        if rows.is_table and initial_model is None:
+            options += _options.make_recipe_options(self)
+        recipe = initial_model.recipe if initial_model else None
+        with open_rows([rows], recipe, _options.resolve_column_kinds(self)) as data:
+            result = train(data, options, initial_model, self.join, self.key_file, bool(self.verbose), columns)
         if not rows.is_table:
             self.n_features_in_ = rows.X.shape[1]  # a loaded model of sparse rows did not know it
         known_names = self._feature_names if initial_model else {}

@@ -1,13 +1,13 @@
 """Hands X, y and the sample weights to the program.
 
 The program inherits a descriptor from which it reads them: a dense array in NumPy's format, a sparse matrix as a row
-file (docs/reference/formats.md), and a table as CSV.
+file (docs/reference/formats.md), and a table as a frame file (sgd/data/features/frame_file.hpp).
 """
 
 import struct
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import chain, pairwise
 from typing import Any, BinaryIO, NamedTuple
 
@@ -15,22 +15,10 @@ import numpy as np
 from scipy import sparse
 from sklearn.utils import assert_all_finite
 
-from ._frames import (
-    MIN_ROWS_FOR_ADVICE,
-    escape_commas,
-    import_pyarrow,
-    make_unique_name,
-    select_columns,
-    warn_of_integer_ids,
-)
-from ._messages import warn
+from ._frames import escape_commas, import_pyarrow, make_unique_name, select_columns
 from ._npy import stream_npy, write_npy
 from ._program import create_memory_file, get_path
 from ._recipe import Recipe
-
-# Matrices up to this total weight, and with up to this many stored values, go through canonicalize_rows().
-_MAX_CANONICAL_ROWS = 10_000
-_MAX_CANONICAL_VALUES = 1_000_000
 
 
 @dataclass(frozen=True)
@@ -60,11 +48,6 @@ class Rows:
         """Whether X is a table instead of a matrix."""
         return not isinstance(self.X, np.ndarray) and not sparse.issparse(self.X)
 
-    @property
-    def total_weight(self) -> float:
-        """The sum of the sample weights."""
-        return float(self.X.shape[0] if self.weights is None else self.weights.sum())
-
 
 class ProgramInput(NamedTuple):
     """Rows that the program can read."""
@@ -80,7 +63,6 @@ def open_rows(
     parts: Iterable[Rows],
     recipe: Recipe | None = None,
     column_kinds: Mapping[str, str] | None = None,
-    threads: int = 1,
     create_file: Callable[[], BinaryIO] | None = None,
 ) -> Iterator[ProgramInput]:
     """Make rows readable for the program, for the duration of the block.
@@ -91,11 +73,9 @@ def open_rows(
         At least one part, which may be empty. All parts have the same form. Tables are consumed one at a time.
     recipe : Recipe, default=None
         Recipe that the program will read tables with; the caller passes it in ``--recipe``, ``--init`` or ``--model``.
-        None lets the program fit a recipe, with the kinds of columns that the types of the first part imply.
+        None lets the program fit a recipe.
     column_kinds : dict, default=None
         Kinds that override those of the types, by column name. Used only without a recipe.
-    threads : int, default=1
-        Number of threads that format tables.
     create_file : callable, default=None
         Creates a temporary file for the rows, which can then be read any number of times. With None, they can be read
         only once: a dense array goes through a pipe, and other rows into a file in memory.
@@ -111,26 +91,18 @@ def open_rows(
         if matrices:
             options = []
             write_row_file(file, _concatenate_matrices(matrices))
-        elif recipe and recipe.is_for_text:
-            options = _write_texts(file, chain([first], parts))
         else:
             layout = _follow_recipe(first, recipe) if recipe else _plan_recipe(first, column_kinds or {})
-            options = _write_tables(file, chain([first], parts), layout, threads)
+            _write_frame_file(file, chain([first], parts), layout)
+            options = layout.options
         file.flush()
         yield ProgramInput(get_path(file), options, [file.fileno()], first.is_table)
 
 
 # ── Matrices ──
 
-ENTRIES_PER_BLOCK = 1 << 17
-
-
-class SparseBlock(NamedTuple):
-    """Consecutive rows of a row file."""
-
-    lengths: np.ndarray  # the number of entries in each row
-    features: np.ndarray
-    values: np.ndarray
+_ENTRIES_PER_BLOCK = 1 << 17
+_ROW_FILE_HEADER = struct.Struct("<8sI2HQ4I")
 
 
 def _are_dense(parts: list[Rows]) -> bool:
@@ -181,29 +153,20 @@ def write_row_file(file: BinaryIO, rows: Rows) -> None:
     X = sparse.csr_matrix(rows.X.astype(np.float32, copy=False))
     if X.nnz == 0 and X.shape[0] > 0:  # the program needs at least one entry, even to fit only the intercept
         X = sparse.csr_matrix(([0.0], ([0], [0])), shape=X.shape)
-    cuts = np.searchsorted(X.indptr, np.arange(0, X.nnz, ENTRIES_PER_BLOCK))
-
-    def get_block(first: int, last: int) -> SparseBlock:
-        entries = slice(X.indptr[first], X.indptr[last])
-        return SparseBlock(np.diff(X.indptr[first : last + 1]), X.indices[entries], X.data[entries])
-
-    write_blocks(file, rows, np.union1d(cuts, [0, X.shape[0]]).tolist(), get_block)
-
-
-def write_blocks(file: BinaryIO, rows: Rows, bounds: list[int], get_block: Callable[[int, int], SparseBlock]) -> None:
-    """Write a row file with the labels and weights of `rows`. `get_block` gives the features between two `bounds`."""
+    cuts = np.searchsorted(X.indptr, np.arange(0, X.nnz, _ENTRIES_PER_BLOCK))
+    bounds = np.union1d(cuts, [0, X.shape[0]]).tolist()
     has_weights = rows.weights is not None and bool(np.any(rows.weights != 1))
     sizes = np.zeros((len(bounds) - 1, 3), "<u4")
-    header = struct.pack("<8sI2HQ4I", b"\x89HWD\r\n\x1a\n", 12, False, has_weights, 0, 0, len(sizes), 0, 0)
+    header = _ROW_FILE_HEADER.pack(b"\x89HWD\r\n\x1a\n", 13, False, has_weights, 0, 0, len(sizes), 0, 0)
     no_checksum = bytes(8)
     file.write(header + sizes.tobytes() + no_checksum)
     for index, (first, last) in enumerate(pairwise(bounds)):
-        block = get_block(first, last)
-        sizes[index, :2] = last - first, len(block.values)
+        entries = slice(X.indptr[first], X.indptr[last])
+        sizes[index, :2] = last - first, entries.stop - entries.start
         for array, dtype in (
-            (block.lengths, "<u4"),
-            (block.features, "<u4"),
-            (block.values, "<f4"),
+            (np.diff(X.indptr[first : last + 1]), "<u4"),
+            (X.indices[entries], "<u4"),
+            (X.data[entries], "<f4"),
             (rows.labels[first:last], "<f8"),
             (rows.weights[first:last] if has_weights else [], "<f4"),
         ):
@@ -214,122 +177,94 @@ def write_blocks(file: BinaryIO, rows: Rows, bounds: list[int], get_block: Calla
     file.flush()
 
 
-def _hash_uint64(bits: np.ndarray) -> np.ndarray:
-    """Hash each element of a uint64 array with the SplitMix64 finalizer."""
-    for shift, factor in (30, 0xBF58476D1CE4E5B9), (27, 0x94D049BB133111EB), (31, 1):
-        bits = (bits ^ bits >> np.uint64(shift)) * np.uint64(factor)
-    return bits
-
-
-def _hash_entries(columns: np.ndarray, values: np.ndarray) -> np.ndarray:
-    """Return a hash of each pair of a column and its value as float32, and 0 for the value 0."""
-    with np.errstate(over="ignore"):
-        values = values.astype(np.float32, copy=False)
-    hashes = _hash_uint64((columns.astype(np.uint64) + np.uint64(1)) << np.uint64(32) | values.view(np.uint32))
-    return hashes * (values != 0)
-
-
-def _hash_rows(X: Any) -> np.ndarray:
-    """Return the sum of the hashes of each row's nonzero entries, which is the same for dense and sparse rows."""
-    if sparse.issparse(X):
-        return np.diff(np.append(np.uint64(0), _hash_entries(X.indices, X.data).cumsum())[X.indptr])
-    return _hash_entries(np.arange(X.shape[1]), X).sum(axis=1)
-
-
-def canonicalize_rows(rows: Rows) -> Rows:
-    """Repeat each row of a small matrix as often as its integer weight, and sort the rows by a hash of their contents.
-
-    The model then does not depend on the order of the rows, and a weight of k gives the same model as k copies of a
-    row. scikit-learn's estimator checks test this equivalence. Other rows are returned unchanged.
-    """
-    has_fractions = rows.weights is not None and np.any(rows.weights % 1 != 0)
-    if rows.is_table or rows.labels is None or rows.total_weight > _MAX_CANONICAL_ROWS or has_fractions:
-        return rows
-    if rows.X.size > _MAX_CANONICAL_VALUES:  # hashing and copying would take longer than training
-        return rows
-    label_bits = rows.labels.astype(np.float32).view(np.uint32).astype(np.uint64)
-    order = (_hash_rows(rows.X) + _hash_uint64(label_bits)).argsort()
-    if rows.weights is not None:
-        order = order.repeat(rows.weights[order].astype(int))
-    return replace(rows, X=rows.X[order], labels=rows.labels[order], weights=None)
+def read_hashed_names(row_file: bytes) -> dict[int, str]:
+    """Return the names of the hashed features in a row file, by zero-based feature."""
+    *_, blocks, count, name_bytes = _ROW_FILE_HEADER.unpack_from(row_file)
+    start = _ROW_FILE_HEADER.size + 12 * blocks
+    names = row_file[start + 8 * count :][:name_bytes].decode(errors="replace").split("\0")
+    return dict(zip(np.frombuffer(row_file, "<u4", count, start).tolist(), names))
 
 
 # ── Tables ──
 
+_BATCH_BYTES = 1 << 20
+_MIN_BATCH_ROWS, _MAX_BATCH_ROWS = 256, 1 << 17
+
 
 class _Layout(NamedTuple):
-    """The columns of a CSV file: those of X with their kinds, then the sample weights, if any, and the label."""
+    """The columns of a frame file: those of X with their kinds if known, any sample weights, and the label."""
 
+    label: str
     kinds: dict[str, str | None]
     weight: str | None
-    label: str
-    has_decimal_comma: bool
     options: list[str]
-
-
-def _import_csv() -> Any:
-    import_pyarrow()
-    from . import _csv
-
-    return _csv
-
-
-def _choose_kind(name: str, column: Any) -> str | None:
-    """Return the kind that the type of an Arrow column implies, and warn if that type may be a mistake."""
-    csv, types = _import_csv(), import_pyarrow().types
-    kind = csv.choose_kind(name, column)
-    if types.is_integer(column.type):
-        warn_of_integer_ids(name, len(column))
-    elif kind == "categorical" and not types.is_dictionary(column.type):
-        sample = csv.sample_strings(column)
-        if len(sample) >= MIN_ROWS_FOR_ADVICE and 2 * len(sample.unique()) > len(sample):
-            warn(
-                f'column "{name}" has strings such as "{sample[0]}", which are read as categories, but rarely repeat; '
-                "if they are numbers, convert the column to a numeric type"
-            )
-    return kind
+    is_label_first: bool = False
 
 
 def _plan_recipe(rows: Rows, column_kinds: Mapping[str, str]) -> _Layout:
     """Return the layout from which the program fits a new recipe."""
-    kinds = {name: column_kinds.get(name) or _choose_kind(name, rows.X[name]) for name in rows.X.column_names}
+    kinds = {name: column_kinds.get(name) for name in rows.X.column_names}
     label = make_unique_name(rows.label_name, list(kinds))
     weight = None if rows.weights is None else make_unique_name("sample_weight", [*kinds, label])
     declared = kinds | ({weight: "weight"} if weight else {})
     options = [f"--columns={escape_commas(name)}={kind}" for name, kind in declared.items() if kind]
-    return _Layout(kinds, weight, label, False, [f"--label={label}", *options])
+    return _Layout(label, kinds, weight, ["--from=csv", f"--label={label}", *options])
 
 
 def _follow_recipe(rows: Rows, recipe: Recipe) -> _Layout:
     """Return the layout that `recipe` expects."""
+    if recipe.is_for_text:
+        if rows.weights is not None:
+            raise ValueError("a model that was trained on lines of text does not support sample_weight")
+        return _Layout("label", {"text": "text"}, None, ["--from=text"], is_label_first=True)
     assert rows.weights is None or recipe.weight_column, "the program would ignore the sample weights"
     kinds: dict[str, str | None] = {c.name: c.kind for c in recipe.input_columns if c.kind != "ignored"}
     weight = None if rows.weights is None else recipe.weight_column
     label = recipe.label or make_unique_name("label", [column.name for column in recipe.columns])
-    return _Layout(kinds, weight, label, recipe.has_decimal_comma, [])
+    return _Layout(label, kinds, weight, ["--from=csv", f"--decimal={',' if recipe.has_decimal_comma else '.'}"])
 
 
-def _write_tables(file: BinaryIO, parts: Iterable[Rows], layout: _Layout, threads: int) -> list[str]:
-    """Write `parts` as one CSV file, and return the flags that describe it."""
-    csv, pyarrow = _import_csv(), import_pyarrow()
-    # Rows to predict have a label column too, which is empty. Otherwise the program would skip a row that equals the
-    # header, and could guess another delimiter for a single column.
-    kinds = layout.kinds | ({layout.weight: "weight"} if layout.weight else {}) | {layout.label: "numeric"}
-    file.write(csv.format_header(kinds))
+def _has_infinity(column: Any) -> bool:
+    from pyarrow import compute, types
+
+    if not types.is_floating(column.type):
+        return False
+    return bool(compute.any(compute.is_inf(column.cast("float32") if column.type == "halffloat" else column)).as_py())
+
+
+def _arrange_columns(rows: Rows, layout: _Layout) -> Any:
+    """Return the table that `layout` describes. Raise an error if the program cannot read a column of X."""
+    pyarrow = import_pyarrow()
+    from ._arrow import find_writer_type
+
+    absent = pyarrow.nulls(len(rows.X))
+    columns = {}
+    for (name, kind), column in zip(layout.kinds.items(), select_columns(rows.X, list(layout.kinds)).columns):
+        if kind != "ignored" and find_writer_type(column.type) is None:
+            raise TypeError(
+                f"column {name!r} has the type {column.type}; expected numbers, booleans, categories, strings or dates"
+            )
+        if kind not in ("categorical", "ignored") and _has_infinity(column):
+            raise ValueError(f"column {name!r} of X contains infinity; replace it with a number or with NaN")
+        columns[name] = absent if kind == "ignored" else column
+    if layout.weight:
+        columns[layout.weight] = pyarrow.array(rows.weights)
+    label = {layout.label: absent if rows.labels is None else pyarrow.array(rows.labels)}
+    return pyarrow.table(label | columns if layout.is_label_first else columns | label)
+
+
+def _write_frame_file(file: BinaryIO, parts: Iterable[Rows], layout: _Layout) -> None:
+    """Write the tables `parts` as one frame file."""
+    import_pyarrow()
+    from ._arrow import Field, encode_batch, find_writer_type
+
+    file.write(b"\x89HWT\r\n\x1a\n")
     for rows in parts:
-        columns = select_columns(rows.X, list(layout.kinds)).columns
-        if layout.weight:
-            columns.append(pyarrow.array(rows.weights))
-        columns.append(pyarrow.nulls(len(rows.X)) if rows.labels is None else pyarrow.array(rows.labels))
-        csv.write_records(file, pyarrow.table(columns, names=list(kinds)), kinds, layout.has_decimal_comma, threads)
-    return [*csv.SYNTAX_OPTIONS, f"--decimal={',' if layout.has_decimal_comma else '.'}", *layout.options]
-
-
-def _write_texts(file: BinaryIO, parts: Iterable[Rows]) -> list[str]:
-    """Write the only column of `parts` as lines of text, and return the flags that describe the file."""
-    for rows in parts:
-        if rows.weights is not None:
-            raise ValueError("a model that was trained on lines of text does not support sample_weight")
-        labels = [""] * len(rows.X) if rows.labels is None else list(map(str, rows.labels))
-        _import_csv().write_texts(file, rows.X.column(0), labels)
-    return ["--from=text"]
+        table = _arrange_columns(rows, layout)
+        fields = [Field.create(field.name, field.type, find_writer_type(field.type)) for field in table.schema]
+        step = int(np.clip(_BATCH_BYTES * len(table) // max(1, table.nbytes), _MIN_BATCH_ROWS, _MAX_BATCH_ROWS))
+        for first in range(0, len(table), step):
+            for batch in table.slice(first, step).combine_chunks().to_batches():
+                encoded = encode_batch(len(batch), fields, batch.columns)
+                file.write(struct.pack("<Q", sum(map(len, encoded))))
+                file.writelines(encoded)

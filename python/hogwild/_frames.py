@@ -4,7 +4,6 @@ A frame is a pandas DataFrame or an Arrow table; other tables are converted to A
 so this module imports it on demand.
 """
 
-import re
 import sys
 from collections import Counter
 from collections.abc import Sequence
@@ -14,16 +13,12 @@ import numpy as np
 from scipy import sparse
 
 from ._extras import import_optional
-from ._messages import warn
 
 Frame: TypeAlias = Any
 
 # The characters that the program trims from each field of a table.
 _PADDING = " \t\u00a0\u202f"
 _MAX_DENSIFIED_VALUES = 10**8
-_ID_NAME_PATTERN = re.compile(r"(^|[-_. ])(?i:id)$|[a-z]I[dD]$")
-# A smaller table says too little about its columns to warn of them.
-MIN_ROWS_FOR_ADVICE = 100
 
 
 def import_pyarrow() -> Any:
@@ -75,15 +70,6 @@ def make_unique_name(name: str, taken: Sequence[str]) -> str:
     while name in taken:
         name += "_"
     return name
-
-
-def warn_of_integer_ids(name: str, n_rows: int) -> None:
-    """Warn if the integer column `name` is named like an id, which the program would not read as a number in a file."""
-    if n_rows >= MIN_ROWS_FOR_ADVICE and _ID_NAME_PATTERN.search(name):
-        warn(
-            f'column "{name}" is named like an id, but is read as a number; '
-            f'column_kinds={{"{name}": "categorical"}} learns a weight for each id, and "ignored" leaves it out'
-        )
 
 
 def select_columns(frame: Frame, names: Sequence[str]) -> Frame:

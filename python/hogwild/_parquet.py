@@ -1,27 +1,28 @@
-"""Reads Parquet files for the program, which contains this module and _csv.py, and runs them in a child process.
+"""Reads Parquet files for the program, which contains this module and _arrow.py, and runs them in a child process.
 
 sgd/data/parquet/python_process.hpp describes the transport. Requests and frames consist of fields between zero bytes:
 
-    request                      frames of the response
-    open PATH...                 the CSV header; FILE...; HASH CHANGED_MS SEGMENT_BYTES...; any warnings
-    version                      HASH CHANGED_MS, as they are now
-    sample KIND...               IS_COMPLETE IMPLIED_KIND...; chunks
-    read SEGMENT THREADS KIND... chunks
+    request                frames of the response
+    open PATH...           a batch without rows; FILE...; HASH CHANGED_MS SEGMENT_BYTES...; any warnings
+    version                HASH CHANGED_MS, as they are now
+    sample NEEDED          IS_COMPLETE; chunks
+    read SEGMENT NEEDED    chunks
 
-There is a KIND for each column, which is empty if it is unknown. A chunk has three frames:
-FILE FIRST_ROW ROW_COUNT COLUMN...; the values of these columns, whose KIND is "double"; and the other values as CSV.
+NEEDED has a 1 or a 0 for each column. A chunk has two frames: FILE FIRST_ROW ROW_COUNT; and a batch with all columns.
 Segments and samples depend only on the files, so that all nodes agree on them.
 """
 
+import datetime
 import hashlib
+import json
 import math
 import os
 import re
 import socket
 import struct
 import threading
-from collections import defaultdict, deque
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from fnmatch import fnmatchcase
@@ -32,7 +33,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 from pyarrow import fs
 
-from ._csv import choose_kind, format_batch, format_header, has_infinity, is_supported, map_ahead
+from ._arrow import Field, WriterType, encode_batch, find_writer_type
 
 _DATA, _END, _INVALID, _UNREADABLE, _INACCESSIBLE = range(5)
 
@@ -57,8 +58,11 @@ _BUCKET_REFUSAL = re.compile(
     r"|SIGNATURE_DOES_NOT_MATCH|PERMISSION_DENIED|UNAUTHENTICATED|HTTP status (301|40[0134])"
 )
 
-Frames = Iterator[bytes | pa.Buffer]
-Kinds = Mapping[str, str]
+# The length of pandas' periods in months or in seconds, by their frequency, and the start of the period 0.
+_PERIOD_MONTHS = {"M": 1, "Q-DEC": 3, "Y-DEC": 12, "A-DEC": 12}
+_PERIOD_SECONDS = {"s": (1, 0), "min": (60, 0), "h": (3600, 0), "D": (86_400, 0), "W-SUN": (604_800, -864_000)}
+
+Frames = Iterator[bytes]
 
 
 class FileError(Exception):
@@ -100,6 +104,60 @@ def _join(*fields: object) -> bytes:
     return os.fsencode("\0".join(map(str, fields)))
 
 
+def _convert_periods(ordinals: pa.Array, frequency: str) -> pa.Array:
+    """Return the starts of pandas' periods, as for a DataFrame."""
+
+    def find_start(ordinal: int) -> int:
+        if frequency in _PERIOD_SECONDS:
+            return ordinal * _PERIOD_SECONDS[frequency][0] + _PERIOD_SECONDS[frequency][1]
+        years, month = divmod(ordinal * _PERIOD_MONTHS[frequency], 12)
+        return (datetime.date(1970 + years, month + 1, 1) - datetime.date(1970, 1, 1)).days * 86_400
+
+    codes = ordinals.dictionary_encode()
+    return pa.array(map(find_start, codes.dictionary.to_pylist()), pa.timestamp("s")).take(codes.indices)
+
+
+class Column(NamedTuple):
+    """A column of one file, with all that its writer has recorded about it."""
+
+    type_name: str
+    field: Field | None  # None if the program cannot read it
+    restore: Callable[[pa.Array], pa.Array] = lambda array: array  # gives an array of pyarrow the type of `field`
+
+
+def _describe_columns(parquet: pq.ParquetFile) -> dict[str, Column]:
+    """Return the columns of a file. pyarrow drops some of their meaning, which the metadata still have."""
+    stored = {column.path: column for column in parquet.schema}
+    keys = parquet.metadata.metadata or {}
+    categories = set()
+    with suppress(ValueError, KeyError, TypeError):  # these metadata are optional, and any program may write them
+        described = json.loads(keys[b"pandas"])["columns"]
+        categories = {column["field_name"] for column in described if column["pandas_type"] == "categorical"}
+
+    def describe(field: pa.Field) -> Column:
+        name, type_, extension = field.name, field.type, field.metadata or {}
+        writer_type = find_writer_type(type_, may_be_id=True)
+        if name in stored and stored[name].converted_type == "INTERVAL":
+            return Column("interval", None)
+        if writer_type is None:
+            return Column(str(type_), None)
+        if name in categories:
+            writer_type = WriterType.CATEGORY
+        # Spark, Hive and Impala store instants like this. Only Arrow's own schema can say that they are local times.
+        if name in stored and stored[name].physical_type == "INT96" and b"ARROW:schema" not in keys:
+            utc = pa.timestamp(type_.unit, "UTC")
+            return Column(str(utc), Field.create(name, utc, writer_type))
+        if extension.get(b"ARROW:extension:name") == b"pandas.period":
+            frequency = json.loads(extension[b"ARROW:extension:metadata"])["freq"]
+            if frequency not in _PERIOD_MONTHS | _PERIOD_SECONDS:
+                return Column(f"period[{frequency}]", None)
+            starts = Field.create(name, pa.timestamp("s"), WriterType.TIME)
+            return Column("period", starts, lambda array: _convert_periods(array, frequency))
+        return Column(str(type_), Field.create(name, type_, writer_type))
+
+    return {field.name: describe(field) for field in parquet.schema_arrow}
+
+
 class File:
     """One Parquet file, as it was when it was opened. `name` is its path or its URL."""
 
@@ -113,7 +171,8 @@ class File:
                 source.seek(max(0, source.size() - _HASHED_BYTES))
                 self.digest = hashlib.sha256(source.read()).digest()
             self.metadata = parquet.metadata
-            self.types = {field.name: field.type for field in parquet.schema_arrow}
+            self.columns = _describe_columns(parquet)
+            self.rows = sum(self.metadata.row_group(i).num_rows for i in range(self.metadata.num_row_groups))
 
     def _stat(self) -> tuple[int, int]:
         info = self._filesystem.get_file_info(self._path)
@@ -145,9 +204,9 @@ class File:
             is_same = self._stat() == (self.size, self.changed_ns)
         return self if is_same else File(self._filesystem, self.name)
 
-    def read(self, group: int, kinds: Kinds, batch_rows: int, is_whole: bool) -> Iterator[pa.RecordBatch]:
+    def read(self, group: int, needed: set[str], batch_rows: int, is_whole: bool) -> Iterator[pa.RecordBatch]:
         """Yield the needed columns of a row group. If `is_whole`, fetch them at once, which takes fewer requests."""
-        columns = [name for name, type_ in self.types.items() if _is_needed(kinds.get(name, "ignored"), type_)]
+        columns = [name for name, column in self.columns.items() if name in needed and column.field]
 
         def decode(source: pa.NativeFile, pre_buffer: bool = False) -> Iterator[pa.RecordBatch]:
             parquet = pq.ParquetFile(
@@ -175,10 +234,6 @@ def _compute_version(files: list[File]) -> tuple[int, int]:
     return int(digest.hexdigest()[:16], 16), max(0, *(file.changed_ns // 10**6 for file in files))
 
 
-def _is_needed(kind: str, type_: pa.DataType) -> bool:
-    return kind != "ignored" if kind else is_supported(type_)
-
-
 class Chunk(NamedTuple):
     """Consecutive rows of one file. Rows count from 1."""
 
@@ -198,7 +253,7 @@ class RowGroup(NamedTuple):
     @property
     def stored_bytes(self) -> int:
         """The group's share of the size of its file."""
-        return math.ceil(self.file.size * self.rows / self.file.metadata.num_rows)
+        return math.ceil(self.file.size * self.rows / self.file.rows)
 
     @property
     def text_bytes(self) -> int:
@@ -207,11 +262,11 @@ class RowGroup(NamedTuple):
         metadata = self.file.metadata.row_group(self.number)
         return max(metadata.total_byte_size, usual_field_bytes * self.rows * metadata.num_columns)
 
-    def read(self, kinds: Kinds, share: float = 1.0) -> Iterator[Chunk]:
+    def read(self, needed: set[str], share: float = 1.0) -> Iterator[Chunk]:
         """Yield chunks from the start, until they have at least this `share` of the rows."""
-        batch_rows = max(1000, _CHUNK_BYTES * self.rows // self.text_bytes)
+        batch_rows = max(1000, _CHUNK_BYTES * self.rows // max(1, self.text_bytes))
         done = 0
-        for batch in self.file.read(self.number, kinds, batch_rows, is_whole=share == 1):
+        for batch in self.file.read(self.number, needed, batch_rows, is_whole=share == 1):
             yield Chunk(self.file, self.first_row + done, batch)
             done += len(batch)
             if share * self.rows <= done < self.rows:
@@ -268,38 +323,10 @@ def _reject_versioned_table(filesystem: fs.FileSystem, file: str) -> None:
         raise ValueError(f"the files of this {formats[0]} table may hold deleted rows; export it as plain Parquet")
 
 
-def _format_chunk(chunk: Chunk, kinds: Kinds) -> list[bytes | pa.Buffer]:
-    """Return the three frames of `chunk`."""
-    columns, doubles = dict(zip(chunk.batch.schema.names, chunk.batch.columns)), {}
-    for index, (name, kind) in enumerate(kinds.items()):
-        if (column := columns.get(name)) is None:
-            continue
-        is_float = pa.types.is_floating(column.type)
-        if kind == "double" and (is_float or pa.types.is_integer(column.type)) and not has_infinity(column):
-            column = columns.pop(name).cast(pa.float64(), safe=False)
-            doubles[index] = column.fill_null(math.nan) if column.null_count else column
-        elif is_float and kind != "categorical":
-            columns[name] = column.cast(pa.float64())  # the text must give the same number
-    return [
-        _join(chunk.file.name, chunk.first_row, len(chunk.batch), *doubles),
-        pa.concat_arrays(doubles.values()).buffers()[1] if doubles else b"",
-        format_batch(pa.record_batch(columns) if columns else chunk.batch.select([]), kinds),
-    ]
-
-
-def _format_chunks(chunks: Iterable[Chunk], kinds: Kinds, threads: int) -> Frames:
-    def format_chunk(chunk: Chunk) -> list[bytes | pa.Buffer]:
-        with _blame(chunk.file.name):
-            return _format_chunk(chunk, kinds)
-
-    for frames in map_ahead(format_chunk, chunks, threads):
-        yield from frames
-
-
 def _take_ends(chunk: Chunk, share: float) -> list[Chunk]:
     """Return a `share` of the rows of `chunk`, from its start and its end. The copies let its memory go."""
     count = math.ceil(share * len(chunk.batch) / 2)
-    if 2 * count >= len(chunk.batch):
+    if 2 * count >= len(chunk.batch) or not chunk.batch.num_columns:
         return [chunk]
 
     def copy_rows(first: int) -> Chunk:
@@ -309,16 +336,21 @@ def _take_ends(chunk: Chunk, share: float) -> list[Chunk]:
     return [copy_rows(0), copy_rows(len(chunk.batch) - count)]
 
 
-def _imply_kind(name: str, sample: list[pa.Array]) -> str:
-    """Return the kind that the types of a column imply, or "" to let the program infer it from the values."""
-    by_type = defaultdict(list)
-    for values in sample:
-        if not pa.types.is_null(values.type):
-            by_type[values.type].append(values)
-    kinds = {choose_kind(name, pa.chunked_array(arrays)) for arrays in by_type.values()}
-    if kinds == {"numeric"}:  # the program recognizes ids and row numbers, if it has values to go by
-        return "numeric" if all(values.null_count == len(values) for values in sample) else ""
-    return next((kind for kind in ("categorical", "date") if kind in kinds), "")
+def _choose_sampled_groups(groups: list[RowGroup]) -> list[RowGroup]:
+    """Return evenly spaced `groups`, including the first and the last, and those of files with further types."""
+    if len(groups) <= _SAMPLE_PLACES:
+        return groups
+    chosen = {(len(groups) - 1) * place // (_SAMPLE_PLACES - 1) for place in range(_SAMPLE_PLACES)}
+
+    def list_types(index: int) -> set[tuple[str, str]]:
+        return {(name, column.type_name) for name, column in groups[index].file.columns.items()}
+
+    seen = set().union(*map(list_types, chosen))
+    for index, group in enumerate(groups):
+        if group.first_row == 1 and len(chosen) < 2 * _SAMPLE_PLACES and not list_types(index) <= seen:
+            chosen.add(index)
+            seen |= list_types(index)
+    return [groups[index] for index in sorted(chosen)]
 
 
 class Table:
@@ -332,22 +364,28 @@ class Table:
         _reject_versioned_table(filesystem, names[0])
         with ThreadPoolExecutor(_CONCURRENT_FILES) as pool:
             files = self._files = list(pool.map(lambda name: File(filesystem, name), names))
-        types = {name: type_ for file in files for name, type_ in file.types.items()}
-        self._columns = [name for name in types if not name.startswith("__index_level_")]
+        columns = {name: column for file in files for name, column in file.columns.items()}
+        self._absent = {
+            name: Field.create(name, pa.null(), WriterType.UNKNOWN)
+            for name in columns
+            if not name.startswith("__index_level_")
+        }
         self._groups = [group for file in files for group in _list_row_groups(file)]
         step = len(self._groups) // _MAX_SEGMENTS + 1
-        self._segments = [self._groups[first : first + step] for first in range(0, len(self._groups), step)]
+        self._segments = [self._groups[first : first + step] for first in range(0, len(self._groups), step)] or [[]]
 
-        yield format_header(self._columns)
+        yield self._encode(0, {}, {})
         yield _join(*names)
         yield _join(
             *_compute_version(files),
             *(sum(group.stored_bytes for group in segment) for segment in self._segments),
         )
-        for name in self._columns:
-            if not is_supported(types[name]):
-                yield _join(f'column "{name}" is not read, because it has the type {types[name]}')
-            elif lacking := [file.name for file in files if name not in file.types and file.metadata.num_rows]:
+        for name in self._absent:
+            if unread := [
+                file.columns[name] for file in files if name in file.columns and not file.columns[name].field
+            ]:
+                yield _join(f'column "{name}" is not read, because it has the type {unread[0].type_name}')
+            elif lacking := [file.name for file in files if name not in file.columns and file.rows]:
                 yield _join(
                     f'column "{name}" is not in {len(lacking)} of {len(files)} files, such as {lacking[0]}; '
                     "its values count as missing there"
@@ -358,37 +396,47 @@ class Table:
         with ThreadPoolExecutor(_CONCURRENT_FILES) as pool:
             yield _join(*_compute_version(list(pool.map(File.refresh, self._files))))
 
-    def sample(self, *declared: str) -> Frames:
+    def sample(self, flags: str) -> Frames:
         """Read all of a small table, or else parts of evenly spaced row groups, including the first and the last."""
-        kinds, groups = dict(zip(self._columns, declared, strict=True)), self._groups
-        is_complete = sum(group.text_bytes for group in groups) <= _MAX_COMPLETE_BYTES
-        if not is_complete and len(groups) > _SAMPLE_PLACES:
-            groups = [groups[(len(groups) - 1) * place // (_SAMPLE_PLACES - 1)] for place in range(_SAMPLE_PLACES)]
-        total_bytes = sum(group.text_bytes for group in groups)
+        needed = self._select(flags)
+        is_complete = sum(group.text_bytes for group in self._groups) <= _MAX_COMPLETE_BYTES
+        groups = self._groups if is_complete else _choose_sampled_groups(self._groups)
+        total_bytes = max(1, sum(group.text_bytes for group in groups))
         scanned = min(1.0, _MAX_SCANNED_BYTES / total_bytes)
         kept = 1.0 if is_complete else _SAMPLE_BYTES / (scanned * total_bytes)
 
         def sample_group(group: RowGroup) -> list[Chunk]:
-            return [end for chunk in group.read(kinds, scanned) for end in _take_ends(chunk, kept)]
+            return [end for chunk in group.read(needed, scanned) for end in _take_ends(chunk, kept)]
 
-        chunks = [chunk for part in map_ahead(sample_group, groups, _CONCURRENT_FILES) for chunk in part]
-        values = defaultdict(list)
-        for chunk in chunks:
-            for name, column in zip(chunk.batch.schema.names, chunk.batch.columns):
-                values[name].append(column)
-        implied = {name: _imply_kind(name, values[name]) for name, kind in kinds.items() if not kind}
-        yield _join(int(is_complete), *(implied.get(name, "") for name in kinds))
-        yield from _format_chunks(chunks, kinds | implied, _CONCURRENT_FILES)
+        yield _join(int(is_complete))
+        with ThreadPoolExecutor(_CONCURRENT_FILES) as pool:
+            yield from self._encode_chunks(chunk for chunks in pool.map(sample_group, groups) for chunk in chunks)
 
-    def read(self, segment: str, threads: str, *given: str) -> Frames:
+    def read(self, segment: str, flags: str) -> Frames:
         """Read all rows of one segment."""
-        kinds = dict(zip(self._columns, given, strict=True))
-        chunks = (chunk for group in self._segments[int(segment)] for chunk in group.read(kinds))
-        return _format_chunks(chunks, kinds, int(threads))
+        needed = self._select(flags)
+        return self._encode_chunks(chunk for group in self._segments[int(segment)] for chunk in group.read(needed))
+
+    def _select(self, flags: str) -> set[str]:
+        return {name for name, flag in zip(self._absent, flags, strict=True) if flag == "1"}
+
+    def _encode(self, n_rows: int, columns: dict[str, Column], arrays: dict[str, pa.Array]) -> bytes:
+        fields = [columns[name].field if name in arrays else absent for name, absent in self._absent.items()]
+        restored = (columns[name].restore(arrays[name]) if name in arrays else None for name in self._absent)
+        return b"".join(encode_batch(n_rows, fields, restored))
+
+    def _encode_chunks(self, chunks: Iterable[Chunk]) -> Frames:
+        """Yield the frames of `chunks`. A table without rows still has a chunk, which shows its columns."""
+        if not self._groups:
+            yield from (_join(self._files[0].name, 1, 0), self._encode(0, {}, {}))
+        for file, first_row, batch in chunks:
+            with _blame(file.name):
+                encoded = self._encode(len(batch), file.columns, dict(zip(batch.schema.names, batch.columns)))
+            yield from (_join(file.name, first_row, len(batch)), encoded)
 
 
 def _answer(table: Table, connection: socket.socket) -> None:
-    def send(frame_type: int, content: bytes | pa.Buffer) -> None:
+    def send(frame_type: int, content: bytes) -> None:
         connection.sendall(struct.pack("QQ", frame_type, len(content)))
         connection.sendall(content)
 

@@ -1,6 +1,5 @@
 """Scores a matrix with NumPy, and a table with ``hogwild predict``, because only the program builds features."""
 
-from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -8,7 +7,7 @@ from scipy import sparse
 from sklearn.utils import assert_all_finite
 
 from ._data import Rows, open_rows
-from ._frames import import_pyarrow, reject_missing_values
+from ._frames import reject_missing_values
 from ._model import Model
 from ._npy import iterate_blocks
 from ._program import create_memory_file, get_path, run_program
@@ -42,31 +41,12 @@ def score_table(model: Model, table: Any, threads: int = 1) -> np.ndarray:
     with (
         create_memory_file(model.content) as model_file,
         create_memory_file() as output,
-        open_rows([Rows(table)], model.recipe, threads=threads) as data,
+        open_rows([Rows(table)], model.recipe) as data,
     ):
-        command = ["predict", f"--model={get_path(model_file)}", f"--output={get_path(output)}", "--scores"]
+        command = ["predict", f"--model={get_path(model_file)}", f"--output={get_path(output)}", "--binary-scores"]
         command += [f"--threads={threads}", f"--data={data.path}", *data.options]
         run_program(command, [model_file.fileno(), output.fileno(), *data.fds])
-        scores = _parse_scores(Path(get_path(output)).read_bytes(), model)
+        scores = np.fromfile(get_path(output), "<f8").reshape(-1, model.weights.shape[1])
     if len(scores) != len(table):
         raise RuntimeError(f"the program returned {len(scores)} predictions for {len(table)} rows")
     return scores
-
-
-def _parse_scores(lines: bytes, model: Model) -> np.ndarray:
-    """Parse the output of ``--scores``: ``NUMBER``, ``LABEL SCORE``, or ``LABELS LABEL:SCORE LABEL:SCORE …``."""
-    pyarrow = import_pyarrow()
-    from pyarrow import csv
-
-    n_outputs = model.weights.shape[1]
-    if n_outputs > 1:
-        fields = [f"f{2 * output + 2}" for output in range(n_outputs)]
-    else:
-        fields = ["f1" if len(model.labels) else "f0"]
-    scores = csv.read_csv(
-        pyarrow.BufferReader(lines.replace(b":", b" ")),
-        csv.ReadOptions(autogenerate_column_names=True, use_threads=False, block_size=max(2**20, 100 * n_outputs)),
-        csv.ParseOptions(delimiter=" "),
-        csv.ConvertOptions(include_columns=fields, column_types=dict.fromkeys(fields, pyarrow.float64())),
-    )
-    return np.column_stack([column.to_numpy() for column in scores.columns])

@@ -3,16 +3,13 @@
 import json
 import os
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import ExitStack
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import numpy as np
-
-from ._data import ProgramInput, Rows, open_rows
+from ._data import ProgramInput, Rows, open_rows, read_hashed_names
 from ._messages import collect_warnings, warn
 from ._model import Model
 from ._model_files import read_feature_names
@@ -51,7 +48,6 @@ def train(
     key_file: str | os.PathLike | None = None,
     verbose: bool = False,
     columns: Sequence[str] = (),
-    recipe_from: Model | None = None,
 ) -> TrainingResult:
     """Train a model, and issue the program's warnings.
 
@@ -71,8 +67,6 @@ def train(
         Whether to print the progress.
     columns : sequence of str, default=()
         Names of the columns of a matrix, for messages.
-    recipe_from : Model, default=None
-        Model whose recipe converts the rows, or has converted them.
 
     Raises
     ------
@@ -105,30 +99,22 @@ def train(
                 command.append(f"--weights-csv={directory}/weights.csv")
         if initial_model is not None:
             command.append(f"--init={share_file(initial_model.content)}")
-        if recipe_from is not None:
-            command.append(f"--recipe={share_file(recipe_from.content)}")
         run_program([*command, *options, f"--train={data.path}", *data.options, "--exit-with-parent"], fds, log)
         return TrainingResult.read(directory, log.advice)
 
 
-def probe_table(
-    rows: Rows,
-    options: Sequence[str] = (),
-    column_kinds: Mapping[str, str] | None = None,
-    recipe_from: Model | None = None,
-) -> TrainingResult:
-    """Return the program's recipe and feature names for a table, in a result whose weights mean nothing."""
-    # Only features with a weight get a name. Random targets give each a weight, and the penalty rules out divergence.
-    labels = np.random.default_rng(0).normal(size=len(rows.X))
-    recipe = recipe_from.recipe if recipe_from else None
-    kinds = {column.name: column.kind for column in recipe.columns} if recipe else column_kinds or {}
-    loss = "squared"
-    if "exposure" in kinds.values():  # needs counts, and only the true ones show where the exposure allows any
-        loss, labels = "poisson", np.abs(labels) * (np.asarray(rows.labels) > 0)
-    rows = replace(rows, labels=labels)
-    learning = [f"--loss={loss}", "--solver=sgd", "--lambda=1000", "--epochs=1", "--threads=1", "--seed=1"]
-    with open_rows([rows], recipe, column_kinds) as data, collect_warnings():
-        return train(data, [*learning, *options], recipe_from=recipe_from)
+def find_hashed_names(parts: Iterable[Rows], model: Model) -> dict[int, str]:
+    """Return the names of the hashed features that the recipe of `model` gives to tables, by zero-based feature."""
+    with (
+        tempfile.TemporaryDirectory(prefix="hogwild-") as directory,
+        create_memory_file(model.content) as recipe,
+        open_rows(parts, model.recipe) as data,
+        collect_warnings(),
+    ):
+        output = Path(directory, "rows.hwd")
+        command = ["data", "convert", data.path, str(output), f"--recipe={get_path(recipe)}", *data.options]
+        run_program(command, [recipe.fileno(), *data.fds])
+        return read_hashed_names(output.read_bytes())
 
 
 class _TrainingLog(ProgramLog):

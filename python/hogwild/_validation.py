@@ -107,7 +107,7 @@ def validate_targets(y: ArrayLike, are_numbers: bool) -> np.ndarray:
 def get_label_name(y: ArrayLike) -> str:
     """Return the name of the column y for a recipe, so that ``hogwild predict`` finds the labels in a file."""
     name = getattr(y, "name", None)
-    # A header that ends in a number could equal a row, which the program would then skip.
+    # The program would take a number for the position of the column.
     return _frames.to_name(name) if isinstance(name, str) and any(map(str.isalpha, name)) else "label"
 
 

@@ -110,6 +110,10 @@ class Codec {
       code(*this, is_reading() ? values.emplace_back() : values[i], context...);
     }
   }
+  /// Writes or reads at most `max` strings, each at most `max_length` bytes long.
+  void strings(std::vector<std::string>& texts, std::uint64_t max, std::uint64_t max_length) {
+    list(texts, max, max_length);
+  }
   /// Writes or reads at most `max` string pairs, each string at most `max_length` bytes long.
   template <typename Pairs>
   void string_pairs(Pairs& pairs, std::size_t max, std::size_t max_length) {
@@ -123,6 +127,9 @@ class Codec {
   friend void code(Codec& codec, StringPair& pair, std::size_t max_length) {
     codec.array(pair.first, max_length);
     codec.array(pair.second, max_length);
+  }
+  friend void code(Codec& codec, std::string& text, std::uint64_t max_length) {
+    codec.array(text, max_length);
   }
   friend void code(Codec& codec, std::uint64_t& count) { codec.counter(count); }
 

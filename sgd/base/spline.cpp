@@ -5,24 +5,6 @@
 
 namespace hogwild::sgd {
 
-std::vector<double> choose_knots(std::vector<double> values) {
-  constexpr std::size_t kSegments = kMaxKnots - 1;
-  std::ranges::sort(values);
-  // A frequent value, such as 0, would otherwise take most of the quantiles.
-  const std::size_t max_copies = values.size() / kSegments + 1;
-  std::vector<double> kept;
-  for (std::size_t i = 0; i < values.size(); ++i) {
-    if (i < max_copies || values[i - max_copies] != values[i]) kept.push_back(values[i]);
-  }
-  std::vector<double> knots;
-  for (std::size_t i = 0; i <= kSegments && !kept.empty(); ++i) {
-    const double knot = kept[(i * (kept.size() - 1) + kSegments / 2) / kSegments];
-    if (knots.empty() || knot > knots.back()) knots.push_back(knot);
-  }
-  if (knots.size() < kMinKnots) knots.clear();
-  return knots;
-}
-
 std::array<SplineTerm, kSplineLevels + 1> evaluate_spline_basis(std::span<const double> knots,
                                                                 double x) {
   constexpr float kRise = 4.0F;  // About the range of a standardized column.

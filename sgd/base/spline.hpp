@@ -14,7 +14,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
-#include <vector>
 
 namespace hogwild::sgd {
 
@@ -27,10 +26,6 @@ struct SplineTerm {
   std::uint32_t index = 0;
   float value = 0.0F;
 };
-
-/// Returns up to kMaxKnots strictly ascending quantiles of `values`, including both extremes.
-/// Returns none if fewer than kMinKnots of them differ.
-[[nodiscard]] std::vector<double> choose_knots(std::vector<double> values);
 
 /// Evaluates the basis at `x`, or at the nearest knot if `x` lies outside of them. The terms that
 /// are not 0 have ascending indices. REQUIRES: kMinKnots to kMaxKnots strictly ascending `knots`.

@@ -8,7 +8,7 @@
 
 namespace hogwild::sgd {
 
-std::string_view trim(std::string_view text) {
+std::string_view trim_any(std::string_view text) {
   constexpr std::string_view kNoBreakSpace = "\u00a0";
   constexpr std::string_view kNarrowNoBreakSpace = "\u202f";
   for (std::size_t size = 0; size != text.size();) {

@@ -3,16 +3,18 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <map>
 #include <mutex>
 #include <optional>
 #include <set>
 #include <utility>
 #include <vector>
 
+#include "sgd/data/features/frame_file.hpp"
 #include "sgd/data/features/input_schema.hpp"
-#include "sgd/data/features/recipe_fitter.hpp"
-#include "sgd/data/features/table_stream.hpp"
+#include "sgd/data/features/table_notes.hpp"
+#include "sgd/data/features/text_table.hpp"
+#include "sgd/data/fitting/recipe_fitter.hpp"
+#include "sgd/data/io/file_type.hpp"
 #include "sgd/data/parquet/parquet_table.hpp"
 
 namespace hogwild::sgd {
@@ -34,77 +36,54 @@ class TableSource final : public Source {
       : input_(path), options_(std::move(options)) {}
 
   Result<void> open() {
-    if (is_parquet(input_.files.front().path)) {
-      if (auto opened = open_parquet(); !opened) return opened;
-    }
+    if (auto opened = open_reader(); !opened) return opened;
     if (options_.recipe) {
       use_recipe(options_.recipe);
-    } else if (const auto fitted = fit_recipe(); !fitted) {
-      return fitted;
+      return {};
     }
-    if (parquet_) return {};
-    std::vector<std::string> paths;
-    for (const TableInput::File& file : input_.files) paths.push_back(file.path);
-    for (std::size_t files = 0;
-         TextSegment & text : list_text_segments(paths, options_.is_divided)) {
-      if (text.first == 0) ++files;
-      add_segment(text.bytes);
-      segments_.push_back({std::move(text), files - 1});
-    }
-    return {};
+    return options_.shard && options_.shard->request ? answer_round() : fit_recipe();
   }
 
   Result<void> read(std::size_t index, const ReadOptions& options, const BatchSink& sink) override {
-    if (parquet_) return read_parquet(index, options, sink);
-    Segment& segment = segments_[index];
-    const auto known =
-        segment.text.is_whole ? find_first_header(segment.file) : inspect(segment.file);
-    if (!known) return std::unexpected(known.error());
-    const auto text =
-        segment.text.is_whole ? segment.text : align_to_records(segment.text, **known);
-    if (!text) return std::unexpected(text.error());
-    TableFileReader reader =
-        text->is_whole ? open_file(segment.file, known->get(), options.progress)
-                       : TableFileReader(*known, *text, LineReader::kChunkBytes, options.progress);
-    if (!reader.status()) return reader.status();
-
-    const auto next = [&] { return reader.next(); };
-    const Result<void> done =
-        reader.finish(convert_chunks(next, *text, segment, options.threads, sink));
+    TableStats stats;
+    const auto consume = [&](const TableReader::ChunkStream& next, const TextSegment& origin) {
+      return parallel_for_ordered(
+          options.threads, next, [&](TableChunk chunk, OrderedTicket& ticket) {
+            return convert_chunk(std::move(chunk), origin, sink, ticket, stats);
+          });
+    };
+    const std::set<std::string> columns = converter_->list_needed_columns();
+    const Result<void> done = reader_->read(
+        index, {*recipe_, options_.keeps_records ? nullptr : &columns, options}, consume);
     const std::lock_guard lock(mutex_);
-    segment.syntax = reader.file();
+    segment_stats_[index] = std::move(stats);
     return done;
   }
 
   Result<bool> confirm() override {
     if (needs_sample_) return revise_recipe();
     TableStats stats;
-    for (Segment& segment : segments_) stats.merge(std::exchange(segment.stats, {}));
+    for (TableStats& segment : segment_stats_) stats.merge(std::exchange(segment, {}));
+    findings().skipped_records = options_.fitting.needs_labels ? stats.unlabeled.count : 0;
     if (fitter_) {
       const Result<bool> is_confirmed = confirm_recipe(stats);
-      if (!is_confirmed || !*is_confirmed) return is_confirmed;
+      // The messages of a shard wait for the common recipe.
+      if (!is_confirmed || !*is_confirmed || options_.shard) return is_confirmed;
     } else if (const auto valid = observe(stats); !valid) {
       return std::unexpected(valid.error());
     }
     if (names_) findings().names = names_->list();
-    warn_of_syntax();
+    add_warnings("", reader_->list_guesses());
     warn_of_values(stats);
     return true;
   }
 
-  Result<InputVersion> fetch_version() const override {
-    return parquet_ ? parquet_->fetch_version() : Source::fetch_version();
-  }
+  Result<InputVersion> fetch_version() const override { return reader_->fetch_version(); }
 
   DataError no_rows_error(const std::string& name) const override {
-    const auto has_header = [](const Segment& segment) {
-      return segment.syntax && !segment.syntax->names.empty();
-    };
-    const auto has_records = [](const Segment& segment) {
-      return segment.stats.unlabeled.count > 0;
-    };
-    if (std::ranges::none_of(segments_, has_records))
-      return empty_table_error(name, recipe_->format, std::ranges::any_of(segments_, has_header));
+    const auto has_records = [](const TableStats& stats) { return stats.unlabeled.count > 0; };
+    if (std::ranges::none_of(segment_stats_, has_records))
+      return empty_table_error(name, recipe_->format, reader_->has_columns());
     const std::string expected =
         recipe_->format == InputFormat::kText
             ? "lines of LABEL<TAB>TEXT"
@@ -113,87 +92,87 @@ class TableSource final : public Source {
   }
 
  private:
-  using SharedFile = std::shared_ptr<const TableFile>;
-
-  struct Segment {
-    TextSegment text;
-    std::size_t file;     ///< An index of input_.files.
-    TableStats stats{};   ///< From the last read().
-    SharedFile syntax{};  ///< From the last read().
-  };
-
-  /// Converts the chunks of `segment`, which `next` reads from `text`, and passes them to `sink`.
-  Result<void> convert_chunks(const std::function<std::optional<TableChunk>()>& next,
-                              const TextSegment& text, Segment& segment, unsigned threads,
-                              const BatchSink& sink) {
-    TableStats stats;
-    const auto convert = [&](TableChunk chunk, OrderedTicket& ticket) -> Result<void> {
-      if (chunk.file->names.empty()) return {};  // The file has only blank lines.
-      auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr);
-      if (!converted) return std::unexpected(locate_error(text, converted.error()));
-      converted->rows.first_byte = text.first;
-      if (options_.keeps_records)
-        converted->rows.records = std::make_shared<const TableChunk>(std::move(chunk));
-      const Result<void> taken = sink(std::move(converted->rows), ticket);
-      if (!taken || !ticket.wait()) return taken;
-      stats.merge(std::move(converted->stats));
-      const std::lock_guard lock(mutex_);
-      if (names_) names_->add(converted->names);
-      return {};
-    };
-    const Result<void> done = parallel_for_ordered(threads, next, convert);
-    const std::lock_guard lock(mutex_);
-    segment.stats = std::move(stats);
-    return done;
-  }
-
-  // ── Parquet ──
-
-  Result<void> open_parquet() {
-    const auto sizes = parquet_.emplace(input_).open(findings());
+  Result<void> open_reader() {
+    const std::string& first = input_.files.front().path;
+    const TableHints hints{options_.fitting.format, options_.fitting.csv};
+    if (is_parquet(first)) {
+      reader_ = make_parquet_reader(input_);
+    } else if (read_file_prefix(input_.name, kFrameFileMagic.size()) == kFrameFileMagic) {
+      reader_ = make_frame_reader(input_.name, hints);
+    } else {
+      if (!options_.recipe) {
+        if (auto copied = input_.make_seekable(options_.create_file); !copied) return copied;
+      }
+      reader_ = make_text_reader(input_, hints, options_.is_divided);
+    }
+    const auto sizes = reader_->open(findings());
     if (!sizes) return std::unexpected(sizes.error());
-    if (sizes->empty()) return std::unexpected(Source::no_rows_error(input_.name));
     for (const std::uint64_t bytes : *sizes) add_segment(bytes);
-    segments_.resize(sizes->size());
-    options_.fitting.csv.has_header = true;
+    segment_stats_.resize(sizes->size());
     return {};
   }
 
-  Result<void> read_parquet(std::size_t index, const ReadOptions& options, const BatchSink& sink) {
-    auto rows = parquet_->read(index, *recipe_, options_.keeps_records, options.threads);
-    const auto next = [&] { return parquet_->next_chunk(rows); };
-    const Result<void> done = convert_chunks(next, {}, segments_[index], options.threads, sink);
-    if (options.progress != nullptr && rows.status())
-      options.progress->bytes += segment_bytes()[index];
-    return done ? rows.status() : done;
+  /// Converts `chunk`, passes it to `sink`, and adds it to `stats` in its turn.
+  Result<void> convert_chunk(TableChunk chunk, const TextSegment& origin, const BatchSink& sink,
+                             OrderedTicket& ticket, TableStats& stats) {
+    if (chunk.file->names.empty()) return {};  // The file has only blank lines.
+    auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr);
+    if (!converted) return std::unexpected(locate_error(origin, converted.error()));
+    converted->rows.first_byte = origin.first;
+    if (options_.use == TableUse::kPredict)
+      converted->rows.records = std::make_shared<const TableChunk>(std::move(chunk));
+    const Result<void> taken = sink(std::move(converted->rows), ticket);
+    if (!taken || !ticket.wait()) return taken;
+    stats.merge(std::move(converted->stats));
+    const std::lock_guard lock(mutex_);
+    if (names_) names_->add(converted->names);
+    return {};
   }
 
   // ── The recipe ──
 
-  [[nodiscard]] Result<TableSample> read_sample() {
-    if (parquet_) return parquet_->sample(options_.fitting.columns);
-    return sample_table(input_, {options_.fitting.format, options_.fitting.csv});
-  }
-
   Result<void> fit_recipe() {
-    if (!parquet_) {
-      if (auto copied = input_.make_seekable(options_.create_file); !copied) return copied;
-    }
-    const auto sample = read_sample();
+    const auto sample = reader_->sample(options_.fitting);
     if (!sample) return std::unexpected(sample.error());
-    fitter_.emplace(options_.fitting, input_.name);
+    fitter_.emplace(options_.fitting, input_.name, options_.shard.has_value());
     if (auto fitted = fitter_->fit(*sample, options_.threads); !fitted) return fitted;
     const auto recipe = std::make_shared<const Recipe>(
         options_.is_divided ? fitter_->make_provisional_recipe() : fitter_->recipe());
-    if (options_.is_divided) finish_fitting();
+    if (options_.is_divided) report_decisions(*std::exchange(fitter_, std::nullopt));
     use_recipe(recipe);
     return {};
   }
 
-  void finish_fitting() {
-    findings().summary = fitter_->summary();
-    add_warnings("", fitter_->warnings());
-    fitter_.reset();
+  /// Takes round 2 or 3 of the agreement among shards.
+  Result<void> answer_round() {
+    const auto& [request, own] = *options_.shard;
+    const auto common = own->adopt(*request);
+    if (!common) return std::unexpected(common.error());
+    TableEvidence answer = own->share_profile();
+    answer.id = request->id;
+    if (request->sample) {
+      use_recipe(std::make_shared<const Recipe>(common->make_provisional_recipe()));
+      answer.recipe_hash = hash_recipe(recipe_);
+      report_decisions(*common);
+    } else {
+      const auto sample = reader_->sample(options_.fitting);
+      if (!sample) return std::unexpected(sample.error());
+      auto summary = own->share_sample(*common, *sample, options_.threads);
+      if (!summary) return std::unexpected(summary.error());
+      answer.sample = std::move(*summary);
+    }
+    return set_evidence(std::move(answer));
+  }
+
+  Result<void> set_evidence(TableEvidence answer) {
+    findings().evidence = share_evidence(std::move(answer));
+    if (findings().evidence) return {};
+    return file_error(input_.name, "its statistics are too large to share");
+  }
+
+  void report_decisions(const RecipeFitter& fitter) {
+    findings().summary = fitter.summary();
+    add_warnings("", fitter.warnings());
   }
 
   void use_recipe(const SharedRecipe& recipe) {
@@ -215,7 +194,15 @@ class TableSource final : public Source {
     if (!is_confirmed) return is_confirmed;
     if (*is_confirmed) {
       findings().recipe = std::make_shared<const Recipe>(fitter_->recipe());
-      finish_fitting();
+      const auto fitter =
+          std::make_shared<const RecipeFitter>(*std::exchange(fitter_, std::nullopt));
+      if (!options_.shard) {
+        report_decisions(*fitter);
+        return true;
+      }
+      findings().fitter = fitter;
+      if (auto shared = set_evidence(fitter->share_profile()); !shared)
+        return std::unexpected(shared.error());
       return true;
     }
     if (++passes_ == kMaxPasses)
@@ -227,7 +214,8 @@ class TableSource final : public Source {
 
   /// Completes a correction of the recipe. Returns false, like confirm().
   Result<bool> revise_recipe() {
-    const auto sample = read_sample();  // Reading it again saves its memory during the pass.
+    // Reading the sample again saves its memory during the pass.
+    const auto sample = reader_->sample(options_.fitting);
     if (!sample) return std::unexpected(sample.error());
     needs_sample_ = false;
     if (auto listed = fitter_->observe_sample(*sample, options_.threads); !listed)
@@ -247,58 +235,15 @@ class TableSource final : public Source {
       widen_ranges(stats, *widened);
       findings().recipe = widened;
     }
-    return options_.recipe ? Result<void>()
-                           : validate_column_kinds(*recipe_, stats, options_.fitting);
-  }
-
-  // ── Files ──
-
-  [[nodiscard]] TableFileReader open_file(std::size_t file, const TableFile* first,
-                                          LoadProgress* progress) const {
-    return {input_.files[file],
-            {recipe_->format, options_.fitting.csv, recipe_.get()},
-            first,
-            input_.files.size() > 1,
-            progress};
-  }
-
-  /// Returns the first file before `file` that has columns, or null. A file without a header has
-  /// these.
-  Result<SharedFile> find_first_header(std::size_t file) {
-    for (std::size_t earlier = 0; earlier < file; ++earlier) {
-      const auto stamp = stamp_file(input_.files[earlier].path);
-      if (!stamp) return std::unexpected(stamp.error());
-      if (!stamp->is_regular || stamp->bytes == 0) continue;
-      if (auto found = inspect(earlier); !found || !(*found)->names.empty()) return found;
-    }
-    return nullptr;
-  }
-
-  Result<SharedFile> inspect(std::size_t file) {
-    if (const std::lock_guard lock(mutex_); inspected_.contains(file)) return inspected_.at(file);
-    const auto first = find_first_header(file);
-    if (!first) return first;
-    const TableFileReader head = open_file(file, first->get(), nullptr);
-    if (!head.status()) return std::unexpected(head.status().error());
-    const std::lock_guard lock(mutex_);
-    return inspected_[file] = head.file();
+    return options_.recipe || options_.shard
+               ? Result<void>()
+               : validate_column_kinds(*recipe_, stats, options_.fitting);
   }
 
   // ── Warnings ──
 
   void add_warnings(const std::string& prefix, const std::vector<std::string>& lines) {
     for (const std::string& line : lines) findings().warnings.push_back(prefix + line);
-  }
-
-  /// Adds the notes on the syntax of the files. A note that they share appears once.
-  void warn_of_syntax() {
-    std::set<std::string> seen;
-    for (const Segment& segment : segments_) {
-      if (!segment.syntax) continue;
-      for (const std::string& note : segment.syntax->notes) {
-        if (seen.insert(note).second) add_warnings(segment.syntax->name + ": ", {note});
-      }
-    }
   }
 
   void warn_of_values(const TableStats& stats) {
@@ -320,7 +265,7 @@ class TableSource final : public Source {
 
   TableInput input_;
   SourceOptions options_;
-  std::optional<ParquetTable> parquet_;
+  std::unique_ptr<TableReader> reader_;
   std::optional<RecipeFitter> fitter_;  ///< Set while the rows may still correct the recipe.
   int passes_ = 0;
   bool needs_sample_ = false;  ///< True while a correction of the recipe awaits the sample.
@@ -328,9 +273,8 @@ class TableSource final : public Source {
   std::optional<RowConverter> converter_;
 
   std::mutex mutex_;  ///< Guards the changes that read() makes to the members below.
-  std::vector<Segment> segments_;
+  std::vector<TableStats> segment_stats_;  ///< From the last read() of each.
   std::optional<FeatureNames> names_;
-  std::map<std::size_t, SharedFile> inspected_;
 };
 
 }  // namespace

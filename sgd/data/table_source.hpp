@@ -4,9 +4,17 @@
 #include <string>
 
 #include "sgd/data/dataset/source.hpp"
-#include "sgd/data/features/row_converter.hpp"
+#include "sgd/data/features/recipe.hpp"
 
 namespace hogwild::sgd {
+
+/// One of the rounds in which private shards agree on a recipe; see table_evidence.hpp. The answer
+/// is in SourceFindings::evidence: at once in rounds 2 and 3, and after confirm() in round 1. The
+/// source of round 2 cannot be read.
+struct ShardRound {
+  std::shared_ptr<const TableEvidence> request{};  ///< Null in round 1.
+  std::shared_ptr<const RecipeFitter> fitter{};    ///< SourceFindings::fitter of round 1.
+};
 
 /// How an input is to be read. Formats with numeric features need only `is_divided`.
 struct SourceOptions {
@@ -16,16 +24,17 @@ struct SourceOptions {
   SharedRecipe recipe{};            ///< If null, a recipe is fitted on a sample of the input.
   RecipeOptions fitting{};          ///< With a given recipe, only `csv` and `needs_labels` apply.
   TableUse use = TableUse::kTrain;  ///< The purpose of the rows. Never kFit.
-  bool keeps_records = false;       ///< If true, Dataset::records is set, and has all columns.
+  bool keeps_records = false;       ///< If true, Dataset::records has the unused columns too.
   bool finds_names = false;         ///< If true, SourceFindings::names is filled in.
   unsigned threads = 1;             ///< For fitting.
   TempFileFactory create_file{};  ///< Stores a large pipe, which fitting must read more than once.
   std::optional<std::span<const std::uint32_t>> model_features{};  ///< See ConversionOptions.
+  std::optional<ShardRound> shard{};  ///< Set if the recipe is fitted together with other shards.
 };
 
-/// Returns the source of the CSV, Parquet or text files that `path` expands to. Its findings have
-/// the recipe at once, and Source::confirm() widens the ranges in it by those of the training rows.
-/// Errors: unreadable or malformed input; a recipe for another format; those of RecipeFitter.
+/// Returns the source of the CSV, Parquet, frame or text files that `path` expands to. Its findings
+/// have the recipe at once, and Source::confirm() widens the ranges in it by those of the training
+/// rows. Errors: unreadable or malformed input; a recipe for another format; those of RecipeFitter.
 [[nodiscard]] Result<std::unique_ptr<Source>> open_table(const std::string& path,
                                                          InputFormat format, SourceOptions options);
 

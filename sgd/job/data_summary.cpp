@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/fitting/table_evidence.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -97,8 +98,9 @@ static void code(Codec& codec, ColumnSummary& columns) {
       [&] { return is_valid_weight(columns.total_weight()) && has_valid_features(columns); });
 }
 
-static void code(Codec& codec, ColumnRange& seen) {
-  codec.counter(seen.column);
+static void code(Codec& codec, ColumnRange& column) {
+  codec.counter(column.column);
+  ObservedRange& seen = column.seen;
   codec.fixed(seen.range.min, seen.range.max, seen.calendar);
   codec.check([&] { return std::isfinite(seen.range.min) && std::isfinite(seen.range.max); });
 }
@@ -117,7 +119,7 @@ void code(Codec& codec, DataSummary& summary) {
   codec.fixed(summary.fingerprint, summary.test_fingerprint);
   codec.list(summary.segments, kMaxTextSegments);
   codec.list(summary.ranges, kMaxFeatures);
-  code(codec, summary.proposed_recipe);
+  code(codec, summary.evidence);
   // Unlike a shard, a segment may have no rows.
   codec.check([&] {
     return summary.segments.empty() ? summary.rows() > 0

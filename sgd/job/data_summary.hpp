@@ -64,7 +64,8 @@ struct DataSummary {
   std::uint64_t test_fingerprint = 0;      ///< A hash of the shared test data, or 0 for none.
   std::vector<SegmentSummary> segments{};  ///< The segments that the rows are from, if any.
   std::vector<ColumnRange> ranges{};       ///< For a table; they widen those of the recipe.
-  SharedRecipe proposed_recipe{};  ///< The recipe that a shard has fitted on its own rows, if any.
+  /// The answer of a shard that fits its recipe with the others; see table_evidence.hpp.
+  std::shared_ptr<const TableEvidence> evidence{};
 
   [[nodiscard]] std::uint64_t rows() const { return columns.rows; }
   [[nodiscard]] InputSchema schema() const;

@@ -51,8 +51,9 @@ std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec) {
   // The features of a group are adjacent, and the linear terms come first.
   std::vector<std::uint32_t> starts{layout.first_hashed};
   for (std::size_t i = 0; i < layout.columns.size(); ++i) {
-    const bool is_date = spec.recipe->columns[i].kind == ColumnKind::kDate;
-    starts.push_back(is_date ? layout.columns[i].calendar : layout.columns[i].listed);
+    const FeatureCounts counts = spec.recipe->columns[i].count_features();
+    if (counts.calendar > 0) starts.push_back(layout.columns[i].calendar);
+    if (counts.listed > 0) starts.push_back(layout.columns[i].listed);
   }
   std::ranges::sort(starts);
   std::vector<std::uint32_t> groups;

@@ -60,7 +60,7 @@ std::vector<double> unstandardize_intercepts(const Weights& weights, const RunCo
 /// Returns the recipe of `model` with the run's features that got no weight, so that prediction can
 /// tell them from unknown categories.
 SharedRecipe list_unweighted_features(const LinearModel& model, const RunConstants& constants) {
-  if (!model.recipe->has_column(ColumnKind::kCategorical)) return model.recipe;
+  if (!model.recipe->has_column(&ColumnTraits::lists_values)) return model.recipe;
   const auto recipe = std::make_shared<Recipe>(*model.recipe);
   std::vector<std::uint32_t>& features = recipe->unweighted_features;
   features.insert(features.end(), constants.feature_ids.begin(), constants.feature_ids.end());
@@ -164,15 +164,13 @@ LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateR
 }
 
 FeatureInfo make_feature_info(const LinearModel& model, const RunSpec& spec) {
-  FeatureInfo info = make_feature_info(model);
-  if (info.name.empty()) return info;
+  FeatureInfo info = make_feature_info(model, spec.feature_names);
+  if (info.features.empty()) return info;
   const RunConstants& constants = spec.constants;
   const auto order = FeatureIndex::from_features(constants.feature_ids);
-  const std::vector<std::string_view> names = split_names(spec.feature_names);
   for (std::size_t i = 0; i < model.feature.size(); ++i) {
     const std::uint32_t index = order.to_index(model.feature[i]);
     if (index == FeatureIndex::kNoIndex) return make_feature_info(model);  // A forged spec.
-    if (index < names.size() && !names[index].empty()) info.name[i] = names[index];
     const double spread = constants.preconditioner[index] / constants.total_scale(index);
     const double mean = constants.subtracted_mean(index);
     info.spread.push_back(spread);

@@ -15,16 +15,16 @@ namespace {
 std::shared_ptr<const ValidationRows> select_validation_rows(const RunSpec& spec) {
   if (spec.validation_share() == 0.0) return nullptr;
   const RunConstants& constants = spec.constants;
-  const std::vector<RecipeColumn> columns = list_number_columns(spec.recipe);
+  const std::vector<const Column*> columns = list_number_columns(spec.recipe);
   const auto rows =
       std::make_shared<ValidationRows>(spec.validation_share(), constants.feature_ids.size());
   const double common_scale = std::ldexp(1.0, constants.scale_exponent);
-  const RecipeColumn unchanged{.deviation = 1.0};
+  const NumberScale unchanged{.deviation = 1.0};
   std::vector<bool> is_feature(columns.size());
   for (std::size_t j = 0; j < constants.feature_ids.size(); ++j) {
     const std::uint32_t id = constants.feature_ids[j];
     if (id < columns.size()) is_feature[id] = true;
-    const RecipeColumn& column = id < columns.size() ? columns[id] : unchanged;
+    const NumberScale& column = id < columns.size() ? *columns[id]->scale() : unchanged;
     const double scale = column.divisor() / constants.total_scale(j);
     rows->add_feature({.id = id,
                        .scale = scale,
@@ -33,7 +33,7 @@ std::shared_ptr<const ValidationRows> select_validation_rows(const RunSpec& spec
   }
   // A recipe leaves out constant columns, which other formats keep.
   for (std::uint32_t id = 0; id < columns.size(); ++id) {
-    const double value = columns[id].mean;
+    const double value = columns[id]->scale()->mean;
     if (!is_feature[id]) rows->add_feature({.id = id, .offset = value, .spread = std::abs(value)});
   }
   return rows;

@@ -26,7 +26,7 @@ struct LocalData {
   std::uint64_t encoding_key = 0;          ///< The rows' hash_encoding(), or 0.
   std::shared_ptr<const InitialModel> initial{};  ///< Null without --init.
   SharedRecipe recipe{};  ///< RunSpec::recipe for a run that this process creates.
-  std::string names{};    ///< RunSpec::feature_names for a run that this process creates.
+  HashedNames names{};    ///< RunSpec::feature_names for a run that this process creates.
   /// The loss that suits the training rows, if the user has not given one.
   std::optional<Loss> loss{};
   /// True if the labels of all partitions together decide between classes and numbers.
@@ -35,10 +35,9 @@ struct LocalData {
   std::uint64_t memory_bytes = UINT64_MAX;
   /// The number of segments that this process must read at once to keep its threads busy.
   std::size_t parallel_segments = 1;
-  std::string common_recipe{};  ///< hash_recipe() of the one that has replaced the proposed recipe.
 
   /// Returns true for a shard that must agree on a recipe with the other shards.
-  [[nodiscard]] bool proposes_recipe() const { return summary && summary->proposed_recipe; }
+  [[nodiscard]] bool shares_evidence() const { return summary && summary->evidence; }
 };
 
 }  // namespace hogwild::sgd

@@ -161,7 +161,7 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
         "--init: the model has other labels than the run, or only one per row; train a new model "
         "on all files");
   }
-  if (spec.recipe && spec.recipe->has_column(ColumnKind::kExposure) &&
+  if (spec.recipe && spec.recipe->has_column(&ColumnTraits::needs_counts) &&
       !traits(spec.settings.loss).has_exposures) {
     return std::unexpected("only counts have an exposure column; use " +
                            list_losses([](const LossTraits& loss) { return loss.has_exposures; }));
@@ -261,7 +261,10 @@ void code(Codec& codec, RunSpec& spec) {
   codec.counter(spec.nonzeros, spec.reading_time_ms);
   codec.array(spec.initial_members, kMaxInitialMembers);
   code(codec, spec.recipe);
-  codec.array(spec.feature_names, Codec::kAnySize);
+  HashedNames& names = spec.feature_names;
+  codec.array(names.features, kMaxFeatures);
+  codec.raw(names.terms, names.features.size());
+  codec.array(names.joined, Codec::kAnySize);
   code(codec, spec.initial);
   codec.check([&] { return is_consistent(spec); });
 }

@@ -29,6 +29,7 @@
 #include "sgd/base/codec.hpp"
 #include "sgd/base/ids.hpp"
 #include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/dataset/source.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/standardization.hpp"
 #include "sgd/job/settings.hpp"
@@ -151,9 +152,8 @@ struct RunSpec {
   std::vector<PeerId> initial_members;  ///< the members that divide up the first epoch
   /// Turns CSV or text input into features. Null for other input.
   SharedRecipe recipe{};
-  /// The names of the features, in the format of join_names(), or empty. They are used in
-  /// reports, and never stored in a model.
-  std::string feature_names{};
+  /// The names of hashed features, if known. They are used in reports, and never stored in a model.
+  HashedNames feature_names{};
   std::shared_ptr<const InitialModel> initial{};  ///< Null without --init.
   /// When the node that created the run started, as Unix time in milliseconds. No older file can
   /// hold a result of this run.

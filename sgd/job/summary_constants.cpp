@@ -21,8 +21,7 @@ StandardizationOptions make_standardization_options(const RunSettings& settings,
                                                     const SharedRecipe& recipe) {
   StandardizationOptions options{.has_intercept = settings.bias};
   if (recipe && !recipe->is_plain_matrix()) {
-    options.numeric_ids = static_cast<std::uint32_t>(
-        std::ranges::count_if(recipe->columns, &RecipeColumn::is_number));
+    options.numeric_ids = static_cast<std::uint32_t>(list_number_columns(recipe).size());
   }
   return options;
 }

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
-#include "sgd/base/spline.hpp"
+#include "sgd/data/features/cross.hpp"
 #include "sgd/data/features/csv_reader.hpp"
 #include "sgd/data/features/feature_names.hpp"
 
@@ -50,23 +50,20 @@ class EffectMatrix {
  public:
   using Matrix = Eigen::Array<double, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
 
-  /// `info` must outlive this object.
+  /// `model` and `info` must outlive this object.
   EffectMatrix(const LinearModel& model, const FeatureInfo& info)
       : info_(info),
-        effects_(Matrix::Map(model.weight.data(), std::ssize(info.name), model.output_count())) {
-    ColumnFinder finder;
-    for (const RecipeColumn& column : info.columns) finder.add(column.name);
-    std::map<const RecipeColumn*, std::vector<Eigen::Index>> categories;
-    for (const std::string_view name : info.name) {
-      const auto found = finder.find(name);
-      const RecipeColumn* const column = found ? &info.columns[*found] : nullptr;
-      if (column != nullptr && column->kind == ColumnKind::kCategorical)
-        categories[column].push_back(std::ssize(column_));
-      column_.push_back(column);
-    }
+        recipe_(model.recipe.get()),
+        effects_(
+            Matrix::Map(model.weight.data(), std::ssize(info.features), model.output_count())) {
     if (info.spread.empty()) {
       effects_.setZero();
       return;
+    }
+    std::map<std::optional<std::uint32_t>, std::vector<Eigen::Index>> categories;
+    for (Eigen::Index i = 0; const FeatureDescription& feature : info.features) {
+      if (feature.role == FeatureRole::kCategory) categories[feature.term].push_back(i);
+      ++i;
     }
     const auto frequency = Eigen::ArrayXd::Map(info.frequency.data(), std::ssize(info.frequency));
     for (const auto& [column, features] : categories) {
@@ -79,23 +76,23 @@ class EffectMatrix {
       for (const Eigen::Index i : features) effects_.row(i) -= sum / std::max(1.0, rows);
     }
     effects_.colwise() *= cap_word_spreads();
-    for (std::size_t i = 0; i < column_.size(); ++i) {
+    for (std::size_t i = 0; i < info.features.size(); ++i) {
       if (!has_effect(i)) effects_.row(static_cast<Eigen::Index>(i)).setZero();
     }
   }
 
-  /// Returns false if the spread of feature `i` is unknown, or if it is the linear term of a curve,
-  /// which alone says nothing about the direction of its column.
+  /// Returns false if the spread of feature `i` is unknown, or if it is a part of a curve, which
+  /// alone says nothing about the direction of its column.
   [[nodiscard]] bool has_effect(std::size_t i) const {
-    const RecipeColumn* const column = find_number_column(i);
-    return !info_.spread.empty() && (column == nullptr || column->knots.empty());
+    const FeatureRole role = info_.features[i].role;
+    return !info_.spread.empty() && role != FeatureRole::kTrend && role != FeatureRole::kCurve;
   }
 
   /// Returns the numeric or date column whose standardized value is feature `i`, or null.
-  [[nodiscard]] const RecipeColumn* find_number_column(std::size_t i) const {
-    const RecipeColumn* const column = column_[i];
-    return column != nullptr && column->is_number() && info_.name[i] == column->name ? column
-                                                                                     : nullptr;
+  [[nodiscard]] const Column* find_number_column(std::size_t i) const {
+    const auto& [name, role, term] = info_.features[i];
+    const bool is_number = role == FeatureRole::kValue || role == FeatureRole::kTrend;
+    return is_number ? &recipe_->columns[*term] : nullptr;
   }
 
   /// Returns the effects of feature `i`, one per output.
@@ -103,11 +100,9 @@ class EffectMatrix {
 
   /// Returns the name of feature `i`. That of a number says whether it `is_rising`.
   [[nodiscard]] std::string name(std::size_t i, bool is_rising) const {
-    const RecipeColumn* const column = find_number_column(i);
-    const std::string name = to_display_name(info_.name[i]);
-    if (column == nullptr) return name;
-    if (column->kind == ColumnKind::kDate) return (is_rising ? "later " : "earlier ") + name;
-    return (is_rising ? "higher " : "lower ") + name;
+    const Column* const column = find_number_column(i);
+    const std::string name = to_display_name(info_.features[i].name);
+    return column == nullptr ? name : fmt::format("{} {}", column->name_direction(is_rising), name);
   }
 
  private:
@@ -116,10 +111,10 @@ class EffectMatrix {
   [[nodiscard]] Eigen::ArrayXd cap_word_spreads() const {
     constexpr std::size_t kCappedWords = 200;
     Eigen::ArrayXd spreads = Eigen::ArrayXd::Map(info_.spread.data(), effects_.rows());
-    std::map<const RecipeColumn*, std::vector<double*>> words;
-    for (std::size_t i = 0; i < column_.size(); ++i) {
-      const bool is_word = column_[i] == nullptr || column_[i]->kind == ColumnKind::kText;
-      if (is_word && !info_.name[i].empty()) words[column_[i]].push_back(spreads.data() + i);
+    std::map<std::optional<std::uint32_t>, std::vector<double*>> words;
+    for (std::size_t i = 0; i < info_.features.size(); ++i) {
+      const auto& [name, role, term] = info_.features[i];
+      if (role == FeatureRole::kWord && !name.empty()) words[term].push_back(spreads.data() + i);
     }
     for (auto& [column, text] : words) {
       const auto last =
@@ -132,86 +127,49 @@ class EffectMatrix {
   }
 
   const FeatureInfo& info_;
+  const Recipe* recipe_;
   Matrix effects_;
-  std::vector<const RecipeColumn*> column_;  ///< The CSV column of each feature, or null.
 };
 
-/// Adds `value` times the weights of `feature` to `scores`, which has one element per output.
-void add_scores(const LinearModel& model, std::uint32_t feature, double value, double* scores) {
-  const auto found = std::ranges::equal_range(model.feature, feature);
-  if (found.empty()) return;
+/// Returns the sum that `line` describes, for each output of `model`.
+std::vector<double> compute_scores(const LinearModel& model, const ScoreLine& line) {
   const std::size_t outputs = model.output_count();
-  const auto row = static_cast<std::size_t>(found.begin() - model.feature.begin());
-  for (std::size_t c = 0; c < outputs; ++c) scores[c] += value * model.weight[row * outputs + c];
-}
-
-/// Calls `visit(name, scores)` for the lines that describe dates outside the training range: the
-/// trend at each end of the range, and the calendar values that count as those of that end.
-void for_each_date_limit(const LinearModel& model, const auto& visit) {
-  const FeatureLayout layout(*model.recipe);
-  for (std::size_t i = 0; i < layout.columns.size(); ++i) {
-    const RecipeColumn& column = model.recipe->columns[i];
-    if (column.kind != ColumnKind::kDate || !column.range) continue;
-    const auto add_line = [&](const std::string& suffix, std::uint32_t feature, double value) {
-      std::vector<double> scores(model.output_count());
-      add_scores(model, feature, value, scores.data());
-      visit(column.name + suffix, scores.data());
-    };
-    for (const auto& [side, days] : {std::pair('<', column.range->min), {'>', column.range->max}}) {
-      const double trend = (days - column.mean) / column.divisor();
-      add_line('@' + format_number(days), layout.columns[i].value, trend);
-      const auto nearest = find_calendar_values(days);
-      for (unsigned value = 0; value < kCalendarValues; ++value) {
-        const std::size_t part = find_calendar_part(value);
-        if ((column.calendar_baseline >> nearest[part] & 1U) == 0 &&
-            (column.calendar >> value & 1U) == 0)
-          add_line(side + format_calendar_value(value), layout.columns[i].calendar + nearest[part],
-                   1);
-      }
-    }
+  std::vector<double> scores(outputs);
+  for (const auto [feature, value] : line.parts) {
+    const auto found = std::ranges::equal_range(model.feature, feature);
+    const auto row = static_cast<std::size_t>(found.begin() - model.feature.begin());
+    for (std::size_t c = 0; c < outputs && !found.empty(); ++c)
+      scores[c] += value * model.weight[row * outputs + c];
   }
+  return scores;
 }
 
 }  // namespace
 
 std::vector<Curve> compute_curves(const LinearModel& model, const Recipe& recipe) {
   const FeatureLayout layout(recipe);
-  const std::size_t outputs = model.output_count();
   std::vector<Curve> curves;
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
-    const RecipeColumn& column = recipe.columns[i];
-    if (column.knots.empty()) continue;
-    curves.push_back(
-        {column.name, column.knots, std::vector<double>(column.knots.size() * outputs)});
-    double* scores = curves.back().scores.data();
-    for (const double knot : column.knots) {
-      add_scores(model, layout.columns[i].value, (knot - column.mean) / column.divisor(), scores);
-      for (const auto [index, value] : evaluate_spline_basis(column.knots, knot))
-        add_scores(model, layout.columns[i].listed + index, static_cast<double>(value), scores);
-      scores += outputs;
-    }
+    const Column& column = recipe.columns[i];
+    const auto* const numbers = std::get_if<NumericColumn>(&column.reading);
+    if (numbers == nullptr || numbers->knots.empty()) continue;
+    Curve& curve = curves.emplace_back(
+        Curve{column.name, numbers->is_duration ? "seconds" : numbers->unit, numbers->knots});
+    for (const ScoreLine& line : column.list_score_lines(layout.columns[i]))
+      std::ranges::copy(compute_scores(model, line), std::back_inserter(curve.scores));
   }
   return curves;
 }
 
-FeatureInfo make_feature_info(const LinearModel& model) {
-  const SharedRecipe& recipe = model.recipe;
-  if (!recipe) return {.classes = model.class_names};
-  FeatureInfo info{.columns = recipe->columns, .classes = recipe->classes};
-  for (std::size_t i = 0; i < recipe->crosses.size(); ++i)
-    info.columns.push_back({recipe->cross_name(i)});
-  std::vector<UnhashedFeature> unhashed = list_unhashed_features(*recipe);
-  info.name.resize(model.feature.size());
-  for (std::size_t i = 0; i < model.feature.size() && model.feature[i] < unhashed.size(); ++i) {
-    UnhashedFeature& feature = unhashed[model.feature[i]];
-    if (!feature.is_curve) info.name[i] = std::move(feature.name);
-  }
-  return info;
+FeatureInfo make_feature_info(const LinearModel& model, const HashedNames& names) {
+  if (!model.recipe) return {.classes = model.class_names};
+  return {.features = describe_features(*model.recipe, model.feature, names),
+          .classes = model.recipe->classes};
 }
 
 std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   const std::size_t outputs = model.output_count();
-  const bool is_named = !info.name.empty();
+  const bool is_named = !info.features.empty();
   std::string out = is_named       ? "id,weight,name,label,effect,mean,deviation\n"
                     : outputs == 1 ? "id,weight\n"
                                    : "id,weight,label\n";
@@ -224,8 +182,7 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
       append_field(escape_formula(output_name(model, c, info)), label_fields[c] += ',');
   }
   const auto append_lines = [&](std::optional<std::uint32_t> id, const double* weight,
-                                std::string_view name, const double* effect,
-                                const RecipeColumn* number) {
+                                std::string_view name, const double* effect, const Column* number) {
     for (std::size_t c = 0; c < outputs; ++c) {
       if (id && weight[c] == 0.0 && number == nullptr) continue;
       if (id) append_number(*id, out);
@@ -235,8 +192,8 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
       if (is_named) out += ',';
       if (effect != nullptr) append_number(effect[c], out);
       if (number != nullptr) {
-        append_number(number->mean, out += ',');
-        append_number(number->divisor(), out += ',');
+        append_number(number->scale()->mean, out += ',');
+        append_number(number->scale()->divisor(), out += ',');
       }
       out += is_named && number == nullptr ? ",,\n" : "\n";
     }
@@ -252,38 +209,37 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   for (std::size_t i = 0; i < model.feature.size(); ++i)
     order.emplace_back(-effects.row(i).abs().maxCoeff(), i);
   std::stable_sort(order.begin(), order.end());
-  const std::uint32_t first_hashed = model.recipe ? FeatureLayout(*model.recipe).first_hashed : 0;
-  std::multimap<std::uint32_t, std::string> products;
+  std::multimap<std::uint32_t, FeatureDescription> products;
   if (model.recipe) products = list_products(*model.recipe, model.feature);
   for (const auto& [negated_effect, i] : order) {
-    if (model.feature[i] < first_hashed && info.name[i].empty()) continue;  // a part of a curve
+    if (info.features[i].role == FeatureRole::kCurve) continue;
+    const std::string& own_name = info.features[i].name;
     const auto append_feature = [&, i = i](std::string_view name) {
       append_lines(model.feature[i] + 1, &model.weight[i * outputs], name,
                    effects.has_effect(i) ? effects.row(i).data() : nullptr,
                    effects.find_number_column(i));
     };
     const auto [first, last] = products.equal_range(model.feature[i]);
-    if (first == last || !info.name[i].empty()) append_feature(info.name[i]);
+    if (first == last || !own_name.empty()) append_feature(own_name);
     for (auto product = first; product != last; ++product) {
-      if (product->second != info.name[i]) append_feature(product->second);
+      if (product->second.name != own_name) append_feature(product->second.name);
     }
   }
   if (!model.recipe) return out;
   // Crosses and curves need the mean and the deviation of a number, even if it has no weight.
   const std::vector<double> zeros(outputs);
-  const std::vector<RecipeColumn> numbers = list_number_columns(model.recipe);
+  const std::vector<const Column*> numbers = list_number_columns(model.recipe);
   for (std::uint32_t feature = 0; feature < numbers.size(); ++feature) {
     if (!std::ranges::binary_search(model.feature, feature))
-      append_lines(feature + 1, zeros.data(), numbers[feature].name,
-                   info.spread.empty() ? nullptr : zeros.data(), &numbers[feature]);
+      append_lines(feature + 1, zeros.data(), numbers[feature]->name,
+                   info.spread.empty() ? nullptr : zeros.data(), numbers[feature]);
   }
-  const auto append_scores = [&](std::string_view name, const double* scores) {
-    append_lines(std::nullopt, scores, name, nullptr, nullptr);
-  };
-  for_each_date_limit(model, append_scores);
-  for (const Curve& curve : compute_curves(model, *model.recipe)) {
-    for (std::size_t k = 0; k < curve.knots.size(); ++k)
-      append_scores(curve.column + '@' + format_number(curve.knots[k]), &curve.scores[k * outputs]);
+  const FeatureLayout layout(*model.recipe);
+  for (std::size_t i = 0; i < layout.columns.size(); ++i) {
+    const Column& column = model.recipe->columns[i];
+    for (const ScoreLine& line : column.list_score_lines(layout.columns[i]))
+      append_lines(std::nullopt, compute_scores(model, line).data(), column.name + line.suffix,
+                   nullptr, nullptr);
   }
   return out;
 }
@@ -315,11 +271,11 @@ std::vector<FeatureImportance> rank_features(const LinearModel& model, const Fea
       return sign * all.row(i).data()[label < outputs ? label : 0];
     };
     std::vector<std::pair<double, std::size_t>> found;
-    for (std::size_t i = 0; i < info.name.size(); ++i) {
+    for (std::size_t i = 0; i < info.features.size(); ++i) {
       // A low number can speak for a class. With a single output, the other list says so already.
       const bool counts_both_ways = outputs > 1 && all.find_number_column(i) != nullptr;
       const double effect = counts_both_ways ? std::abs(signed_effect(i)) : signed_effect(i);
-      if (effect > 0.0 && !info.name[i].empty()) found.emplace_back(-effect, i);
+      if (effect > 0.0 && !info.features[i].name.empty()) found.emplace_back(-effect, i);
     }
     const std::size_t count = std::min(per_label, found.size());
     std::partial_sort(found.begin(), found.begin() + static_cast<std::ptrdiff_t>(count),

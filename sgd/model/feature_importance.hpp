@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "sgd/data/dataset/source.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 #include "sgd/model/model_file.hpp"
@@ -13,6 +14,7 @@ namespace hogwild::sgd {
 /// The contribution of a numeric column with knots to the scores. It is linear between the knots.
 struct Curve {
   std::string column{};
+  std::string unit{};
   std::vector<double> knots{};  ///< In the unit of the column.
   std::vector<double>
       scores{};  ///< Row-major, of shape [knots, outputs]. Includes the linear term.
@@ -24,18 +26,18 @@ struct Curve {
 /// The names and scales of a model's features, which are needed to explain its weights. The first
 /// three vectors are parallel to LinearModel::feature.
 struct FeatureInfo {
-  /// Empty without a recipe. The basis functions of curves and some hashed features have no name.
-  std::vector<std::string> name{};
+  /// Empty without a recipe. Some hashed features have no name and no term.
+  std::vector<FeatureDescription> features{};
   /// The root mean square of each feature's values, taken about the mean if training centred them.
   std::vector<double> spread{};
-  std::vector<double> frequency{};      ///< For a category, the fraction of rows that have it.
-  std::vector<RecipeColumn> columns{};  ///< The columns and crosses of CSV input.
-  std::vector<std::string> classes{};   ///< The class names of the labels 1, 2, …
+  std::vector<double> frequency{};     ///< For a category, the fraction of rows that have it.
+  std::vector<std::string> classes{};  ///< The class names of the labels 1, 2, …
 };
 
-/// Returns all that `model` alone tells about its features. That excludes the spreads, the
-/// frequencies and the names of hashed features.
-[[nodiscard]] FeatureInfo make_feature_info(const LinearModel& model);
+/// Returns all that `model` and the `names` of its hashed features tell about its features. That
+/// excludes the spreads and the frequencies.
+[[nodiscard]] FeatureInfo make_feature_info(const LinearModel& model,
+                                            const HashedNames& names = {});
 
 /// Formats the nonzero weights of `model` as CSV, one per line. Intercepts have the id 0.
 ///

@@ -8,8 +8,8 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/parallel.hpp"
+#include "sgd/data/features/batch_reader.hpp"
 #include "sgd/data/features/input_schema.hpp"
-#include "sgd/data/features/table_file.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -65,11 +65,21 @@ class TableJoiner {
       fields.push_back(chunk.file->names == first_->names ? fields.size()
                                                           : chunk.file->find_field(name));
     }
-    RecordCursor records(chunk);
+    const auto reader = make_batch_reader(chunk);
+    RecordBatch records;
+    std::size_t next = 0;
+    std::string text;
     return predictor_.predict(batch, format_, [&](const RowPrediction& row) {
-      if (!records.next()) return;
-      for (const std::size_t field : fields)
-        append(field == kNoField ? "" : records.fields()[field], out);
+      if (next == records.row_count()) {
+        if (!reader->read(fields, records)) return;
+        next = 0;
+      }
+      for (const ValueArray& column : records.columns) {
+        text.clear();
+        column.append_text(next, chunk.file->decimal_separator, text);
+        append(text, out);
+      }
+      ++next;
       if (!row.labels.empty()) append(escape_formula(predictor_.label_name(row.labels[0])), out);
       const bool has_scores = format_ == PredictionFormat::kScores || row.labels.empty();
       for (const double number : has_scores ? row.scores : row.probabilities)
@@ -121,14 +131,15 @@ Result<PredictionStats> predict_source(Source& source, const std::string& name,
   const SharedRecipe recipe = source.findings().recipe;
   std::optional<TableJoiner> joiner;
   std::once_flag has_joiner;
-  // Batches access these two variables only in their turn, one at a time.
+  // Batches access these variables only in their turn, one at a time.
+  bool has_header = false;
   PredictionStats sum;
   InputSchema given;
   const auto predict = [&](Dataset batch, const OrderedTicket& turn) -> Result<void> {
     const auto valid = validate_input(trained, InputSchema::from_rows({&batch, 1}),
                                       recipe || options.is_converted);
     if (!valid) return file_error(name, valid.error());
-    // Files are read one at a time, so the earliest batch is from the first file with rows.
+    // Files are read one at a time, so the earliest batch is from the first file with columns.
     std::call_once(has_joiner, [&] {
       if (options.table)
         joiner.emplace(predictor, options.format, batch.records->file, *options.table);
@@ -138,7 +149,7 @@ Result<PredictionStats> predict_source(Source& source, const std::string& name,
         joiner ? joiner->join(batch, lines) : predictor.predict_lines(batch, options.format, lines);
     if (!stats) return std::unexpected(stats.error());
     if (!turn.wait()) return {};
-    if (joiner && sum.rows == 0) lines.insert(0, joiner->format_header(*recipe));
+    if (joiner && !std::exchange(has_header, true)) lines.insert(0, joiner->format_header(*recipe));
     sum += std::move(*stats);
     given.add(batch);
     const WriteResult written = write(lines);

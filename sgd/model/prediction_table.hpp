@@ -35,8 +35,9 @@ struct PredictionOptions {
 /// `write`, in input order. Each thread holds only one batch in memory. Warnings go to the findings
 /// of the source.
 ///
-/// Returns an error if the input is invalid, has no rows or does not fit the model, or if `write`
-/// fails. REQUIRES: a table was opened with the model's recipe, for TableUse::kPredict.
+/// Returns an error if the input is invalid or does not fit the model, if it has neither rows nor
+/// columns, or if `write` fails. REQUIRES: a table was opened with the model's recipe, for
+/// TableUse::kPredict.
 [[nodiscard]] Result<PredictionStats> predict_source(Source& source, const std::string& name,
                                                      const Predictor& predictor,
                                                      const PredictionOptions& options,

@@ -40,7 +40,8 @@ struct PredictionStats {
 };
 
 /// Selects what a Predictor writes for each row: the label alone, or also scores or probabilities.
-enum class PredictionFormat : std::uint8_t { kLabels, kScores, kProbabilities };
+/// kBinaryScores has only RowPrediction::scores, as little-endian doubles.
+enum class PredictionFormat : std::uint8_t { kLabels, kScores, kProbabilities, kBinaryScores };
 
 /// Checks that `model` can predict probabilities, which needs the logistic loss.
 /// Returns an error message if it cannot.

@@ -11,9 +11,14 @@ namespace hogwild::sgd {
 /// Identifies a private shard of training rows (--shard) by its content.
 struct ShardKey {
   std::uint64_t fingerprint = 0;
-  std::uint64_t rows = 0;  ///< Never 0.
+  /// Never 0. It is no part of the identity, because only the common recipe of a table settles
+  /// which of its records have a label.
+  std::uint64_t rows = 0;
 
-  friend auto operator<=>(const ShardKey&, const ShardKey&) = default;
+  friend auto operator<=>(const ShardKey& a, const ShardKey& b) {
+    return a.fingerprint <=> b.fingerprint;
+  }
+  friend bool operator==(const ShardKey& a, const ShardKey& b) { return std::is_eq(a <=> b); }
 };
 
 /// Encodes or decodes `shard`, depending on the direction of `codec`.

@@ -1,9 +1,10 @@
 # Data, learners and models.
 sgd_learning_tests = files(
   'base/array_test.cpp', 'base/decimal_test.cpp', 'base/parallel_test.cpp', 'base/spline_test.cpp',
-  'data/row_file_test.cpp', 'data/column_inference_test.cpp', 'data/column_scale_test.cpp', 'data/csv_test.cpp',
+  'data/row_file_test.cpp', 'data/fit_column_test.cpp', 'data/column_scale_test.cpp', 'data/csv_test.cpp',
   'data/dense_layout_test.cpp', 'data/labels_test.cpp', 'data/line_reader_test.cpp', 'data/load_test.cpp',
   'data/parse_values_test.cpp', 'data/recipe_test.cpp', 'data/standardization_test.cpp', 'data/table_source_test.cpp',
+  'data/frame_file_test.cpp', 'data/table_evidence_test.cpp',
   'data/table_stream_test.cpp', 'data/tokenizer_test.cpp', 'data/train_test_split_test.cpp', 'data/training_rows_test.cpp',
   'learn/class_weight_test.cpp', 'learn/convergence_test.cpp', 'learn/dense_rows_test.cpp',
   'learn/evaluation_report_test.cpp', 'learn/kernels_test.cpp', 'learn/local_model_test.cpp', 'learn/mean_loss_test.cpp',

@@ -158,8 +158,8 @@ void DataLoader::on_loaded(DataResult<TrainingData> loaded) {
 }
 
 void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& command) {
-  if (command.recipe)
-    return start_loading([command](RowLoader& rows) { return rows.adopt_recipe(command.recipe); });
+  if (command.request)
+    return start_loading([command](RowLoader& rows) { return rows.answer_round(command.request); });
   const std::vector<std::uint32_t>& segments = command.segments;
   context_.log.event(
       LogLevel::kMembership, "statistics_pass_started",

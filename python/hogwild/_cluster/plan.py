@@ -3,7 +3,6 @@
 import base64
 import math
 import secrets
-from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -12,16 +11,13 @@ from sklearn.base import is_regressor
 
 from .. import _options, _validation
 from .._classes import ClassEncoding, find_classes
-from .._data import Rows, open_rows
-from .._messages import collect_warnings
+from .._data import Rows
 from .._model import Model
-from .._training import probe_table, train
-from .summary import ShardSummary, concatenate_samples
+from .._training import find_hashed_names
+from .summary import ShardSummary
 
 # The driver reports a missing shard first, because it knows the reason.
 _NODE_TIMEOUT_MARGIN_S = 5
-# Enough for a model to find a column that leaks the label.
-_TRIAL_UPDATES = 30_000
 
 
 @dataclass(frozen=True)
@@ -39,7 +35,7 @@ class Plan:
     label_name : str
         Name of the label column of a table.
     column_kinds : dict
-        Kind of each column of a table. One shard may not show it. The nodes agree on the rest of the recipe.
+        Kinds that the user has set for columns of a table. The nodes agree on the rest of the recipe.
     n_features : int
         Number of columns of X.
     """
@@ -71,13 +67,12 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
 
     epochs = _options.resolve_epochs(estimator)
     options = [*_options.make_learning_options(estimator, _options.resolve_alpha(estimator), epochs), *label_options]
+    kinds = _options.resolve_column_kinds(estimator)
     if summaries[0].sample is not None:
-        kinds = _examine_sample(estimator, _pool_samples(summaries, encoding, label_name), encoding)
+        _validation.validate_column_parameters(estimator, summaries[0].sample.table.column_names)
         options += _options.make_recipe_options(estimator)
     elif estimator.column_kinds or estimator.crosses:
         raise ValueError("column_kinds and crosses need a table as X, not an array or a column of vectors")
-    else:
-        kinds = {}
 
     options += [
         f"--expect={len(summaries)}",
@@ -91,30 +86,6 @@ def name_features(model: Model, plan: Plan, summaries: list[ShardSummary]) -> di
     """Return the names of the features of `model` that occur in the sample. Nodes with --shard keep no names."""
     if model.recipe is None:
         return {}
-    return probe_table(_pool_samples(summaries, plan.encoding, plan.label_name), recipe_from=model).feature_names
-
-
-def _pool_samples(summaries: list[ShardSummary], encoding: ClassEncoding | None, label_name: str) -> Rows:
-    """Return a sample of all rows, to which each shard contributes in proportion to its size."""
-    rate = min(len(summary.sample.y) / summary.n_rows for summary in summaries)
-    samples = [summary.sample.take(np.arange(max(1, round(rate * summary.n_rows)))) for summary in summaries]
-    if rate < 1:
-        samples += [witness for summary in summaries for witness in summary.witnesses]
-    table, y, weights = concatenate_samples(samples)
-    has_weights = any(summary.has_weights for summary in summaries)
-    return Rows(table, encoding.encode(y) if encoding else y, weights if has_weights else None, label_name)
-
-
-def _examine_sample(estimator: Any, sample: Rows, encoding: ClassEncoding | None) -> dict[str, str]:
-    """Return the kinds of the columns. Also train briefly, for the warnings that need the names of features."""
-    _validation.validate_column_parameters(estimator, sample.X.column_names)
-    options = [f"--loss={estimator._losses[estimator.loss]}", "--solver=sgd", "--threads=1", "--seed=1"]
-    options += [f"--bias={int(estimator.fit_intercept)}", *_options.make_recipe_options(estimator)]
-    if encoding:
-        options.append(_options.make_labels_option(encoding))
-    declared = _options.resolve_column_kinds(estimator)
-    with open_rows([sample], column_kinds=declared) as data, suppress(RuntimeError):  # SGD alone may diverge
-        train(data, [*options, f"--updates={_TRIAL_UPDATES}"])
-    with collect_warnings():  # they have just been issued
-        recipe = probe_table(sample, _options.make_recipe_options(estimator), declared).model.recipe
-    return {column.name: column.kind for column in recipe.input_columns} | declared
+    samples = (summary.sample for summary in summaries)
+    parts = (Rows(table, plan.encoding.encode(y) if plan.encoding else y) for table, y in samples)
+    return find_hashed_names(parts, model)

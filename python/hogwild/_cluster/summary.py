@@ -60,19 +60,16 @@ def validate_partitions(
 
 
 class Sample(NamedTuple):
-    """Some rows of a table, with their targets and weights."""
+    """Some rows of a table, with their targets."""
 
     table: Any
     y: np.ndarray
-    weights: np.ndarray
 
     def take(self, indices: np.ndarray) -> "Sample":
         """Return a copy of the rows at `indices`, which shares no memory with the table."""
         table = self.table.take(indices)
         columns = [_simplify_column(column) for column in table.columns]
-        return Sample(
-            _frames.import_pyarrow().table(columns, table.column_names), self.y[indices], self.weights[indices]
-        )
+        return Sample(_frames.import_pyarrow().table(columns, table.column_names), self.y[indices])
 
 
 def _simplify_column(column: Any) -> Any:
@@ -93,10 +90,10 @@ def _concatenate_tables(tables: Iterable[Any]) -> Any:
         raise TypeError(f"the partitions of X have different types; cast them to one type ({error})") from None
 
 
-def concatenate_samples(samples: list[Sample]) -> Sample:
+def _concatenate_samples(samples: list[Sample]) -> Sample:
     """Return the rows of all `samples`. Raise TypeError if the types of their columns contradict each other."""
-    tables, targets, weights = zip(*samples)
-    return Sample(_concatenate_tables(tables), np.concatenate(targets), np.concatenate(weights))
+    tables, targets = zip(*samples)
+    return Sample(_concatenate_tables(tables), np.concatenate(targets))
 
 
 class _Sampler:
@@ -115,42 +112,10 @@ class _Sampler:
         chosen = np.flatnonzero(keys <= np.partition(all_keys, last_rank)[last_rank])
         if len(chosen) == 0:
             return
-        merged = concatenate_samples([*([self.sample] if self.sample else []), rows.take(chosen)])
+        merged = _concatenate_samples([*([self.sample] if self.sample else []), rows.take(chosen)])
         keys = np.concatenate([self._keys, keys[chosen]])
         order = keys.argsort()[: self._max_rows]
         self._keys, self.sample = keys[order], merged.take(order)
-
-
-class _Witnesses:
-    """Collects rows that show two different values of each column.
-
-    The sample alone may miss all values of a sparse column, and with them its kind.
-    """
-
-    def __init__(self) -> None:
-        self._first_values: dict[str, Any] = {}
-        self._varying: set[str] = set()
-        self.samples: list[Sample] = []
-
-    def add(self, rows: Sample) -> None:
-        from pyarrow import compute, types
-
-        indices = set()
-        for name, column in zip(rows.table.column_names, rows.table.columns):
-            if name in self._varying or types.is_nested(column.type):  # the recipe rejects nested types
-                continue
-            if types.is_dictionary(column.type):
-                column = column.cast(column.type.value_type)
-            positions = np.flatnonzero(~compute.is_null(column, nan_is_null=True).to_numpy())
-            values = column.take(positions).to_numpy()
-            if len(values) > 0 and name not in self._first_values:
-                self._first_values[name] = values[0]
-                indices.add(positions[0])
-            if len(values) > 0 and len(others := positions[values != self._first_values[name]]) > 0:
-                self._varying.add(name)
-                indices.add(others[0])
-        if indices:
-            self.samples.append(rows.take(np.array(sorted(indices))))
 
 
 @dataclass
@@ -163,48 +128,38 @@ class ShardSummary:
         Number of rows whose weight is not 0.
     widths : set of int
         Numbers of columns in the partitions.
-    has_weights : bool
-        Whether the rows have sample weights.
     classes : list of ndarray
         Classes of each partition, with their dtype.
     class_totals : Counter
         Total weight of each class.
     sample : Sample or None
-        Random rows of a table, in random order.
-    witnesses : list of Sample
-        Rows of a table that show which columns vary.
+        Random rows of a table, in random order, from which hashed features get their names.
     """
 
     n_rows: int = 0
     widths: set[int] = field(default_factory=set)
-    has_weights: bool = False
     classes: list[np.ndarray] = field(default_factory=list)
     class_totals: Counter = field(default_factory=Counter)
     sample: Sample | None = None
-    witnesses: list[Sample] = field(default_factory=list)
 
 
 def summarize_shard(
     parts: Iterable[tuple[Rows, np.ndarray]], is_regression: bool, shard: int, shard_count: int
 ) -> ShardSummary:
     """Summarize the result of validate_partitions() for one of `shard_count` shards."""
-    summary, witnesses = ShardSummary(), _Witnesses()
+    summary = ShardSummary()
     sampler = _Sampler(max(_MIN_SHARD_SAMPLE_ROWS, _SAMPLE_ROWS // shard_count), seed=shard)
     for rows, y in parts:
         summary.n_rows += len(y)
         summary.widths.add(rows.X.shape[1])
-        summary.has_weights |= rows.weights is not None
         if not is_regression:
             classes = find_classes(y)
             indices = ClassEncoding(classes, np.arange(len(classes))).find_indices(y)
             summary.classes.append(classes)
             summary.class_totals.update(dict(zip(classes.tolist(), np.bincount(indices, rows.weights).tolist())))
         if rows.is_table:
-            table = Sample(rows.X, y, np.ones(len(y), np.float32) if rows.weights is None else rows.weights)
-            sampler.add(table)
-            witnesses.add(table)
+            sampler.add(Sample(rows.X, y))
     if sample := sampler.sample:
         fitting_rows = len(sample.y) * _SAMPLE_BYTES // (shard_count * max(1, sample.table.nbytes))
         summary.sample = sample.take(np.arange(min(len(sample.y), max(_MIN_SHARD_SAMPLE_ROWS, fitting_rows))))
-        summary.witnesses = witnesses.samples
     return summary

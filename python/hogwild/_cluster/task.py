@@ -112,7 +112,7 @@ class ShardTask:
         with ExitStack() as stack:
             rows = self._label_rows(partitions, prepare.plan)
             create_file = partial(tempfile.TemporaryFile, dir=self._worker.directory)
-            data = stack.enter_context(open_rows(rows, None, prepare.plan.column_kinds, self._threads, create_file))
+            data = stack.enter_context(open_rows(rows, None, prepare.plan.column_kinds, create_file))
             stack.callback(self._close_node)
             self._emit(messages.Ready())
             self._run_nodes(prepare.plan, data)

@@ -43,11 +43,11 @@ struct LoadRows {
 struct ReadSegments {
   std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
 };
-/// Compute the DataSummary of exactly these `segments` of the text, or of the local shard as
-/// `recipe` converts it. Then call Run::on_data_loaded().
+/// Compute the DataSummary of exactly these `segments` of the text, or that of the local shard
+/// with the answer to `request`; see table_evidence.hpp. Then call Run::on_data_loaded().
 struct ComputeStatistics {
   std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
-  SharedRecipe recipe{};
+  std::shared_ptr<const TableEvidence> request{};
 };
 /// Encode the local rows by the run's constants, then call Run::on_data_loaded().
 struct EncodeRows {};

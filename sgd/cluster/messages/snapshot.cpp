@@ -7,6 +7,7 @@
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/fitting/table_evidence.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "sgd/model/model_file.hpp"
 
@@ -299,7 +300,7 @@ void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
   codec.bounded(request.kind, ReduceKind::kMetrics);
   codec.check(
       [&] { return (request.kind <= ReduceKind::kStatistics) == (format.spec == nullptr); });
-  if (format.spec == nullptr) return code(codec, request.recipe);
+  if (format.spec == nullptr) return code(codec, request.evidence);
   const RunSpec& spec = *format.spec;
   if (request.kind == ReduceKind::kPass) {
     code(codec, request.pass);

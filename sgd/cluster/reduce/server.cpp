@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/data/fitting/table_evidence.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
@@ -200,9 +202,9 @@ void ReduceServer::compute_statistics(Computation& work, RunOutbox& out) {
                                                              &SegmentSummary::index))) {
       return local_.request_data(command::ComputeStatistics{indices}, out);
     }
-    const SharedRecipe& recipe = work.request->recipe;
-    if (recipe && data.proposes_recipe() && hash_recipe(recipe) != data.common_recipe)
-      return local_.request_data(command::ComputeStatistics{{}, recipe}, out);
+    const SharedEvidence& request = work.request->evidence;
+    if (request && data.shares_evidence() && request->id != data.summary->evidence->id)
+      return local_.request_data(command::ComputeStatistics{{}, request}, out);
     work.answer = ReduceAnswer{.summaries = {data.summary}};
   }
   work.is_done = true;

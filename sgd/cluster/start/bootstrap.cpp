@@ -9,7 +9,7 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/cluster/start/compatibility.hpp"
-#include "sgd/job/recipe_merge.hpp"
+#include "sgd/data/fitting/table_evidence.hpp"
 #include "sgd/job/stages/outcome.hpp"
 
 namespace hogwild::sgd {
@@ -390,29 +390,32 @@ std::optional<Wait> Bootstrap::await_statistics(const std::vector<PeerId>& reade
   return with_timer(std::move(wait), now);
 }
 
-void Bootstrap::start_reduction(ReduceKind kind, SharedRecipe common_recipe) {
+void Bootstrap::start_reduction(ReduceKind kind, SharedEvidence evidence) {
   statistics_.reset();
-  common_recipe_ = hash_recipe(common_recipe);
+  evidence_ = evidence;
   collector_.start(std::make_shared<const ReduceRequest>(
-      ReduceRequest{.kind = kind, .recipe = std::move(common_recipe)}));
+      ReduceRequest{.kind = kind, .evidence = std::move(evidence)}));
   local_.ticks().note_change();
 }
 
 std::optional<Bootstrap::Step> Bootstrap::agree_on_recipe(Instant now) {
-  const bool has_agreed = !common_recipe_.empty() && common_recipe_ == local_.data()->common_recipe;
-  if (!statistics_ || has_agreed) return std::nullopt;
-  std::map<std::uint64_t, SharedRecipe> proposals;  // Every creator merges them in this order.
+  if (!statistics_) return std::nullopt;
+  std::map<std::uint64_t, SharedEvidence> by_shard;  // Every creator merges them in this order.
   for (const auto& summary : statistics_->summaries) {
-    if (summary->proposed_recipe) proposals[summary->fingerprint] = summary->proposed_recipe;
+    if (summary->evidence) by_shard[summary->fingerprint] = summary->evidence;
   }
-  if (proposals.empty()) return std::nullopt;
-  if (proposals.size() < statistics_->summaries.size())
+  if (by_shard.empty()) return std::nullopt;
+  if (by_shard.size() < statistics_->summaries.size())
     return Refusal{
         "only some shards are CSV or text; give all nodes the --recipe that converted the others"};
-  const auto recipes = proposals | std::views::values;
-  auto merged = merge_recipes({recipes.begin(), recipes.end()});
-  if (!merged) return Refusal{std::move(merged.error())};
-  start_reduction(ReduceKind::kStatistics, std::make_shared<const Recipe>(std::move(*merged)));
+  const auto values = by_shard | std::views::values;
+  auto next = plan_next_round(evidence_, std::vector(values.begin(), values.end()));
+  if (!next) return Refusal{std::move(next.error())};
+  // The run gets the recipe of this member, which another creator may have led elsewhere since.
+  const LocalData& own = *local_.data();
+  if (!*next && own.shares_evidence() && own.summary->evidence->id == evidence_->id)
+    return std::nullopt;
+  start_reduction(ReduceKind::kStatistics, std::move(*next));
   return with_timer(wait_for_own_data(), now);
 }
 

@@ -125,7 +125,7 @@ class Bootstrap {
   /// Returns nothing once this member must create the run, and has the statistics for it.
   [[nodiscard]] std::optional<Wait> await_statistics(const std::vector<PeerId>& readers,
                                                      Instant now, RunOutbox& out);
-  void start_reduction(ReduceKind kind, SharedRecipe common_recipe = nullptr);
+  void start_reduction(ReduceKind kind, std::shared_ptr<const TableEvidence> evidence = nullptr);
   /// Merges the recipes that shards have proposed, if that is due, and asks for new statistics.
   [[nodiscard]] std::optional<Step> agree_on_recipe(Instant now);
   void drop_checkpoint_of_other_shards();
@@ -141,7 +141,7 @@ class Bootstrap {
   std::vector<Partition> partitions_;       ///< The last result of list_partitions().
   Instant reading_since_{};                 ///< When the members were asked to read `partitions_`.
   std::optional<ReduceAnswer> statistics_;  ///< The total over `partitions_`.
-  std::string common_recipe_;               ///< hash_recipe() of their recipe, if any.
+  std::shared_ptr<const TableEvidence> evidence_;  ///< The request that they answer, if any.
   std::set<ShardKey> unfit_shards_;
   bool is_collecting_ = false;  ///< See has_coordinator_task().
   std::optional<Snapshot> checkpoint_;

@@ -57,7 +57,7 @@ struct Dataset {
   std::vector<std::uint32_t> skipped_lines{};
   std::uint64_t lines_before = 0;  ///< the lines from `first_byte` to this batch
   std::uint64_t first_byte = 0;    ///< where the rows' segment starts in a text file
-  /// The text of the rows, one record each, if they come from a table and are read for prediction.
+  /// The records of the rows, if they come from a table and are read for prediction.
   std::shared_ptr<const TableChunk> records{};
   /// The exposure of each row, if a table that has any is read for prediction.
   std::vector<double> exposure{};

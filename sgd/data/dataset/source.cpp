@@ -74,7 +74,7 @@ Result<bool> stream_rows(Source& source, const std::string& name, const ReadOpti
     options.progress->total_bytes += std::reduce(sizes.begin(), sizes.end());
   std::atomic<bool> has_rows{false};
   const auto take = [&](Dataset batch, const OrderedTicket& ticket) -> Result<void> {
-    if (batch.row_count() == 0) return {};
+    if (batch.row_count() == 0 && !batch.records) return {};
     has_rows = true;
     if (options.progress != nullptr) options.progress->rows += batch.row_count();
     return sink(std::move(batch), ticket);

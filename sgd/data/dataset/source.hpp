@@ -15,11 +15,16 @@
 namespace hogwild::sgd {
 
 struct Recipe;
+class RecipeFitter;
+struct TableEvidence;
 
 /// The readable names of some hashed features. They reveal the data, so models never keep them.
 struct HashedNames {
   std::vector<std::uint32_t> features{};
+  std::vector<std::uint32_t> terms{};  ///< The column or the cross of each of `features`.
   std::string joined{};  ///< The name of each of `features`, terminated by a zero byte.
+
+  friend bool operator==(const HashedNames&, const HashedNames&) = default;
 };
 
 /// Identifies the state of the files of an input.
@@ -36,6 +41,10 @@ struct SourceFindings {
   std::vector<std::string> warnings{};         ///< Lines for the user about possible mistakes.
   std::vector<std::string> unknown_classes{};  ///< Sorted labels to predict that `recipe` lacks.
   std::optional<InputVersion> version{};       ///< Set for Parquet and for divided inputs.
+  std::uint64_t skipped_records = 0;           ///< Those of a table that have no label.
+  // For a shard that fits its recipe with the others; see table_evidence.hpp.
+  std::shared_ptr<const TableEvidence> evidence{};  ///< Its answer.
+  std::shared_ptr<const RecipeFitter> fitter{};     ///< What it has learned in round 1.
 };
 
 /// The resources for reading rows.
@@ -101,7 +110,8 @@ class Source {
                                             const RowStore& store, const ReadOptions& options);
 
 /// Passes all rows of `source`, which is called `name`, to `sink` in order, without keeping them.
-/// Fails if there are none. Otherwise returns the result of Source::confirm().
+/// Fails if there are none, except for a table to predict, which then gives a batch without rows.
+/// Otherwise returns the result of Source::confirm().
 [[nodiscard]] Result<bool> stream_rows(Source& source, const std::string& name,
                                        const ReadOptions& options, const BatchSink& sink);
 

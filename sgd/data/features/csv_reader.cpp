@@ -44,13 +44,6 @@ std::size_t find_field_end(std::string_view text, std::size_t from, char delimit
   return from;
 }
 
-/// Trims `field`, with a shortcut for the usual field that needs no trimming.
-std::string_view trim_field(std::string_view field) {
-  // Bytes above 127, which may belong to a no-break space, are negative here.
-  const auto is_plain = [](char c) { return static_cast<signed char>(c) > ' '; };
-  return field.empty() || (is_plain(field.front()) && is_plain(field.back())) ? field : trim(field);
-}
-
 /// Returns the offset of the quote that closes the field opened at `opening`, or kNotFound.
 std::size_t find_closing_quote(std::string_view text, std::size_t opening, Quoting quoting) {
   for (std::size_t at = opening + 1;; at += 2) {
@@ -120,7 +113,6 @@ bool CsvReader::next() {
   if (at_ >= text_.size() || !status_) return false;
   fields_.clear();
   starts_.clear();
-  if (has_quoted_field_) unescaped_.clear();
   has_quoted_field_ = false;
   line_ = next_line_++;
   const std::size_t first = at_;
@@ -133,10 +125,10 @@ bool CsvReader::next() {
       if (!read_quoted(content)) return false;
     } else {
       at_ = find_field_end(text_, content, dialect_.delimiter);
-      std::string_view field = trim_field({text_.data() + content, at_ - content});
+      std::string_view field = trim({text_.data() + content, at_ - content});
       // Without quoting, "a" is still the same value as in a file with quoting.
       if (starts_with_quote && field.find('"', 1) == field.size() - 1) {
-        field = trim_field(field.substr(1, field.size() - 2));
+        field = trim(field.substr(1, field.size() - 2));
       }
       fields_.push_back(field);
     }
@@ -194,7 +186,7 @@ bool CsvReader::read_quoted(std::size_t opening) {
   if (field.contains('"') || (dialect_.quoting == Quoting::kBackslash && field.contains('\\'))) {
     field = unescaped_.emplace_back(unescape_field(field, dialect_.quoting));
   }
-  fields_.push_back(trim_field(field));
+  fields_.push_back(trim(field));
   at_ = skip_spaces(closing + 1);
   if (at_ == text_.size() || text_[at_] == dialect_.delimiter || is_line_end(text_[at_])) {
     return true;
@@ -216,7 +208,7 @@ TextPosition CsvReader::position_at(std::size_t offset) const {
 bool CsvReader::has_bare_quote() const {
   return std::ranges::any_of(starts_, [this](std::size_t start) {
     const std::string_view field =
-        trim_field(text_.substr(start, find_field_end(text_, start, dialect_.delimiter) - start));
+        trim(text_.substr(start, find_field_end(text_, start, dialect_.delimiter) - start));
     return !field.starts_with('"') && field.contains('"');
   });
 }

@@ -47,7 +47,7 @@ class CsvReader {
   /// Returns the syntax error that ended reading, without a file name, or success.
   [[nodiscard]] const Result<void>& status() const { return status_; }
 
-  /// Returns the fields of the current record. They are valid until the next call of next().
+  /// Returns the fields of the current record. Their text is valid as long as this reader.
   [[nodiscard]] std::vector<std::string_view>& fields() { return fields_; }
   /// Returns the text of the current record as it is in the input, without its line ending.
   [[nodiscard]] std::string_view record() const { return record_; }

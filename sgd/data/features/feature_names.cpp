@@ -1,7 +1,5 @@
 #include "sgd/data/features/feature_names.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
 #include "sgd/base/text_buffer.hpp"
@@ -23,70 +21,53 @@ std::string_view truncate_name(std::string_view name) {
   return name.substr(0, end);
 }
 
-/// Returns the values that `column` can contribute to a cross, as far as the recipe lists them.
-std::vector<std::string> list_factors(const RecipeColumn& column) {
-  if (!column.is_number()) return column.categories;
-  std::vector<std::string> factors{""};
-  for (unsigned value = 0; column.kind == ColumnKind::kDate && value < kCalendarValues; ++value) {
-    if ((column.calendar_baseline >> value & 1U) == 0)
-      factors.push_back(format_calendar_value(value));
-  }
-  return factors;
-}
-
 }  // namespace
 
-std::vector<UnhashedFeature> list_unhashed_features(const Recipe& recipe) {
+std::vector<FeatureDescription> list_unhashed_features(const Recipe& recipe) {
   const FeatureLayout layout(recipe);
-  std::vector<UnhashedFeature> features(layout.first_hashed);
-  for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
-    const RecipeColumn& column = recipe.columns[i];
-    const FeatureLayout::ColumnFeatures& first = layout.columns[i];
-    const bool is_curve = !column.knots.empty();
-    for (std::uint32_t k = 0; k < first.listed_count; ++k) {
-      const std::string suffix = is_curve ? '~' + std::to_string(k) : '=' + column.categories[k];
-      features[first.listed + k] = {column.name + suffix, i, is_curve};
-    }
-    if (!column.is_number()) continue;
-    features[first.value] = {column.name, i};
-    features[first.missing] = {column.name + '=', i};
-    for (unsigned value = 0; column.kind == ColumnKind::kDate && value < kCalendarValues; ++value) {
-      features[first.calendar + value] = {column.name + '=' + format_calendar_value(value), i};
+  std::vector<FeatureDescription> features(layout.first_hashed);
+  for (std::uint32_t i = 0; i < recipe.columns.size(); ++i) {
+    const Column& column = recipe.columns[i];
+    const ColumnFeatures& first = layout.columns[i];
+    column.describe_features(first, features);
+    const FeatureCounts counts = column.count_features();
+    const std::uint32_t numbers = column.scale() != nullptr ? 1 : 0;
+    for (const auto& [start, count] : {std::pair(first.value, numbers),
+                                       {first.missing, numbers},
+                                       {first.calendar, counts.calendar},
+                                       {first.listed, counts.listed}}) {
+      for (FeatureDescription& feature : std::span(features).subspan(start, count))
+        feature.term = i;
     }
   }
   return features;
 }
 
-std::string name_product(const Recipe& recipe, std::size_t cross, std::string_view a,
-                         std::string_view b) {
-  const RecipeColumn& first = recipe.columns[recipe.crosses[cross].first];
-  const RecipeColumn& second = recipe.columns[recipe.crosses[cross].second];
-  const int values = int{!first.is_number() || !a.empty()} + int{!second.is_number() || !b.empty()};
-  if (values == 0) return recipe.cross_name(cross);
-  // Between two dates, the star shows to which of them a single value belongs.
-  const bool has_star = values == 2 || first.kind == second.kind;
-  return fmt::format("{}={}{}{}", recipe.cross_name(cross), a, has_star ? "*" : "", b);
-}
-
-std::multimap<std::uint32_t, std::string> list_products(const Recipe& recipe,
-                                                        std::span<const std::uint32_t> features) {
-  constexpr std::size_t kMaxProducts = std::size_t{1} << 18U;
-  const std::uint32_t first_hashed = FeatureLayout(recipe).first_hashed;
-  std::multimap<std::uint32_t, std::string> names;
-  for (std::size_t cross = 0; cross < recipe.crosses.size(); ++cross) {
-    const auto firsts = list_factors(recipe.columns[recipe.crosses[cross].first]);
-    const auto seconds = list_factors(recipe.columns[recipe.crosses[cross].second]);
-    if (firsts.size() * seconds.size() > kMaxProducts) continue;
-    const std::uint32_t seed = murmur3(recipe.cross_name(cross));
-    for (const std::string& a : firsts) {
-      for (const std::string& b : seconds) {
-        const std::uint32_t feature = first_hashed + hash_product(a, b, recipe.hash_bits, seed);
-        if (std::ranges::binary_search(features, feature))
-          names.emplace(feature, name_product(recipe, cross, a, b));
-      }
+std::vector<FeatureDescription> describe_features(const Recipe& recipe,
+                                                  std::span<const std::uint32_t> features,
+                                                  const HashedNames& names) {
+  const std::vector<FeatureDescription> unhashed = list_unhashed_features(recipe);
+  const std::size_t buckets = names.features.empty() ? 0 : std::size_t{1} << recipe.hash_bits;
+  constexpr std::uint32_t kAbsent = ~std::uint32_t{0};
+  std::vector<std::uint32_t> positions(buckets, kAbsent);
+  std::vector<FeatureDescription> described(features.size());
+  for (std::uint32_t i = 0; i < features.size(); ++i) {
+    if (features[i] < unhashed.size()) {
+      described[i] = unhashed[features[i]];
+    } else if (features[i] - unhashed.size() < buckets) {
+      positions[features[i] - unhashed.size()] = i;
     }
   }
-  return names;
+  std::string_view rest = names.joined;
+  for (std::size_t i = 0; i < names.features.size(); ++i) {
+    const std::string_view name = take_until(rest, '\0');
+    const std::size_t bucket = names.features[i] - unhashed.size();
+    const std::uint32_t term = names.terms[i];
+    if (bucket >= buckets || positions[bucket] == kAbsent || term >= recipe.term_count()) continue;
+    described[positions[bucket]] = {
+        std::string(name), recipe.find_hashed_role(term).value_or(FeatureRole::kWord), term};
+  }
+  return described;
 }
 
 FeatureNames::FeatureNames(const Recipe& recipe)
@@ -96,10 +77,11 @@ FeatureNames::FeatureNames(const Recipe& recipe)
 
 void FeatureNames::add(const NameVotes& votes) {
   std::size_t start = 0;
-  for (const auto& [bucket, end] : votes.ends) {
+  for (const auto& [bucket, term, end] : votes.votes) {
     const std::string_view name = truncate_name({votes.text.data() + start, end - start});
     start = end;
-    if (is_decided(bucket)) continue;
+    // Relaxed: only this function writes the flags, and its calls do not overlap.
+    if (is_decided_[bucket].load(std::memory_order_relaxed)) continue;
     bool is_over = election_[bucket] == 0 && elections_.size() == kMaxNames;
     if (!is_over) {
       if (election_[bucket] == 0) {
@@ -107,8 +89,11 @@ void FeatureNames::add(const NameVotes& votes) {
         election_[bucket] = static_cast<std::uint32_t>(elections_.size());
       }
       Election& election = elections_[election_[bucket] - 1];
-      if (election.lead == 0) election.coordinator = name;
-      election.coordinator == name ? ++election.lead : --election.lead;
+      if (election.lead == 0) {
+        election.candidate = name;
+        election.term = term;
+      }
+      election.candidate == name&& election.term == term ? ++election.lead : --election.lead;
       is_over = ++election.votes == kMaxVotes || election.lead == kWinningLead;
     }
     if (is_over) is_decided_[bucket].store(true, std::memory_order_relaxed);
@@ -120,38 +105,11 @@ HashedNames FeatureNames::list() const {
   for (std::uint32_t bucket = 0; bucket < election_.size(); ++bucket) {
     if (election_[bucket] == 0) continue;
     names.features.push_back(first_hashed_ + bucket);
-    std::ranges::replace_copy(elections_[election_[bucket] - 1].coordinator,
-                              std::back_inserter(names.joined), '\0', ' ');
+    const Election& election = elections_[election_[bucket] - 1];
+    names.terms.push_back(election.term);
+    std::ranges::replace_copy(election.candidate, std::back_inserter(names.joined), '\0', ' ');
     names.joined += '\0';
   }
-  return names;
-}
-
-std::string join_names(const HashedNames& names, const FeatureIndex& index) {
-  std::vector<std::string_view> by_index(names.features.empty() ? 0 : index.size());
-  for (std::string_view rest = names.joined; const std::uint32_t feature : names.features) {
-    const std::string_view name = take_until(rest, '\0');
-    if (const std::uint32_t j = index.to_index(feature); j != FeatureIndex::kNoIndex)
-      by_index[j] = name;
-  }
-  std::string joined;
-  for (const std::string_view name : by_index) (joined += name) += '\0';
-  return joined;
-}
-
-std::optional<std::size_t> ColumnFinder::find(std::string_view feature) const {
-  if (feature.empty()) return std::nullopt;
-  auto found = index_.find(feature);
-  for (std::size_t end = feature.find_first_of("=:"); found == index_.end() && end != feature.npos;
-       end = feature.find_first_of("=:", end + 1)) {
-    found = index_.find(feature.substr(0, end));
-  }
-  return found == index_.end() ? std::nullopt : std::optional(found->second);
-}
-
-std::vector<std::string_view> split_names(std::string_view joined) {
-  std::vector<std::string_view> names;
-  while (!joined.empty()) names.push_back(take_until(joined, '\0'));
   return names;
 }
 

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <expected>
@@ -14,7 +13,6 @@
 #include <vector>
 
 #include "sgd/base/block_hash.hpp"
-#include "sgd/base/spline.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/io/archive.hpp"
@@ -22,79 +20,6 @@
 
 namespace hogwild::sgd {
 namespace {
-
-void archive_zone(Archive& archive, TimeZone& zone) {
-  constexpr double kMaxOffsetSeconds = 24 * 3600;
-  archive.field("name", zone.name);
-  archive.field("transitions", zone.transitions);
-  archive.check(is_sorted_and_unique(zone.transitions));
-  if (archive.is_reading()) zone.offsets.clear();  // The field has no default.
-  archive.field("offsets", zone.offsets);
-  archive.check(zone.offsets.size() == zone.transitions.size() + 1);
-  for (const double offset : zone.offsets) archive.check(std::abs(offset) <= kMaxOffsetSeconds);
-}
-
-void archive_range(Archive& archive, NumberRange& range) {
-  archive.field("min", range.min);
-  archive.field("max", range.max);
-  archive.check(range.min <= range.max);
-}
-
-void archive_number_column(Archive& archive, RecipeColumn& column) {
-  constexpr double kMaxDays = 4e6;  // beyond the year 9999
-  archive.field("mean", column.mean);
-  archive.field("deviation", column.deviation);
-  archive.check(column.deviation >= 0.0);
-  archive.field("is_lenient", column.is_lenient);
-  archive.field("has_mixed_types", column.has_mixed_types);
-  archive.field("range", column.range, archive_range);
-  if (column.kind == ColumnKind::kDate && column.range)
-    archive.check(std::max(-column.range->min, column.range->max) < kMaxDays);
-}
-
-void archive_numeric_fields(Archive& archive, RecipeColumn& column) {
-  archive.field("unit", column.unit);
-  archive.field("is_duration", column.type.is_duration);
-  std::vector<double>& knots = column.knots;
-  archive.field("knots", knots);
-  if (knots.empty()) return;
-  archive.check(knots.size() >= kMinKnots && knots.size() <= kMaxKnots &&
-                is_sorted_and_unique(knots) && std::isfinite(knots.back() - knots.front()));
-}
-
-void archive_date_fields(Archive& archive, RecipeColumn& column) {
-  if (archive.is_reading() || column.date_order != DateOrder::kBySeparator)
-    archive.field("date_order", column.date_order, kDateOrderNames);
-  archive.field("is_date_order_guessed", column.is_date_order_guessed);
-  archive.field("first_year", column.first_year);
-  archive.check(column.first_year >= 1 && column.first_year <= kMaxFirstYear);
-  archive.field("is_time_of_day", column.type.is_time_of_day);
-  archive.field("zone", column.type.zone, archive_zone);
-  archive.field("calendar_baseline", column.calendar_baseline);
-  if (column.range) archive.field("calendar", column.calendar);
-}
-
-void archive_column(Archive& archive, RecipeColumn& column) {
-  archive.field("name", column.name);
-  archive.check(!column.name.empty());
-  archive.field("kind", column.kind, kColumnKindNames);
-  if (archive.is_reading() || !column.id_hashes.empty())
-    archive.field("id_hashes", column.id_hashes);
-  if (column.is_number()) archive_number_column(archive, column);
-  if (column.kind == ColumnKind::kNumeric) archive_numeric_fields(archive, column);
-  if (column.kind == ColumnKind::kDate) archive_date_fields(archive, column);
-  if (column.kind == ColumnKind::kText) {
-    constexpr double kMaxTerms = 1U << 24U;  // the most hash buckets
-    archive.field("mean", column.mean);
-    archive.check(column.mean >= 0.0 && column.mean <= kMaxTerms);
-  }
-  if (column.kind == ColumnKind::kIgnored) archive.field("is_empty", column.is_empty);
-  if (column.kind != ColumnKind::kCategorical) return;
-  archive.field("has_all_categories", column.has_all_categories);
-  archive.field("categories", column.categories);
-  archive.check(column.categories.size() <= kMaxCategories &&
-                is_sorted_and_unique(column.categories));
-}
 
 void archive_cross(Archive& archive, std::pair<std::size_t, std::size_t>& cross) {
   archive.field("first", cross.first);
@@ -112,18 +37,21 @@ void archive_table(Archive& archive, Recipe& recipe) {
   archive.field("label_column", recipe.label_column);
   archive.field("label_unit", recipe.label_unit);
 
-  std::vector<RecipeColumn>& columns = recipe.columns;
+  std::vector<Column>& columns = recipe.columns;
   archive.field("columns", columns, archive_column);
-  archive.check(recipe.format == InputFormat::kCsv || columns.empty());
-  std::set<std::string_view> names{recipe.label_column};
-  for (const RecipeColumn& column : columns) archive.check(names.insert(column.name).second);
+  if (recipe.format == InputFormat::kText) {
+    archive.check(columns.size() == 1 && columns[0].name.empty() &&
+                  columns[0].kind() == ColumnKind::kText);
+  } else {
+    std::set<std::string_view> names{"", recipe.label_column};
+    for (const Column& column : columns) archive.check(names.insert(column.name).second);
+  }
   archive.field("label_position", recipe.label_position);
   archive.check(recipe.label_position <= columns.size());
 
   archive.field("crosses", recipe.crosses, archive_cross);
   const auto can_cross = [&](std::size_t i) {
-    return i < columns.size() &&
-           (columns[i].is_number() || columns[i].kind == ColumnKind::kCategorical);
+    return i < columns.size() && columns[i].traits().can_cross;
   };
   for (const auto& [first, second] : recipe.crosses)
     archive.check(can_cross(first) && can_cross(second));
@@ -164,8 +92,7 @@ void archive_classes(Archive& archive, const char* field, std::vector<std::strin
 void archive_recipe_fields(Archive& archive, Recipe& recipe) {
   archive.field("format", recipe.format, kInputFormatNames);
   archive_classes(archive, "classes", recipe.classes);
-  if (archive.is_reading() || !recipe.numeric_classes.empty())
-    archive_classes(archive, "numeric_classes", recipe.numeric_classes);
+  archive_classes(archive, "missing_labels", recipe.missing_labels);
   archive_table(archive, recipe);
   archive_terms(archive, recipe);
   archive.field("unweighted_features", recipe.unweighted_features);
@@ -178,37 +105,56 @@ void write_recipe_field(Archive& archive, const Recipe& recipe) {
 
 }  // namespace
 
-FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size()) {
-  const auto numbers =
-      static_cast<std::uint32_t>(std::ranges::count_if(recipe.columns, &RecipeColumn::is_number));
-  first_hashed = 2 * numbers;
-  std::uint32_t next = 0;
-  for (std::size_t i = 0; i < columns.size(); ++i) {
-    if (!recipe.columns[i].is_number()) continue;
-    columns[i] = {.value = next, .missing = numbers + next, .calendar = first_hashed};
-    ++next;
-    if (recipe.columns[i].kind == ColumnKind::kDate) first_hashed += kCalendarValues;
-  }
-  for (std::size_t i = 0; i < columns.size(); ++i) {
-    const RecipeColumn& column = recipe.columns[i];
-    columns[i].listed = first_hashed;
-    columns[i].listed_count = static_cast<std::uint32_t>(
-        column.knots.empty() ? column.categories.size() : column.knots.size() - 1);
-    first_hashed += columns[i].listed_count;
-  }
+bool DeclaredColumn::matches(const Column& column) const {
+  const auto* const dates = std::get_if<DateColumn>(&column.reading);
+  if (dates == nullptr) return kind == column.kind();
+  // Inference leaves the order to the separator unless it finds the day or the year first.
+  const DateOrder order =
+      dates->order == DateOrder::kBySeparator ? DateOrder::kMonthFirst : dates->order;
+  return kind == column.kind() && (!date_order || date_order == order) &&
+         (!first_year || first_year == dates->first_year) &&
+         (!zone || (dates->zone && zone == dates->zone->name));
 }
 
-bool Recipe::has_column(ColumnKind kind) const {
-  return std::ranges::count(columns, kind, &RecipeColumn::kind) > 0;
+const DeclaredColumn* RecipeOptions::find_declaration(std::string_view name) const {
+  const auto found = std::ranges::find(columns, name, &DeclaredColumn::name);
+  return found == columns.end() ? nullptr : &*found;
+}
+
+FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size()) {
+  const auto assign = [&](std::uint32_t ColumnFeatures::*first, const auto& count) {
+    for (std::size_t i = 0; i < columns.size(); ++i) {
+      columns[i].*first = first_hashed;
+      first_hashed += count(recipe.columns[i]);
+    }
+  };
+  const auto count_numbers = [](const Column& column) { return column.scale() ? 1U : 0U; };
+  assign(&ColumnFeatures::value, count_numbers);
+  assign(&ColumnFeatures::missing, count_numbers);
+  assign(&ColumnFeatures::calendar,
+         [](const Column& column) { return column.count_features().calendar; });
+  assign(&ColumnFeatures::listed,
+         [](const Column& column) { return column.count_features().listed; });
+}
+
+bool Recipe::has_column(bool ColumnTraits::*trait) const {
+  return std::ranges::any_of(columns, [=](const Column& column) { return column.traits().*trait; });
+}
+
+std::string Recipe::term_name(std::size_t term) const {
+  if (term < columns.size()) return columns[term].name;
+  const auto [first, second] = crosses[term - columns.size()];
+  return columns[first].name + '*' + columns[second].name;
 }
 
 bool Recipe::is_plain_matrix() const {
-  const auto is_plain = [](const RecipeColumn& column) {
-    return column.kind == ColumnKind::kIgnored || column.is_weight() ||
-           (column.kind == ColumnKind::kNumeric && column.mean == 0.0 && column.deviation == 1.0 &&
-            column.knots.empty());
+  const auto is_plain = [](const Column& column) {
+    const NumberScale* const scale = column.scale();
+    const FeatureCounts counts = column.count_features();
+    return (scale == nullptr || (scale->mean == 0.0 && scale->deviation == 1.0)) &&
+           counts.calendar + counts.listed == 0 && !column.find_hashed_role();
   };
-  return format == InputFormat::kCsv && crosses.empty() && std::ranges::all_of(columns, is_plain);
+  return crosses.empty() && std::ranges::all_of(columns, is_plain);
 }
 
 void archive_recipe(Archive& archive, SharedRecipe& recipe) {
@@ -227,39 +173,37 @@ std::string format_recipe(const Recipe& recipe) {
 std::vector<ColumnRange> list_ranges(const Recipe& recipe) {
   std::vector<ColumnRange> ranges;
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
-    const RecipeColumn& column = recipe.columns[i];
-    if (column.range) ranges.push_back({i, *column.range, column.calendar});
-    if (column.kind == ColumnKind::kCategorical && !column.has_all_categories)
-      ranges.push_back({.column = i});
+    if (const auto seen = recipe.columns[i].find_range()) ranges.push_back({i, *seen});
   }
   return ranges;
 }
 
 void widen_ranges(const std::vector<ColumnRange>& ranges, Recipe& recipe) {
-  for (const auto& [index, range, calendar] : ranges) {
-    if (index >= recipe.columns.size()) continue;
-    RecipeColumn& column = recipe.columns[index];
-    column.has_all_categories = false;
-    if (!column.range) continue;
-    column.range = {std::min(column.range->min, range.min), std::max(column.range->max, range.max)};
-    column.calendar |= calendar;
+  for (const auto& [index, seen] : ranges) {
+    if (index < recipe.columns.size()) recipe.columns[index].widen(seen);
+  }
+}
+
+void widen_ranges(const TableStats& stats, Recipe& recipe) {
+  for (std::size_t i = 0; i < stats.numbers.size(); ++i) {
+    const NumberStats& numbers = stats.numbers[i];
+    if (numbers.count > 0 || stats.unlisted[i] > 0)
+      recipe.columns[i].widen({numbers.range, numbers.calendar});
   }
 }
 
 SharedRecipe copy_without_ranges(const SharedRecipe& recipe) {
   if (!recipe) return nullptr;
   const auto copy = std::make_shared<Recipe>(*recipe);
-  for (RecipeColumn& column : copy->columns) {
-    column.range.reset();
-    column.has_all_categories = false;
-  }
+  for (Column& column : copy->columns) column.forget_range();
   return copy;
 }
 
-std::vector<RecipeColumn> list_number_columns(const SharedRecipe& recipe) {
-  std::vector<RecipeColumn> columns;
-  if (recipe)
-    std::ranges::copy_if(recipe->columns, std::back_inserter(columns), &RecipeColumn::is_number);
+std::vector<const Column*> list_number_columns(const SharedRecipe& recipe) {
+  std::vector<const Column*> columns;
+  for (std::size_t i = 0; recipe && i < recipe->columns.size(); ++i) {
+    if (recipe->columns[i].scale() != nullptr) columns.push_back(&recipe->columns[i]);
+  }
   return columns;
 }
 
@@ -271,10 +215,7 @@ std::string hash_recipe(const SharedRecipe& recipe) {
   if (!recipe) return {};
   Recipe definition = *copy_without_ranges(recipe);
   definition.unweighted_features.clear();
-  for (RecipeColumn& column : definition.columns) {
-    // Nodes may have different versions of the rules.
-    if (auto& zone = column.type.zone) zone = TimeZone{zone->name};
-  }
+  for (Column& column : definition.columns) column.forget_local_state();
   return fmt::format("{:016x}", hash_chunk(format_recipe(definition)));
 }
 

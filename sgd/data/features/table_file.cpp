@@ -73,7 +73,7 @@ Result<std::vector<std::string>> name_by_position(std::size_t width, const Recip
   }
   TableFile partitions{.name = file};
   add_partition_columns(partitions);
-  for (const RecipeColumn& column : recipe->columns) {
+  for (const Column& column : recipe->columns) {
     if (partitions.find_field(column.name) == kNoField) names.push_back(column.name);
   }
   if (width == names.size()) return names;
@@ -137,7 +137,8 @@ struct SeparatorEvidence {
   /// How much closer to the training mean the ambiguous values are with a comma, in log distances.
   double comma_advantage = 0.0;
 
-  void add(std::string_view value, const RecipeColumn* column) {
+  /// `column` is null if the values may have any unit and any size.
+  void add(std::string_view value, const NumericColumn* column) {
     constexpr std::size_t kDecisiveValues = 50;
     if (point_only + comma_only > kDecisiveValues + neither) return;
     if (!value.contains('.') && !value.contains(',')) return;
@@ -146,9 +147,9 @@ struct SeparatorEvidence {
     const auto comma = parse_formatted_number(number, ',');
     if (!point || !comma) return void(++(point ? point_only : comma ? comma_only : neither));
     if (ambiguous.empty()) ambiguous = value;
-    if (column == nullptr || column->deviation == 0.0) return;
+    if (column == nullptr || column->scale.deviation == 0.0) return;
     // A factor of 1,000 shows in the magnitudes, even if the deviation is large.
-    const double typical = std::hypot(column->mean, column->deviation);
+    const double typical = std::hypot(column->scale.mean, column->scale.deviation);
     const auto distance = [&](double x) { return std::abs(std::log(std::abs(x) / typical)); };
     if (*point != 0.0) comma_advantage += distance(*point) - distance(*comma);
   }
@@ -165,13 +166,14 @@ std::vector<SeparatorEvidence> collect_separator_evidence(std::span<const TableC
                                                           const TableFile& file) {
   constexpr std::size_t kMaxValues = 50'000;
   constexpr std::size_t kMaxValueBytes = 40;
-  std::vector<std::pair<std::size_t, const RecipeColumn*>> candidates;
+  std::vector<std::pair<std::size_t, const NumericColumn*>> candidates;
   if (recipe == nullptr) {
     for (std::size_t i = 0; i < file.names.size(); ++i) candidates.emplace_back(i, nullptr);
   } else {
-    for (const RecipeColumn& column : recipe->columns) {
-      if (column.kind != ColumnKind::kNumeric && !column.is_weight()) continue;
-      candidates.emplace_back(file.find_field(column.name), &column);
+    for (const Column& column : recipe->columns) {
+      if (!column.traits().has_numbers) continue;
+      candidates.emplace_back(file.find_field(column.name),
+                              std::get_if<NumericColumn>(&column.reading));
     }
     if (recipe->classes.empty())
       candidates.emplace_back(file.find_field(recipe->label_column), nullptr);
@@ -193,6 +195,19 @@ std::vector<SeparatorEvidence> collect_separator_evidence(std::span<const TableC
 }
 
 }  // namespace
+
+TableFile describe_binary_table(std::string name, std::vector<std::string> header,
+                                const TableHints& hints) {
+  TableFile file{.name = std::move(name),
+                 .format = hints.format,
+                 .is_binary = true,
+                 .decimal_separator = hints.csv.decimal_separator == ',' ? ',' : '.',
+                 .has_header = true,
+                 .header = header,
+                 .names = std::move(header)};
+  index_names(file);
+  return file;
+}
 
 void add_partition_columns(TableFile& file) {
   for (std::string_view path = file.name; path.contains('/');) {
@@ -332,19 +347,17 @@ void detect_decimal_separator(std::span<const TableChunk> chunks, const TableHin
 
 RecordCursor::RecordCursor(const TableChunk& chunk)
     : file_(*chunk.file),
-      numbers_(chunk.numbers),
       rest_(chunk.text.view().substr(chunk.header_bytes)),
       line_(chunk.first_line + count_newlines(chunk.text.view().substr(0, chunk.header_bytes)) - 1),
       reader_(rest_, file_.dialect, line_ + 1) {}
 
 bool RecordCursor::next() {
-  ++record_count_;
   return status_ && (file_.format == InputFormat::kCsv ? next_csv_record() : next_line());
 }
 
 bool RecordCursor::next_line() {
   if (rest_.empty()) return false;
-  std::string_view line = take_line(rest_);
+  std::string_view line = record_ = take_line(rest_);
   ++line_;
   line_fields_[0] = line.contains('\t') ? take_until(line, '\t') : line.substr(0, 0);
   line_fields_[1] = line;
@@ -369,6 +382,7 @@ bool RecordCursor::next_csv_record() {
     if (reader_.fields().size() != file_.width() && !fit_to_header()) return false;
     for (const std::string& value : file_.partition_values) reader_.fields().emplace_back(value);
     fields_ = reader_.fields();
+    record_ = reader_.record();
     return true;
   }
   status_ = reader_.status();
@@ -407,17 +421,6 @@ bool RecordCursor::fit_to_header() {
                                  file_.header.empty() ? "first row" : "header",
                                  may_be_quoted ? ", or --quoting standard" : ""));
   return false;
-}
-
-std::string RecordCursor::format_field(std::size_t index) const {
-  const auto value = number(index);
-  return value ? fmt::format("{}", *value) : std::string(fields_[index]);
-}
-
-TextPosition RecordCursor::position(std::size_t index) const {
-  if (file_.format == InputFormat::kCsv) return reader_.position(index);
-  return {line_,
-          1 + static_cast<std::uint64_t>(line_fields_[index].data() - line_fields_[0].data())};
 }
 
 std::string format_column_names(const std::vector<std::string>& names, std::string_view wanted) {

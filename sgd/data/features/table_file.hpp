@@ -1,6 +1,5 @@
 #pragma once
 
-#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -21,12 +20,13 @@ namespace hogwild::sgd {
 /// The field index that means "no such column".
 inline constexpr std::size_t kNoField = static_cast<std::size_t>(-1);
 
-/// The syntax and the column names of one file of CSV or text. A line of text is a record of two
-/// unnamed fields: the label, which may be empty, and the text.
+/// The syntax and the column names of one file of a table or of text. A line of text is a record of
+/// two unnamed fields: the label, which may be empty, and the text.
 struct TableFile {
   std::string name{};  ///< For messages.
   bool is_one_of_several = false;
   InputFormat format = InputFormat::kCsv;
+  bool is_binary = false;  ///< True if each chunk is an ArrowBatch, and not text.
   CsvDialect dialect{};
   bool is_quoting_pending = false;  ///< True until a quote shows how the file uses quotes.
   char decimal_separator = '.';
@@ -66,6 +66,10 @@ struct TableHints {
                                               bool is_whole, const TableHints& hints,
                                               const TableFile* first = nullptr);
 
+/// Returns the description of the binary file `name`, whose batches have the columns `header`.
+[[nodiscard]] TableFile describe_binary_table(std::string name, std::vector<std::string> header,
+                                              const TableHints& hints);
+
 /// Adds a column for each directory `NAME=VALUE` in the name of `file`, as Hive and Spark write
 /// them, unless the file has a column of that name.
 void add_partition_columns(TableFile& file);
@@ -82,9 +86,6 @@ struct TableChunk {
   std::uint64_t first_line = 1;  ///< The line on which `text` starts.
   std::uint64_t line_count = 0;
   bool has_true_lines = true;  ///< False if first_line counts from the middle of the file.
-  /// For each field, either nothing or one value per record, where NaN is missing. Such a field is
-  /// empty in `text`, because formatting its numbers would take longer than training on them.
-  std::vector<std::vector<double>> numbers{};
 };
 
 /// Returns all of `text` as one chunk, as if it were the file `name`. Fails like inspect_table().
@@ -99,7 +100,7 @@ struct TableChunk {
 void detect_decimal_separator(std::span<const TableChunk> chunks, const TableHints& hints,
                               TableFile& file);
 
-/// Iterates over the records of a TableChunk, and gives each exactly one field per column.
+/// Iterates over the records of a TableChunk of text, and gives each exactly one field per column.
 ///
 /// It skips repetitions of the header, as in concatenated files. It also skips blank lines, unless
 /// a blank line is a valid record: in text, and in a table with one column.
@@ -114,22 +115,14 @@ class RecordCursor {
   /// Returns the error that ended reading (bad quotes or a wrong number of fields), or success.
   [[nodiscard]] const Result<void>& status() const { return status_; }
 
-  /// Returns the fields of the current record. They are valid until the next call of next().
+  /// Returns the fields of the current record. Their text is valid as long as this cursor.
   [[nodiscard]] std::span<const std::string_view> fields() const { return fields_; }
-  /// Returns the value of field `index` in TableChunk::numbers, if it has one there.
-  [[nodiscard]] std::optional<double> number(std::size_t index) const {
-    if (index >= numbers_.size() || record_count_ > numbers_[index].size()) return std::nullopt;
-    const double value = numbers_[index][record_count_ - 1];
-    return std::isnan(value) ? std::nullopt : std::optional(value);
-  }
-  /// Returns field `index` of the current record, or its number(), for a message.
-  [[nodiscard]] std::string format_field(std::size_t index) const;
+  /// Returns the text of the current record, as a view of the chunk.
+  [[nodiscard]] std::string_view record() const { return record_; }
   /// Returns the line on which the current record starts.
   [[nodiscard]] std::uint64_t line() const { return line_; }
   /// Returns true if the current record may be several rows that two stray quotes have joined.
   [[nodiscard]] bool may_join_rows() const { return may_join_rows_; }
-  /// Returns where field `index` of the current record starts.
-  [[nodiscard]] TextPosition position(std::size_t index) const;
 
  private:
   [[nodiscard]] bool next_line();
@@ -138,13 +131,12 @@ class RecordCursor {
   [[nodiscard]] bool fit_to_header();
 
   const TableFile& file_;
-  std::span<const std::vector<double>> numbers_;
-  std::size_t record_count_ = 0;
   std::string_view rest_;  ///< Text only: the unread lines.
   std::uint64_t line_;
   CsvReader reader_;
   std::array<std::string_view, 2> line_fields_{};
   std::span<const std::string_view> fields_;
+  std::string_view record_;
   bool may_join_rows_ = false;
   Result<void> status_;
 };

@@ -9,7 +9,7 @@
 
 #include "sgd/base/error.hpp"
 #include "sgd/data/dataset/row_store.hpp"
-#include "sgd/data/features/table_file.hpp"
+#include "sgd/data/features/table_reader.hpp"
 #include "sgd/data/io/line_reader.hpp"
 
 namespace hogwild::sgd {
@@ -86,13 +86,6 @@ class TableFileReader {
 /// and reading it fails.
 [[nodiscard]] Result<TextSegment> align_to_records(const TextSegment& segment,
                                                    const TableFile& file);
-
-/// Some or all records of a table, on which a recipe can be fitted.
-struct TableSample {
-  std::vector<TableChunk> chunks{};  ///< In input order. The first one starts the input.
-  bool is_complete = false;          ///< True if the chunks hold all records.
-  bool is_spread = true;             ///< False if the chunks of some file come only from its start.
-};
 
 /// Reads a sample that depends only on the files: all of a small input, or else about 8 MiB from 64
 /// evenly spaced places, including the start and the end. A compressed file can contribute only its

@@ -88,15 +88,16 @@ class RowFileSource final : public Source {
     if (const auto valid = read_header(file); !valid) return valid;
     const std::uint64_t file_bytes = regular_file_size(path_);
     std::uint64_t offset = sizeof header_ + sizeof(RowBlockSize) * header_.blocks +
-                           sizeof(std::uint32_t) * header_.names + header_.name_bytes +
+                           2 * sizeof(std::uint32_t) * header_.names + header_.name_bytes +
                            sizeof(std::uint64_t);
     if (offset > file_bytes) return damaged("the file ends within its head");
     std::vector<RowBlockSize> sizes(header_.blocks);
     HashedNames& names = findings().names;
     names.features.resize(header_.names);
+    names.terms.resize(header_.names);
     names.joined.resize(header_.name_bytes);
     if (const auto done = read_arrays(file, 0, std::array<RowFileHeader, 1>(), sizes,
-                                      names.features, names.joined);
+                                      names.features, names.terms, names.joined);
         !done)
       return done;
     if (header_.encoded_id != encoded_id)
@@ -276,7 +277,7 @@ void RowFileImage::lay_out(std::uint64_t rows, std::uint64_t entries, const Hash
   header_.blocks = static_cast<std::uint32_t>(sizes.size());
   header_.names = static_cast<std::uint32_t>(names.features.size());
   header_.name_bytes = static_cast<std::uint32_t>(names.joined.size());
-  head_ = join_arrays(0, std::span(&header_, 1), sizes, names.features, names.joined);
+  head_ = join_arrays(0, std::span(&header_, 1), sizes, names.features, names.terms, names.joined);
   offsets_.push_back(head_.size());
   for (const RowBlockSize size : sizes)
     offsets_.push_back(offsets_.back() + count_block_bytes(header_, size));

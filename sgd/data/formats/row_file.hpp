@@ -21,7 +21,7 @@ namespace hogwild::sgd {
 
 /// The first bytes of a row file. The rest of its head and its blocks follow without gaps.
 struct RowFileHeader {
-  static constexpr std::uint32_t kVersion = 12;
+  static constexpr std::uint32_t kVersion = 13;
 
   std::array<char, 8> magic{};
   std::uint32_t version = kVersion;
@@ -32,7 +32,7 @@ struct RowFileHeader {
   std::uint64_t encoded_id = 0;
   std::uint32_t dense_columns = 0;  ///< 0 for sparse rows.
   std::uint32_t blocks = 0;
-  std::uint32_t names = 0;       ///< The size of HashedNames::features.
+  std::uint32_t names = 0;       ///< The size of HashedNames::features, and of its terms.
   std::uint32_t name_bytes = 0;  ///< The size of HashedNames::joined.
 };
 

@@ -12,6 +12,7 @@
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/parallel.hpp"
 #include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/io/file_type.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -240,6 +241,10 @@ class SvmlightParser {
   }
 
   const char* expect(const char* at, const std::string& wanted) {
+    if (auto foreign = describe_foreign_format(text_)) {
+      error_ = file_error(rows_.name, std::move(*foreign)).error();
+      return nullptr;
+    }
     fail(at, "found " + describe_token(at) + "; expected " + wanted);
     error_.cause = DataError::Cause::kSvmlightSyntax;
     return nullptr;

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <optional>
+#include <string>
 #include <string_view>
 
 namespace hogwild::sgd {
@@ -18,5 +20,12 @@ inline constexpr std::string_view kNpyMagic = "\x93NUMPY";
 
 /// The first bytes of a Parquet file.
 inline constexpr std::string_view kParquetMagic = "PAR1\x15";
+
+/// The first bytes of a frame file, in which the Python package passes a table.
+inline constexpr std::string_view kFrameFileMagic = "\x89HWT\r\n\x1a\n";
+
+/// Returns a message for the user if `text` starts like a well-known format that is not read: JSON,
+/// JSON Lines, or that of Vowpal Wabbit. The message names the format, and says how to convert it.
+[[nodiscard]] std::optional<std::string> describe_foreign_format(std::string_view text);
 
 }  // namespace hogwild::sgd

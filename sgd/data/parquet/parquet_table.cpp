@@ -3,12 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cassert>
 #include <cerrno>
-#include <cstring>
+#include <mutex>
 #include <system_error>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/data/parquet/python_process.hpp"
+#include "sgd/data/values/arrow_batch.hpp"
 
 namespace hogwild::sgd {
 
@@ -20,7 +21,43 @@ std::uint64_t take_number_field(std::string_view& frame) {
   return parse_number<std::uint64_t>(take_until(frame, '\0')).value();
 }
 
-}  // namespace
+class ParquetTable final : public TableReader {
+ public:
+  explicit ParquetTable(const TableInput& input) : input_(input) {}
+
+  Result<std::vector<std::uint64_t>> open(SourceFindings& findings) override;
+  Result<TableSample> sample(const RecipeOptions& options) override;
+  Result<void> read(std::size_t segment, const Request& request, const Consumer& consume) override;
+  Result<InputVersion> fetch_version() const override;
+
+ private:
+  /// A running child, and its response to "open".
+  struct Reader {
+    std::shared_ptr<PythonProcess> process{};
+    std::string header{};  ///< An ArrowBatch without rows.
+    std::string files{};   ///< The names, between zero bytes.
+    InputVersion version{};
+    std::vector<std::uint64_t> segment_bytes{};
+    std::vector<std::string> warnings{};
+  };
+
+  [[nodiscard]] Result<Reader> start_reader(const std::string& files) const;
+  [[nodiscard]] PythonProcess::Response send(std::string_view request) const;
+  /// Returns the field of a request that says for each column whether it `is_needed`.
+  [[nodiscard]] std::string select_columns(const auto& is_needed) const {
+    std::string flags(1, '\0');
+    for (const std::string& name : columns_.names) flags += is_needed(name) ? '1' : '0';
+    return flags;
+  }
+  /// Returns the next chunk of `rows`, or nullopt at their end or after an error.
+  [[nodiscard]] std::optional<TableChunk> next_chunk(PythonProcess::Response& rows) const;
+
+  const TableInput& input_;
+  mutable std::mutex mutex_;  ///< Guards `reader_`.
+  mutable Reader reader_;
+  std::vector<std::uint64_t> segment_bytes_;
+  TableFile columns_;  ///< The columns of all files together, without partition columns.
+};
 
 Result<ParquetTable::Reader> ParquetTable::start_reader(const std::string& files) const {
   Reader reader{std::make_shared<PythonProcess>(input_.name)};
@@ -68,16 +105,15 @@ Result<std::vector<std::uint64_t>> ParquetTable::open(SourceFindings& findings) 
   if (!reader) return std::unexpected(reader.error());
   reader_ = std::move(*reader);
 
-  TextBuffer header;  // The parser needs its padding.
-  header.append(reader_.header);
-  auto columns = inspect_table({}, header.view(), /*is_whole=*/true,
-                               {.csv = {.delimiter = ',', .quoting = Quoting::kStandard}});
-  if (!columns) return file_error(input_.name, columns.error().reason);
-  columns_ = std::move(*columns);
+  const auto header = ArrowBatch::parse(reader_.header);
+  if (!header) return file_error(input_.name, header.error());
+  columns_ = describe_binary_table({}, header->list_names(), {});
+  if (columns_.names.empty())
+    return std::unexpected(empty_table_error(input_.name, InputFormat::kCsv, false));
   columns_.is_one_of_several = true;
   std::ranges::copy(reader_.warnings, std::back_inserter(findings.warnings));
   findings.version = reader_.version;
-  return reader_.segment_bytes;
+  return segment_bytes_ = reader_.segment_bytes;
 }
 
 Result<InputVersion> ParquetTable::fetch_version() const {
@@ -88,73 +124,51 @@ Result<InputVersion> ParquetTable::fetch_version() const {
   return InputVersion{take_number_field(fields), take_number_field(fields)};
 }
 
-Result<TableSample> ParquetTable::sample(std::vector<DeclaredColumn>& declared) const {
-  std::string request = "sample";
-  for (const std::string& name : columns_.names) {
-    const auto found = std::ranges::find(declared, name, &DeclaredColumn::name);
-    request += '\0' + (found == declared.end() ? "" : enum_name(kColumnKindNames, found->kind));
-  }
-  PythonProcess::Response response = send(request);
-  const auto kinds = response.next();
+Result<TableSample> ParquetTable::sample(const RecipeOptions& options) {
+  const auto is_needed = [&](const std::string& name) {
+    const DeclaredColumn* const declared = options.find_declaration(name);
+    return declared == nullptr || declared->kind != ColumnKind::kIgnored;
+  };
+  PythonProcess::Response response = send("sample" + select_columns(is_needed));
+  const auto is_complete = response.next();
   TableSample sample;
   while (auto chunk = next_chunk(response)) sample.chunks.push_back(std::move(*chunk));
   if (!response.status()) return std::unexpected(response.status().error());
-
-  std::string_view fields = kinds.value().view();
-  sample.is_complete = take_number_field(fields) != 0;
-  for (const std::string& name : columns_.names) {
-    const auto kind = std::ranges::find(kColumnKindNames, take_until(fields, '\0'));
-    if (kind != kColumnKindNames.end() && !name.empty())
-      declared.push_back({name, static_cast<ColumnKind>(kind - kColumnKindNames.begin())});
-  }
+  sample.is_complete = is_complete.value().view() == "1";
   return sample;
 }
 
-PythonProcess::Response ParquetTable::read(std::size_t segment, const Recipe& recipe,
-                                           bool needs_all_text, unsigned threads) const {
-  std::vector<std::string> kinds(columns_.names.size(), needs_all_text ? "" : "ignored");
-  const auto select = [&](const std::string& name, std::string kind) {
-    if (const std::size_t field = columns_.find_field(name); field != kNoField)
-      kinds[field] = std::move(kind);
+Result<void> ParquetTable::read(std::size_t segment, const Request& request,
+                                const Consumer& consume) {
+  const auto is_needed = [&](const std::string& name) {
+    return request.columns == nullptr || request.columns->contains(name);
   };
-  select(recipe.label_column, "");
-  for (const RecipeColumn& column : recipe.columns) {
-    if (column.kind == ColumnKind::kNumeric && !column.type.is_duration && !needs_all_text) {
-      select(column.name, "double");
-    } else if (column.kind != ColumnKind::kIgnored) {
-      select(column.name, enum_name(kColumnKindNames, column.kind));
-    } else if (column.is_empty) {
-      select(column.name, "");
-    }
-  }
-  std::string request = fmt::format("read{0}{1}{0}{2}", '\0', segment, threads);
-  for (const std::string& kind : kinds) request += '\0' + kind;
-  return send(request);
+  PythonProcess::Response rows =
+      send(fmt::format("read{}{}{}", '\0', segment, select_columns(is_needed)));
+  const Result<void> done = consume([&] { return next_chunk(rows); }, {});
+  if (request.options.progress != nullptr && rows.status())
+    request.options.progress->bytes += segment_bytes_[segment];
+  return done ? rows.status() : done;
 }
 
 std::optional<TableChunk> ParquetTable::next_chunk(PythonProcess::Response& rows) const {
   const auto place = rows.next();
-  const auto doubles = rows.next();
-  auto text = rows.next();
-  if (!text) return std::nullopt;
+  auto batch = rows.next();
+  if (!batch) return std::nullopt;
   std::string_view fields = place.value().view();
   const auto file = std::make_shared<TableFile>(columns_);
   file->name = take_until(fields, '\0');
   add_partition_columns(*file);
-  TableChunk chunk{.file = file,
-                   .text = std::move(*text),
-                   .first_line = take_number_field(fields),
-                   .line_count = take_number_field(fields)};
-  chunk.numbers.resize(file->names.size());
-  const std::size_t size = chunk.line_count * sizeof(double);
-  for (std::string_view bytes = doubles.value().view(); !fields.empty();
-       bytes.remove_prefix(size)) {
-    assert(bytes.size() >= size);
-    std::vector<double>& numbers = chunk.numbers.at(take_number_field(fields));
-    numbers.resize(chunk.line_count);
-    std::memcpy(numbers.data(), bytes.data(), size);
-  }
-  return chunk;
+  return TableChunk{.file = file,
+                    .text = std::move(*batch),
+                    .first_line = take_number_field(fields),
+                    .line_count = take_number_field(fields)};
+}
+
+}  // namespace
+
+std::unique_ptr<TableReader> make_parquet_reader(const TableInput& input) {
+  return std::make_unique<ParquetTable>(input);
 }
 
 }  // namespace hogwild::sgd

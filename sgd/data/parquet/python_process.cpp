@@ -114,7 +114,10 @@ std::unexpected<DataError> PythonProcess::ended_early_error() const {
   std::string reason = "exit code " + std::to_string(end.si_status);
   for (std::string_view lines(tail, tail + std::max<ssize_t>(size, 0)); !lines.empty();)
     reason = take_line(lines);
-  return file_error(input_, "the reader has ended early: " + reason);
+  // With this code, the child has explained why it cannot start.
+  constexpr int kExplainedExit = 3;
+  return file_error(
+      input_, (end.si_status == kExplainedExit ? "" : "the reader has ended early: ") + reason);
 }
 
 std::optional<TextBuffer> PythonProcess::Response::next() {

@@ -20,7 +20,6 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr int kHourSeconds = 3600;
-constexpr double kDaySeconds = 24 * kHourSeconds;
 constexpr std::array kMonths{"January", "February", "March",     "April",   "May",      "June",
                              "July",    "August",   "September", "October", "November", "December"};
 
@@ -261,12 +260,23 @@ std::optional<TimeZone> TimeZone::load(const std::string& name) {
   return zone;
 }
 
-std::optional<double> ValueType::convert(const WrittenTime& time) const {
-  if (time.has_date == is_time_of_day || time.offset_seconds.has_value() != zone.has_value())
-    return std::nullopt;
-  if (!zone) return time.to_days(0);
-  const auto next = std::ranges::upper_bound(zone->transitions, time.seconds);
-  return time.to_days(zone->offsets[static_cast<std::size_t>(next - zone->transitions.begin())]);
+double TimeZone::find_offset(double seconds) const {
+  const auto next = std::ranges::upper_bound(transitions, seconds);
+  return offsets[static_cast<std::size_t>(next - transitions.begin())];
+}
+
+std::string describe_time_type(bool has_date, const std::optional<std::string>& zone) {
+  const std::string noun = has_date ? "a date" : "a time of day";
+  return noun + (zone ? " in the time zone " + *zone : " without a time zone");
+}
+
+std::string describe_value_type(std::string_view text, DateOrder order) {
+  if (const auto time = parse_time(text, order)) {
+    return describe_time_type(
+        time->has_date, time->offset_seconds ? std::optional(time->format_zone()) : std::nullopt);
+  }
+  if (parse_seconds(text)) return "a duration";
+  return parse_formatted_number(text) ? "a number" : "";
 }
 
 std::string format_date(double days) {

@@ -167,6 +167,13 @@ std::optional<double> parse_formatted_number(std::string_view text, char decimal
   return number ? number : parse_any_number(text, decimal_separator);
 }
 
+std::optional<double> parse_boolean(std::string_view text) {
+  if (text.size() != 4 && text.size() != 5) return std::nullopt;
+  const std::string word = to_lower(text);
+  if (word != "true" && word != "false") return std::nullopt;
+  return word == "true" ? 1.0 : 0.0;
+}
+
 std::string_view find_unit(std::string_view text) {
   constexpr std::size_t kMaxLength = 64;
   text = trim(text);

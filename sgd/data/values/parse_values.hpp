@@ -29,6 +29,11 @@ namespace hogwild::sgd {
 /// Returns `text` without the trailing `unit` or its plural, or unchanged if it has neither.
 [[nodiscard]] std::string_view strip_unit(std::string_view text, std::string_view unit);
 
+/// Returns 1 for "true" and 0 for "false", in any case, or else nullopt.
+[[nodiscard]] std::optional<double> parse_boolean(std::string_view text);
+
+inline constexpr double kDaySeconds = 24 * 3600;
+
 /// Selects how an ambiguous date such as 03/04/26 is read.
 enum class DateOrder : std::uint8_t {
   kMonthFirst,
@@ -86,21 +91,17 @@ struct TimeZone {
   [[nodiscard]] static std::optional<TimeZone> load(const std::string& name);
   /// Returns true if the name is a mere offset, which says nothing about summer time.
   [[nodiscard]] bool is_offset() const { return name.starts_with('+') || name.starts_with('-'); }
+  /// Returns the seconds by which the zone is ahead of UTC at the Unix time `seconds`.
+  [[nodiscard]] double find_offset(double seconds) const;
 
   friend bool operator==(const TimeZone&, const TimeZone&) = default;
 };
 
-/// What the values of a numeric or date column mean. The default is a plain number or date.
-struct ValueType {
-  bool is_duration = false;
-  bool is_time_of_day = false;
-  std::optional<TimeZone> zone{};
-
-  /// Returns `time` in days on the clock of `zone`. Returns nullopt if it has another type.
-  [[nodiscard]] std::optional<double> convert(const WrittenTime& time) const;
-
-  friend bool operator==(const ValueType&, const ValueType&) = default;
-};
+/// Returns a phrase for the type of a time, such as "a date without a time zone".
+[[nodiscard]] std::string describe_time_type(bool has_date, const std::optional<std::string>& zone);
+/// Returns such a phrase if `text` is a time, "a duration" or "a number" if it is one, or else "".
+[[nodiscard]] std::string describe_value_type(std::string_view text,
+                                              DateOrder order = DateOrder::kBySeparator);
 
 /// A run of calendar values, of which each date has exactly one.
 struct CalendarPart {

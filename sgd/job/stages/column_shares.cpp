@@ -9,6 +9,7 @@
 #include <numeric>
 #include <utility>
 
+#include "sgd/data/features/cross.hpp"
 #include "sgd/data/features/feature_names.hpp"
 
 namespace hogwild::sgd {
@@ -37,11 +38,7 @@ std::size_t add_hashed_group(const Recipe& recipe, std::vector<std::string>& nam
   std::vector<std::string> hashed;
   std::size_t last = 0;
   for (std::size_t i = 0; i < names.size(); ++i) {
-    const bool is_hashed = i >= recipe.columns.size() ||
-                           recipe.columns[i].kind == ColumnKind::kText ||
-                           (recipe.columns[i].kind == ColumnKind::kCategorical &&
-                            !recipe.columns[i].has_all_categories);
-    if (!is_hashed) continue;
+    if (!recipe.find_hashed_role(i)) continue;
     hashed.push_back(names[i]);
     last = i;
   }
@@ -52,27 +49,21 @@ std::size_t add_hashed_group(const Recipe& recipe, std::vector<std::string>& nam
 /// Returns the column of each feature of `spec`.
 FeatureColumns find_feature_columns(const RunSpec& spec, const Recipe& recipe) {
   FeatureColumns found;
-  for (const RecipeColumn& column : recipe.columns) found.names.push_back(column.name);
-  for (std::size_t i = 0; i < recipe.crosses.size(); ++i)
-    found.names.push_back(recipe.cross_name(i));
+  for (std::size_t i = 0; i < recipe.term_count(); ++i) found.names.push_back(recipe.term_name(i));
   const std::size_t unnamed = add_hashed_group(recipe, found.names);
-  ColumnFinder finder;  // It keeps views of the names, which must not move from here on.
-  for (const std::string& name : found.names) finder.add(name);
-  const std::vector<UnhashedFeature> unhashed = list_unhashed_features(recipe);
-  std::vector<std::string_view> hashed = split_names(spec.feature_names);
-  hashed.resize(spec.constants.feature_ids.size());
-  std::multimap<std::uint32_t, std::string> products;
+  const std::vector<std::uint32_t>& ids = spec.constants.feature_ids;
+  std::multimap<std::uint32_t, FeatureDescription> products;
   if (!recipe.crosses.empty()) {
-    std::vector<std::uint32_t> ids = spec.constants.feature_ids;
-    std::ranges::sort(ids);
-    products = list_products(recipe, ids);
+    std::vector<std::uint32_t> ascending = ids;
+    std::ranges::sort(ascending);
+    products = list_products(recipe, ascending);
   }
-  for (std::size_t index = 0; index < hashed.size(); ++index) {
-    const std::uint32_t id = spec.constants.feature_ids[index];
-    if (hashed[index].empty() && products.contains(id))
-      hashed[index] = products.lower_bound(id)->second;
-    found.column.push_back(id < unhashed.size() ? unhashed[id].column
-                                                : finder.find(hashed[index]).value_or(unnamed));
+  const auto features = describe_features(recipe, ids, spec.feature_names);
+  for (std::size_t index = 0; index < ids.size(); ++index) {
+    std::optional<std::uint32_t> term = features[index].term;
+    if (!term && products.contains(ids[index]))
+      term = products.lower_bound(ids[index])->second.term;
+    found.column.push_back(term ? *term : unnamed);
   }
   return found;
 }
@@ -83,10 +74,11 @@ std::uint64_t count_needed_rows(const RunConstants& constants, const Recipe& rec
                                 const Weights& weights) {
   constexpr double kStandardError = 0.05;
   std::vector<double> widths;  // of the numbers, by feature id; categories and words are at most 1
-  for (const RecipeColumn& column : recipe.columns) {
-    if (!column.is_number()) continue;
-    const bool is_known = column.range && column.range->min < column.range->max;
-    widths.push_back(is_known ? (column.range->max - column.range->min) / column.divisor() : 1.0);
+  for (const Column& column : recipe.columns) {
+    const NumberScale* const scale = column.scale();
+    if (scale == nullptr) continue;
+    const bool is_known = scale->range && scale->range->min < scale->range->max;
+    widths.push_back(is_known ? (scale->range->max - scale->range->min) / scale->divisor() : 1.0);
   }
   const std::size_t outputs = weights.output_count();
   double second_moment = 0.0;
@@ -221,7 +213,7 @@ std::vector<ColumnShare> rank_columns(std::span<const std::string> names,
 ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& weights)
     : weights_(weights) {
   const SharedRecipe& recipe = spec.recipe;
-  if (!recipe || recipe->columns.size() + recipe->crosses.size() < 2) return;
+  if (!recipe || recipe->term_count() < 2) return;
   const FeatureColumns columns = find_feature_columns(spec, *recipe);
   const std::size_t outputs = weights.output_count();
   std::vector<double> squares(columns.names.size());

@@ -33,7 +33,8 @@ struct ReduceRequest {
   std::shared_ptr<const SolverPass> pass{};  ///< Only for kPass.
   /// The model that kMetrics measures. It has no passes unless it comes from the finish.
   std::shared_ptr<const Solution> model{};
-  SharedRecipe recipe{};  ///< For kStatistics, the recipe that replaces those proposed by shards.
+  /// For kStatistics, what shards that fit a recipe together have told so far.
+  std::shared_ptr<const TableEvidence> evidence{};
 
   /// Returns the number of passes that the finish has requested so far.
   [[nodiscard]] std::uint64_t passes() const { return model ? model->passes : pass->state.passes; }

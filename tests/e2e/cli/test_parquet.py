@@ -110,7 +110,9 @@ def test_numbers_give_the_scores_and_the_warnings_of_their_text():
     hogwild("train", "a.parquet", "--model", "a.model")
     predict_table("a.model", "b.parquet")
     direct = hogwild("predict", "a.model", "b.parquet")
-    assert direct.stdout == hogwild("predict", "a.model", "predicted.csv").stdout
+    # The text of a float32 has only the digits that it needs.
+    from_text = hogwild("predict", "a.model", "predicted.csv").stdout
+    assert list(map(float, direct.stdout.split())) == pytest.approx(list(map(float, from_text.split())), rel=1e-5)
     assert 'such as "12345.5"' in direct.stderr
 
 
@@ -120,10 +122,55 @@ def test_days_may_differ_in_the_order_the_types_and_the_set_of_their_columns():
     write("days/1.parquet", {"shop": shops, "label": labels})
     write("days/2.parquet", {"label": labels, "shop": list(map(float, shops))})
     write("days/3.parquet", {"new": ["a", "a", "b", "b"] * 50, "shop": list(map(str, shops)), "label": labels})
-    output = hogwild("train", "days", "--weights-csv", "weights.csv").stdout
+    error = hogwild("train", "days", code=3).stderr
+    assert '"shop" has strings or categories in days/3.parquet, but numbers in days/1.parquet' in error
+    output = hogwild("train", "days", "--columns", "shop=categorical", "--weights-csv", "weights.csv").stdout
     assert 'column "new" is not in 2 of 4 files, such as days/1.parquet' in output
     assert "categorical columns: shop, new" in output
     assert pathlib.Path("weights.csv").read_text().count("shop=") == 10
+
+
+@pytest.mark.parametrize("empty_type", [pa.string(), pa.int32(), pa.timestamp("s"), pa.null()], ids=str)
+def test_a_file_without_values_in_a_column_does_not_decide_its_kind(empty_type):
+    hours = [datetime.datetime(2026, 1, 1) + datetime.timedelta(hours=i) for i in range(300)]
+    columns = {"x": [i / 7 for i in range(300)], "t": hours, "town": ["Ulm", "Bonn"] * 150}
+    write("days/0.parquet", {name: pa.nulls(3, empty_type) for name in columns} | {"label": [0.5, 1.5, 2.5]})
+    write("days/1.parquet", columns | {"label": columns["x"]})
+    output = hogwild("train", "days").stdout
+    assert "numeric columns: x\ndate columns: t\ncategorical columns: town\n" in output
+
+
+@pytest.mark.parametrize("declared", [[], ["--columns", "t=date@America/New_York"]], ids=["plain", "zone"])
+def test_int96_times_are_instants(swarm, declared):
+    hours = range(24 * 30)
+    times = pa.array([1735707600 + 3600 * hour for hour in hours], pa.timestamp("s", "UTC"))  # midnight in New York
+    columns = {"t": times, "label": [10 * (9 <= hour % 24 < 17) + hour % 7 / 70 for hour in hours]}
+    write("a.parquet", columns, use_deprecated_int96_timestamps=True, store_schema=False)
+    hogwild("train", "a.parquet", "--loss", "squared", *declared, "--model", "a.model")
+    new = swarm.write("new.csv", "t\n2025-01-15T10:00:00-05:00\n2025-01-15T20:00:00-05:00\n")
+    assert list(map(float, hogwild("predict", "a.model", new).stdout.split())) == pytest.approx([10, 0], abs=0.3)
+
+
+def test_the_categories_and_periods_of_pandas_keep_their_meaning():
+    pd = pytest.importorskip("pandas")
+    frame = pd.DataFrame({"hour": pd.Categorical([3, 1, 2] * 40), "flag": pd.Categorical([True, False] * 60)})
+    for frequency in "M", "Q", "Y", "W", "D", "h":
+        frame[frequency] = pd.period_range("1965-03-17", periods=120, freq=frequency)
+    frame.assign(label=[0, 1] * 60).to_parquet("a.parquet")
+    output = hogwild("train", "a.parquet", "--model", "a.model").stdout
+    assert "date columns: M, Q, Y, W, D, h\ncategorical columns: hour, flag\n" in output
+    rows = pd.DataFrame(predict_table("a.model", "a.parquet"))
+    for frequency in "M", "Q", "Y", "W", "D", "h":
+        assert pd.to_datetime(rows[frequency]).tolist() == frame[frequency].dt.to_timestamp().tolist()
+
+
+def test_a_table_without_rows_has_no_predictions_and_no_model():
+    write("a.parquet", {"x": [0.5, 1.5] * 10, "label": [0, 1] * 10})
+    write("none.parquet", {"x": pa.array([], pa.float64()), "label": pa.array([], pa.int8())})
+    hogwild("train", "a.parquet", "--model", "a.model")
+    assert hogwild("predict", "a.model", "none.parquet").stdout == ""
+    assert predict_table("a.model", "none.parquet") == []
+    assert "no rows" in hogwild("train", "none.parquet", code=3).stderr
 
 
 def test_a_damaged_column_is_an_error_only_if_it_is_needed():
@@ -148,7 +195,9 @@ def test_a_missing_reader_is_named_with_the_command_that_installs_it(swarm):
     swarm.write("pyarrow.py", "raise ImportError")
     for variable in ["PYTHONPATH", "PATH"]:
         environment = clean_environment(**{variable: str(swarm.directory)})
-        assert "python3 -m pip install 'pyarrow>=18'" in hogwild("train", "lake", env=environment, code=3).stderr
+        error = hogwild("train", "lake", env=environment, code=3).stderr
+        assert "lake: Parquet needs py" in error
+        assert "python3 -m pip install 'pyarrow>=18'" in error
     hogwild("data", "info", "lake", env=clean_environment(PYTHONPATH=""))  # the working directory is not searched
 
 

@@ -1,5 +1,8 @@
 """--shard and --split merge the statistics of their parts, so a run has the objective of one node with all rows."""
 
+import itertools
+import json
+import math
 import random
 
 import pytest
@@ -118,3 +121,37 @@ def test_each_shard_holds_out_its_own_test_rows(swarm):
     assert report["run"]["rows"] == alone["run"]["rows"]
     assert report["run"]["test_fingerprint"] is None
     assert "fetching_data" not in "".join(node.log for node in nodes)
+
+
+def make_exported_rows(rng, rows, first=1):
+    """Returns lines with row numbers, postal codes of which only some have a leading zero, a curve and a class."""
+    lines = []
+    for number in range(first, first + rows):
+        office, x = rng.randrange(3), rng.uniform(0, 10) + (0 if rng.random() < 0.93 else rng.uniform(10, 30))
+        is_late = math.sin(1.5 * min(x, 10)) + (office == 1) + rng.gauss(0, 0.3) > 0.3
+        prefix = "0213" if number % 1000 < 200 else "9411"
+        label = "NA" if rng.random() < 0.02 else ["no", "yes"][is_late]
+        lines.append(f"{number},{prefix}{office},{'NA' if number == first else f'{x:.3f}'},{label}\n")
+    return lines
+
+
+@pytest.mark.parametrize("order", ["label", "x"])
+@pytest.mark.parametrize("seed", [1, 2])
+def test_uneven_and_sorted_shards_of_a_table_get_the_kinds_and_the_loss_of_one_machine(swarm, order, seed):
+    rng, header = random.Random(seed), "id,zip,x,label\n"
+    fields = [line.split(",") for line in make_exported_rows(rng, 3000)]
+    fields.sort(key=lambda row: row[3] if order == "label" else float(row[2].replace("NA", "0")))
+    lines = [",".join([str(number), *row[1:]]) for number, row in enumerate(fields, 1)]
+    cuts = [0, *sorted(rng.sample(range(2700, 2990), 2)), 3000]
+    test = swarm.write("test.csv", [header, *make_exported_rows(rng, 1000, first=3001)])
+    job = ["--splines", "--test", test]
+    shards = [[header, *lines[first:last]] for first, last in itertools.pairwise(cuts)]
+    nodes = start_shards(swarm, shards, *job, "--log-level", 1, suffix="csv")
+    report = swarm.assert_same_result(nodes, accuracy=None)
+    alone = trained(swarm.write("all.csv", [header, *lines]), *job, "--model", swarm.directory / "one.model")
+    assert report["run"]["rows"] == alone["run"]["rows"]
+    assert report["result"]["test_loss"] == pytest.approx(alone["result"]["test_loss"], rel=0.03)
+    for model in nodes[0].out / "model.bin", swarm.directory / "one.model":
+        recipe = json.loads(model.read_bytes().split(b"\n")[1])["recipe"]
+        assert [column["kind"] for column in recipe["columns"]] == ["ignored", "categorical", "numeric"]
+        assert recipe["classes"] == ["no", "yes"]

@@ -148,3 +148,13 @@ def test_a_curve_is_drawn_in_the_units_of_its_column_and_the_label(swarm):
     offsets = [point["y"] - abs(point["x"] - 40) for point in points]
     assert max(offsets) - min(offsets) < 1
     assert get_effects(names) == pytest.approx({"age": 0.9, "x": 0.1}, abs=0.02)
+
+
+@pytest.mark.parametrize("name", ["review:text", "review=text", "review*review"])
+def test_words_count_for_their_own_column_whatever_its_name(swarm, name):
+    def make_row(gauss):
+        score = gauss(0, 1)
+        words = " ".join(f"w{round(gauss(0, 30))}" for _ in range(6))
+        return gauss(0, 1), f"{'great' if score > 0 else 'awful'} {words}", int(score + gauss(0, 0.5) > 0)
+
+    assert get_effects(explain(swarm, generate_table(f"review,{name},label", make_row)))[name] > 0.9

@@ -272,14 +272,15 @@ class TestTableOfNumbers:
         np.testing.assert_allclose(model.predict(table), self.price, atol=0.01)
 
     @pytest.mark.parametrize("fit_intercept", [True, False])
-    def test_gives_the_same_model_in_binary_form_as_in_text(self, fit_intercept):
+    def test_gives_the_model_of_its_csv_file(self, fit_intercept, tmp_path):
         rng, rows = np.random.default_rng(0), np.arange(30_000)
         table = pd.DataFrame({"x": rng.normal(5, 1, len(rows)), "rare": rows == 7, "same": 0.1, "none": 0, "n": rows})
         y, weights = table.x + 9 * table.rare + rng.normal(size=len(rows)), rng.uniform(1, 9, len(rows))
-        binary, text = (
-            HogwildRegressor(alpha=0.01, fit_intercept=fit_intercept, column_kinds=kinds).fit(table, y, weights)
-            for kinds in (None, {"x": "numeric"})
-        )
+        binary = HogwildRegressor(alpha=0.01, fit_intercept=fit_intercept).fit(table, y, weights)
+        table.assign(label=y, w=weights).to_csv(tmp_path / "t.csv", index=False)
+        job = ["--columns", "n=numeric,w=weight", "--lambda", 0.01, f"--bias={int(fit_intercept)}"]
+        trained(tmp_path / "t.csv", *job, "--model", tmp_path / "t.bin")
+        text = HogwildRegressor.load(tmp_path / "t.bin")
         np.testing.assert_allclose(binary.predict(table), text.predict(table), atol=0.01)
         assert binary.coef_names_.tolist() == list(table)
 
@@ -287,6 +288,29 @@ class TestTableOfNumbers:
         far = self.table.assign(size=self.table["size"] + 1.7e9)
         assert HogwildRegressor().fit(far, self.price).score(far, self.price) > 0.999
         assert HogwildRegressor().fit(self.table, self.price + 1.7e9).score(self.table, self.price + 1.7e9) > 0.999
+
+
+@pytest.mark.parametrize("make", [np.asarray, pd.DataFrame], ids=["array", "frame"])
+def test_equal_weights_give_the_same_coefficients_whatever_their_size(make):
+    rng = np.random.default_rng(1)
+    rows = rng.normal(size=(300, 2))
+    y = 0.3 * rows[:, 0] + 2 * rng.normal(size=300) > 0
+    expected = HogwildClassifier(random_state=0).fit(rows, y).coef_
+    for weight in 2, 33, 34:
+        model = HogwildClassifier(random_state=0).fit(make(rows), y, np.full(300, weight))
+        np.testing.assert_allclose(model.coef_, expected, rtol=0.02)
+
+
+def test_slices_and_chunks_of_a_table_keep_their_values():
+    rng, rows = np.random.default_rng(0), 3000
+    missing = rng.random(rows) < 0.2
+    columns = {"x": rng.normal(size=rows), "flag": rng.random(rows) < 0.5, "town": rng.choice(["Ulm", "Bonn"], rows)}
+    table = pa.table({name: pa.array(values, mask=rng.permutation(missing)) for name, values in columns.items()})
+    model = HogwildRegressor().fit(table, columns["x"] + columns["flag"] + (columns["town"] == "Ulm"))
+    expected = model.predict(table)
+    for first in 1, 7, 8, 1003:
+        np.testing.assert_array_equal(model.predict(table[first:]), expected[first:])
+    np.testing.assert_array_equal(model.predict(pa.concat_tables([table[:5], table[5:77], table[77:]])), expected)
 
 
 def test_sample_weights_count_also_if_the_first_batch_had_none():

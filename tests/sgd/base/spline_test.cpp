@@ -8,18 +8,6 @@ namespace hogwild::sgd {
 
 BOOST_AUTO_TEST_SUITE(spline)
 
-BOOST_AUTO_TEST_CASE(knots_are_quantiles_that_a_frequent_value_cannot_crowd_out) {
-  std::vector<double> values;
-  for (int i = 160; i >= 0; --i) values.push_back(i);
-  const std::vector<double> knots = choose_knots(values);
-  BOOST_TEST_REQUIRE(knots.size() == kMaxKnots);
-  for (unsigned i = 0; i < kMaxKnots; ++i) BOOST_TEST(knots[i] == 10.0 * i);
-  values.resize(3200, 0.0);
-  BOOST_TEST(choose_knots(values).size() == 9U);
-  BOOST_TEST(choose_knots({0, 1, 1, 0}).empty());
-  BOOST_TEST(choose_knots({}).empty());
-}
-
 // Then the L2 penalty is that of one ramp per segment.
 BOOST_AUTO_TEST_CASE(squared_distance_of_two_knots_is_proportional_to_the_segments_between_them) {
   for (std::vector<double> knots{1, 2, 4}; knots.size() <= kMaxKnots;

@@ -20,12 +20,14 @@
 #include "sgd/base/strings.hpp"
 #include "sgd/data/features/csv_reader.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/data/fitting/recipe_fitter.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/values/tokenizer.hpp"
 #include "tests/sgd/data/arrays.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
 #include "tests/sgd/data/forged_model.hpp"
+#include "tests/sgd/data/frames.hpp"
 #include "tests/sgd/data/tables.hpp"
 
 namespace hogwild::sgd {
@@ -351,6 +353,60 @@ BOOST_FIXTURE_TEST_CASE(mutated_csv_gives_valid_rows_or_a_well_formed_error, Tab
   });
 }
 
+/// Overwrites some bytes of `bytes`, often with values at the limits of sizes and offsets.
+void corrupt_bytes(FuzzRandom& random, std::string& bytes) {
+  for (auto n = random.below(3) + 1; n > 0; --n) {
+    char& byte = bytes[random.below(bytes.size())];
+    byte = random.one_of({static_cast<char>(byte + 1), static_cast<char>(byte - 1), '\0', '\x7f',
+                          '\xff', static_cast<char>(random.bits())});
+  }
+}
+
+BOOST_FIXTURE_TEST_CASE(mutated_frame_files_give_valid_rows_or_an_error, Tables) {
+  const std::string batch = encode_arrow_batch(3, make_typed_columns());
+  const std::string original = encode_frame_file({batch, batch});
+  const auto recipe = std::make_shared<const Recipe>(
+      fit_csv(original, {.hash_bits = 6, .crosses = {"town:t"}, .has_splines = true}).recipe);
+  fuzz(2000, [&](FuzzRandom& random) -> std::string {
+    std::string body = original.substr(kFrameFileMagic.size());
+    corrupt_bytes(random, body);
+    if (random.one_in(10)) body.resize(random.below(body.size()));
+    SourceOptions options{.fitting = {.format = InputFormat::kCsv, .hash_bits = 6}};
+    if (random.one_in(2)) options = {.recipe = recipe, .use = TableUse::kPredict};
+    const auto table = load_table(write_file("f", std::string(kFrameFileMagic) + body), options);
+    if (!table) return table.error().reason.empty() ? "an error without a reason" : "";
+    if (!parse_recipe(format_recipe(table->recipe), "r")) return "a recipe does not read back";
+    return find_violation(table->dataset);
+  });
+}
+
+BOOST_FIXTURE_TEST_CASE(mutated_evidence_of_shards_is_rejected_or_gives_a_valid_recipe, Tables) {
+  const RecipeOptions options{.format = InputFormat::kCsv, .hash_bits = 4, .has_splines = true};
+  const TableSample sample = valid(sample_table(TableInput(write_file("f", kValidTable)), {}));
+  RecipeFitter own(options, "f", /*is_shard=*/true);
+  BOOST_TEST_REQUIRE(own.fit(sample, 1).has_value());
+  TableEvidence evidence = own.share_profile();
+  evidence.sample = valid(own.share_sample(valid(own.adopt(evidence)), sample, 1));
+  const SharedEvidence honest = share_evidence(evidence);
+  const Bytes encoded = encode(honest);
+  fuzz(3000, [&](FuzzRandom& random) -> std::string {
+    std::string bytes(reinterpret_cast<const char*>(encoded.data()), encoded.size());
+    corrupt_bytes(random, bytes);
+    const auto forged = decode<SharedEvidence>(std::as_bytes(std::span(bytes)));
+    if (!forged || !*forged) return "";
+    SharedEvidence request;
+    for (int round = 1; round < 3; ++round) {
+      request = plan_next_round(request, std::array{*forged, honest}).value_or(nullptr);
+      if (!request) return "";
+    }
+    const auto common = own.adopt(*request);
+    if (!common) return "";
+    static_cast<void>(common->warnings());
+    const auto converted = convert_text(common->make_provisional_recipe(), kValidTable);
+    return converted ? find_violation(converted->rows) : "";
+  });
+}
+
 BOOST_AUTO_TEST_CASE(segments_of_valid_csv_cover_each_record_once_or_fail) {
   const Recipe recipe{
       .format = InputFormat::kCsv, .hash_bits = 4, .label_column = "label", .document_count = 1};
@@ -388,7 +444,8 @@ BOOST_FIXTURE_TEST_CASE(mutated_recipes_are_rejected_or_safe_to_use, Tables) {
   original.unweighted_features = {1, 50, UINT32_MAX};
   fuzz(3000, [&original](FuzzRandom& random) -> std::string {
     Recipe changed = original;
-    if (random.one_in(8)) changed.columns[0].knots = {-1e300, 0, 1e-320, 7};
+    if (random.one_in(8))
+      std::get<NumericColumn>(changed.columns[0].reading).knots = {-1e300, 0, 1e-320, 7};
     std::string text = format_recipe(changed);
     for (int i = 0; i < 8; ++i) {  // Of two equal keys in an object, the last one counts.
       const std::size_t end = text.find('}', random.below(text.size()));

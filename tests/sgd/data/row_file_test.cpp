@@ -42,7 +42,7 @@ std::string load_error(const std::string& bytes) {
 BOOST_AUTO_TEST_CASE(rows_labels_and_names_round_trip_bit_for_bit) {
   std::vector<std::string> texts(std::begin(kTexts), std::end(kTexts));
   texts.push_back(write_all(synthetic_rows(1000)));
-  const HashedNames names{{3, 9}, {"age\0note:good\0", 14}};
+  const HashedNames names{{3, 9}, {0, 2}, {"age\0note:good\0", 14}};
   for (const std::string& text : texts) {
     const std::string path = write_file("known by its first bytes", convert(text, names));
     BOOST_TEST(equal_contents(valid(load(path, 3)), parse_valid(text)));

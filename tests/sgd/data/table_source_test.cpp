@@ -66,8 +66,8 @@ BOOST_AUTO_TEST_CASE(large_table_is_read_again_only_if_it_contradicts_its_sample
   BOOST_TEST(words.passes == 2);
   check_entries(words.dataset, 3, {{find_feature(words.recipe, "code", "3"), 1.0}});
   BOOST_TEST(words.notes.back() ==
-             "column \"code\" is not numeric: 400 of 1500 values do not fit, such as \"other\" in "
-             "line 1055; --columns 'code=numeric' treats them as missing");
+             "column \"code\" is not numeric: line 1055 has \"other\", 1100 of 1500 values are "
+             "numbers; --columns 'code=numeric' treats the others as missing");
 
   const LoadedTable filled = load_without("label", {"kind", "code"});
   check_entries(filled.dataset, 0, {{1, 1.0}});
@@ -166,7 +166,7 @@ BOOST_AUTO_TEST_CASE(further_training_widens_the_ranges_but_keeps_the_features) 
   const std::string path = write_file("g", "a,label\n50,1\n");
   const Recipe widened =
       valid(load_table(path, {.recipe = std::make_shared<Recipe>(recipe)})).recipe;
-  BOOST_TEST((widened.columns[0].range == NumberRange{1, 50}));
+  BOOST_TEST((widened.columns[0].scale()->range == NumberRange{1, 50}));
   BOOST_TEST(hash_recipe(std::make_shared<Recipe>(widened)) ==
              hash_recipe(std::make_shared<Recipe>(recipe)));
 }

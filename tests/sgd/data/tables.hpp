@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "sgd/data/features/row_converter.hpp"
+#include "sgd/data/features/table_notes.hpp"
 #include "sgd/data/features/table_stream.hpp"
 #include "sgd/data/table_source.hpp"
 #include "sgd/data/values/tokenizer.hpp"
@@ -47,13 +48,9 @@ inline Result<LoadedTable> load_table(const std::string& path, SourceOptions opt
   table.passes =
       static_cast<int>(progress.total_bytes / std::ranges::max((*source)->segment_bytes()));
   const auto features = make_consecutive_features(table.dataset.feature_count);
-  const std::string joined =
-      join_names(findings.names, FeatureIndex::from_features(features.span()));
-  for (const std::string_view name : split_names(joined)) table.names.emplace_back(name);
-  table.names.resize(features.size());
-  const auto unhashed = list_unhashed_features(table.recipe);
-  for (std::size_t i = 0; i < std::min(unhashed.size(), table.names.size()); ++i)
-    table.names[i] = unhashed[i].name;
+  for (FeatureDescription& feature :
+       describe_features(table.recipe, features.span(), findings.names))
+    table.names.push_back(std::move(feature.name));
   return table;
 }
 
@@ -87,7 +84,7 @@ inline std::uint32_t find_feature(const Recipe& recipe, std::string_view column,
                                   std::string_view value) {
   const auto unhashed = list_unhashed_features(recipe);
   const auto listed = std::ranges::find(unhashed, std::string(column) + '=' + std::string(value),
-                                        &UnhashedFeature::name);
+                                        &FeatureDescription::name);
   if (listed != unhashed.end()) return static_cast<std::uint32_t>(listed - unhashed.begin());
   return FeatureLayout(recipe).first_hashed +
          hash_to_bucket(value, recipe.hash_bits, murmur3(column));

@@ -97,18 +97,21 @@ BOOST_AUTO_TEST_CASE(csv_lists_the_weights_that_are_not_zero_with_their_labels) 
 
 BOOST_AUTO_TEST_CASE(csv_has_names_effects_and_scales_where_features_have_names) {
   const FeatureInfo info{
-      .name = {"age", "town=Ulm, \"old\"", "age="},
+      .features = {{"age", FeatureRole::kValue, 0}, {"town=Ulm, \"old\""}, {"age="}},
       .spread = {2.0, 0.5, 0.25},
-      .columns = {{.name = "age", .kind = ColumnKind::kNumeric, .mean = 40, .deviation = 12.5}},
       .classes = {"no", "yes"}};
-  BOOST_TEST(
-      to_weights_csv(
-          dense({.labels = {2.0F, 1.0F}, .weight = {0.5, -3.0, 2.0}, .intercept = {1.0}}), info) ==
-      "id,weight,name,label,effect,mean,deviation\n"
-      "0,1,,yes,,,\n"
-      "2,-3,\"town=Ulm, \"\"old\"\"\",yes,-1.5,,\n"
-      "1,0.5,age,yes,1,40,12.5\n"
-      "3,2,age=,yes,0.5,,\n");
+  const auto recipe = std::make_shared<const Recipe>(
+      Recipe{.columns = {{"age", NumericColumn{{.mean = 40, .deviation = 12.5}}}}});
+  BOOST_TEST(to_weights_csv(dense({.labels = {2.0F, 1.0F},
+                                   .weight = {0.5, -3.0, 2.0},
+                                   .intercept = {1.0},
+                                   .recipe = recipe}),
+                            info) ==
+             "id,weight,name,label,effect,mean,deviation\n"
+             "0,1,,yes,,,\n"
+             "2,-3,\"town=Ulm, \"\"old\"\"\",yes,-1.5,,\n"
+             "1,0.5,age,yes,1,40,12.5\n"
+             "3,2,age=,yes,0.5,,\n");
 }
 
 /// A fixture that runs LIBLINEAR's programs (Debian package liblinear-tools).

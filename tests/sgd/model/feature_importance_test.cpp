@@ -11,7 +11,7 @@ namespace {
 BOOST_AUTO_TEST_SUITE(feature_importance)
 
 BOOST_AUTO_TEST_CASE(features_are_ranked_by_weight_times_spread_for_each_class) {
-  const FeatureInfo two{.name = {"small", "large", "", "against"},
+  const FeatureInfo two{.features = {{"small"}, {"large"}, {""}, {"against"}},
                         .spread = {0.1, 10.0, 1.0, 1.0},
                         .classes = {"no", "yes"}};
   const auto effects =
@@ -23,7 +23,7 @@ BOOST_AUTO_TEST_CASE(features_are_ranked_by_weight_times_spread_for_each_class) 
              "what predicts \"yes\" (weight times spread):\n  10.0000  large\n   0.2000  "
              "small\nwhat predicts \"no\" (weight times spread):\n"
              "   3.0000  against\neach effect holds with the other columns and words fixed\n");
-  const FeatureInfo three{.name = {"a", "b"}, .spread = {1.0, 1.0}};
+  const FeatureInfo three{.features = {{"a"}, {"b"}}, .spread = {1.0, 1.0}};
   BOOST_TEST(
       (rank_features(dense({.labels = {1.0F, 2.0F, 3.0F}, .weight = {1, -1, 0, 0, 2, 3}}), three) ==
        std::vector<FeatureImportance>{{"a", "1", 1.0}, {"b", "2", 2.0}, {"b", "3", 3.0}}));
@@ -40,16 +40,19 @@ BOOST_AUTO_TEST_CASE(a_very_long_name_is_cut_off_between_two_characters) {
 
 // Three quarters of the rows have news=yes. The raw weights of both values favour "leaves".
 BOOST_AUTO_TEST_CASE(categories_are_compared_with_the_average_of_their_column) {
-  const FeatureInfo info{.name = {"news=yes", "news=no", "news=", "age"},
+  using enum FeatureRole;
+  const FeatureInfo info{.features = {{"news=yes", kCategory, 0},
+                                      {"news=no", kCategory, 0},
+                                      {"news=", kCategory, 0},
+                                      {"age", kValue, 1}},
                          .spread = {std::sqrt(0.75), 0.5, 0.0, 1.0},
                          .frequency = {0.75, 0.25, 0.0, 0.0},
-                         .columns = {{"news", ColumnKind::kCategorical},
-                                     {"age", ColumnKind::kNumeric},
-                                     {"town", ColumnKind::kCategorical}},
                          .classes = {"stays", "leaves"}};
-  const auto effects =
-      rank_features(dense({.labels = {2.0F, 1.0F}, .weight = {2.0, 6.0, 3.0, 3.0}}), info,
-                    std::vector<ColumnShare>{{"age", 0.75}, {"news", 0.25}});
+  const auto recipe = std::make_shared<const Recipe>(
+      Recipe{.columns = {{"news", CategoricalColumn()}, {"age", NumericColumn()}}});
+  const auto effects = rank_features(
+      dense({.labels = {2.0F, 1.0F}, .weight = {2.0, 6.0, 3.0, 3.0}, .recipe = recipe}), info,
+      std::vector<ColumnShare>{{"age", 0.75}, {"news", 0.25}});
   BOOST_TEST_REQUIRE(effects.size() == 5U);
   BOOST_TEST(effects[0].name == "age");
   BOOST_TEST(effects[0].label.empty());
@@ -67,9 +70,9 @@ BOOST_AUTO_TEST_CASE(categories_are_compared_with_the_average_of_their_column) {
 
 BOOST_AUTO_TEST_CASE(frequent_words_do_not_head_the_list) {
   // By weight times spread, "the" would have 4 and "superb" 2.
-  FeatureInfo info{.name = {"the", "that", "superb"}, .spread = {8.0, 4.0, 0.5}};
+  FeatureInfo info{.features = {{"the"}, {"that"}, {"superb"}}, .spread = {8.0, 4.0, 0.5}};
   std::vector<double> weight{0.5, 0.75, 4.0};
-  info.name.resize(40, "rare");
+  info.features.resize(40, {"rare"});
   info.spread.resize(40, 0.25);
   weight.resize(40, 0.125);
   const auto effects = rank_features(dense({.weight = weight}), info);
@@ -81,8 +84,8 @@ BOOST_AUTO_TEST_CASE(frequent_words_do_not_head_the_list) {
 
 BOOST_AUTO_TEST_CASE(weight_table_has_the_scale_of_a_number_without_a_weight) {
   Recipe recipe{.format = InputFormat::kCsv, .crosses = {{0, 1}}};
-  recipe.columns.push_back({.name = "a", .kind = ColumnKind::kNumeric, .mean = 5, .deviation = 2});
-  recipe.columns.push_back({.name = "b", .kind = ColumnKind::kNumeric, .mean = 7, .deviation = 3});
+  recipe.columns.push_back({"a", NumericColumn{{.mean = 5, .deviation = 2}}});
+  recipe.columns.push_back({"b", NumericColumn{{.mean = 7, .deviation = 3}}});
   const LinearModel model =
       dense({.weight = {0.0, 1.5}, .recipe = std::make_shared<const Recipe>(recipe)});
   BOOST_TEST(to_weights_csv(model, make_feature_info(model)) ==

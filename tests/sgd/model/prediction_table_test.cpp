@@ -71,9 +71,15 @@ BOOST_AUTO_TEST_CASE(warnings_name_far_numbers_and_unknown_labels) {
                       "classes are no, yes"}));
 }
 
-BOOST_AUTO_TEST_CASE(invalid_or_empty_input_is_an_error) {
+BOOST_AUTO_TEST_CASE(invalid_input_and_an_empty_file_are_errors) {
   BOOST_TEST(predict_csv("a\n1\nx\n").starts_with(temp_path("g") + ":3:1: found \"x\""));
-  BOOST_TEST(predict_csv("a\n") == temp_path("g") + ": no rows; expected records after the header");
+  BOOST_TEST(predict_csv("") == temp_path("g") + ": the file is empty; expected a header and rows");
+}
+
+BOOST_AUTO_TEST_CASE(a_table_without_rows_has_an_empty_result) {
+  BOOST_TEST(predict_csv("a\n") == "");
+  BOOST_TEST(predict_csv("a,b", {.table = TableFormat::kCsv}) == "a,b,predicted_label\n");
+  BOOST_TEST(predict_csv("b,c\n").contains("no column \"a\""));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

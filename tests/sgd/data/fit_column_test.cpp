@@ -1,4 +1,4 @@
-#include "sgd/data/features/column_inference.hpp"
+#include "sgd/data/fitting/fit_column.hpp"
 
 #include <fmt/format.h>
 
@@ -9,24 +9,25 @@
 
 namespace hogwild::sgd {
 
-BOOST_AUTO_TEST_SUITE(column_inference)
+BOOST_AUTO_TEST_SUITE(column_fitting)
 
 namespace {
 
 using ValueMaker = std::function<std::string(int)>;
 
 /// Infers the column "c" from the values make(0) to make(199), which start on line 2.
-InferredColumn infer(const ValueMaker& make, std::optional<ColumnKind> declared = std::nullopt) {
+FittedColumn infer(const ValueMaker& make, std::optional<ColumnKind> declared = std::nullopt) {
   std::vector<std::string> texts;
   for (int i = 0; i < 200; ++i) texts.push_back(make(i));
   std::vector<SampledValue> values;
   for (const std::string& text : texts) values.push_back({text, '.', values.size() + 2});
-  return infer_column("c", values,
-                      declared ? std::optional(DeclaredColumn{.kind = *declared}) : std::nullopt);
+  const DeclaredColumn declaration{.kind = declared.value_or(ColumnKind())};
+  return fit_column("c", ColumnProfile::from_values(values, 200), declared ? &declaration : nullptr)
+      .value();
 }
 
 std::string infer_kind(const ValueMaker& make) {
-  return enum_name(kColumnKindNames, infer(make).column.kind);
+  return std::string(infer(make).column.traits().name);
 }
 
 /// Returns a maker of `invalid` words, followed by numbers with `distinct` different values.
@@ -51,8 +52,8 @@ BOOST_AUTO_TEST_CASE(ninety_percent_are_enough_if_the_numbers_hardly_repeat) {
 
 BOOST_AUTO_TEST_CASE(missing_values_do_not_count) {
   BOOST_TEST(infer_kind([](int i) { return i % 50 == 0 ? "7" : "NA"; }) == "numeric");
-  BOOST_TEST((infer([](int) { return "?"; }).column ==
-              RecipeColumn{.name = "c", .kind = ColumnKind::kIgnored, .is_empty = true}));
+  BOOST_TEST(
+      (infer([](int) { return "?"; }).column == Column{"c", IgnoredColumn{.is_empty = true}}));
 }
 
 BOOST_AUTO_TEST_CASE(codes_with_leading_zeros_are_categories) {
@@ -63,7 +64,7 @@ BOOST_AUTO_TEST_CASE(codes_with_leading_zeros_are_categories) {
 BOOST_AUTO_TEST_CASE(row_numbers_and_ids_are_ignored_unless_declared) {
   const auto row_number = [](int i) { return std::to_string(i + 1); };
   BOOST_TEST(infer_kind(row_number) == "ignored");
-  BOOST_TEST((infer(row_number, ColumnKind::kNumeric).column.kind == ColumnKind::kNumeric));
+  BOOST_TEST((infer(row_number, ColumnKind::kNumeric).column.kind() == ColumnKind::kNumeric));
   BOOST_TEST(infer_kind([](int i) { return fmt::format("id_{}", i * 7); }) == "ignored");
   BOOST_TEST(infer_kind([](int i) { return std::to_string(1800 + i); }) == "numeric");
 }
@@ -86,14 +87,13 @@ BOOST_AUTO_TEST_CASE(a_few_long_values_are_categories_but_texts_with_duplicates_
 }
 
 BOOST_AUTO_TEST_CASE(ambiguous_dates_are_month_first_with_a_note) {
-  const InferredColumn ambiguous = infer([](int) { return "3/4/2026"; });
-  BOOST_TEST((ambiguous.column ==
-              RecipeColumn{.name = "c", .kind = ColumnKind::kDate, .is_date_order_guessed = true}));
+  const FittedColumn ambiguous = infer([](int) { return "3/4/2026"; });
+  BOOST_TEST((ambiguous.column == Column{"c", DateColumn{.is_order_guessed = true}}));
   BOOST_TEST(ambiguous.note ==
              "column \"c\" has dates such as \"3/4/2026\", read as 2026-03-04; --columns "
              "'c=date:ORDER' sets the order (mdy, dmy or ymd)");
-  const InferredColumn clear = infer([](int i) { return i == 199 ? "13/4/2026" : "3/4/2026"; });
-  BOOST_TEST((clear.column.date_order == DateOrder::kDayFirst));
+  const FittedColumn clear = infer([](int i) { return i == 199 ? "13/4/2026" : "3/4/2026"; });
+  BOOST_TEST((std::get<DateColumn>(clear.column.reading).order == DateOrder::kDayFirst));
   BOOST_TEST(clear.note == "");
 }
 
@@ -105,11 +105,11 @@ BOOST_AUTO_TEST_CASE(the_position_and_the_century_of_short_years_are_inferred) {
         return fmt::format(fmt::runtime(form), (years.first + i % years.second) % modulus,
                            3 + i % 7, 1 + i % 29);
       };
-      const InferredColumn inferred = infer([&](int i) { return write(format, i, 100); });
+      const FittedColumn inferred = infer([&](int i) { return write(format, i, 100); });
       BOOST_TEST(inferred.note.contains(fmt::format("read as {}-03-01", years.first)),
                  inferred.note);
       for (int i = 0; i < years.second; ++i) {
-        BOOST_TEST((inferred.column.parse_value(write(format, i, 100), '.') ==
+        BOOST_TEST((inferred.column.parse(write(format, i, 100), '.') ==
                     parse_date(write("{}-{}-{}", i, 10'000), DateOrder::kYearFirst)));
       }
     }
@@ -124,7 +124,7 @@ BOOST_AUTO_TEST_CASE(a_field_that_is_always_one_is_the_day) {
       {"{1:02}/01/{0}", DateOrder::kMonthFirst}};
   for (const auto& [format, order] : cases) {
     const std::string_view form = format;
-    const InferredColumn inferred =
+    const FittedColumn inferred =
         infer([form](int i) { return fmt::format(fmt::runtime(form), 14 + i % 11, 1 + i % 12); });
     for (const DateOrder stated :
          {DateOrder::kMonthFirst, DateOrder::kDayFirst, DateOrder::kYearFirst}) {
@@ -132,6 +132,17 @@ BOOST_AUTO_TEST_CASE(a_field_that_is_always_one_is_the_day) {
       BOOST_TEST(declared.matches(inferred.column) == (stated == order), form);
     }
   }
+}
+
+BOOST_AUTO_TEST_CASE(knots_are_quantiles_that_a_frequent_value_cannot_crowd_out) {
+  ValueSketch values;
+  for (int i = 160; i >= 0; --i) values.push_back({static_cast<double>(i), 1});
+  const ValueSketch knots = choose_quantiles(values);
+  BOOST_TEST_REQUIRE(knots.size() == 17U);
+  for (unsigned i = 0; i < knots.size(); ++i) BOOST_TEST(knots[i].value == 10.0 * i);
+  values.push_back({0.0, 3039});
+  BOOST_TEST(choose_quantiles(values).size() == 9U);
+  BOOST_TEST(choose_quantiles({}).empty());
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -1,0 +1,73 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sgd/data/training/value_sketch.hpp"
+
+namespace hogwild::sgd {
+
+class Codec;
+
+/// A fitted recipe lists at most this many values of one categorical column.
+inline constexpr std::size_t kMaxCategories = 10'000;
+
+/// A category, with the number of rows that have it.
+struct CategoryCount {
+  std::string key{};  ///< See to_key().
+  double rows = 0.0;
+};
+
+/// Counts the rows of each category. Thread safety: not thread-safe.
+class CategoryCounter {
+ public:
+  /// Adds `rows` rows with the category `key`.
+  void add(std::string_view key, double rows = 1.0);
+  /// Returns the categories in the order of their first rows.
+  [[nodiscard]] std::span<const CategoryCount> counts() const { return counts_; }
+
+ private:
+  [[nodiscard]] std::uint64_t& find_slot(std::uint64_t hash, std::string_view key);
+
+  std::vector<CategoryCount> counts_;
+  /// A hash table with linear probing. A slot has the upper half of a hash and 1 + an index.
+  std::vector<std::uint64_t> slots_;
+};
+
+/// The values that a column has picked from one chunk of a sample, for its parameters.
+struct ColumnValues {
+  std::vector<double> numbers{};
+  CategoryCounter categories{};
+  std::vector<std::uint32_t> terms{};      ///< The hash buckets of all texts, with repeats.
+  std::vector<std::uint32_t> term_ends{};  ///< For each row, the end of its terms.
+};
+
+/// The statistics of a sample from which a column takes its parameters, besides its NumberStats.
+/// They are small, and those of several shards can be merged.
+struct ColumnSample {
+  /// The knots that a curve would get, each with the rows around it. Empty without --splines.
+  ValueSketch quantiles{};
+  std::vector<CategoryCount> categories{};  ///< Up to kMaxCategories, by ascending key.
+  double terms = 0.0;                       ///< The sum of the distinct terms of each text.
+
+  /// Returns the quantiles and the categories of the `chunks` of one column.
+  [[nodiscard]] static ColumnSample from_values(std::span<const ColumnValues* const> chunks);
+  /// Returns the statistics of all `parts` together.
+  [[nodiscard]] static ColumnSample merge(std::span<const ColumnSample* const> parts);
+  /// Lets each row of the sample stand for `factor` rows, in the quantiles and the categories.
+  void scale(double factor);
+};
+
+/// Encodes or decodes `sample`, depending on the direction of `codec`. Decoding validates it.
+void code(Codec& codec, ColumnSample& sample);
+
+/// Returns up to kMaxKnots strictly ascending quantiles of `values`, including both extremes. Each
+/// has the weight of the values around it.
+/// REQUIRES: the values are finite, and their weights are positive numbers of rows.
+[[nodiscard]] ValueSketch choose_quantiles(ValueSketch values);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,187 @@
+#include "sgd/data/columns/numeric_column.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+
+#include "sgd/base/decimal.hpp"
+#include "sgd/base/spline.hpp"
+#include "sgd/data/io/archive.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Returns the number to subtract. Centring would fill a sparse column, and without an intercept it
+/// would change the model.
+double choose_centre(const NumberStats& numbers, bool has_intercept) {
+  return !has_intercept || 2 * numbers.zeros > numbers.count ? 0.0 : numbers.mean;
+}
+
+class NumericEncoder final : public ColumnEncoder {
+ public:
+  NumericEncoder(const NumericColumn& column, const EncoderSetup& setup)
+      : column_(column), setup_(setup), expected_(column.describe_expectation(setup.name)) {}
+
+  void encode(ColumnInput& input, FeatureBlock& block, NameProposals& /*names*/) const override {
+    const std::span<const double> numbers = read(input);
+    column_.scale.encode(numbers, setup_, expected_, input, block);
+    if (!column_.knots.empty()) add_curve(numbers, block);
+    if (input.use() == TableUse::kPredict && column_.scale.range) count_novel(numbers, input);
+  }
+
+  void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
+    const std::span<const double> numbers = read(input);
+    for (std::size_t row = 0; setup_.has_splines && row < numbers.size(); ++row) {
+      if (!std::isnan(numbers[row]) && input.is_trained(row))
+        values.numbers.push_back(numbers[row]);
+    }
+  }
+
+ private:
+  /// Returns the number of each row, and adds it to the statistics.
+  std::span<const double> read(ColumnInput& input) const {
+    const ValueArray& values = input.values();
+    const bool has_own_type = column_.is_duration ? values.type == ValueArray::Type::kDurations
+                                                  : values.has_plain_numbers();
+    const std::span<const double> numbers = has_own_type ? values.numbers : parse(input);
+    input.measure(numbers);
+    return numbers;
+  }
+
+  std::span<const double> parse(ColumnInput& input) const {
+    const std::span<const std::string_view> texts = input.texts();
+    const std::span<double> numbers = input.make_numbers();
+    const char separator = input.decimal_separator();
+    for (std::size_t row = 0; row < texts.size(); ++row) {
+      const std::string_view text = texts[row];
+      const auto number = text.empty() ? kMissingNumber : column_.parse(text, separator);
+      numbers[row] = number.value_or(kMissingNumber);
+      if (!number && !input.check_missing(text))
+        column_.scale.reject(input, row, describe_value_type(text), expected_);
+    }
+    return numbers;
+  }
+
+  void add_curve(std::span<const double> numbers, FeatureBlock& block) const {
+    const std::uint32_t first = setup_.features.listed;
+    std::array<std::span<FeatureEntry>, kSplineLevels + 1> lanes;
+    for (std::span<FeatureEntry>& lane : lanes) lane = block.add_lane(first);
+    for (std::size_t row = 0; row < numbers.size(); ++row) {
+      const double number = std::isnan(numbers[row]) ? column_.scale.mean : numbers[row];
+      const auto terms = evaluate_spline_basis(column_.knots, number);
+      for (std::size_t i = 0; i < terms.size(); ++i)
+        lanes[i][row] = {first + terms[i].index, terms[i].value};
+    }
+  }
+
+  void count_novel(std::span<const double> numbers, ColumnInput& input) const {
+    // A number is novel if it lies this many widths of the training range outside that range.
+    constexpr double kNovelRangeWidths = 3.0;
+    const NumberRange range = *column_.scale.range;
+    const double margin = range.min < range.max ? kNovelRangeWidths * (range.max - range.min)
+                                                : std::numeric_limits<double>::infinity();
+    const bool is_missing_novel = is_imputed_badly(range);
+    for (std::size_t row = 0; row < numbers.size(); ++row) {
+      const double number = numbers[row];
+      if (number < range.min - margin || number > range.max + margin ||
+          (is_missing_novel && std::isnan(number)))
+        input.count(&UnexpectedValues::novel, row);
+    }
+  }
+
+  /// Returns true if a missing value counts as a number outside of the training `range`, and the
+  /// model has no weight for its indicator that would make up for that.
+  [[nodiscard]] bool is_imputed_badly(NumberRange range) const {
+    const double mean = column_.scale.mean;
+    return setup_.weighted_features && (mean < range.min || mean > range.max) &&
+           !std::ranges::binary_search(*setup_.weighted_features, setup_.features.missing);
+  }
+
+  const NumericColumn& column_;
+  const EncoderSetup setup_;
+  const NumberScale::Expectation expected_;
+};
+
+}  // namespace
+
+std::unique_ptr<ColumnEncoder> NumericColumn::make_encoder(const EncoderSetup& setup) const {
+  return std::make_unique<NumericEncoder>(*this, setup);
+}
+
+void NumericColumn::fit(const ColumnSample& sample, std::uint64_t /*documents*/) {
+  knots.clear();
+  if (sample.quantiles.size() < kMinKnots) return;
+  for (const WeightedValue quantile : sample.quantiles) knots.push_back(quantile.value);
+}
+
+bool NumericColumn::is_scale_off(const NumberStats& numbers, bool has_intercept) const {
+  return scale.is_far_off(numbers, choose_centre(numbers, has_intercept));
+}
+
+void NumericColumn::fit_scale(const NumberStats& numbers, bool has_intercept) {
+  scale.fit(numbers, choose_centre(numbers, has_intercept));
+}
+
+void NumericColumn::archive(Archive& archive) {
+  scale.archive(archive);
+  archive.field("unit", unit);
+  archive.field("is_duration", is_duration);
+  archive.field("knots", knots);
+  if (knots.empty()) return;
+  archive.check(knots.size() >= kMinKnots && knots.size() <= kMaxKnots &&
+                is_sorted_and_unique(knots) && std::isfinite(knots.back() - knots.front()));
+}
+
+FeatureCounts NumericColumn::count_features() const {
+  return {.listed = static_cast<std::uint32_t>(knots.empty() ? 0 : knots.size() - 1)};
+}
+
+void NumericColumn::describe_features(const std::string& name, const ColumnFeatures& first,
+                                      std::span<FeatureDescription> features) const {
+  features[first.value] = {name, knots.empty() ? FeatureRole::kValue : FeatureRole::kTrend};
+  features[first.missing] = {name + '=', FeatureRole::kIndicator};
+  for (std::uint32_t i = 0; i < count_features().listed; ++i)
+    features[first.listed + i] = {name + '~' + std::to_string(i), FeatureRole::kCurve};
+}
+
+// Each knot gets the height of the curve there, including the linear term.
+std::vector<ScoreLine> NumericColumn::list_score_lines(const ColumnFeatures& first) const {
+  std::vector<ScoreLine> lines;
+  for (const double knot : knots) {
+    ScoreLine& line = lines.emplace_back('@' + sgd::format_number(knot));
+    line.parts.push_back({first.value, scale.standardize(knot)});
+    for (const auto [index, value] : evaluate_spline_basis(knots, knot))
+      line.parts.push_back({first.listed + index, value});
+  }
+  return lines;
+}
+
+NumberScale::Expectation NumericColumn::describe_expectation(const std::string& name) const {
+  return {name, std::string(kTraits.name), is_duration ? "a duration" : "a number",
+          is_duration ? fmt::format("a duration such as {},", format_example()) : "a number"};
+}
+
+std::vector<std::string> NumericColumn::describe_invalid(const std::string& name,
+                                                         const ColumnStats& stats) const {
+  const Occurrences& invalid = stats.unexpected.invalid;
+  if (invalid.count == 0) return {};
+  return {describe_values(name, invalid, stats.rows, "are not numbers and count as missing")};
+}
+
+std::string NumericColumn::describe_novel(const std::string& name, const ColumnStats& stats) const {
+  const Occurrences& novel = stats.unexpected.novel;
+  const std::string problem = fmt::format("are far outside the training range of {:.7g} to {:.7g}",
+                                          scale.range->min, scale.range->max);
+  return describe_values(name, novel, stats.rows, problem) +
+         (is_missing(novel.value) ? "; a missing value counts as 0 here, so fill it in" : "");
+}
+
+std::string NumericColumn::format_number(double number) const {
+  constexpr double kRoundingError = 1e-6;
+  if (std::abs(number) >= 1e6) return fmt::format("{:.7g}", number);
+  return fmt::format("{:.6g}",
+                     std::abs(number) < kRoundingError * std::abs(scale.mean) ? 0.0 : number);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,551 @@
+#include "sgd/data/fitting/recipe_fitter.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cassert>
+#include <cmath>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/features/table_notes.hpp"
+#include "sgd/data/training/standardization.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Returns true if the label `text` is a plain number. "5 %" and "$5" are class names instead. So
+/// is "02134", which would lose its leading zero as a number.
+bool is_plain_number(std::string_view text, char decimal_separator) {
+  if (text.find_first_not_of("+-0123456789.,eE") != std::string_view::npos) return false;
+  if (has_leading_zero(text)) return false;
+  return std::abs(parse_formatted_number(text, decimal_separator).value_or(1e39)) < 1e38;
+}
+
+/// Returns a copy of `recipe` that leaves all numbers unchanged, if the table may hold the weights
+/// of words. The learner then sees and judges the same values as in other formats.
+std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& stats) {
+  std::size_t features = 0;
+  double squared_norm = 0.0;
+  std::uint64_t frequent_entries = 0;
+  std::uint64_t rare_entries = 0;
+  for (const NumberStats& numbers : stats.numbers) {
+    const std::uint64_t entries = numbers.count - numbers.zeros;
+    if (entries == 0) continue;
+    // Missing values and large offsets need the mean to be subtracted.
+    if (numbers.count < stats.rows ||
+        choose_label_offset(numbers.range.min, numbers.range.max) != 0.0)
+      return std::nullopt;
+    ++features;
+    squared_norm += std::pow(numbers.mean, 2) + std::pow(numbers.deviation(), 2);
+    (entries > numbers.zeros ? frequent_entries : rare_entries) += entries;
+  }
+  constexpr double kMaxSquaredNorm = 1e18;  // Larger values may not be safe as floats.
+  if (frequent_entries > rare_entries || !(squared_norm < kMaxSquaredNorm) ||
+      !look_like_text(features, squared_norm))
+    return std::nullopt;
+  Recipe plain = recipe;
+  for (Column& column : plain.columns) {
+    if (NumberScale* const scale = column.scale()) {
+      scale->mean = 0.0;
+      scale->deviation = 1.0;
+    }
+  }
+  return plain.is_plain_matrix() ? std::optional(std::move(plain)) : std::nullopt;
+}
+
+/// Returns the profile of all rows of a column, given the `sampled` one and the `stats` that
+/// contradict it. The sample stands for the values that fit, and the examples for the others.
+ColumnProfile add_misfits(ColumnProfile sampled, const ColumnStats& stats, char decimal_separator,
+                          const DeclaredColumn* declared) {
+  const UnexpectedValues& unexpected = stats.unexpected;
+  std::vector<SampledValue> values;
+  for (const std::string& text : unexpected.examples) values.push_back({text, decimal_separator});
+  if (const Occurrences& first = unexpected.invalid;
+      first.has_true_line && !first.is_file_named && first.value == values.front().text)
+    values.front().line = first.position.line;
+  ColumnProfile misfits = ColumnProfile::from_values(
+      values, 0.0, declared != nullptr ? declared->date_order : std::nullopt);
+  misfits.scale(static_cast<double>(unexpected.misfits) / static_cast<double>(values.size()));
+  const std::uint64_t fitting = stats.numbers.count + unexpected.invalid.count - unexpected.misfits;
+  if (sampled.weight > 0.0) sampled.scale(static_cast<double>(fitting) / sampled.weight);
+  sampled.merge(misfits);
+  sampled.rows = static_cast<double>(stats.rows);
+  return sampled;
+}
+
+/// Returns the indices of the two columns that `cross` names as `A:B`, if it does.
+std::optional<std::pair<std::size_t, std::size_t>> find_cross(
+    const std::string& cross, const std::vector<std::string>& names) {
+  const auto find = [&](std::string_view name) {
+    return static_cast<std::size_t>(std::ranges::find(names, name) - names.begin());
+  };
+  // A name may itself contain a colon.
+  for (std::size_t colon = cross.find(':'); colon != cross.npos;
+       colon = cross.find(':', colon + 1)) {
+    const std::pair pair{find(cross.substr(0, colon)), find(cross.substr(colon + 1))};
+    if (std::max(pair.first, pair.second) < names.size()) return pair;
+  }
+  return std::nullopt;
+}
+
+/// Returns `recipe` with the ranges and the irregular values of `stats`, which covers all rows if
+/// `is_complete`.
+Recipe add_observations(Recipe recipe, const TableStats& stats, bool is_complete) {
+  for (std::size_t i = 0; i < recipe.columns.size(); ++i)
+    recipe.columns[i].record(stats.column(i), is_complete);
+  return recipe;
+}
+
+}  // namespace
+
+RecipeFitter::RecipeFitter(RecipeOptions options, std::string name, bool is_shard)
+    : options_(std::move(options)), name_(std::move(name)), is_shard_(is_shard) {
+  assert(options_.hash_bits >= 1 && options_.hash_bits <= 24 && options_.ngrams >= 1);
+}
+
+ConversionOptions RecipeFitter::conversion_options() const {
+  return {.use = TableUse::kFit,
+          .skips_unlabeled = options_.needs_labels,
+          .is_regression = profile_.is_regression,
+          .has_splines = options_.has_splines && !is_shard_};
+}
+
+Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
+  is_sample_complete_ = sample.is_complete;
+  is_sample_spread_ = sample.is_spread;
+  auto profile = profile_table(sample, options_, name_, threads);
+  if (!profile) return std::unexpected(profile.error());
+  profile_ = std::move(*profile);
+  if (auto decided = decide_columns(); !decided) return decided;
+  // The classes decide which records are rows, so new classes may need a second look.
+  for (bool is_first = true;; is_first = false) {
+    if (auto observed = observe_sample(sample, threads); !observed) return observed;
+    const auto has_new_kinds = revise_columns();
+    if (!has_new_kinds) return std::unexpected(has_new_kinds.error());
+    const bool was_regression = profile_.is_regression;
+    const auto has_new_labels = update_labels(sample.is_complete);
+    if (!has_new_labels) return std::unexpected(has_new_labels.error());
+    const bool has_new_rows =
+        *has_new_labels && (std::ranges::any_of(recipe_.classes, is_missing) ||
+                            profile_.is_regression != was_regression);
+    if (!is_first || (!*has_new_kinds && !has_new_rows)) break;
+  }
+  if (auto scaled = update_scales(/*is_first=*/true); !scaled)
+    return std::unexpected(scaled.error());
+  return {};
+}
+
+Result<bool> RecipeFitter::confirm(const TableStats& stats) {
+  stats_ = stats;
+  const auto has_new_scales = update_scales(/*is_first=*/false);
+  if (!has_new_scales) return has_new_scales;
+  const auto has_new_kinds = revise_columns();
+  if (!has_new_kinds) return has_new_kinds;
+  const auto has_new_labels = update_labels(/*is_complete=*/true);
+  if (!has_new_labels) return has_new_labels;
+  if (*has_new_kinds || *has_new_scales || *has_new_labels) return false;
+  if (auto valid = validate_numbers(); !valid) return std::unexpected(valid.error());
+  recipe_ = add_observations(recipe_, stats, /*is_complete=*/true);
+  return true;
+}
+
+Recipe RecipeFitter::make_provisional_recipe() const {
+  return add_observations(recipe_, stats_, is_sample_complete_);
+}
+
+// ── The kinds of the columns ──
+
+Result<void> RecipeFitter::decide_columns() {
+  recipe_ = {.format = options_.format,
+             .hash_bits = options_.hash_bits,
+             .ngrams = options_.ngrams,
+             .delimiter = profile_.delimiter,
+             .decimal_separator = profile_.decimal_separator,
+             .has_header = profile_.has_header,
+             .label_column = profile_.label_column,
+             .label_position = profile_.label_position,
+             .label_unit = profile_.is_regression ? profile_.label_unit : ""};
+  if (options_.format == InputFormat::kText) {
+    recipe_.columns = {{.reading = TextColumn()}};
+    if (options_.crosses.empty() && !options_.has_splines) return {};
+    return file_error(name_, fmt::format("{} needs the columns of a table, but this is plain text",
+                                         options_.crosses.empty() ? "--splines" : "--cross"));
+  }
+  recipe_.quoting = options_.csv.quoting;
+  decisions_.clear();
+  for (std::size_t i = 0; i < profile_.names.size(); ++i) {
+    const std::string& name = profile_.names[i];
+    auto fitted = fit_column(name, profile_.columns[i], options_.find_declaration(name));
+    if (!fitted) return file_error(name_, fitted.error());
+    recipe_.columns.push_back(decisions_.emplace_back(std::move(*fitted)).column);
+  }
+  return {};
+}
+
+// Adds to the profiles what stats_ has found. Returns true if that has changed a decision.
+Result<bool> RecipeFitter::revise_columns() {
+  bool has_changed = false;
+  for (const auto& [index, unexpected] : stats_.unexpected) {
+    profile_.columns[index].missing.merge(unexpected.missing);
+    const Column& column = recipe_.columns[index];
+    const ColumnStats stats = stats_.column(index);
+    if (unexpected.examples.empty() || !column.is_contradicted_by(stats)) continue;
+    const DeclaredColumn* const declared = options_.find_declaration(column.name);
+    ColumnProfile profile =
+        add_misfits(profile_.columns[index], stats, recipe_.decimal_separator, declared);
+    auto fitted = fit_column(column.name, profile, declared);
+    if (!fitted) return file_error(name_, fitted.error());
+    if (fitted->column == decisions_[index].column) continue;
+    std::ranges::copy(unexpected.examples, std::back_inserter(misfits_[column.name]));
+    profile_.columns[index] = std::move(profile);
+    decisions_[index] = std::move(*fitted);
+    recipe_.columns[index] = decisions_[index].column;
+    has_changed = true;
+  }
+  if (auto found = find_crosses(); !found) return std::unexpected(found.error());
+  return has_changed;
+}
+
+Result<void> RecipeFitter::find_crosses() {
+  recipe_.crosses.clear();
+  for (const std::string& cross : options_.crosses) {
+    const auto pair = find_cross(cross, profile_.names);
+    if (!pair) {
+      return file_error(name_, fmt::format("--cross {}: expected A:B, where A and B are among {}",
+                                           cross, format_name_list(profile_.names)));
+    }
+    if (is_shard_) continue;
+    for (const Column* column : {&recipe_.columns[pair->first], &recipe_.columns[pair->second]}) {
+      if (column->traits().can_cross) continue;
+      return file_error(name_, fmt::format(R"(--cross {}: the kind of column "{}" is {}; expected )"
+                                           "numeric, date or categorical, which --columns can set",
+                                           cross, column->name, column->traits().name));
+    }
+    if (std::ranges::count(recipe_.crosses, *pair) == 0) recipe_.crosses.push_back(*pair);
+  }
+  return {};
+}
+
+// A column that tolerates invalid values must still have some valid ones.
+Result<void> RecipeFitter::validate_numbers() const {
+  for (const auto& [index, unexpected] : stats_.unexpected) {
+    const Column& column = recipe_.columns[index];
+    if (is_shard_ || !column.scale() || unexpected.misfits == 0 || stats_.numbers[index].count > 0)
+      continue;
+    if (unexpected.invalid.count > 0)
+      return unexpected.invalid.error(column.format_invalid(unexpected.invalid.value));
+    return file_error(name_, fmt::format(R"(no shard has a valid value in the {} column "{}")",
+                                         column.traits().name, column.name));
+  }
+  return {};
+}
+
+// ── The parameters of the columns ──
+
+// The categories, the knots and the document frequencies stay those of the sample,
+// so that nodes that read only some of the rows get the same features as a process that reads all.
+Result<void> RecipeFitter::observe_sample(const TableSample& sample, unsigned threads) {
+  auto summary = summarize_sample(sample, recipe_, conversion_options(), options_.holdout, threads);
+  if (!summary) return std::unexpected(summary.error());
+  add_misfit_categories(recipe_, *summary);
+  fit_parameters(*summary);
+  stats_ = std::move(summary->stats);
+  return {};
+}
+
+void RecipeFitter::add_misfit_categories(const Recipe& recipe, SampleSummary& summary) const {
+  for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
+    const auto found = misfits_.find(recipe.columns[i].name);
+    if (found == misfits_.end() || !recipe.columns[i].traits().lists_values) continue;
+    ColumnSample more;
+    for (const std::string& text : found->second)
+      more.categories.push_back({std::string(to_key(text, recipe.decimal_separator)), 1.0});
+    summary.columns[i] = ColumnSample::merge({{&summary.columns[i], &more}});
+  }
+}
+
+void RecipeFitter::fit_parameters(const SampleSummary& summary) {
+  recipe_.document_count = std::max<std::uint64_t>(1, summary.documents);
+  recipe_.document_frequency = summary.frequencies;
+  for (std::size_t i = 0; i < recipe_.columns.size(); ++i)
+    recipe_.columns[i].fit(summary.columns[i], recipe_.document_count);
+}
+
+// Sets the scales of all columns if `is_first`, or if one of them is far off. Returns true if it
+// has set them.
+Result<bool> RecipeFitter::update_scales(bool is_first) {
+  if (auto plain = fit_term_matrix(recipe_, stats_))
+    return !std::exchange(recipe_, std::move(*plain)).is_plain_matrix();
+  bool is_off = is_first;
+  for (std::size_t i = 0; i < stats_.numbers.size(); ++i) {
+    const NumberStats& numbers = stats_.numbers[i];
+    if (numbers.count == 0) continue;
+    if (!std::isfinite(std::hypot(numbers.deviation(), numbers.mean))) {
+      return error_at(name_, {},
+                      fmt::format(R"(column "{}" has numbers too large to scale; use --columns to )"
+                                  "make it categorical, text or ignored",
+                                  recipe_.columns[i].name));
+    }
+    is_off |= recipe_.columns[i].is_scale_off(numbers, options_.has_intercept);
+  }
+  for (std::size_t i = 0; is_off && i < stats_.numbers.size(); ++i)
+    recipe_.columns[i].fit_scale(stats_.numbers[i], options_.has_intercept);
+  return is_off;
+}
+
+// ── The labels ──
+
+// This only decides whether labels such as "$5" are parsed as numbers. The task follows from the
+// converted labels of all rows, as in every format.
+bool RecipeFitter::has_numbers_to_predict() const {
+  std::map<double, std::uint64_t> numbers;
+  std::uint64_t other_rows = 0;
+  for (const auto& [label, occurrences] : stats_.labels) {
+    const auto number =
+        parse_formatted_number(strip_unit(label, profile_.label_unit), recipe_.decimal_separator);
+    if (has_leading_zero(label)) return false;
+    if (number) {
+      numbers[*number] += occurrences.count;
+    } else if (!is_missing(label)) {
+      other_rows += occurrences.count;
+    }
+  }
+  // A few typos do not make prices classes. Converting the rows then reports the first of them.
+  return 100 * other_rows <= stats_.rows && look_like_targets(numbers);
+}
+
+// A table whose numeric columns spell a missing value as "NA" does so in its label too. Without
+// such evidence it may be a class, such as a region. So it is if the user says so, or it is one of
+// two.
+std::vector<std::string> RecipeFitter::list_missing_labels() const {
+  std::set<std::string> spellings;
+  for (std::size_t i = 0; i < profile_.columns.size(); ++i) {
+    const MissingSpellings& missing = profile_.columns[i].missing;
+    if (recipe_.columns[i].scale()) spellings.insert(missing.texts.begin(), missing.texts.end());
+  }
+  for (const std::string& name : options_.classes) spellings.erase(name);
+  const auto is_class = [&](const auto& label) { return !spellings.contains(label.first); };
+  const auto classes = std::ranges::count_if(stats_.labels, is_class);
+  if (classes < 2 && options_.classes.empty()) {
+    for (const auto& [label, occurrences] : stats_.labels) spellings.erase(label);
+  }
+  return {spellings.begin(), spellings.end()};
+}
+
+// Labels are class names, unless all of them are numbers or missing values. Among numbers, a
+// missing value means that the row has no label. Returns true if the meaning of the labels has
+// changed.
+Result<bool> RecipeFitter::update_labels(bool is_complete) {
+  if (profile_.is_regression) return false;
+  if (options_.label_kind == LabelKind::kGuess && has_numbers_to_predict()) {
+    profile_.is_regression = true;
+    recipe_.label_unit = profile_.label_unit;
+    recipe_.classes.clear();
+    recipe_.missing_labels.clear();
+    return true;
+  }
+  const std::vector<std::string>& allowed = options_.classes;
+  const std::set<std::string_view, KeyLess> allowed_keys(allowed.begin(), allowed.end());
+  std::vector<std::string> missing = list_missing_labels();
+  std::vector<std::string> names;
+  std::size_t numbers = 0;
+  bool has_name = false;
+  for (const auto& [label, occurrences] : stats_.labels) {
+    if (std::ranges::binary_search(missing, label)) continue;
+    if (!allowed.empty() && !allowed_keys.contains(label) && !(is_shard_ && is_missing(label))) {
+      const std::string reason = fmt::format("found the label {}; expected one of --labels: {}",
+                                             quote_value(label), format_name_list(allowed));
+      return occurrences.file.empty() ? file_error(name_, reason) : occurrences.error(reason);
+    }
+    // For training, a class must be exact as a float. A conversion keeps all numbers as numbers.
+    const char separator = recipe_.decimal_separator;
+    const bool is_number =
+        is_plain_number(label, separator) &&
+        (!options_.needs_labels || std::abs(*parse_formatted_number(label, separator)) < 0x1p24);
+    numbers += is_number ? 1U : 0U;
+    has_name |= !is_number && !is_missing(label);
+    names.push_back(label);
+  }
+  std::ranges::sort(names);
+  const bool are_numbers = numbers > 0 && !has_name;
+  if (auto valid = validate_class_count(names, are_numbers, is_complete); !valid)
+    return std::unexpected(valid.error());
+  if (are_numbers) names.clear();
+  if (!allowed.empty()) names = allowed;
+  if (names.empty()) missing.clear();
+  const auto changes_meaning = [&](const auto& label) {
+    return std::ranges::binary_search(missing, label.first) !=
+           std::ranges::binary_search(recipe_.missing_labels, label.first);
+  };
+  const bool has_changed =
+      recipe_.classes != names || std::ranges::any_of(stats_.labels, changes_meaning);
+  recipe_.classes = std::move(names);
+  recipe_.missing_labels = std::move(missing);
+  return has_changed;
+}
+
+Result<void> RecipeFitter::validate_class_count(std::span<const std::string> names,
+                                                bool are_numbers, bool is_complete) const {
+  const bool is_table = recipe_.format == InputFormat::kCsv;
+  const bool is_too_many = names.size() > kMaxOutputs
+                               ? options_.needs_labels || !are_numbers
+                               : options_.needs_labels && is_complete && !is_shard_ && is_table &&
+                                     options_.classes.empty() &&
+                                     has_too_many_classes(names.size(), stats_.rows);
+  if (!is_too_many) return {};
+  const auto is_amount = [&](const std::string& name) {
+    return is_missing(name) || parse_formatted_number(name, recipe_.decimal_separator);
+  };
+  const std::string advice =
+      std::ranges::all_of(names, is_amount)
+          ? "numbers; expected --loss squared to predict numbers"
+          : fmt::format("values in {} rows; expected --label with a column of a few classes",
+                        stats_.rows);
+  return error_at(
+      name_, {},
+      fmt::format(R"(column "{}" has {}{} different {})", is_table ? recipe_.label_column : "LABEL",
+                  names.size() > kMaxOutputs ? "more than " : "",
+                  std::min<std::size_t>(names.size(), kMaxOutputs), advice));
+}
+
+// ── Shards ──
+
+TableEvidence RecipeFitter::share_profile() const {
+  TableProfile profile = profile_;
+  profile.rows = stats_.rows;
+  if (!profile.is_regression) profile.labels = stats_.labels;
+  for (std::size_t i = 0; i < profile.columns.size(); ++i) {
+    ColumnProfile& column = profile.columns[i];
+    const bool is_declared = options_.find_declaration(profile.names[i]) != nullptr;
+    // A declared kind needs no evidence, except for the format of numbers and dates.
+    if (is_declared && !recipe_.columns[i].scale()) column = {};
+    if (!decisions_[i].needs_hashes) {
+      column.distinct.smallest.clear();
+      column.words.distinct_terms.smallest.clear();
+    }
+    const auto rows = static_cast<double>(stats_.rows);
+    if (column.rows > 0.0 && column.rows < rows) column.scale(rows / column.rows);
+  }
+  return {std::move(profile)};
+}
+
+Result<RecipeFitter> RecipeFitter::adopt(const TableEvidence& all) const {
+  RecipeFitter common(options_, name_);
+  common.is_sample_spread_ = is_sample_spread_;
+  common.profile_ = all.profile;
+  common.profile_.unnamed = profile_.unnamed;
+  const auto invalid = [this] { return file_error(name_, "the shards' statistics do not fit it"); };
+  const std::vector<std::string>& names = all.profile.names;
+  if (!std::ranges::is_permutation(names, profile_.names)) return invalid();
+  for (std::size_t i = 0; i < names.size(); ++i)
+    common.profile_.columns[i].copy_examples(profile_.columns[find_column(names[i])]);
+  if (auto decided = common.decide_columns(); !decided) return std::unexpected(decided.error());
+  if (auto found = common.find_crosses(); !found) return std::unexpected(found.error());
+  common.stats_ = {.rows = all.profile.rows, .labels = all.profile.labels};
+  if (auto labeled = common.update_labels(/*is_complete=*/true); !labeled)
+    return std::unexpected(labeled.error());
+  if (!all.sample) return common;
+
+  if (all.sample->columns.size() != common.recipe_.columns.size()) return invalid();
+  common.fit_parameters(*all.sample);
+  common.stats_ = all.sample->stats;
+  common.stats_.labels = all.profile.labels;
+  common.is_sample_complete_ = all.sample->is_complete;
+  if (auto scaled = common.update_scales(/*is_first=*/true); !scaled)
+    return std::unexpected(scaled.error());
+  if (auto valid = common.validate_numbers(); !valid) return std::unexpected(valid.error());
+  // The statistics come from other nodes, so the recipe is checked like one from a file.
+  if (!parse_recipe(format_recipe(common.make_provisional_recipe()), name_)) return invalid();
+  common.stats_.targets = stats_.targets;
+  common.stats_.extreme_target = stats_.extreme_target;
+  return common;
+}
+
+std::size_t RecipeFitter::find_column(const std::string& name) const {
+  return static_cast<std::size_t>(std::ranges::find(recipe_.columns, name, &Column::name) -
+                                  recipe_.columns.begin());
+}
+
+Result<SampleSummary> RecipeFitter::share_sample(const RecipeFitter& common,
+                                                 const TableSample& sample,
+                                                 unsigned threads) const {
+  const Recipe& recipe = common.recipe_;
+  auto summary =
+      summarize_sample(sample, recipe, common.conversion_options(), options_.holdout, threads);
+  if (!summary) return summary;
+  add_misfit_categories(recipe, *summary);
+  if (sample.is_complete) return summary;
+  const auto sampled_rows = static_cast<double>(std::max<std::uint64_t>(1, summary->stats.rows));
+  summary->is_complete = true;
+  summary->stats.rows = stats_.rows;
+  for (std::size_t i = 0; i < common.decisions_.size(); ++i) {
+    summary->columns[i].scale(static_cast<double>(stats_.rows) / sampled_rows);
+    if (!recipe.columns[i].scale()) continue;
+    // If this shard has read the column in the same way, it has statistics of all its rows.
+    const std::size_t own = find_column(recipe.columns[i].name);
+    if (decisions_[own].column == common.decisions_[i].column) {
+      summary->stats.numbers[i] = stats_.numbers[own];
+      summary->stats.unexpected[i] = stats_.column(own).unexpected;
+    } else if (profile_.columns[own].values > 0) {
+      summary->is_complete = false;
+    }
+  }
+  return summary;
+}
+
+// ── Messages ──
+
+std::vector<std::string> RecipeFitter::summary() const {
+  if (recipe_.format == InputFormat::kText) return {};
+  std::vector<std::string> notes;
+  if (recipe_.label_column.empty()) {
+    notes.emplace_back(
+        R"(no column is called "label", so the rows have no labels; --label names another one)");
+  }
+  for (const std::string_view kind : kColumnKindNames) {
+    std::vector<std::string> names;
+    for (const Column& column : recipe_.columns) {
+      if (column.traits().name == kind) names.push_back(column.name);
+    }
+    if (!names.empty())
+      notes.push_back(fmt::format("{} columns: {}", kind, format_name_list(names)));
+  }
+  if (!profile_.unnamed.empty())
+    notes.push_back("ignored columns without a name: " + format_name_list(profile_.unnamed));
+  if (recipe_.decimal_separator == ',') notes.emplace_back("numbers have a decimal comma");
+  return notes;
+}
+
+std::vector<std::string> RecipeFitter::warnings() const {
+  std::vector<std::string> notes;
+  for (const FittedColumn& decision : decisions_) {
+    if (!decision.note.empty()) notes.push_back(decision.note);
+  }
+  if (options_.has_splines && !is_sample_spread_) {
+    notes.emplace_back(
+        "the knots of --splines come from the first rows of compressed files; if the rows are "
+        "sorted, decompress the files");
+  }
+  add_label_notes(recipe_, stats_, profile_.is_regression, notes);
+  return notes;
+}
+
+Result<void> validate_column_kinds(const Recipe& recipe, const TableStats& stats,
+                                   const RecipeOptions& options) {
+  for (const auto& [index, unexpected] : stats.unexpected) {
+    const Column& column = recipe.columns[index];
+    if (options.find_declaration(column.name) != nullptr || unexpected.invalid.count == 0 ||
+        !column.is_contradicted_by(stats.column(index)))
+      continue;
+    return unexpected.invalid.error(fmt::format(
+        R"(column "{0}" was {1} in a sample of the rows, but has {2} values such as {3}; set its kind with --columns '{0}=KIND')",
+        column.name, column.scale() ? column.traits().name : "empty", unexpected.invalid.count,
+        quote_value(unexpected.invalid.value)));
+  }
+  return {};
+}
+
+}  // namespace hogwild::sgd
