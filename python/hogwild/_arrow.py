@@ -145,18 +145,19 @@ class Field(NamedTuple):
     """A column whose arrays have one type. It keeps what need not be derived again for each batch."""
 
     name: bytes
+    type: pa.DataType
     format: str | None  # None if the arrays must be converted
     writer_type: WriterType
 
     @classmethod
     def create(cls, name: str, type_: pa.DataType, writer_type: WriterType) -> "Field":
         """Describe the column `name`, whose arrays have `type_`."""
-        return cls(_prefix_length(name.encode(errors="backslashreplace")), _find_format(type_), writer_type)
+        return cls(_prefix_length(name.encode(errors="backslashreplace")), type_, _find_format(type_), writer_type)
 
     def encode(self, array: pa.Array | None) -> Parts:
         """Return the parts of this column in a batch. None stands for a column without values."""
         format_ = "n" if array is None else self.format
-        if format_ is None:
+        if array is not None and (format_ is None or array.type != self.type):
             array = _convert(array)
             format_ = _find_format(array.type)
         offset, buffers = _cut_buffers(array, format_)

@@ -40,6 +40,7 @@ _DATA, _END, _INVALID, _UNREADABLE, _INACCESSIBLE = range(5)
 _MIB = 1 << 20
 _CONCURRENT_FILES = 8  # hides the latency of a bucket
 _HASHED_BYTES = 16_384
+_INT96_UNIT = "us"  # nanoseconds overflow after the year 2262
 _MAX_SEGMENTS = 16_384
 _CHUNK_BYTES = 2 * _MIB
 # The sample is like that of CSV files; see sample_table().
@@ -146,7 +147,7 @@ def _describe_columns(parquet: pq.ParquetFile) -> dict[str, Column]:
         # Spark, Hive and Impala store instants like this. Only Arrow's own schema can say that they are local times.
         if name in stored and stored[name].physical_type == "INT96" and b"ARROW:schema" not in keys:
             utc = pa.timestamp(type_.unit, "UTC")
-            return Column(str(utc), Field.create(name, utc, writer_type))
+            return Column(str(utc), Field.create(name, utc, writer_type), lambda array: array.cast(utc))
         if extension.get(b"ARROW:extension:name") == b"pandas.period":
             frequency = json.loads(extension[b"ARROW:extension:metadata"])["freq"]
             if frequency not in _PERIOD_MONTHS | _PERIOD_SECONDS:
@@ -166,7 +167,7 @@ class File:
         with _blame(name):
             self.size, self.changed_ns = self._stat()
             with self._open(pq.ParquetFile) as source:
-                parquet = pq.ParquetFile(source)
+                parquet = pq.ParquetFile(source, coerce_int96_timestamp_unit=_INT96_UNIT)
                 # The footer has the sizes and the ranges of the columns.
                 source.seek(max(0, source.size() - _HASHED_BYTES))
                 self.digest = hashlib.sha256(source.read()).digest()
@@ -214,7 +215,7 @@ class File:
                 metadata=self.metadata,
                 pre_buffer=pre_buffer,
                 buffer_size=_MIB // 4,
-                coerce_int96_timestamp_unit="us",  # nanoseconds overflow after the year 2262
+                coerce_int96_timestamp_unit=_INT96_UNIT,
                 page_checksum_verification=True,
             )
             yield from parquet.iter_batches(batch_rows, [group], columns, use_threads=False)

@@ -197,7 +197,7 @@ def test_a_row_file_from_another_program_is_equivalent_to_text(swarm):
         features.extend(int(entry.split(":")[0]) - 1 for entry in entries)
         values.extend(float(entry.split(":")[1]) for entry in entries)
         lengths.append(len(entries))
-    header = struct.pack("<8sI2HQ4I", b"\x89HWD\r\n\x1a\n", 12, 0, 0, 0, 0, 1, 0, 0)
+    header = struct.pack("<8sI2HQ4I", b"\x89HWD\r\n\x1a\n", 13, 0, 0, 0, 0, 1, 0, 0)
     blocks, no_checksum = struct.pack("<3I", len(labels), len(values), 0), bytes(8)
     content = b"".join([header, blocks, no_checksum, lengths, features, values, labels, no_checksum])
     text, binary, model = swarm.write("t.svm", lines), swarm.write("t.hwd", content), swarm.directory / "m"

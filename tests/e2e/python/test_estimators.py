@@ -28,6 +28,8 @@ ROWS, LABELS = make_three_classes()
 # For labels that follow from the rows without noise, which looks like a leak.
 has_exact_labels = pytest.mark.filterwarnings("ignore:the labels are predicted almost")
 
+WEIGHT_CHECKS = [f"check_sample_weight_equivalence_on_{rows}_data" for rows in ("dense", "sparse")]
+
 
 @pytest.fixture
 def waiting_node(swarm, monkeypatch):
@@ -51,7 +53,19 @@ def waiting_node(swarm, monkeypatch):
 def test_the_estimator_checks_of_scikit_learn_pass(estimator):
     from sklearn.utils.estimator_checks import check_estimator
 
-    check_estimator(estimator)
+    # The automatic alpha and the width of the Huber loss take a row for one observation, whatever its weight. The
+    # minimum of a hinge is less precise than these checks demand. The next test runs them where they apply.
+    reason = "a weight is not a number of observations"
+    check_estimator(estimator, expected_failed_checks=dict.fromkeys(WEIGHT_CHECKS, reason))
+
+
+@pytest.mark.parametrize("check", WEIGHT_CHECKS)
+@pytest.mark.parametrize("estimator", [HogwildClassifier(alpha=0.1), HogwildRegressor(alpha=0.1)], ids=repr)
+@has_exact_labels
+def test_with_a_given_alpha_a_weight_equals_repeated_rows(estimator, check):
+    from sklearn.utils import estimator_checks
+
+    getattr(estimator_checks, check)(type(estimator).__name__, estimator)
 
 
 def test_the_regressor_matches_least_squares():
