@@ -86,7 +86,7 @@ BOOST_AUTO_TEST_CASE(encoded_rows_arrive_unchanged_and_serve_only_their_run) {
 }
 
 BOOST_AUTO_TEST_CASE(every_truncation_and_every_flipped_bit_is_detected) {
-  const std::string original = convert(kTexts[3], {{3}, {"a\0", 2}});
+  const std::string original = convert(kTexts[3], {.features = {3}, .terms = {0}, .joined = {"a\0", 2}});
   BOOST_TEST(load_error(original) == "accepted");
   BOOST_TEST(load_error(original + "x").starts_with("has "));
   for (std::size_t at = 0; at < original.size(); ++at) {

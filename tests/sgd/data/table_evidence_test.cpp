@@ -103,7 +103,7 @@ BOOST_AUTO_TEST_CASE(uneven_and_sorted_shards_get_the_recipe_of_one_machine) {
     for (std::size_t first = 1; first < lines.size();) {
       const std::size_t rows =
           std::min(lines.size() - first, 3 + random() % (seed % 2 == 0 ? 30 : 150));
-      const auto text = fmt::join(std::span(lines).subspan(first, rows), "");
+      const auto text = fmt::to_string(fmt::join(std::span(lines).subspan(first, rows), ""));
       paths.push_back(
           write_file(fmt::format("{}.csv", paths.size()), fmt::format("{}{}", lines[0], text)));
       first += rows;
