@@ -316,8 +316,8 @@ constexpr OptionSpec kOptions[] = {
      "Also print LABEL:PROBABILITY for each class. The model needs the logistic loss.",
      member_target<&Options::probabilities>()},
     {"binary-scores", {}, kPredictCommand, {}, "off",
-     "Write only the scores, as little-endian doubles without a header: one per row, or one per class "
-     "for a multiclass model.",
+     "Write only the scores, as binary doubles. They are little-endian, and have no header. There is "
+     "one per row, or one per class for a multiclass model.",
      member_target<&Options::binary_scores>()},
     {"threshold", "P", kLearning | kPredictCommand | kExportCommand, {}, "the model's, or 0.5",
      "Predict the second of two classes above probability P. Lower P to find more of that class, or "

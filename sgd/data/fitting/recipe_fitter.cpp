@@ -193,12 +193,20 @@ Result<bool> RecipeFitter::revise_columns() {
     const Column& column = recipe_.columns[index];
     const ColumnStats stats = stats_.column(index);
     if (unexpected.examples.empty() || !column.is_contradicted_by(stats)) continue;
+    // A profile of all rows has had these values already.
+    std::vector<Column>& replaced = replaced_[column.name];
+    if (replaced.empty() && profile_.columns[index].rows >= static_cast<double>(stats.rows))
+      continue;
     const DeclaredColumn* const declared = options_.find_declaration(column.name);
     ColumnProfile profile =
         add_misfits(profile_.columns[index], stats, recipe_.decimal_separator, declared);
     auto fitted = fit_column(column.name, profile, declared);
     if (!fitted) return file_error(name_, fitted.error());
-    if (fitted->column == decisions_[index].column) continue;
+    // If neither of two readings fits all values, each would replace the other for ever.
+    if (fitted->column == decisions_[index].column ||
+        std::ranges::count(replaced, fitted->column) > 0)
+      continue;
+    replaced.push_back(decisions_[index].column);
     std::ranges::copy(unexpected.examples, std::back_inserter(misfits_[column.name]));
     profile_.columns[index] = std::move(profile);
     decisions_[index] = std::move(*fitted);

@@ -96,6 +96,7 @@ class RecipeFitter {
   std::vector<FittedColumn> decisions_;  ///< Parallel to Recipe::columns, without the parameters.
   /// For columns whose kind was revised, values that the sample may lack.
   std::map<std::string, std::vector<std::string>> misfits_;
+  std::map<std::string, std::vector<Column>> replaced_;  ///< The earlier decisions, by column.
   Recipe recipe_;
   TableStats stats_;  ///< The latest statistics: of the sample, or of all rows.
   bool is_sample_complete_ = false;

@@ -86,7 +86,8 @@ BOOST_AUTO_TEST_CASE(encoded_rows_arrive_unchanged_and_serve_only_their_run) {
 }
 
 BOOST_AUTO_TEST_CASE(every_truncation_and_every_flipped_bit_is_detected) {
-  const std::string original = convert(kTexts[3], {.features = {3}, .terms = {0}, .joined = {"a\0", 2}});
+  const std::string original =
+      convert(kTexts[3], {.features = {3}, .terms = {0}, .joined = {"a\0", 2}});
   BOOST_TEST(load_error(original) == "accepted");
   BOOST_TEST(load_error(original + "x").starts_with("has "));
   for (std::size_t at = 0; at < original.size(); ++at) {
@@ -123,7 +124,7 @@ BOOST_AUTO_TEST_CASE(invalid_contents_are_rejected_even_without_checksums) {
   constexpr std::size_t kLabels = kValues + 4 * 4;
   constexpr std::size_t kExtras = kLabels + 2 * 8;
   BOOST_TEST(load_error(original) == "accepted");
-  BOOST_TEST(with(8, 8U).starts_with("a row file of version 8; expected version 12; recreate"));
+  BOOST_TEST(with(8, 8U).starts_with("a row file of version 8; expected version 13; recreate"));
   BOOST_TEST(with(kLengths, 3U).contains("inconsistent"));
   BOOST_TEST(with(kExtras, 2U).contains("inconsistent"));
   BOOST_TEST(with(kFeatures + 4, 0U) ==

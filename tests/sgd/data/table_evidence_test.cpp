@@ -71,7 +71,12 @@ std::expected<Agreement, std::string> agree(const Strings& paths, const RecipeOp
       const auto source =
           open_table(paths[i], options.format, {.fitting = options, .shard = rounds[i]});
       if (!source) return std::unexpected(source.error().reason);
-      if (!request || request->sample) valid(read_all_rows(**source, paths[i], RowStore(), {}));
+      if (!request) valid(read_all_rows(**source, paths[i], RowStore(), {}));
+      // The other shards may show that none of its rows has a label.
+      if (request && request->sample) {
+        const auto rows = read_all_rows(**source, paths[i], RowStore(), {});
+        BOOST_TEST((rows || rows.error().cause == DataError::Cause::kNoRows));
+      }
       const SourceFindings& findings = (*source)->findings();
       if (!request) rounds[i].fitter = findings.fitter;
       agreement.recipe = findings.recipe;
