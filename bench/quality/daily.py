@@ -62,8 +62,8 @@ def train(hogwild: Path, *arguments: str) -> float:
 
 
 def update_alone(hogwild: Path, files: list[str]) -> float:
-    train(hogwild, files[0], "--model=model.bin")
-    return [train(hogwild, file, "--init=model.bin", "--model=model.bin") for file in files[1:]][-1]
+    train(hogwild, files[0], "--model=0.model")
+    return [train(hogwild, file, f"--init={i}.model", f"--model={i + 1}.model") for i, file in enumerate(files[1:])][-1]
 
 
 def update_on_nodes(hogwild: Path, files: list[str]) -> float:

@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "daemon/load/training_data.hpp"
-#include "daemon/training/local_trainer.hpp"
+#include "sgd/train/local_trainer.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -52,7 +52,9 @@ int measure(const char* source, unsigned max_threads, unsigned epochs, unsigned 
     seconds_per_nonzero["limit of reading"].push_back(time_read_only_pass(rows, kernels) /
                                                       static_cast<double>(rows.nonzero_count()));
     for (unsigned threads = 1; threads <= max_threads; ++threads) {
-      LocalTrainer trainer(rows, info.rule(), info, kernels, threads, Pinning::kAuto);
+      sgd::LocalTrainer trainer(rows, info.rule(), info, kernels, threads,
+                                make_pinner(Pinning::kAuto, threads), {},
+                                std::chrono::steady_clock::now);
       for (LocalProgress before, now; !now.is_done; before = now) {
         now = trainer.train_to_next_evaluation();
         const auto name =

@@ -7,7 +7,7 @@
 // standard output, and errors to standard error through report_error().
 //
 //   train, predict,         work on local files, without a network
-//   export, data
+//   export, info, data
 //   serve                   answers HTTP requests with a saved model (daemon/serving/)
 //   node                    runs one cluster member (daemon/node/)
 //   local, demo             fork several nodes on this machine and follow their run
@@ -36,6 +36,8 @@ int run_predict(const Options& options);
 int run_serve(const Options& options);
 /// Runs `hogwild export`, which writes a saved model in another format. Returns the exit code.
 int run_export(const Options& options);
+/// Runs `hogwild info`, which describes a saved model. Returns the exit code.
+int run_info(const Options& options);
 /// Runs `hogwild data info`, `data convert` or `data synth`. Returns the exit code.
 int run_data(const Options& options);
 /// Runs `hogwild status`, `members`, `stop` or `leave` against one node. Returns the exit code.

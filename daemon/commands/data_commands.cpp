@@ -32,10 +32,11 @@ namespace {
 /// file `output`.
 std::expected<void, std::string> validate_svmlight_weights(const sgd::Batches& batches,
                                                            const std::string& output) {
-  if (std::ranges::any_of(batches, &sgd::Dataset::has_weights)) {
-    return std::unexpected(
-        "the rows have weights, which svmlight text cannot hold; convert them to a row file "
-        "(.hwd)");
+  const bool has_weights = std::ranges::any_of(batches, &sgd::Dataset::has_weights);
+  if (has_weights || sgd::RowSelection(batches).has_groups()) {
+    return std::unexpected(fmt::format(
+        "the rows have {}, which svmlight text cannot hold; convert them to a row file (.hwd)",
+        has_weights ? "weights" : "groups"));
   }
   if (output != "-" && sgd::has_weight_file(output)) {
     return std::unexpected(
@@ -192,12 +193,12 @@ int run_data(const Options& options) {
   const sgd::StorageLimits limits =
       find_storage_limits(writes_row_file ? std::filesystem::absolute(options.output).parent_path()
                                           : temporary_directory());
-  sgd::SourceOptions reading{.fitting = options.learn.recipe_options,
+  sgd::SourceOptions reading{.fitting = sgd::resolve_recipe_options(options.learn.job.table),
                              .use = sgd::TableUse::kTrainShare,
                              .finds_names = writes_row_file,
                              .threads = threads,
                              .create_file = limits.create_file};
-  std::optional<sgd::InputFormat> format = options.learn.from;
+  std::optional<sgd::InputFormat> format = options.learn.job.table.format;
   if (!options.learn.recipe.empty()) {
     auto recipe =
         read_with_retries([&] { return sgd::load_recipe(options.learn.recipe.string()); });

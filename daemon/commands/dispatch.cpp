@@ -84,7 +84,7 @@ std::expected<void, std::string> validate_http_files(const NodeOptions& options)
 /// job and its continuations can share a configuration.
 void warn_of_unused_options(const Options& options) {
   for (const char* name : {"epochs", "updates", "min-loss", "early-stopping", "rate"}) {
-    if (options.learn.init.empty() || !options.explicit_options.contains(name)) continue;
+    if (options.learn.init.empty() || !options.sources.contains(name)) continue;
     report_data_warning(
         fmt::format("--{} has no effect with --init, which runs exact passes and no SGD", name));
   }
@@ -113,6 +113,8 @@ int run(const Options& options) {
       return run_serve(options);
     case kExportCommand:
       return with_memory_watchdog(run_export);
+    case kInfoCommand:
+      return with_memory_watchdog(run_info);
     case kDataInfoCommand:
     case kDataConvertCommand:
     case kDataSynthCommand:

@@ -39,11 +39,12 @@ sgd::WriteResult export_to(OutputFile& file, const sgd::LinearModel& model) {
 int run_export(const Options& options) {
   auto model = read_with_retries([&] { return sgd::load_model(options.model.string()); });
   if (!model) return report_error("export", model.error().message(), to_exit_code(model.error()));
-  if (options.learn.settings.threshold) {
+  if (options.learn.job.threshold) {
     if (!model->can_have_threshold())
       return report_error("export", sgd::kThresholdRequirement, kBadData);
-    model->threshold = options.learn.settings.threshold;
+    model->threshold = options.learn.job.threshold;
   }
+  if (!options.keeps_state) model->drop_training_state();
   const auto output = OutputFile::open(options.output);
   if (!output) return report_error("export", output.error(), kFailed);
   const auto written = export_to(**output, *model);

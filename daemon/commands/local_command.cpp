@@ -27,7 +27,7 @@
 #include "daemon/os/process.hpp"
 #include "daemon/report/run_files.hpp"
 #include "http/util/strings.hpp"
-#include "sgd/job/settings.hpp"
+#include "sgd/job/options/settings.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 
 namespace hogwild::daemon {
@@ -143,7 +143,7 @@ class LocalCluster {
   /// Sets the defaults that depend on the number of nodes and on this machine.
   void apply_cluster_defaults() {
     const auto is_explicit = [this](std::string_view option) {
-      return options_.explicit_options.contains(option);
+      return options_.sources.contains(option);
     };
     // Each run gets its own cluster name, so it never merges with another run on the same ports. A
     // checkpoint is tied to its cluster, so with --state the name must be the same on every start.
@@ -154,17 +154,13 @@ class LocalCluster {
       options_.cluster = "local-" + (options_.state.empty() ? std::to_string(::getpid())
                                                             : sgd::hash_text(first.string()));
     }
-    if (!is_explicit("expect"))
-      options_.learn.settings.expect = static_cast<unsigned>(nodes_.size());
-    options_.explicit_options.try_emplace("expect", "hogwild local");  // Each node states the job.
+    sgd::JobOptions& job = options_.learn.job;
+    if (!job.expect)
+      job.expect = static_cast<unsigned>(nodes_.size());  // Each node states the job.
     cpus_ = is_explicit("threads") ? 0 : options_.learn.threads;
     if (options_.command == kDemoCommand) {
       if (!is_explicit("rate")) options_.rate = 20'000.0 / static_cast<double>(nodes_.size());
-      if (std::ranges::none_of(std::array{"epochs", "updates", "max-time", "min-loss"},
-                               is_explicit)) {
-        options_.learn.settings.max_time_s = 60;
-        options_.explicit_options["max-time"] = "hogwild demo";
-      }
+      if (!job.epochs && !job.updates && !job.max_time_s && !job.min_loss) job.max_time_s = 60;
       options_.on_finish = OnFinish::kServe;
     }
   }
@@ -184,7 +180,7 @@ class LocalCluster {
     const auto start = std::chrono::steady_clock::now();
     const auto watchdog = start_memory_watchdog();
     LoadDisplay display;
-    auto inputs = load_job_inputs(options_.learn, options_.explicit_options);
+    auto inputs = load_job_inputs(options_.learn);
     if (!inputs) return std::unexpected(inputs.error());
     RowLoader loader(options_.learn, *inputs, {display.progress()});
     if (const auto opened = loader.open(); !opened) return std::unexpected(opened.error());
@@ -195,7 +191,7 @@ class LocalCluster {
     for (const SensitiveText& note : options_.log.level > 0 ? data->notes : data->warnings)
       print_prose(stdout, note.text);
     data->notes = data->warnings = {};
-    inputs_ = {inputs->initial, inputs->recipe, data};
+    inputs_ = {inputs->initial, data};
     ::malloc_trim(0);  // Each node would otherwise inherit the loader's free buffers.
 
     constexpr std::uint64_t kBaseBytes = 12U << 20U;
@@ -291,7 +287,7 @@ class LocalCluster {
     const auto program = std::filesystem::read_symlink("/proc/self/exe", error);
     // The command must work as it is, in any directory, so the new node gets its rows from a peer.
     NodeOptions shared = options_;
-    shared.learn.settings.is_split = false;
+    shared.learn.job.is_split = false;
     if (!shared.key_file.empty()) shared.key_file = std::filesystem::absolute(shared.key_file);
     const auto suggest_join = [&] {
       suggest_command("Add a node:", http::shell_quote(error ? "hogwild" : program.string()),
@@ -304,7 +300,7 @@ class LocalCluster {
     const std::string curl = options_.http_cert.empty() ? "curl" : "curl --insecure";
     print_to(stdout, "Look at it:     {} in a browser\n", url);
     suggest_command("Ask a node:", curl, url + "/v1/status");
-    if (options_.learn.from == sgd::InputFormat::kText) {
+    if (options_.learn.job.table.format == sgd::InputFormat::kText) {
       suggest_command("Classify text:", curl + " -d 'a bird'",
                       http::shell_quote(url + "/v1/predict?from=text"));
     }

@@ -16,6 +16,7 @@
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/node/context/join_command.hpp"
+#include "daemon/node/context/run_options.hpp"
 #include "daemon/node/node.hpp"
 #include "daemon/node/services/checkpoint_file.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -28,12 +29,12 @@ namespace {
 
 /// Returns true if the options name no other node, which could be waiting for this one.
 bool starts_alone(const NodeOptions& options) {
-  return options.join.empty() && options.learn.settings.expect <= 1;
+  return options.join.empty() && options.learn.settings().expect <= 1;
 }
 
 DataResult<JobInputs> load_node_inputs(Options& options) {
   const StartupWatchdog watchdog(/*may_wait=*/starts_alone(options));
-  return load_job_inputs(options.learn, options.explicit_options);
+  return load_job_inputs(options.learn, make_run_options(options).states_job());
 }
 
 /// Loads the checkpoint from the --state directory, or returns nullopt if there is none. Fails if
@@ -71,8 +72,7 @@ class TerminalView {
   /// view prints.
   explicit TerminalView(Options& options) {
     const LogOptions& log = options.log;
-    if (log.is_watched || !log.file.empty() || options.explicit_options.contains("log-format"))
-      return;
+    if (log.is_watched || !log.file.empty() || options.sources.contains("log-format")) return;
     if (!terminal_width(STDOUT_FILENO) || !terminal_width(STDERR_FILENO)) return;
     const pid_t foreground = ::tcgetpgrp(STDOUT_FILENO);
     options.log.is_watched = true;
@@ -106,11 +106,11 @@ class TerminalView {
              format_join_arguments(started, started.advertise->text()));
     if (!started.advertise->is_loopback()) {
       if (!started.key_file.empty()) print_to(stdout, "On another machine, copy the key first.\n");
-    } else if (!started.explicit_options.contains("gossip") && !started.insecure &&
+    } else if (!started.sources.contains("gossip") && !started.insecure &&
                started.key_file.empty()) {
       print_prose(stdout, "To add other machines, start all nodes with the same --key-file.");
     }
-    if (!started.join.empty() || started.explicit_options.contains("gossip") ||
+    if (!started.join.empty() || started.sources.contains("gossip") ||
         started.gossip.port == kDefaultGossipPort) {
       return;
     }

@@ -59,9 +59,10 @@ NodeReport make_prediction_report(const Options& options, const sgd::Predictor& 
 int report_metrics(const Options& options, const sgd::Predictor& predictor,
                    sgd::PredictionStats stats, const std::vector<std::string>& classes,
                    OutputFile* file) {
-  const sgd::Metrics metrics = stats.labelled > 0 && stats.metrics.rows > 0
-                                   ? sgd::compute_metrics(std::move(stats.metrics))
-                                   : sgd::Metrics();
+  const sgd::Metrics metrics =
+      stats.labelled > 0 && stats.metrics.rows > 0
+          ? sgd::compute_metrics(std::move(stats.metrics), predictor.model().positive_index())
+          : sgd::Metrics();
   const NodeReport report = make_prediction_report(options, predictor, metrics, classes);
   if (metrics.rows > 0 && !use_json_errors) {
     http::Summary summary = summarize_result(report, {});
@@ -72,7 +73,7 @@ int report_metrics(const Options& options, const sgd::Predictor& predictor,
     print_summary(stderr, summary);
     print_prose(stderr, format_details(report));
   }
-  if (const std::string& label = options.learn.recipe_options.label_column;
+  if (const std::string label = options.learn.job.table.label.value_or("");
       !label.empty() && metrics.rows == 0)
     report_data_warning(fmt::format("--label: no row has a value in a column \"{}\"", label));
   if (file == nullptr) return kDone;
@@ -122,11 +123,12 @@ sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const Lo
   if (const auto valid = sgd::validate_input(model.input(), {}, is_converted);
       !valid && input.kind == sgd::DataSource::Kind::kSvmlight)
     return sgd::file_error(input.name(), valid.error());
-  const auto source = open_input(located, {.recipe = recipe,
-                                           .fitting = {.csv = options.learn.recipe_options.csv},
-                                           .use = sgd::TableUse::kPredict,
-                                           .keeps_records = table.has_value(),
-                                           .model_features = model.feature});
+  const auto source = open_input(
+      located, {.recipe = recipe,
+                .fitting = {.csv = sgd::resolve_recipe_options(options.learn.job.table).csv},
+                .use = sgd::TableUse::kPredict,
+                .keeps_records = table.has_value(),
+                .model_features = model.feature});
   if (!source) return std::unexpected(source.error());
 
   // Keep the input's byte order mark, which Excel needs to detect UTF-8.
@@ -171,10 +173,10 @@ int run_predict(const Options& options) {
     return report_error("predict", model.error().message() + describe_swapped_arguments(options),
                         to_exit_code(model.error()));
   }
-  if (options.learn.settings.threshold) {
+  if (options.learn.job.threshold) {
     if (!model->can_have_threshold())
       return report_error("predict", sgd::kThresholdRequirement, kBadData);
-    model->threshold = options.learn.settings.threshold;
+    model->threshold = options.learn.job.threshold;
   }
   const auto recipe = model->recipe ? std::make_shared<sgd::Recipe>(*model->recipe) : nullptr;
   if (recipe && !options.learn.recipe.empty()) {
@@ -186,7 +188,7 @@ int run_predict(const Options& options) {
       return report_error("predict", "--recipe: the model was trained with another one", kBadData);
     }
   }
-  const std::string& label = options.learn.recipe_options.label_column;
+  const std::string label = options.learn.job.table.label.value_or("");
   if (!label.empty()) {
     if (!recipe || recipe->format != sgd::InputFormat::kCsv) {
       return report_error("predict", "--label: the model was not trained on CSV", kUsage);
@@ -196,10 +198,11 @@ int run_predict(const Options& options) {
   // Standard input has no file extension. If the model was trained on CSV, assume CSV.
   const bool is_piped_table =
       options.data == "-" && recipe && recipe->format == sgd::InputFormat::kCsv;
-  const auto located = locate_input(
-      options.data,
-      is_piped_table && !options.learn.from ? sgd::InputFormat::kCsv : options.learn.from,
-      sgd::DataSplit::kTest);
+  const auto located = locate_input(options.data,
+                                    is_piped_table && !options.learn.job.table.format
+                                        ? sgd::InputFormat::kCsv
+                                        : options.learn.job.table.format,
+                                    sgd::DataSplit::kTest);
   if (!located) return report_error("predict", located.error().message, located.error().exit_code);
   const sgd::DataSource& source = located->source;
   if (options.probabilities) {

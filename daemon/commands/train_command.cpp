@@ -8,6 +8,7 @@
 #include <expected>
 #include <functional>
 #include <limits>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -26,15 +27,13 @@
 #include "daemon/report/result_events.hpp"
 #include "daemon/report/result_writer.hpp"
 #include "daemon/report/run_files.hpp"
-#include "daemon/training/local_trainer.hpp"
-#include "daemon/training/worker_pool.hpp"
 #include "http/api/text_views.hpp"
 #include "http/util/json.hpp"
 #include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/advice.hpp"
-#include "sgd/job/stages/conclusion.hpp"
 #include "sgd/job/stages/plan.hpp"
-#include "sgd/job/stages/stop_rule.hpp"
+#include "sgd/job/stages/update_check.hpp"
+#include "sgd/train/train.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -56,19 +55,12 @@ class Interruption {
         static_cast<void>(std::signal(signal, SIG_IGN));
     }
   }
-  /// Calls `step`, and turns its exception into an interruption.
-  static void catch_failure(const std::function<void()>& step) {
-    try {
-      step();
-    } catch (const std::exception& error) {
-      request(report_error("train", describe_exception(error), kFailed));
-    }
+  /// Reports `error`, and turns it into an interruption.
+  static void fail(const std::exception& error) {
+    request(report_error("train", describe_exception(error), kFailed));
   }
-  /// Marks the start of training. Returns the flag that an interruption will set.
-  static const std::atomic<bool>* begin_training() {
-    is_training_ = true;
-    return &is_requested_;
-  }
+  /// Marks the start of training.
+  static void begin_training() { is_training_ = true; }
   [[nodiscard]] static bool is_requested() { return is_requested_; }
   /// Returns the exit code of the first interruption, or kDone if there was none.
   [[nodiscard]] static int cause() { return cause_; }
@@ -124,20 +116,9 @@ struct TrainJob {
   std::optional<sgd::Fold> fold{};     ///< Set if the job is one part of --cv.
   double max_row_norm = 0;             ///< In the units of the input.
   TrainingData data{};
-  sgd::RunSpec spec;          ///< The settings and the constants of the run.
-  bool lacks_memory = false;  ///< True if the exact finish does not fit into the free memory.
+  sgd::RunSpec spec;  ///< The settings and the constants of the run.
   std::optional<CrossValidationReport> cross_validation{};
   double reading_s = 0;  ///< The wall time for loading the data and planning the job.
-};
-
-/// The state of the training of `hogwild train`, with its evaluation and the progress so far.
-struct TrainingOutcome {
-  LocalProgress progress{};
-  std::shared_ptr<const sgd::SumsSnapshot> sums{};
-  sgd::EvaluationReport evaluation{};        ///< The latest evaluation; in the end the final one.
-  std::vector<sgd::HistoryPoint> history{};  ///< All evaluations, oldest first.
-  std::optional<sgd::StopReason> stop_reason{};  ///< Empty while training goes on.
-  sgd::UpdateRule rule{};  ///< Set at the end. Deriving it again would visit every feature.
 };
 
 // ── Output ──
@@ -175,7 +156,7 @@ boost::json::array list_data_warnings(const TrainingData& data, const DataNames&
 }
 
 /// Returns NodeReport::train.
-boost::json::object describe_command(const TrainJob& job, const TrainingOutcome& trained,
+boost::json::object describe_command(const TrainJob& job, const sgd::TrainedModel& trained,
                                      const DataNames& names) {
   const LearnOptions& learn = job.learn;
   return {{"data", learn.train},
@@ -197,16 +178,17 @@ void print_start(const TrainJob& job) {
                                   ? ""
                                   : fmt::format(", {} {}", labels.labels.size(),
                                                 labels.is_multilabel ? "labels" : "classes");
-  print_prose(stdout, fmt::format("{} rows, {} nonzeros, {} features{}; seed {}, {}",
-                                  rows.row_count(), rows.nonzero_count(), rows.feature_count(),
-                                  classes, job.spec.settings.seed,
-                                  format_count(choose_worker_count(rows, job.spec,
-                                                                   /*nodes=*/1, job.learn.threads),
-                                               "thread")));
+  print_prose(
+      stdout,
+      fmt::format("{} rows, {} nonzeros, {} features{}; seed {}, {}", rows.row_count(),
+                  rows.nonzero_count(), rows.feature_count(), classes, job.spec.settings.seed,
+                  format_count(sgd::choose_worker_count(rows, job.spec,
+                                                        /*nodes=*/1, job.learn.threads),
+                               "thread")));
   print_prose(stdout, describe_objective(job));
   if (const auto threshold = job.spec.settings.threshold) {
-    const std::string positive =
-        sgd::format_label(labels.positive(), sgd::list_class_names(job.spec.recipe));
+    const std::string positive = sgd::format_label(labels.labels[job.spec.constants.positive],
+                                                   sgd::list_class_names(job.spec.recipe));
     print_prose(stdout,
                 fmt::format("predicts \"{}\" if its probability exceeds {}", positive, *threshold));
   }
@@ -222,17 +204,43 @@ void print_start(const TrainJob& job) {
   }
 }
 
-void print_evaluation(const TrainJob& job, const TrainingOutcome& trained, EvaluationTable& table) {
-  log_last_evaluation(job.spec, trained.history, make_json_sink(job));
-  if (!job.prints_text(1)) return;
-  const http::HistoryRow row = make_history_row(job.spec, trained.history.back());
-  if (job.prints_text(2) || !terminal_width(STDOUT_FILENO)) {
-    print_to(stdout, "{}", table.format({&row, 1}));
-    std::fflush(stdout);
-  } else if (row.exact_passes == 0) {
-    draw_status_line(fmt::format("training  epoch {:.0f}, {}", *row.epoch, format_quality(row)));
-  }
+/// Replaces the status line of a terminal by `text`.
+void show_status(const TrainJob& job, std::string_view text) {
+  if (job.prints_text(1)) draw_status_line(text);
 }
+
+/// Prints the progress of a job, and passes interruptions on to it.
+class ProgressPrinter final : public sgd::TrainingObserver {
+ public:
+  explicit ProgressPrinter(const TrainJob& job) : job_(job) {}
+
+  // After SIGTERM there may be no time for another pass, and after a failure it may fail again.
+  [[nodiscard]] sgd::Interrupt check_interrupt() const override {
+    if (!Interruption::is_requested()) return sgd::Interrupt::kNone;
+    return Interruption::cause() == kInterrupted ? sgd::Interrupt::kAfterMetrics
+                                                 : sgd::Interrupt::kAtOnce;
+  }
+  void on_evaluation(std::span<const sgd::HistoryPoint> history) override {
+    log_last_evaluation(job_.spec, history, make_json_sink(job_));
+    if (!job_.prints_text(1)) return;
+    const http::HistoryRow row = make_history_row(job_.spec, history.back());
+    if (row.exact_passes > 0) show_status(job_, "");
+    if (job_.prints_text(2) || !terminal_width(STDOUT_FILENO)) {
+      print_to(stdout, "{}", table_.format({&row, 1}));
+      std::fflush(stdout);
+    } else if (row.exact_passes == 0) {
+      draw_status_line(fmt::format("training  epoch {:.0f}, {}", *row.epoch, format_quality(row)));
+    }
+  }
+  void on_pass(std::uint64_t pass) override {
+    show_status(job_, fmt::format("finishing  exact pass {}", pass));
+  }
+  void on_failure(const std::exception& error) override { Interruption::fail(error); }
+
+ private:
+  const TrainJob& job_;
+  EvaluationTable table_{sgd::is_regression(job_.spec.settings.loss)};
+};
 
 void print_result(const TrainJob& job, const NodeReport& report, const ResultPaths& paths) {
   if (use_json_errors) {
@@ -250,7 +258,7 @@ void print_result(const TrainJob& job, const NodeReport& report, const ResultPat
 // ── Before training ──
 
 StageResult load_data(TrainJob& job) {
-  auto inputs = load_job_inputs(job.learn, job.options.explicit_options);
+  auto inputs = load_job_inputs(job.learn);
   if (!inputs) return std::unexpected(inputs.error());
   LoadDisplay display;
   RowLoader loader(job.learn, std::move(*inputs),
@@ -275,100 +283,32 @@ StageResult prepare_run(TrainJob& job) {
   for (const SensitiveText& note : job.prints_text(1) ? data.notes : data.warnings) {
     if (job.prints_text(0)) print_prose(stdout, note.text);
   }
-  auto planned = sgd::plan_job(std::move(job.spec), job.options.explicit_settings());
+  auto planned = sgd::plan_job(std::move(job.spec));
   if (!planned) return data_failure(kBadData, planned.error());
   job.spec = std::move(*planned);
-  job.lacks_memory = available_memory_bytes() < sgd::estimate_finish_bytes(job.spec);
   return {};
 }
 
 // ── Training ──
 
-/// Replaces the status line of a terminal by `text`.
-void show_status(const TrainJob& job, std::string_view text) {
-  if (job.prints_text(1)) draw_status_line(text);
-}
-
-/// Trains until the job should stop, or until it is interrupted.
-DataResult<TrainingOutcome> run_epochs(const TrainJob& job, LocalTrainer& trainer,
-                                       EvaluationTable& table) {
-  TrainingOutcome trained;
-  LocalProgress& progress = trained.progress;
-  std::vector<std::int64_t> scalars(job.spec.layout().scalar_count());
-  const auto train_and_evaluate = [&] {
-    progress = trainer.train_to_next_evaluation();
-    trained.sums = std::make_shared<const sgd::SumsSnapshot>(trainer.snapshot());
-    trained.evaluation =
-        sgd::evaluate_state({.sums = trained.sums}, job.spec, trainer.rule(), to_job_rows(job.data),
-                            {.resources = {job.learn.threads}});
-    trained.history.push_back(
-        sgd::make_history_point(trained.evaluation, progress.train_s, progress.updates));
-    sgd::set_progressive_metrics(job.spec, scalars, trained.sums->scalars, trained.history.back());
-    scalars = trained.sums->scalars;
-    print_evaluation(job, trained, table);
-    trained.stop_reason =
-        sgd::find_stop_reason(job.spec, {progress.updates, trainer.elapsed_s()}, trained.history);
-  };
-  while (!progress.is_done && !trained.stop_reason && !Interruption::is_requested())
-    Interruption::catch_failure(train_and_evaluate);
-  show_status(job, "");
-  if (progress.has_overflowed) {
-    return data_failure(kFailed,
-                        fmt::format("{}: values are too large (rows have norms up to {:.3g}, "
-                                    "after {} updates); scale the columns to a similar size",
-                                    job.learn.train, job.max_row_norm, progress.updates));
-  }
-  if ((!trained.sums || progress.updates == 0) && Interruption::is_requested()) {
-    return data_failure(Interruption::cause(), "interrupted: nothing was saved");
-  }
-  return trained;
-}
-
-/// Runs the final evaluation, which includes the exact finish.
-void conclude(const TrainJob& job, const LocalTrainer& trainer, TrainingOutcome& trained) {
-  const sgd::EvaluationRequest request{.is_final = true,
-                                       .sums = trained.sums,
-                                       .skips_finish = Interruption::is_requested(),
-                                       .lacks_memory = job.lacks_memory};
-  const auto show_pass = [&](std::uint64_t pass) {
-    show_status(job, fmt::format("finishing  exact pass {}", pass));
-  };
-  const sgd::EvaluationOptions options{
-      .resources = {job.learn.threads, job.learn.instructions, Interruption::is_requested},
-      .is_out_of_time = [&] { return trainer.is_out_of_time(); },
-      .on_pass = show_pass};
-  sgd::JobRows rows = to_job_rows(job.data);
-  // After SIGTERM there may be no time for another pass, and after a failure it may fail again.
-  if (Interruption::is_requested() && Interruption::cause() != kInterrupted) rows.train = nullptr;
-  Interruption::catch_failure([&] {
-    trained.evaluation = sgd::evaluate_state(request, job.spec, trainer.rule(), rows, options);
-  });
-  show_status(job, "");
-  if (!trained.stop_reason) trained.stop_reason = sgd::StopReason::kEpochs;
-  if (trained.evaluation.is_out_of_time) trained.stop_reason = sgd::StopReason::kMaxTime;
-  if (Interruption::is_requested()) trained.stop_reason = sgd::StopReason::kInterrupted;
-}
-
-DataResult<TrainingOutcome> train(const TrainJob& job) {
+DataResult<sgd::TrainedModel> train_job(const TrainJob& job) {
   const LearnOptions& learn = job.learn;
-  const sgd::TrainingRows& rows = *job.data.train;
-  // The model of a fold is not worth saving.
-  const auto* is_interrupted = job.fold ? nullptr : Interruption::begin_training();
-  LocalTrainer trainer(rows, job.spec.rule(), job.spec, sgd::get_kernels(learn.instructions),
-                       choose_worker_count(rows, job.spec, /*nodes=*/1, learn.threads), learn.pin,
-                       is_interrupted);
-  EvaluationTable table(sgd::is_regression(job.spec.settings.loss));
-  auto trained = run_epochs(job, trainer, table);
-  if (!trained) return trained;
-  trainer.release();
-  conclude(job, trainer, *trained);
-  trained->rule = trainer.rule();
-  if (trained->evaluation.solution) {
-    trained->history.push_back(sgd::make_history_point(trained->evaluation, trainer.elapsed_s(),
-                                                       trained->progress.updates));
-    print_evaluation(job, *trained, table);
-  }
-  return trained;
+  if (!job.fold) Interruption::begin_training();  // The model of a fold is not worth saving.
+  const unsigned workers =
+      sgd::choose_worker_count(*job.data.train, job.spec, /*nodes=*/1, learn.threads);
+  ProgressPrinter printer(job);
+  auto trained = sgd::train(job.spec, to_job_rows(job.data),
+                            {learn.threads, learn.instructions, make_pinner(learn.pin, workers),
+                             available_memory_bytes(), std::chrono::steady_clock::now},
+                            printer);
+  show_status(job, "");
+  if (trained) return std::move(*trained);
+  if (!trained.error().has_overflowed)
+    return data_failure(Interruption::cause(), "interrupted: nothing was saved");
+  return data_failure(kFailed,
+                      fmt::format("{}: values are too large (rows have norms up to {:.3g}, "
+                                  "after {} updates); scale the columns to a similar size",
+                                  learn.train, job.max_row_norm, trained.error().updates));
 }
 
 /// Runs the whole `job` again with `fold` as its test rows, and returns the final metrics.
@@ -376,9 +316,14 @@ DataResult<sgd::EvaluationReport> evaluate_fold(const TrainJob& job, sgd::Fold f
   TrainJob part(job.options);
   part.progress_format = ProgressFormat::kNone;
   part.fold = fold;
-  part.learn.settings.set_loss(job.spec.settings.loss);  // Fewer rows might suggest another task.
+  // Fewer rows might suggest another task, or another positive class.
+  part.learn.job.loss = job.spec.settings.loss;
+  if (const sgd::RunConstants& all = job.spec.constants; all.labels.is_binary()) {
+    part.learn.job.positive =
+        sgd::format_label(all.labels.labels[all.positive], sgd::list_class_names(job.spec.recipe));
+  }
   if (const StageResult done = prepare_run(part); !done) return std::unexpected(done.error());
-  auto trained = train(part);
+  auto trained = train_job(part);
   if (!trained) return std::unexpected(trained.error());
   if (Interruption::is_requested()) return data_failure(Interruption::cause(), "training failed");
   if (trained->evaluation.has_diverged)
@@ -387,20 +332,31 @@ DataResult<sgd::EvaluationReport> evaluate_fold(const TrainJob& job, sgd::Fold f
   return std::move(trained->evaluation);
 }
 
+/// Returns the distinct groups of all rows in `data`, in ascending order.
+std::vector<std::uint32_t> list_groups(const TrainingData& data) {
+  std::set<std::uint32_t> groups;
+  for (const auto* rows : {&data.train, &data.test}) {
+    if (*rows) groups.insert((*rows)->labels().groups().begin(), (*rows)->labels().groups().end());
+  }
+  return {groups.begin(), groups.end()};
+}
+
 /// Evaluates each fold of --cv, if that is given.
 StageResult cross_validate(TrainJob& job) {
   const unsigned count = job.options.folds;
   if (count == 0) return {};
-  if (job.spec.constants.rows < count) {
+  const std::vector<std::uint32_t> groups = list_groups(job.data);
+  const std::uint64_t units = groups.empty() ? job.spec.constants.rows : groups.size();
+  if (units < count) {
     return data_failure(
-        kBadData, fmt::format("{}: {} rows for --cv {}; expected at least as many rows as folds",
-                              job.learn.train, job.spec.constants.rows, count));
+        kBadData, fmt::format("{0}: {1} {2} for --cv {3}; expected at least as many {2} as folds",
+                              job.learn.train, units, groups.empty() ? "rows" : "groups", count));
   }
   std::vector<sgd::EvaluationReport> results;
   for (unsigned index = 0; index < count; ++index) {
     const std::string name = fmt::format("fold {} of {}", index + 1, count);
     show_status(job, "training  " + name);
-    auto result = evaluate_fold(job, {index, count});
+    auto result = evaluate_fold(job, sgd::Fold::create(index, count, groups));
     show_status(job, "");
     if (!result)
       return data_failure(result.error().exit_code, name + ": " + result.error().message.text);
@@ -425,10 +381,10 @@ ResultWriter::FullDiskPolicy wait_briefly_for_room() {
           [deadline] { return !Interruption::is_requested() && Clock::now() < *deadline; }};
 }
 
-NodeReport make_train_report(const TrainJob& job, const TrainingOutcome& trained,
+NodeReport make_train_report(const TrainJob& job, const sgd::TrainedModel& trained,
                              const sgd::Outcome& outcome, const SavedResult& saved) {
   NodeReport report = make_job_report(job.spec, trained.progress.updates, trained.evaluation,
-                                      trained.history, *trained.stop_reason);
+                                      trained.history, trained.stop_reason);
   saved.add_to(report, job.learn);
   report.node.state = trained.stop_reason == sgd::StopReason::kInterrupted ? "left" : "finished";
   report.history = make_history_rows(job.spec, trained.history);
@@ -440,17 +396,16 @@ NodeReport make_train_report(const TrainJob& job, const TrainingOutcome& trained
 }
 
 /// Writes the output files, prints the result, and returns the exit code.
-int save(const TrainJob& job, const TrainingOutcome& trained, ResultWriter& writer) {
+int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& writer) {
   const sgd::EvaluationReport& evaluation = trained.evaluation;
-  const sgd::Outcome outcome = sgd::derive_outcome(job.spec, evaluation, {*trained.stop_reason});
+  const sgd::Outcome outcome = sgd::derive_outcome(job.spec, evaluation, {trained.stop_reason});
   if (!job.options.out.empty()) {
     if (const auto moved = archive_earlier_files(job.options.out); !moved)
       report_error("train", moved.error(), kDone);
   }
-  writer.write_model(
-      sgd::to_linear_model({trained.sums, evaluation.solution}, job.spec, trained.rule,
-                           &job.data.encoding->index, job.learn.threads),
-      job.spec, evaluation, outcome);
+  writer.write_model(sgd::to_linear_model(trained.state, job.spec, trained.rule,
+                                          &job.data.encoding->index, job.learn.threads),
+                     job.spec, evaluation, outcome);
   const SavedResult& result = writer.result();
   const NodeReport report = make_train_report(job, trained, outcome, result);
   writer.write_statistics(report.history);
@@ -467,14 +422,13 @@ int save(const TrainJob& job, const TrainingOutcome& trained, ResultWriter& writ
   if (report.result.diverged && !job.prints_text(0))
     report_error("train", sgd::kDivergedWarning, code);
   if (result.is_rescued) return code;
+  if (outcome.shortfall == sgd::Shortfall::kUpdateRefused)
+    return report_error("train", std::string(sgd::kRefusedUpdateWarning), code);
   if (outcome.is_incomplete()) {
     const std::string saved =
         model.empty() ? "the model was not saved, see --model" : model + " has the model so far";
     return report_error(
         "train", http::format_outcome(outcome.name(), outcome.reason()) + "; " + saved, code);
-  }
-  if (code != kDone && job.spec.initial && !model.empty()) {  // A retry would count the rows twice.
-    return report_error("train", model + " has the new model", code);
   }
   return code;
 }
@@ -505,7 +459,7 @@ int run_train(const Options& options) {
   job.reading_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
   if (const StageResult done = cross_validate(job); !done) return fail(done.error());
   print_start(job);
-  const auto trained = train(job);
+  const auto trained = train_job(job);
   if (!trained) return fail(trained.error());
   return save(job, *trained, writer);
 }

@@ -77,10 +77,12 @@ class SplitSegments::Encoder {
 };
 
 SplitSegments::SplitSegments(std::unique_ptr<sgd::Source> source, std::string name,
-                             unsigned threads, ReadHandlers handlers)
+                             unsigned threads, std::optional<sgd::Holdout> holdout,
+                             ReadHandlers handlers)
     : source_(std::move(source)),
       name_(std::move(name)),
       threads_(threads),
+      holdout_(holdout),
       handlers_(std::move(handlers)),
       store_(find_split_limits(handlers_)),
       total_bytes_(std::reduce(source_->segment_bytes().begin(), source_->segment_bytes().end())),
@@ -115,8 +117,10 @@ sgd::Result<bool> SplitSegments::keep(std::span<const std::uint32_t> indices,
     kept_[missing[i]].batches = std::move((*segments)[i]);
   sgd::parallel_for(segments->size(), threads_, [&](std::size_t i) {
     auto& [summary, batches] = kept_.at(missing[i]);
-    summary = {sgd::RowSelection(batches).row_count(), sgd::compute_fingerprint(batches, 1),
-               missing[i]};
+    const sgd::RowSelection rows(batches);
+    summary = {rows.row_count(), sgd::compute_fingerprint(batches, 1), missing[i]};
+    if (rows.has_groups())
+      summary.test_rows = sgd::RowSelection(batches, holdout_, sgd::DataSplit::kTest).row_count();
   });
   return !store.is_overfull();
 }

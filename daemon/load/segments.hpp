@@ -25,7 +25,7 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
   /// `source` is from open_input(), and `name` is its DATA argument. `handlers` hear of problems
   /// during training.
   SplitSegments(std::unique_ptr<sgd::Source> source, std::string name, unsigned threads,
-                ReadHandlers handlers);
+                std::optional<sgd::Holdout> holdout, ReadHandlers handlers);
 
   [[nodiscard]] sgd::Source& source() { return *source_; }
   /// Sets the fields of `data` that describe the files.
@@ -67,6 +67,7 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
   std::unique_ptr<sgd::Source> source_;
   std::string name_;
   unsigned threads_;
+  const std::optional<sgd::Holdout> holdout_;  ///< That of the job.
   ReadHandlers handlers_;
   sgd::RowStore store_;
   std::uint64_t total_bytes_;

@@ -88,7 +88,7 @@ std::optional<sgd::Holdout> RowLoader::find_holdout(const sgd::RunSettings& sett
 }
 
 bool RowLoader::names_test_file() const {
-  return !learn_.test.empty() && !learn_.holdout_fraction() && !context_.fold;
+  return !learn_.test.empty() && !learn_.job.holdout && !context_.fold;
 }
 
 bool RowLoader::can_divide() const {
@@ -120,7 +120,7 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
   }
   description_.initial = inputs_.initial;
   if (inputs_.initial) trained_ = inputs_.initial->model.input();
-  const sgd::RunSettings& settings = learn_.settings;
+  const sgd::RunSettings& settings = settings_;
   if (settings.is_split) {
     if (const auto found = locate(sgd::DataSplit::kTrain); !found)
       return std::unexpected(found.error());
@@ -152,8 +152,8 @@ DataResult<void> RowLoader::locate(sgd::DataSplit split) {
   const bool was_present = located_.contains(split) ? located_.at(split).was_present
                            : is_train               ? inputs_.was_train_present
                                                     : inputs_.was_test_present;
-  auto input = locate_input(is_train ? learn_.train : learn_.test, learn_.from, split, was_present,
-                            handlers_);
+  auto input = locate_input(is_train ? learn_.train : learn_.test, learn_.job.table.format, split,
+                            was_present, handlers_);
   if (!input) return std::unexpected(input.error());
   located_[split] = std::move(*input);
   return {};
@@ -174,13 +174,17 @@ DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit s
   }
   sgd::SourceOptions options{.is_divided = is_divided,
                              .recipe = recipe,
-                             .fitting = learn_.fitting_options(),
+                             .fitting = sgd::resolve_recipe_options(learn_.job),
                              .use = is_train ? sgd::TableUse::kTrain : sgd::TableUse::kTest,
-                             .finds_names = is_train && !is_divided && !learn_.settings.is_sharded,
+                             .finds_names = is_train && !is_divided && !settings_.is_sharded,
                              .threads = learn_.threads,
                              .create_file = limits_.create_file};
-  options.fitting.holdout = find_holdout(learn_.settings);
-  if (learn_.settings.is_sharded && !recipe) options.shard = round_;
+  options.fitting.holdout = find_holdout(settings_);
+  // A recipe that has been extended once must not see the same rows as new evidence.
+  if (is_train && learn_.job.init && recipe == given_recipe_)
+    options.extension =
+        settings_.is_sharded ? sgd::Extension::kDeclared : sgd::Extension::kByEvidence;
+  if (settings_.is_sharded && !recipe) options.shard = round_;
   auto source = open_input(located, options, handlers_);
   if (!source) return explain(source.error(), split);
   located.was_present = true;
@@ -206,21 +210,21 @@ DataResult<void> RowLoader::open_segments() {
         fmt::format("this node's share of {} is kept in {}, which is not writable; set TMPDIR",
                     learn_.train, limits_.directory));
   }
-  auto source = open_source(sgd::DataSplit::kTrain, inputs_.recipe, /*is_divided=*/true);
+  auto source = open_source(sgd::DataSplit::kTrain, given_recipe_, /*is_divided=*/true);
   if (!source) return std::unexpected(source.error());
   if (std::ranges::all_of((*source)->segment_bytes(), std::logical_not()))
     return bad_data((*source)->no_rows_error(learn_.train));
   adopt_findings((*source)->findings(), sgd::DataSplit::kTrain);
   segments_ = std::make_shared<SplitSegments>(std::move(*source), learn_.train, learn_.threads,
-                                              *context_.handlers);
+                                              find_holdout(settings_), *context_.handlers);
   segments_->describe(description_);
-  description_.has_test = learn_.settings.holdout > 0;
+  description_.has_test = settings_.holdout > 0;
   return identify_test_rows(description_.recipe, /*is_read_in_parts=*/true);
 }
 
 DataResult<void> RowLoader::read_own_rows() {
-  const bool is_shard = learn_.settings.is_sharded;
-  auto batches = read(sgd::DataSplit::kTrain, inputs_.recipe);
+  const bool is_shard = settings_.is_sharded;
+  auto batches = read(sgd::DataSplit::kTrain, given_recipe_);
   if (!batches) {
     const auto& cause = batches.error().cause;
     if (!is_shard || !cause || cause->cause != sgd::DataError::Cause::kNoRows)
@@ -229,15 +233,16 @@ DataResult<void> RowLoader::read_own_rows() {
     return {};
   }
   train_ = std::move(*batches);
-  const auto holdout = find_holdout(learn_.settings);
+  const auto holdout = find_holdout(settings_);
   const sgd::RowSelection rows(train_, holdout);
   const sgd::InputSchema schema = sgd::InputSchema::from_rows(train_);
-  if (auto valid = validate_schema(schema, sgd::DataSplit::kTrain, inputs_.recipe); !valid)
+  if (auto valid = validate_schema(schema, sgd::DataSplit::kTrain, given_recipe_); !valid)
     return valid;
   trained_ = schema;
   description_.has_test = rows.row_count() < schema.rows;
   // A small shard may leave the testing to the others.
-  if (const auto valid = sgd::validate_holdout(schema.rows - rows.row_count(), schema.rows);
+  if (const auto valid =
+          sgd::validate_holdout(schema.rows - rows.row_count(), schema.rows, rows.has_groups());
       holdout && !valid && (description_.has_test || !is_shard))
     return bad_data({.file = learn_.train, .reason = valid.error()});
 
@@ -296,7 +301,7 @@ DataResult<void> RowLoader::read_shard_again(const sgd::SharedRecipe& recipe) {
   train_fingerprint_ = compute_fingerprint(train_);
   if (sgd::RowSelection(train_).row_count() + skipped_records_ != shard_records_)
     return bad_data({.file = learn_.train, .reason = kChangedRowsMessage});
-  const sgd::RowSelection rows(train_, find_holdout(learn_.settings));
+  const sgd::RowSelection rows(train_, find_holdout(settings_));
   auto summary = sgd::summarize_rows(rows, label_kind(), learn_.threads);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
   summary->fingerprint = description_.summary->fingerprint;
@@ -358,11 +363,10 @@ void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit spl
   if (findings.fitter) round_.fitter = findings.fitter;
   // Rows that are converted already do not show which dates and categories they had, so their
   // recipe must not clamp or drop any.
-  description_.recipe =
-      findings.recipe ? findings.recipe : sgd::copy_without_ranges(inputs_.recipe);
-  description_.guesses_task = learn_.label_kind() == sgd::LabelKind::kGuess &&
+  description_.recipe = findings.recipe ? findings.recipe : sgd::copy_without_ranges(given_recipe_);
+  description_.guesses_task = learn_.job.label_kind() == sgd::LabelKind::kGuess &&
                               sgd::list_class_names(description_.recipe).empty();
-  if (!description_.guesses_task) description_.loss = learn_.settings.loss;
+  if (!description_.guesses_task) description_.loss = settings_.loss;
 }
 
 void RowLoader::add_warning(const std::string& text) {
@@ -387,15 +391,14 @@ DataResult<void> RowLoader::summarize(std::span<const std::uint32_t> segments) {
   auto summary = segments_->summarize(segments, label_kind(), context_.progress);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
   adopt_findings(segments_->source().findings(), sgd::DataSplit::kTrain);
-  if (auto valid = validate_schema(summary->schema(), sgd::DataSplit::kTrain, inputs_.recipe);
+  if (auto valid = validate_schema(summary->schema(), sgd::DataSplit::kTrain, given_recipe_);
       !valid)
     return valid;
   return set_summary(std::move(*summary));
 }
 
 DataResult<void> RowLoader::set_summary(sgd::DataSummary summary) {
-  if (const auto valid = sgd::validate_declared_labels(summary.labels, learn_.settings.labels);
-      !valid)
+  if (const auto valid = sgd::validate_declared_labels(summary.labels, settings_.labels); !valid)
     return data_failure(kBadData, learn_.train + " has " + valid.error());
   if (description_.recipe) summary.ranges = sgd::list_ranges(*description_.recipe);
   summary.test_fingerprint = description_.test_fingerprint;
@@ -404,7 +407,7 @@ DataResult<void> RowLoader::set_summary(sgd::DataSummary summary) {
 }
 
 DataResult<sgd::RunSpec> RowLoader::decide() {
-  auto spec = sgd::derive_spec(learn_.settings, description_, std::array{description_.summary});
+  auto spec = sgd::derive_spec(settings_, description_, std::array{description_.summary});
   if (!spec) return bad_data({.file = learn_.train, .reason = spec.error()});
   const auto valid = sgd::validate_class_weights(
       spec->settings.class_weight, spec->constants.labels, sgd::list_class_names(spec->recipe));
@@ -483,12 +486,17 @@ DataResult<void> RowLoader::encode_training_rows(const sgd::RunSpec& spec) {
   data_.unknown_test_entries = encoded->unknown_entries;
   data_.feature_warning =
       sgd::describe_outliers(spec.constants.outliers, spec.constants.feature_ids, spec.recipe);
-  if (const auto note = describe_task(spec, spec.settings.given_loss().has_value()))
+  if (const auto note = describe_task(spec, !spec.settings.is_loss_automatic))
     data_.notes.emplace_back(*note);
+  if (spec.constants.positive == 0 && !learn_.job.positive) {
+    data_.notes.emplace_back(fmt::format(
+        R"("{}" is the rarer class, and so the positive one; --positive chooses)",
+        sgd::format_label(spec.constants.labels.labels[0], sgd::list_class_names(spec.recipe))));
+  }
   if (inputs_.initial && !inputs_.initial->model.state) {
     add_warning(
-        "the model of --init has no summary of its rows, because it had no exact finish; they are "
-        "assumed to resemble the new rows");
+        "the model of --init has no summary of its rows, because it was exported or had no exact "
+        "finish; they are assumed to resemble the new rows");
   }
   return {};
 }

@@ -135,6 +135,8 @@ class RowLoader {
   [[nodiscard]] DataResult<void> encode_test_rows(const sgd::RunSpec& spec);
 
   const LearnOptions learn_;
+  const sgd::RunSettings settings_ = learn_.settings();
+  const sgd::SharedRecipe& given_recipe_ = learn_.job.table.recipe;
   const JobInputs inputs_;
   const LoadContext context_;
   const ReadHandlers handlers_ = context_.handlers.value_or(ReadHandlers());

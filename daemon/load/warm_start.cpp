@@ -22,114 +22,90 @@ std::unexpected<DataFailure> init_failure(int exit_code, std::string_view path,
   return data_failure(exit_code, fmt::format("--init {}: {}", path, reason));
 }
 
-/// Gives `learn` the settings of `model` that the user has not given.
-std::expected<void, std::string> keep_settings(const sgd::LinearModel& model,
-                                               const ExplicitOptions& given, LearnOptions& learn) {
-  if (!learn.settings.given_loss()) learn.settings.set_loss(model.loss);
-  if (!learn.settings.threshold) learn.settings.threshold = model.threshold;
-  if (!given.contains("bias")) learn.settings.bias = !model.intercept.empty();
-  if (!model.settings) return {};
-  if (!given.contains("lambda") && !model.settings->is_lambda_automatic) {
-    learn.settings.lambda = model.settings->lambda;
+/// Returns the `given` options of an update, completed by those that `model` keeps. Returns a
+/// message if its class weights are invalid.
+std::expected<sgd::JobOptions, std::string> continue_options(const sgd::JobOptions& given,
+                                                             const sgd::LinearModel& model) {
+  sgd::JobOptions kept{
+      .loss = model.loss, .bias = !model.intercept.empty(), .threshold = model.threshold};
+  if (!model.is_regression()) kept.labels = model.ascending_labels();
+  if (model.is_binary()) {
+    const std::vector<std::string> names = sgd::list_class_names(model.recipe);
+    kept.positive = sgd::format_label(model.labels[0], names);
+    if (kept.threshold && given.positive && sgd::is_label(*given.positive, model.labels[1], names))
+      kept.threshold = 1 - *kept.threshold;
   }
-  if (!given.contains("l1")) learn.settings.l1 = model.settings->l1;
-  if (!learn.settings.class_weight.empty()) return {};
-  auto weights = sgd::ClassWeightSetting::parse(model.settings->class_weight);
-  if (!weights) return std::unexpected(weights.error());
-  learn.settings.class_weight = std::move(*weights);
+  if (const auto& settings = model.settings) {
+    if (!settings->is_lambda_automatic) kept.lambda = {settings->lambda};
+    kept.l1 = settings->l1;
+    auto weights = sgd::ClassWeightSetting::parse(settings->class_weight);
+    if (!weights) return std::unexpected(weights.error());
+    if (!weights->empty()) kept.class_weight = std::move(*weights);
+  }
+  return given.or_else(kept);
+}
+
+/// Checks that the job of `learn` can continue from its --init `model`.
+DataResult<void> validate_update(const sgd::LinearModel& model, const LearnOptions& learn) {
+  const std::string path = learn.init.string();
+  const sgd::JobOptions& given = learn.job;
+  const sgd::LossTraits& trained = sgd::traits(model.loss);
+  if (given.loss && sgd::traits(*given.loss).has_log_link() != trained.has_log_link()) {
+    return init_failure(
+        kBadData, path,
+        fmt::format("its weights are for --loss {}; keep that loss, or train a new model",
+                    sgd::to_string(model.loss)));
+  }
+  if (!learn.train.empty() && given.label_kind() != sgd::LabelKind::kGuess &&
+      model.is_regression() != sgd::is_regression(given.label_kind())) {
+    const auto is_similar = [&](const sgd::LossTraits& each) {
+      return each.is_regression() && each.link == trained.link;
+    };
+    return init_failure(kBadData, path,
+                        model.is_regression()
+                            ? "it predicts numbers; use " + sgd::list_losses(is_similar)
+                            : "it predicts classes; use a classification --loss, such as hinge");
+  }
+  if (!model.intercept.empty() && given.bias == false)
+    return init_failure(kUsage, path, "it has an intercept; add --bias");
+  // The weights are valid only for features that are scaled and numbered by the same recipe.
+  const sgd::Job of_model{.options = {.table = {.recipe = model.recipe}}};
+  if (const auto conflict = sgd::find_conflict({.options = given}, of_model)) {
+    return init_failure(kUsage, path,
+                        fmt::format("it was trained with another {0}; omit {0} to use the model's",
+                                    conflict->option));
+  }
   return {};
 }
 
 }  // namespace
 
-std::string_view find_conflicting_option(const sgd::SharedRecipe& recipe,
-                                         const sgd::SharedRecipe& given,
-                                         const LearnOptions& learn) {
-  if (given) return sgd::hash_recipe(given) == sgd::hash_recipe(recipe) ? "" : "--recipe";
-  const sgd::RecipeOptions& recipe_options = learn.recipe_options;
-  const sgd::RecipeOptions unset;
-  const bool is_last =
-      recipe_options.label_column == "last" && recipe->label_position == recipe->columns.size();
-  if (!recipe_options.label_column.empty() && recipe_options.label_column != recipe->label_column &&
-      !is_last)
-    return "--label";
-  for (const std::string& cross : recipe_options.crosses) {
-    const auto is_it = [&](auto pair) {
-      return cross == recipe->columns[pair.first].name + ':' + recipe->columns[pair.second].name;
-    };
-    if (std::ranges::none_of(recipe->crosses, is_it)) return "--cross";
-  }
-  const auto has_knots = [](const sgd::Column& column) {
-    return column.scale() && column.count_features().listed > 0;
-  };
-  if (recipe_options.has_splines && std::ranges::none_of(recipe->columns, has_knots))
-    return "--splines";
-  if (recipe_options.hash_bits != unset.hash_bits && recipe_options.hash_bits != recipe->hash_bits)
-    return "--hash";
-  if (recipe_options.ngrams != unset.ngrams && recipe_options.ngrams != recipe->ngrams)
-    return "--ngrams";
-  for (const sgd::DeclaredColumn& declared : recipe_options.columns) {
-    const auto column = std::ranges::find(recipe->columns, declared.name, &sgd::Column::name);
-    const bool is_known = column != recipe->columns.end();
-    if (!declared.matches(is_known ? *column : sgd::Column())) return "--columns";
-  }
-  return {};
-}
-
-DataResult<JobInputs> load_job_inputs(LearnOptions& learn, const ExplicitOptions& given) {
+DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool states_job) {
+  sgd::JobOptions& job = learn.job;
   JobInputs inputs;
   inputs.was_train_present = is_input_present(learn.train);
   inputs.was_test_present = is_input_present(learn.test);
   if (!learn.recipe.empty()) {
     const auto recipe = read_with_retries([&] { return sgd::load_recipe(learn.recipe.string()); });
     if (!recipe) return bad_data(recipe.error());
-    inputs.recipe = *recipe;
+    job.table.recipe = *recipe;
   }
   if (learn.init.empty()) return inputs;
   const std::string path = learn.init.string();
-  if (learn.settings.solver == sgd::SolverKind::kSgd)
+  if (job.solver == sgd::SolverKind::kSgd)
     return init_failure(kUsage, path, "--solver sgd would forget its rows; omit --solver");
   auto model = read_with_retries([&] { return sgd::load_model(path); });
   if (!model)
     return data_failure(to_exit_code(model.error()), "--init: " + model.error().message());
-  const sgd::LossTraits& trained = sgd::traits(model->loss);
-  if (const auto loss = learn.settings.given_loss();
-      loss && sgd::traits(*loss).has_log_link() != trained.has_log_link()) {
-    return init_failure(
-        kBadData, path,
-        fmt::format("its weights are for --loss {}; keep that loss, or train a new model",
-                    sgd::to_string(model->loss)));
-  }
-  if (!learn.train.empty() && learn.label_kind() != sgd::LabelKind::kGuess &&
-      model->is_regression() != sgd::is_regression(learn.label_kind())) {
-    const auto is_similar = [&](const sgd::LossTraits& each) {
-      return each.is_regression() && each.link == trained.link;
-    };
-    return init_failure(kBadData, path,
-                        model->is_regression()
-                            ? "it predicts numbers; use " + sgd::list_losses(is_similar)
-                            : "it predicts classes; use a classification --loss, such as hinge");
-  }
-  if (const auto kept = keep_settings(*model, given, learn); !kept) {
-    return init_failure(kBadData, path, kept.error());
-  }
-  if (!model->intercept.empty() && !learn.settings.bias)
-    return init_failure(kUsage, path, "it has an intercept; add --bias");
-  // The weights are valid only for features that are scaled and numbered by the same recipe.
-  if (model->recipe) {
-    if (const auto option = find_conflicting_option(model->recipe, inputs.recipe, learn);
-        !option.empty()) {
-      return init_failure(
-          kUsage, path,
-          fmt::format("it was trained with another {0}; omit {0} to use the model's", option));
-    }
-    if (!inputs.recipe) inputs.recipe = model->recipe;
-  }
-  if (learn.settings.labels.empty()) learn.settings.labels = model->ascending_labels();
-  std::string& id = learn.settings.init = sgd::compute_model_digest(sgd::serialize_model(*model));
-  if (learn.forget) id += fmt::format(":{}", *learn.forget);
+  if (const auto valid = validate_update(*model, learn); !valid)
+    return std::unexpected(valid.error());
+  auto continued = continue_options(job, *model);
+  if (!continued) return init_failure(kBadData, path, continued.error());
+  if (states_job) job = std::move(*continued);
+  if (!job.table.recipe) job.table.recipe = model->recipe;
+  job.init = sgd::compute_model_digest(sgd::serialize_model(*model));
   inputs.initial = std::make_shared<const sgd::InitialModel>(
-      sgd::InitialModel{std::move(*model), learn.forget.value_or(UINT64_MAX)});
+      sgd::InitialModel{std::move(*model), job.forget.value_or(UINT64_MAX)});
   return inputs;
 }
 

@@ -13,7 +13,6 @@ struct TrainingData;
 /// Holds the inputs of a job other than its options. Each member may be null.
 struct JobInputs {
   std::shared_ptr<const sgd::InitialModel> initial{};
-  sgd::SharedRecipe recipe{};  ///< From --recipe, or else from the --init model.
   /// The rows that `hogwild local` loaded before it forked its nodes, which thus share their pages.
   std::shared_ptr<const TrainingData> loaded{};
   /// True if the files were there at the start, which shows that their name is right.
@@ -21,19 +20,12 @@ struct JobInputs {
   bool was_test_present = false;
 };
 
-/// Loads the --init model and the --recipe, if they are given.
+/// Loads the --init model and the --recipe, if they are given, and adds them to `learn.job`.
 ///
+/// If the node `states_job`, the job also gets the model's labels, loss, regularization, class
+/// weights, positive class and threshold, unless they are given. A joiner gets those from its job.
 /// Fails with exit code 3 if a file is unusable or the model does not match --loss, and with exit
 /// code 2 if an option contradicts the model's recipe.
-/// `learn` gets the model's labels, loss, regularization, class weights and threshold, unless
-/// `given`, the options that the user set, has them.
-[[nodiscard]] DataResult<JobInputs> load_job_inputs(LearnOptions& learn,
-                                                    const ExplicitOptions& given);
-
-/// Returns the name of an option in `learn` that contradicts `recipe`, or "" if there is none.
-/// `given` is the --recipe, or null.
-[[nodiscard]] std::string_view find_conflicting_option(const sgd::SharedRecipe& recipe,
-                                                       const sgd::SharedRecipe& given,
-                                                       const LearnOptions& learn);
+[[nodiscard]] DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool states_job = true);
 
 }  // namespace hogwild::daemon

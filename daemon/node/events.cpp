@@ -112,7 +112,7 @@ class EventHandler {
 
   // ── Commands ──
 
-  void handle(const sgd::command::LoadRows& command) { services_.loader.load(command.rules); }
+  void handle(const sgd::command::LoadRows& command) { services_.loader.load(command.options); }
   void handle(const sgd::command::ReadSegments& command) {
     services_.loader.read(command.segments);
   }

@@ -8,7 +8,6 @@
 #include <cstdio>
 #include <random>
 
-#include "daemon/load/reading_rules.hpp"
 #include "daemon/net/addresses.hpp"
 #include "daemon/node/api/backend.hpp"
 #include "daemon/node/context/join_command.hpp"
@@ -69,7 +68,7 @@ void Node::open_ports() {
   // that is meant to listen there may start a moment later, and would move to the next pair.
   const auto is_own_seed = [&](const HostPort& seed) {
     const auto is_in_pair = [&](const char* option, const HostPort& own) {
-      return own.port / 2 == seed.port / 2 && !options.explicit_options.contains(option);
+      return own.port / 2 == seed.port / 2 && !options.sources.contains(option);
     };
     const bool would_bind =
         is_in_pair("gossip", options.gossip) || is_in_pair("http", options.http);
@@ -79,17 +78,16 @@ void Node::open_ports() {
   for (int attempts_left = kMaxPortAttempts;; --attempts_left) {
     try {
       if (std::ranges::any_of(options.join, is_own_seed))
-        throw PortInUse(options.explicit_options.contains("gossip") ? "http" : "gossip",
-                        "no port is free");
+        throw PortInUse(options.sources.contains("gossip") ? "http" : "gossip", "no port is free");
       services_.transport.open();
       backend_->listen();
       break;
     } catch (const PortInUse& failure) {
-      if (attempts_left == 1 || options.explicit_options.contains(failure.option)) throw;
+      if (attempts_left == 1 || options.sources.contains(failure.option)) throw;
     }
     for (const auto& [option, address] :
          {std::pair("gossip", &options.gossip), std::pair("http", &options.http)}) {
-      if (!options.explicit_options.contains(option)) address->port += 2;
+      if (!options.sources.contains(option)) address->port += 2;
     }
   }
   if (requested_http_port != 0 && requested_http_port != options.http.port) {
@@ -139,7 +137,6 @@ void Node::create_core(KeyRing keys) {
     core.max_bytes_per_second = static_cast<double>(*bits) / 8;
   core.random_seed = random_uint64();
   core.run = make_run_options(context_.options);
-  core.run.reading = state_reading_rules(context_.options, services_.loader.inputs());
   core.run.reads_by_job =
       core.run.brings_rows() && !core.run.states_job() && !services_.loader.inputs().loaded;
   context_.core = std::make_unique<NodeCore>(std::move(core), context_.started_at);

@@ -33,6 +33,9 @@ constexpr OptionSpec kExportArguments[] = {
                member_target<&Options::model>(), kExportCommand),
     positional(kOutValue, "Output file: .liblinear, .csv (the weights) or .model.",
                member_target<&Options::output>(), kExportCommand)};
+constexpr OptionSpec kModelInfoArguments[] = {
+    positional({"MODEL", ValueKind::kFile}, "Model file; may be compressed.",
+               member_target<&Options::model>(), kInfoCommand)};
 constexpr OptionSpec kServeArguments[] = {
     positional({"MODEL", ValueKind::kFile}, "Model file; may be compressed. SIGHUP reloads it.",
                member_target<&Options::model>(), kServeCommand)};
@@ -113,7 +116,12 @@ constexpr CommandSpec kCommands[] = {
      "hogwild demo 8 --max-time 300s\n"
      "hogwild demo customers.csv --label churned --test 10%\n",
      kLocalShorthands, kCommonLocalOptions},
-    {kExportCommand, "export", "Convert a model, or write its table of weights", kExportArguments,
+    {kInfoCommand, "info", "Describe a model", kModelInfoArguments,
+     "hogwild info my.model\n"
+     "hogwild info my.model --json\n"},
+    {kExportCommand, "export", "Write a model to hand out, or its table of weights",
+     kExportArguments,
+     "hogwild export my.model public.model  # without its training state\n"
      "hogwild export my.model my.liblinear\n"
      "hogwild export my.model weights.csv\n"
      "hogwild export my.model strict.model --threshold 0.9\n"},

@@ -264,16 +264,28 @@ constexpr OptionTarget member_target() {
   return target;
 }
 
-/// Returns the binding for the member kSetting of sgd::RunSettings.
-template <auto kSetting>
-constexpr OptionTarget setting_target() {
-  return member_target<&Options::learn, &LearnOptions::settings, kSetting>();
+/// Returns the binding for the member of sgd::JobOptions that kPath selects, with the parser
+/// kParse. /v1/config omits it: it has the resolved settings, and must not name the user's columns.
+template <auto kParse, auto... kPath>
+constexpr OptionTarget parsed_job_target() {
+  OptionTarget target = hidden_target<kParse, &Options::learn, &LearnOptions::job, kPath...>();
+  target.choices = kEnumNames<std::remove_cvref_t<decltype(*kParse({}, {}))>>;
+  target.is_of_job = true;
+  return target;
+}
+
+/// Returns parsed_job_target() with the parser of the member's type.
+template <auto... kPath>
+constexpr OptionTarget job_target() {
+  using Member = MemberAt<&Options::learn, &LearnOptions::job, kPath...>;
+  return parsed_job_target<parse_value<typename Member::value_type>, kPath...>();
 }
 
 // Parsers for options that need more than the default parser of their type.
 
-/// Parses --test: a data source, or a percentage of the training rows.
-inline ParseResult<std::string> parse_test_data(const OptionSpec& option, std::string_view text) {
+/// Parses --test, a data source or a percentage of the training rows, into `values`.
+inline ParseResult<void> set_test_data(const OptionSpec& option, std::string_view text,
+                                       Options& values) {
   const auto percent =
       text.ends_with('%') ? parse_finite_double(text.substr(0, text.size() - 1)) : std::nullopt;
   if (percent && (*percent <= 0 || *percent >= 100)) {
@@ -282,12 +294,25 @@ inline ParseResult<std::string> parse_test_data(const OptionSpec& option, std::s
   if (parse_finite_double(text) && !std::filesystem::exists(text)) {
     return std::unexpected("expected DATA, or a percentage of the training rows such as 10%");
   }
-  return parse_value<std::string>(option, text);
+  values.learn.job.holdout = percent.transform([](double number) { return number / 100; });
+  return set_option<parse_value<std::string>, &Options::learn, &LearnOptions::test>(option, text,
+                                                                                    values);
+}
+
+/// Returns the target of --test.
+constexpr OptionTarget test_target() {
+  OptionTarget target = member_target<&Options::learn, &LearnOptions::test>();
+  target.set = set_test_data;
+  return target;
 }
 
 /// Parses --lambda: `auto`, or a number.
-inline ParseResult<double> parse_lambda(const OptionSpec& option, std::string_view text) {
-  return text == "auto" ? sgd::kAutomaticLambda : parse_value<double>(option, text);
+inline ParseResult<sgd::LambdaOption> parse_lambda(const OptionSpec& option,
+                                                   std::string_view text) {
+  if (text == "auto") return sgd::LambdaOption();
+  const auto strength = parse_value<double>(option, text);
+  if (!strength) return std::unexpected(strength.error());
+  return sgd::LambdaOption{*strength};
 }
 
 /// Parses a duration, and returns its seconds.
@@ -300,13 +325,16 @@ inline ParseResult<double> parse_seconds(const OptionSpec& option, std::string_v
 /// Parses one value of --class-weight and adds it to `values`.
 inline ParseResult<void> add_class_weight(const OptionSpec&, std::string_view text,
                                           Options& values) {
-  return values.learn.settings.class_weight.add(text);
+  auto weights = values.learn.job.class_weight.value_or(sgd::ClassWeightSetting());
+  const auto added = weights.add(text);
+  if (added) values.learn.job.class_weight = std::move(weights);
+  return added;
 }
 
 /// Parses --labels, a list of numbers or class names, into `values`. Names are sorted and numbered
 /// from 1, as the CSV and text readers do.
 inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Options& values) {
-  std::vector<float>& labels = values.learn.settings.labels;
+  auto& labels = values.learn.job.labels;
   if (auto numbers = sgd::parse_label_list(text); numbers && !numbers->empty()) {
     labels = std::move(*numbers);
     return {};
@@ -322,9 +350,9 @@ inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Op
       names.front().empty() || std::ranges::all_of(names, is_number)) {
     return std::unexpected("expected two or more different classes such as -1,1 or no,yes");
   }
-  labels.resize(names.size());
-  std::iota(labels.begin(), labels.end(), 1.0F);
-  values.learn.recipe_options.classes = std::move(names);
+  labels.emplace(names.size());
+  std::iota(labels->begin(), labels->end(), 1.0F);
+  values.learn.job.table.classes = std::move(names);
   return {};
 }
 
@@ -398,8 +426,8 @@ inline ParseResult<sgd::DeclaredColumn> parse_column_kind(const OptionSpec& opti
   const auto kind = parse_value<sgd::ColumnKind>(option, sgd::take_until(rest, ':'));
   if (equals == std::string_view::npos || !kind) {
     return std::unexpected(
-        "expected NAME=KIND, where KIND is numeric, date, categorical, text, ignored, weight or "
-        "exposure");
+        "expected NAME=KIND, where KIND is numeric, date, categorical, text, ignored, weight, "
+        "exposure or group");
   }
   sgd::DeclaredColumn column{.name = std::string(text.substr(0, equals)), .kind = *kind};
   if (has_zone) column.zone = zone;
@@ -420,8 +448,7 @@ inline ParseResult<sgd::DeclaredColumn> parse_column_kind(const OptionSpec& opti
 /// value.
 constexpr OptionTarget columns_target() {
   OptionTarget target =
-      hidden_target<parse_column_kind, &Options::learn, &LearnOptions::recipe_options,
-                    &sgd::RecipeOptions::columns>();
+      parsed_job_target<parse_column_kind, &sgd::JobOptions::table, &sgd::TableOptions::columns>();
   target.is_whole_value = [](std::string_view text) {
     const std::string_view kind = text.substr(text.rfind('=') + 1);
     return text.contains('=') &&
@@ -453,7 +480,7 @@ inline ParseResult<std::string> parse_stop_reason(const OptionSpec&, std::string
   return accept_if(http::is_valid_stop_reason(text), text, "a line of up to 200 bytes in UTF-8");
 }
 
-/// Parses the `--json` switch of `data info`.
+/// Parses the `--json` switch of `info` and `data info`.
 inline ParseResult<OutputFormat> parse_json_switch(const OptionSpec& option,
                                                    std::string_view text) {
   const auto is_json = parse_value<bool>(option, text);

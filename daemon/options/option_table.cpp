@@ -13,7 +13,8 @@
 namespace hogwild::daemon {
 namespace {
 
-using sgd::RunSettings;
+using sgd::JobOptions;
+using sgd::TableOptions;
 
 constexpr CommandMask kClients = kStatusCommand | kMembersCommand | kStopCommand | kLeaveCommand;
 constexpr CommandMask kRecipeFitting = kLearning | kDataInfoCommand | kDataConvertCommand;
@@ -42,8 +43,7 @@ constexpr auto kLossHelp = [] {
 
 // clang-format off
 /// Columns: name, value, commands, default value, default description, help, target, range, and the
-/// commands that require the option. Recipe options are hidden from /v1/config, because they may
-/// name columns of the user's data and unauthenticated clients can read that endpoint.
+/// commands that require the option.
 constexpr OptionSpec kOptions[] = {
     // Data.
     {"train", kDataValue, kLearning, {}, "none",
@@ -55,28 +55,29 @@ constexpr OptionSpec kOptions[] = {
     {"test", kDataValue, kLearning, {}, "none",
      "Test data, or a share of the rows, such as 10%. These rows measure loss and accuracy, and are "
      "never trained on. Every node holds out the same rows.",
-     parsed_target<parse_test_data, &Options::learn, &LearnOptions::test>()},
+     test_target()},
     {"from", "FORMAT", kRecipeFitting | kPredictCommand,
      {}, "csv for .csv and .tsv files, otherwise svmlight",
      "Read csv or text, whatever the file's name. Text has `LABEL<TAB>TEXT` or `TEXT` on each line.",
-     member_target<&Options::learn, &LearnOptions::from>()},
+     member_target<&Options::learn, &LearnOptions::job, &JobOptions::table, &TableOptions::format>()},
     {"label", "COLUMN", kRecipeFitting | kPredictCommand,
      {}, "from the model or recipe, otherwise label",
      "CSV column to predict: its name, or last. It may contain numbers or class names.",
-     hidden_target<parse_value<std::string>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::label_column>()},
+     job_target<&JobOptions::table, &TableOptions::label>()},
     {"columns", "NAME=KIND", kRecipeFitting, {}, "inferred from the values",
      "Set the type of columns, as in id=ignored,a=text. KIND is numeric, date, categorical, text, ignored, "
-     "weight (the sample weight of each row), or exposure (the time or size that a count of --loss "
-     "poisson covers). date:dmy:1930 also sets the order of a date (mdy, dmy or ymd) and, optionally, "
+     "weight (the sample weight of each row), exposure (the time or size that a count of --loss "
+     "poisson covers), or group (such as a patient, whose rows then stay together in --test N%, in "
+     "--cv and in the choice of lambda). date:dmy:1930 also sets the order of a date (mdy, dmy or ymd) and, optionally, "
      "the earliest two-digit year. date@Europe/Rome sets the time zone of its hours and weekdays. A "
      "name may contain commas.",
      columns_target()},
     {"cross", "A:B", kRecipeFitting, {}, "none",
      "Add the product of two columns as features. Each may hold numbers, dates or categories.",
-     hidden_target<parse_cross, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::crosses>()},
+     parsed_job_target<parse_cross, &JobOptions::table, &TableOptions::crosses>()},
     {"splines", {}, kRecipeFitting, {}, "off",
      "Learn a curve for each numeric column. It is piecewise linear, instead of a straight line.",
-     member_target<&Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::has_splines>()},
+     member_target<&Options::learn, &LearnOptions::job, &JobOptions::table, &TableOptions::has_splines>()},
     {"recipe", {"MODEL", ValueKind::kFile}, kRecipeFitting | kPredictCommand, {}, "none",
      "Turn CSV or text into features as this model does. If the training data is already converted, "
      "the new model stores this recipe, and can then predict from CSV or text. Such a model reads "
@@ -85,45 +86,44 @@ constexpr OptionSpec kOptions[] = {
     {"hash", "BITS", kRecipeFitting, "18", {},
      "Hash words into 2^BITS features. Crosses and unlisted categories share them. More bits mean "
      "fewer collisions, but larger models.",
-     hidden_target<parse_value<unsigned>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::hash_bits>(), ValueRange{1, 24}},
+     job_target<&JobOptions::table, &TableOptions::hash_bits>(), ValueRange{1, 24}},
     {"ngrams", "N", kRecipeFitting, "1", {},
      "Use word n-grams of up to N words as features.",
-     hidden_target<parse_value<unsigned>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::ngrams>(), ValueRange{1, 5}},
+     job_target<&JobOptions::table, &TableOptions::ngrams>(), ValueRange{1, 5}},
     {"delimiter", "C", kRecipeFitting | kPredictCommand, {}, "detected per file: , or ; or | or tab",
      "CSV field delimiter: a single character, or tab.",
-     hidden_target<parse_delimiter, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::csv, &sgd::CsvOptions::delimiter>()},
+     parsed_job_target<parse_delimiter, &JobOptions::table, &TableOptions::delimiter>()},
     {"decimal", "C", kRecipeFitting | kPredictCommand, {}, "detected per file",
      "Decimal separator in CSV: a point or a comma.",
-     hidden_target<parse_decimal_separator, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::csv, &sgd::CsvOptions::decimal_separator>()},
+     parsed_job_target<parse_decimal_separator, &JobOptions::table, &TableOptions::decimal_separator>()},
     {"quoting", "STYLE", kRecipeFitting | kPredictCommand, {}, "detected per file",
      "Quotes in CSV: standard, backslash or none. standard: they enclose fields, and `\"\"` is a "
      "quote. backslash: `\\\"` is a quote too. none: they are text.",
-     {set_option<parse_value<sgd::Quoting>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::csv, &sgd::CsvOptions::quoting>,
-      sgd::kQuotingNames}},
+     job_target<&JobOptions::table, &TableOptions::quoting>()},
     {"header", {}, kRecipeFitting | kPredictCommand, {}, "as in the training data, otherwise on",
      "With =false, a CSV file has no line of names. Its columns are then named 1, 2, and so on.",
-     hidden_target<parse_value<bool>, &Options::learn, &LearnOptions::recipe_options, &sgd::RecipeOptions::csv, &sgd::CsvOptions::has_header>()},
+     job_target<&JobOptions::table, &TableOptions::has_header>()},
     // Learning.
     {"loss", "LOSS", kLearning, {},
      "squared if the labels are many different numbers, else logistic",
      kLossHelp.data(),
-     setting_target<&RunSettings::loss>()},
+     job_target<&JobOptions::loss>()},
     {"solver", "SOLVER", kLearning, {}, "auto, but sgd for demo",
      "Learn by auto (SGD, then exact passes) or sgd. The passes run for as long as they improve the "
      "model. Stochastic gradient descent (SGD) alone runs until --epochs, --updates or --max-time.",
-     setting_target<&RunSettings::solver>()},
+     job_target<&JobOptions::solver>()},
     {"lambda", "L", kLearning, {}, "auto: chosen from the data, or about 1/rows",
      "L2 regularization strength [from the data]. The objective is `L/2*|w|^2` + mean loss, where "
      "numeric columns count as standardized. Increase it if the model overfits. It equals "
      "scikit-learn's alpha, and `1/(C*rows)` for LIBLINEAR's C.",
-     parsed_target<parse_lambda, &Options::learn, &LearnOptions::settings, &RunSettings::lambda>(), ValueRange{0, 1e6}},
+     parsed_job_target<parse_lambda, &JobOptions::lambda>(), ValueRange{0, 1e6}},
     {"bias", {}, kLearning, {}, "on",
      "Fit an intercept, unless --bias=false. It is not regularized.",
-     setting_target<&RunSettings::bias>()},
+     job_target<&JobOptions::bias>()},
     {"l1", "X", kLearning, {}, "0",
      "L1 regularization strength, for a sparser model. It adds `X*|w|_1` to the objective. For the "
      "elastic net, also set --lambda.",
-     setting_target<&RunSettings::l1>(), ValueRange{0, 1e6}},
+     job_target<&JobOptions::l1>(), ValueRange{0, 1e6}},
     {"class-weight", "L=W", kLearning, {}, "1 for each class",
      "Weight the classes: balanced, or such as no=1,yes=5. The loss of label L is multiplied by W. "
      "Increase W if the recall of a class is too low. balanced gives all classes the same total "
@@ -131,17 +131,25 @@ constexpr OptionSpec kOptions[] = {
      OptionTarget{add_class_weight, {}, true}},
     {"init", {"MODEL", ValueKind::kFile}, kLearning, {}, "zeros",
      "Continue training this model on new rows. The result is about as if its earlier rows were there "
-     "too. Only exact passes run, so --epochs has no effect. The model keeps its loss, "
-     "regularization, class weights and threshold unless they are given. Joiners need no --init.",
+     "too. The model is first tested on the new rows. Only exact passes run, so --epochs has no effect. The model keeps its loss, "
+     "regularization, class weights, positive class and threshold unless they are given. Joiners need no --init.",
      member_target<&Options::learn, &LearnOptions::init>()},
     {"forget", "ROWS", kLearning, {}, "all rows it was trained on",
      "Weight the --init model as at most this many rows. Use it if the data drifts over time: "
      "smaller values forget old rows faster.",
-     member_target<&Options::learn, &LearnOptions::forget>()},
+     member_target<&Options::learn, &LearnOptions::job, &JobOptions::forget>()},
+    {"force", {}, kLearning, {}, "off",
+     "Update the --init model even if the rows contradict it. Without this option, an update is "
+     "refused if the model is far worse on the new rows than no model.",
+     job_target<&JobOptions::is_forced>()},
     {"labels", "A,B[,...]", kLearning | kDataConvertCommand, {}, "from the training data",
      "Allowed labels. Set them if later data may have labels that the training data does not. Any "
      "other label is an error.",
      {set_labels}},
+    {"positive", "CLASS", kLearning, {}, "the larger number, yes or true, or else the clearly rarer class",
+     "The positive one of two classes. Scores, --threshold, precision and recall refer to it. The "
+     "model stores it.",
+     job_target<&JobOptions::positive>()},
     {"cv", "K", kTrainCommand, {}, "off",
      "Estimate the quality by K-fold cross-validation. This repeats the whole job K times before it "
      "trains on all rows, so it suits data that are too small for --test.",
@@ -162,27 +170,27 @@ constexpr OptionSpec kOptions[] = {
      "Random seed for the row order. The same seed gives a bit-identical model with one thread in "
      "`train`, and in sync mode with a --broadcast-interval in updates. Time-based options such as "
      "--rate can prevent this. The seed never affects ids or keys.",
-     setting_target<&RunSettings::seed>()},
+     job_target<&JobOptions::seed>()},
     // Stopping.
     {"epochs", "E", kLearning,
      {}, "from the size of the data; no limit with --updates, or with --solver sgd --max-time",
      "End SGD after E passes over the data. The work of all nodes counts together.",
-     setting_target<&RunSettings::epochs>(), ValueRange{0, 1e6, true}},
+     job_target<&JobOptions::epochs>(), ValueRange{0, 1e6, true}},
     {"updates", "N", kLearning, {}, "no limit",
      "End SGD after N rows, summed over all nodes.",
-     setting_target<&RunSettings::updates>(), ValueRange{1, kNoUpperBound}},
+     job_target<&JobOptions::updates>(), ValueRange{1, kNoUpperBound}},
     {"max-time", kTimeValue, kLearning, {}, "no limit",
      "Stop after this time, such as 60s. It counts from the start of training, and the result is the "
      "model so far. With --solver auto it is only an upper bound, which includes the exact passes.",
-     parsed_target<parse_seconds, &Options::learn, &LearnOptions::settings, &RunSettings::max_time_s>(), ValueRange{0.001, kSecondsPerYear}},
+     parsed_job_target<parse_seconds, &JobOptions::max_time_s>(), ValueRange{0.001, kSecondsPerYear}},
     {"min-loss", "X", kLearning, {}, "off",
      "End SGD when the test loss falls to X. For a regression, X is the RMSE. It needs "
      "--test. If X is not reached, SGD ends after --epochs or their default.",
-     setting_target<&RunSettings::min_loss>(), ValueRange{0, 1e6}},
+     job_target<&JobOptions::min_loss>(), ValueRange{0, 1e6}},
     {"early-stopping", "K", kLearning, {}, "off",
      "End SGD after K epochs without a better test loss. Better means by a relative 1e-4. It keeps "
      "its last model. It needs --test. 0 disables early stopping.",
-     setting_target<&RunSettings::early_stopping>(), ValueRange{0, 1e9}},
+     job_target<&JobOptions::early_stopping>(), ValueRange{0, 1e9}},
     // Cluster.
     {"name", "NAME", kNodeCommand, {}, "the host name, plus -PORT unless the port is 7420",
      "Name of this node. It must be unique in the cluster.",
@@ -230,7 +238,7 @@ constexpr OptionSpec kOptions[] = {
      "trains on them. Set --expect to the number of shards. A shard may be empty. With --test "
      "N%, each node holds out that share of its own rows. A second node with the same rows is "
      "refused.",
-     setting_target<&RunSettings::is_sharded>()},
+     job_target<&JobOptions::is_sharded>()},
     {"shard-id", "N", kNodeCommand, {}, "a shard is identified by its rows alone",
      "Number that tells shards with equal rows apart. Shards with different numbers may have the same "
      "rows, which then count once for each shard.",
@@ -238,23 +246,23 @@ constexpr OptionSpec kOptions[] = {
     {"split", {}, kNodes, {}, "every node holds all rows",
      "Let each node load only its share of the data. All nodes name the same files. Use it for large "
      "data, to save time and memory. Set --expect to the number of nodes.",
-     setting_target<&RunSettings::is_split>()},
+     job_target<&JobOptions::is_split>()},
     {"expect", "N", kNodes, "1", {},
      "Wait for N members before training starts. With --shard or --split, only members with "
      "--train count. A node with --train states the job if it has this option or no --join; "
      "all such nodes need the same settings.",
-     setting_target<&RunSettings::expect>(), ValueRange{1, 1000}},
+     job_target<&JobOptions::expect>(), ValueRange{1, 1000}},
     {"loss-interval", kIntervalValue, kNodes, "1s", {},
      "Evaluate the model at this interval. It is a time (1s), or a number of updates over all nodes "
      "(1000i). It is also evaluated at 0.1, 0.2, 0.5, 1, 2, 3, 4, 5, 10, 20, 50, 100 epochs and so "
      "on. Shorter intervals use more CPU.",
-     setting_target<&RunSettings::loss_interval>(), ValueRange{0.001, 24 * 3600}},
+     job_target<&JobOptions::loss_interval>(), ValueRange{0.001, 24 * 3600}},
     {"broadcast-interval", kIntervalValue, kNodes, "5ms", {},
      "Send updates at this interval. It is a time (5ms), or a number of local updates (200i). Longer "
      "intervals use less bandwidth, but need more epochs. Large, long or overloaded runs raise a "
      "time automatically. In sync mode, this is the round length (default 20ms); a number of updates "
      "makes the run reproducible, given --seed and the same members.",
-     setting_target<&RunSettings::broadcast_interval>(), ValueRange{0.0001, 3600}},
+     job_target<&JobOptions::broadcast_interval>(), ValueRange{0.0001, 3600}},
     {"rate", "U", kNodes, {}, "no limit",
      "Limit a node to U rows per second. Without it, a node that joins a run in which all nodes are "
      "limited takes the highest of their limits.",
@@ -320,13 +328,17 @@ constexpr OptionSpec kOptions[] = {
      "one per row, or one per class for a multiclass model.",
      member_target<&Options::binary_scores>()},
     {"threshold", "P", kLearning | kPredictCommand | kExportCommand, {}, "the model's, or 0.5",
-     "Predict the second of two classes above probability P. Lower P to find more of that class, or "
-     "raise it for the first. The model stores it, and needs the logistic loss.",
-     setting_target<&RunSettings::threshold>(), ValueRange{0, 1, true}},
+     "Predict the positive class above probability P. Lower P to find more of that class, or "
+     "raise it for the other. The model stores it, and needs the logistic loss.",
+     job_target<&JobOptions::threshold>(), ValueRange{0, 1, true}},
+    {"keep-state", {}, kExportCommand, {}, "off",
+     "Keep the training state, which --init needs. It can reveal training rows.",
+     member_target<&Options::keeps_state>()},
     // HTTP.
     {"http-token-file", kFileValue, kNodes | kClients,
      {}, "generated by the node, and found automatically by your local commands",
-     "Token for stop and leave; needed from other machines. It guards all requests that change state.",
+     "Token for stop and leave; needed from other machines. It guards all requests that change state, "
+     "and the training state in a downloaded model.",
      member_target<&Options::http_token_file>()},
     {"http-host", "NAME", kNodes | kServeCommand, {}, "none",
      "Another host name that clients use, such as a proxy's.",
@@ -358,7 +370,7 @@ constexpr OptionSpec kOptions[] = {
     {"fault", "SPEC", kNodes, {}, "none",
      "Disturb incoming datagrams, for testing. An example is `drop=.1,dup=.05,reorder=.1,seed=7`.",
      hidden_target<parse_fault, &Options::fault>()},
-    {"json", {}, kDataInfoCommand, {}, "text",
+    {"json", {}, kInfoCommand | kDataInfoCommand, {}, "text",
      "Print the result as a JSON object.",
      parsed_target<parse_json_switch, &Options::format>()},
     {"format", "FORMAT", kClients, "text", {},

@@ -57,6 +57,8 @@ struct OptionTarget {
   /// Returns true if `text` is a whole value of a repeatable option, so that a comma after it
   /// starts the next value. Null if every comma does.
   bool (*is_whole_value)(std::string_view text) = nullptr;
+  /// True for a member of sgd::JobOptions, which stays unset unless the user gives it.
+  bool is_of_job = false;
 };
 
 /// Declares one option or positional argument: its help text, its valid values and its target.
@@ -65,7 +67,8 @@ struct OptionSpec {
   std::string_view name;
   ValueSpec value;
   CommandMask commands = 0;  ///< The commands that accept the option.
-  /// The default as the user would type it. It is parsed like any other value.
+  /// The default as the user would type it. It is parsed like any other value, unless
+  /// sgd::resolve_settings() supplies it.
   std::string_view default_value;
   /// Describes the behaviour without the option, for the manual. Used if `default_value` is empty.
   std::string_view default_description;

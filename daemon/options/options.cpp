@@ -144,8 +144,6 @@ struct FileArgument {
 bool is_conflict(const FileArgument& a, const FileArgument& b) {
   if (a.path == "-" && b.path == "-") return a.is_written == b.is_written;
   if (!a.is_written && !b.is_written) return is_same_pipe(a.path, b.path);
-  // The new model may overwrite the model that it was initialized from.
-  if (a.option == "init" && b.option == "model") return false;
   if (a.is_written && b.is_written) return is_same_file(a.path, b.path);
   const std::filesystem::path& output = a.is_written ? a.path : b.path;
   return std::ranges::any_of(
@@ -210,9 +208,13 @@ void validate_files(const std::vector<RawOption>& raw_options, const Options& op
                             (option->name == "model" && options.command != kPredictCommand);
     const FileArgument file{source, option->name, values[0], is_written};
     for (const FileArgument& other : earlier) {
-      errors.add_if(is_conflict(other, file),
-                    "{} and {} name the same file, '{}'; expected two files", other.source, source,
-                    sanitize_for_message((is_written ? file : other).path.string()));
+      errors.add_if(is_conflict(other, file), "{} and {} name the same file, '{}'; {}",
+                    other.source, source,
+                    sanitize_for_message((is_written ? file : other).path.string()),
+                    other.option == "init" && file.option == "model"
+                        ? "give the new model its own name, such as one with the date, so that a "
+                          "retry learns no row twice and a bad update can be undone"
+                        : "expected two files");
     }
     earlier.push_back(file);
   }
@@ -228,8 +230,8 @@ bool is_exposed(const Options& options) {
 }
 
 bool is_csv_or_text(const std::string& data, const LearnOptions& learn) {
-  if (sgd::is_table_by_name(data, learn.from)) return true;
-  const auto source = sgd::parse_data_source(data, learn.from);
+  if (sgd::is_table_by_name(data, learn.job.table.format)) return true;
+  const auto source = sgd::parse_data_source(data, learn.job.table.format);
   return source && source->format;
 }
 
@@ -265,10 +267,9 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
 
 void validate_cross_validation(const Options& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
-  for (const auto& [name, is_set] :
-       {std::pair("init", !learn.init.empty()),
-        {"min-loss", options.learn.settings.min_loss > 0.0},
-        {"early-stopping", options.learn.settings.early_stopping > 0U}}) {
+  for (const auto& [name, is_set] : {std::pair("init", !learn.init.empty()),
+                                     {"min-loss", learn.job.min_loss > 0.0},
+                                     {"early-stopping", learn.job.early_stopping > 0U}}) {
     errors.add_if(
         is_set,
         "--cv and --{}: a model could depend on the rows that test it; use only one of them", name);
@@ -286,26 +287,25 @@ void validate_learning(const Options& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
   if (options.folds > 0) validate_cross_validation(options, errors);
   validate_recipe(options, learn.train, errors);
-  for (const auto& [name, is_set] : {std::pair("threshold", learn.settings.threshold.has_value()),
-                                     {"class-weight", !learn.settings.class_weight.empty()},
-                                     {"labels", !learn.settings.labels.empty()}}) {
-    errors.add_if(is_set && sgd::is_regression(learn.label_kind()),
+  for (const auto& [name, is_set] : {std::pair("threshold", learn.job.threshold.has_value()),
+                                     {"positive", learn.job.positive.has_value()},
+                                     {"class-weight", learn.job.class_weight.has_value()},
+                                     {"labels", learn.job.labels.has_value()}}) {
+    errors.add_if(is_set && sgd::is_regression(learn.job.label_kind()),
                   "--{} and --loss {}: this loss is for regression, which has no classes; use only "
                   "one of them",
-                  name, sgd::to_string(learn.settings.loss));
+                  name, sgd::to_string(learn.settings().loss));
   }
   errors.add_if(
-      !learn.recipe_options.classes.empty() && !is_csv_or_text(learn.train, learn),
+      !learn.job.table.classes.empty() && !is_csv_or_text(learn.train, learn),
       "--labels: class names need CSV or text input; use numbers from -16777215 to 16777215");
-  errors.add_if(learn.holdout_fraction() && learn.train.empty(),
+  errors.add_if(learn.job.holdout && learn.train.empty(),
                 "--test {}: a percentage needs training data; add --train, or use --test DATA",
                 learn.test);
   // A joiner gets the test rows from its run.
-  const bool states_job =
-      !learn.train.empty() && (options.join.empty() || options.explicit_options.contains("expect"));
-  for (const auto& [name, is_set] :
-       {std::pair("min-loss", options.learn.settings.min_loss > 0.0),
-        {"early-stopping", options.learn.settings.early_stopping > 0U}}) {
+  const bool states_job = !learn.train.empty() && (options.join.empty() || learn.job.expect);
+  for (const auto& [name, is_set] : {std::pair("min-loss", learn.job.min_loss > 0.0),
+                                     {"early-stopping", learn.job.early_stopping > 0U}}) {
     errors.add_if(is_set && states_job && learn.test.empty(),
                   "--{}: it needs a test loss; add --test DATA or --test 10%", name);
   }
@@ -328,7 +328,7 @@ void validate_network(const Options& options, UsageErrors& errors) {
 void validate_shard(const Options& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
   errors.add_if(
-      options.learn.settings.is_split,
+      learn.job.is_split == true,
       "--shard and --split: expected --shard if each node has its own files, or --split if "
       "all have the same ones");
   errors.add_if(learn.train.empty() || options.mode == NodeMode::kIdle,
@@ -356,16 +356,10 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
   if ((options.command & kNodes) != 0) {
     validate_learning(options, errors);
     validate_network(options, errors);
-    if (options.learn.settings.is_sharded) validate_shard(options, errors);
-    errors.add_if(options.learn.shard_id && !options.learn.settings.is_sharded,
+    if (options.learn.settings().is_sharded) validate_shard(options, errors);
+    errors.add_if(options.learn.shard_id && !options.learn.settings().is_sharded,
                   "--shard-id: expected --shard too");
     validate_node_outputs(options, errors);
-    const bool is_service = options.on_finish == OnFinish::kServe && !options.state.empty();
-    errors.add_if(
-        is_service && !options.learn.init.empty() &&
-            is_same_file(options.learn.init, options.model),
-        "--model: a service that overwrites its --init would train on the same rows after each "
-        "restart; expected another file");
     errors.add_if(options.command != kNodeCommand && options.mode == NodeMode::kIdle,
                   "--mode idle: no node would train; expected async or sync");
   } else if (options.command == kTrainCommand && !options.learn.train.empty()) {
@@ -383,20 +377,19 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
 
 /// Sets the defaults that depend on the command or on other options.
 void apply_dependent_defaults(Options& options) {
-  sgd::RunSettings& settings = options.learn.settings;
-  if (options.mode == NodeMode::kSync) settings.mode = "sync";
-  if (!options.explicit_options.contains("seed")) settings.seed = std::random_device{}();
-  settings.is_loss_automatic = !options.explicit_options.contains("loss");
-  settings.holdout = options.learn.holdout_fraction().value_or(0);
+  sgd::JobOptions& job = options.learn.job;
+  // `--mode idle` describes only this node, so it cannot conflict with the mode of a run.
+  if (options.mode == NodeMode::kSync) job.mode = sgd::Mode::kSync;
+  if (options.mode == NodeMode::kAsync && options.sources.contains("mode"))
+    job.mode = sgd::Mode::kAsync;
+  options.learn.default_seed = std::random_device{}();
   if (options.http.host.empty()) options.http.host = "127.0.0.1";
-  if (!options.explicit_options.contains("http"))
+  if (!options.sources.contains("http"))
     options.http.port = options.command == kServeCommand ? kDefaultServePort : kDefaultHttpPort;
   if (options.command == kDemoCommand) {  // It shows the original system: SGD trains an SVM.
-    LearnOptions& learn = options.learn;
-    if (!options.explicit_options.contains("solver") && learn.init.empty())
-      learn.settings.solver = sgd::SolverKind::kSgd;
-    if (learn.train.empty() && learn.init.empty() && !learn.settings.given_loss())
-      learn.settings.set_loss(sgd::Loss::kHinge);
+    const LearnOptions& learn = options.learn;
+    if (!job.solver && learn.init.empty()) job.solver = sgd::SolverKind::kSgd;
+    if (!job.loss && learn.train.empty() && learn.init.empty()) job.loss = sgd::Loss::kHinge;
   }
   if (options.command == kLocalCommand || options.command == kDemoCommand) {
     options.gossip.host = "127.0.0.1";
@@ -411,8 +404,7 @@ void apply_dependent_defaults(Options& options) {
     options.notices.emplace_back(
         "only nodes on this machine can join (127.0.0.1); --key-file allows others");
   }
-  options.adopts_cluster_name =
-      !options.join.empty() && !options.explicit_options.contains("cluster");
+  options.adopts_cluster_name = !options.join.empty() && !options.sources.contains("cluster");
   // `leave` does not search for a node: which node exits must not depend on which others are up.
   if (options.command == kLeaveCommand && options.nodes.empty()) {
     options.nodes = {{"127.0.0.1", kDefaultHttpPort}};
@@ -430,7 +422,7 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
   options.command = command.command;
   options.learn.threads = std::max(cpus, 1U);
   for (const OptionSpec& option : option_table()) {
-    if (!option.default_value.empty())
+    if (!option.default_value.empty() && !option.target.is_of_job)
       option.target.set(option, option.default_value, options).value();
   }
   for (const auto& [option, source, values] : raw_options) {
@@ -444,9 +436,7 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
       if (const auto set = option->target.set(*option, text, options); !set) {
         errors.add("{} '{}': {}", source, format_value_for_error(*option, text), set.error());
       } else if (!option->name.empty()) {
-        options.explicit_options[std::string(option->name)] = source;
-        if (is_reading_option(option->name, text))
-          options.learn.reading_options.emplace_back(option->name, text);
+        options.sources[std::string(option->name)] = source;
       } else if (options.mode != mode_before && options.option_source("mode") == "--mode") {
         errors.add("'{}' and --mode differ; expected one mode", text);
       }
@@ -475,24 +465,6 @@ Options make_print_command(std::string text) {
 
 }  // namespace
 
-std::optional<double> LearnOptions::holdout_fraction() const {
-  if (!test.ends_with('%')) return std::nullopt;
-  const auto percent = http::parse_finite_double(std::string_view(test).substr(0, test.size() - 1));
-  return percent ? std::optional(*percent / 100) : std::nullopt;
-}
-
-sgd::SettingValues NodeOptions::explicit_settings() const {
-  sgd::SettingValues values;
-  for (const auto& [setting, value] : learn.settings.items()) {
-    // `--mode idle` describes only this node, so it cannot conflict with the mode of a run.
-    const bool is_role = setting == "mode" && mode == NodeMode::kIdle;
-    const bool is_automatic = setting == "lambda" && learn.settings.lambda == sgd::kAutomaticLambda;
-    if (explicit_options.contains(setting) && !is_role && !is_automatic) values[setting] = value;
-    if (setting == "holdout" && learn.holdout_fraction()) values[setting] = value;
-  }
-  return values;
-}
-
 std::expected<Options, std::string> parse_options(std::span<const std::string> arguments,
                                                   std::span<const std::string> environment,
                                                   unsigned cpus) {
@@ -519,13 +491,6 @@ std::expected<Options, std::string> parse_options(std::span<const std::string> a
     return make_print_command(format_general_help(HelpLength::kFull));
   }
   return usage_error(std::array{describe_unknown_command(arguments[0])}, "");
-}
-
-bool is_reading_option(std::string_view name, std::string_view value) {
-  constexpr std::array kNames{"from",   "label",     "columns",      "cross",     "splines", "hash",
-                              "ngrams", "delimiter", "decimal",      "quoting",   "header",  "loss",
-                              "bias",   "labels",    "class-weight", "threshold", "split"};
-  return name == "test" ? value.ends_with('%') : std::ranges::count(kNames, name) > 0;
 }
 
 std::string default_node_name(std::string_view host_name, std::uint16_t gossip_port) {

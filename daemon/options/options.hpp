@@ -36,7 +36,7 @@
 #include "sgd/base/ids.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/recipe.hpp"
-#include "sgd/job/settings.hpp"
+#include "sgd/job/options/job_options.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/losses/loss.hpp"
 
@@ -72,15 +72,12 @@ enum Command : CommandMask {
   kDemoCommand = 1U << 14U,
   kExportCommand = 1U << 15U,
   kServeCommand = 1U << 16U,
+  kInfoCommand = 1U << 17U,
 };
 
 /// The commands that run nodes, and all commands that train.
 inline constexpr CommandMask kNodes = kNodeCommand | kLocalCommand | kDemoCommand;
 inline constexpr CommandMask kLearning = kNodes | kTrainCommand;
-
-/// Maps each option that the user set (`lambda`) to the place where it was set: `--lambda`,
-/// `HOGWILD_LAMBDA` or `lambda in run.toml:3`.
-using ExplicitOptions = std::map<std::string, std::string, std::less<>>;
 
 /// Fault injection for tests (--fault): the probabilities, in [0, 1), that an incoming datagram is
 /// dropped, duplicated or reordered, and the seed of the random generator.
@@ -97,41 +94,16 @@ struct FaultSpec {
 
 /// The data and learning options that `node` and `train` share.
 struct LearnOptions {
-  sgd::RunSettings settings{.loss = sgd::Loss::kLogistic,
-                            .is_loss_automatic = true,
-                            .lambda = sgd::kAutomaticLambda,
-                            .bias = true};
+  /// The options that belong to the job. load_job_inputs() adds what `init` and `recipe` hold.
+  sgd::JobOptions job;
+  std::uint64_t default_seed = 0;  ///< Random; it applies without --seed.
+  [[nodiscard]] sgd::RunSettings settings() const {
+    return sgd::resolve_settings(job, default_seed);
+  }
   std::string train;  ///< The source of the training data; empty if not given.
   /// The source of the test data, or a percentage of the training rows (`10%`); may be empty.
   std::string test;
-  /// Returns `recipe_options`, completed for training and test rows with this loss and intercept.
-  [[nodiscard]] sgd::RecipeOptions fitting_options() const {
-    sgd::RecipeOptions options = recipe_options;
-    options.needs_labels = true;
-    options.label_kind = label_kind();
-    options.has_intercept = settings.bias;
-    return options;
-  }
-  /// Returns how labels are interpreted. Without a loss or an option for classes, that is guessed.
-  [[nodiscard]] sgd::LabelKind label_kind() const {
-    if (const auto loss = settings.given_loss()) return sgd::traits(*loss).targets;
-    const bool has_classes = settings.threshold || !settings.class_weight.empty() ||
-                             !settings.labels.empty() || !recipe_options.classes.empty();
-    return has_classes ? sgd::LabelKind::kClasses : sgd::LabelKind::kGuess;
-  }
-  /// Returns the fraction of the training rows, in (0, 1), to hold out for testing. Returns nullopt
-  /// unless `test` is a percentage.
-  [[nodiscard]] std::optional<double> holdout_fraction() const;
-  /// The input format (--from), which overrides detection by file extension.
-  std::optional<sgd::InputFormat> from{};
-  /// The options for turning CSV or text input into features. The fitted conversion is a recipe.
-  sgd::RecipeOptions recipe_options{};
-  /// The values that the user gave for options with is_reading_option(), unparsed.
-  std::vector<std::pair<std::string, std::string>> reading_options{};
   std::filesystem::path init;  ///< The model to warm-start from; may be empty.
-  /// The maximum number of training rows that the `init` model counts as (--forget). A lower value
-  /// lets new rows change that model faster.
-  std::optional<std::uint64_t> forget{};
   /// The file with the recipe (the conversion of CSV or text to features) to apply to the input, or
   /// that produced it (--recipe); may be empty.
   std::filesystem::path recipe{};
@@ -194,13 +166,12 @@ struct NodeOptions {
     return (http_cert.empty() ? "http://" : "https://") + http.text();
   }
   FaultSpec fault;
-  /// The options that the user set explicitly. Only these must match a run that the node joins.
-  ExplicitOptions explicit_options;
-  /// Returns the settings that the user gave.
-  [[nodiscard]] sgd::SettingValues explicit_settings() const;
+  /// For messages, the place where the user has set each option, by the option's name: `--lambda`,
+  /// `HOGWILD_LAMBDA` or `lambda in run.toml:3`.
+  std::map<std::string, std::string, std::less<>> sources;
   /// Returns the flag, variable or config file line that set `option`, or "" if it was not set.
   [[nodiscard]] std::string option_source(std::string_view option) const {
-    return explicit_options.contains(option) ? explicit_options.find(option)->second : "";
+    return sources.contains(option) ? sources.find(option)->second : "";
   }
   /// Messages about defaults that were chosen automatically. The node logs them at startup.
   std::vector<std::string> notices;
@@ -212,7 +183,7 @@ struct NodeOptions {
   std::function<bool()> should_leave{};
 };
 
-/// The output format of the client commands (--format) and of `data info` (--json).
+/// The output format of the client commands (--format) and of `info` and `data info` (--json).
 enum class OutputFormat { kText, kJson };
 
 /// The parsed options of any command. Members that the command does not use keep their defaults.
@@ -228,6 +199,7 @@ struct Options : NodeOptions {
   bool binary_scores = false;    ///< True if `predict` writes only the scores, as doubles.
   bool scores = false;           ///< True if `predict` also prints the scores.
   bool probabilities = false;    ///< True to print the probability of each class.
+  bool keeps_state = false;      ///< True if `export` keeps the training state.
   OutputFormat format = OutputFormat::kText;
   // status, members, stop, leave, watch
   std::vector<HostPort> nodes;  ///< HTTP endpoints. If empty, find_local_node() chooses one.
@@ -253,10 +225,6 @@ struct Options : NodeOptions {
 [[nodiscard]] std::expected<Options, std::string> parse_options(
     std::span<const std::string> arguments, std::span<const std::string> environment,
     unsigned cpus);
-
-/// Returns true if the option `name` with `value` says how rows are read, rather than where they
-/// are. A joiner takes such options from its job.
-[[nodiscard]] bool is_reading_option(std::string_view name, std::string_view value);
 
 /// Returns `host_name` as a valid node name: truncated, and with invalid characters replaced by
 /// `-`. Appends `-PORT` unless `gossip_port` is the default port.

@@ -55,10 +55,14 @@ std::vector<unsigned> select_cpus_for_pinning(Pinning pinning, unsigned workers)
   return cpus;
 }
 
-void pin_to_cpu(unsigned cpu) {
-  CpuSet set{};
-  CPU_SET(cpu % CPU_SETSIZE, &set.at(cpu / CPU_SETSIZE));
-  static_cast<void>(sched_setaffinity(0, sizeof set, set.data()));  // 0 is the calling thread.
+std::function<void(std::size_t)> make_pinner(Pinning pinning, unsigned workers) {
+  return [cpus = select_cpus_for_pinning(pinning, workers)](std::size_t worker) {
+    if (cpus.empty()) return;
+    const unsigned cpu = cpus[worker % cpus.size()];
+    CpuSet set{};
+    CPU_SET(cpu % CPU_SETSIZE, &set.at(cpu / CPU_SETSIZE));
+    static_cast<void>(sched_setaffinity(0, sizeof set, set.data()));  // 0 is the calling thread.
+  };
 }
 
 }  // namespace hogwild::daemon

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <vector>
 
 namespace hogwild::daemon {
@@ -20,7 +21,8 @@ enum class Pinning : std::uint8_t { kAuto, kOn, kOff };
 
 /// Returns the CPUs to pin `workers` threads to, round-robin. Empty if they should not be pinned.
 [[nodiscard]] std::vector<unsigned> select_cpus_for_pinning(Pinning pinning, unsigned workers);
-/// Pins the calling thread to `cpu`. Ignores failure.
-void pin_to_cpu(unsigned cpu);
+/// Returns a function that pins the calling thread, given its index among `workers`, to its CPU of
+/// select_cpus_for_pinning(), if any. That function ignores failure.
+[[nodiscard]] std::function<void(std::size_t)> make_pinner(Pinning pinning, unsigned workers);
 
 }  // namespace hogwild::daemon

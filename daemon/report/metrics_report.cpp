@@ -21,7 +21,7 @@ std::vector<float> all_labels(const sgd::Metrics& metrics, std::span<const float
 /// Returns the results for each edge of the probability bins at which some row is positive.
 std::vector<http::ThresholdReport> list_thresholds(const sgd::Metrics& metrics,
                                                    bool has_probabilities) {
-  const std::size_t positive = metrics.positive_class();
+  const std::size_t positive = metrics.positive;
   const std::size_t bins = metrics.probability_bins.size();
   sgd::LabelCounts counts{.actual = metrics.labels[positive].actual};
   std::vector<http::ThresholdReport> thresholds;
@@ -29,11 +29,11 @@ std::vector<http::ThresholdReport> list_thresholds(const sgd::Metrics& metrics,
     const auto& rows = metrics.probability_bins[positive == 1 ? bins - taken : taken - 1].rows;
     counts += {.predicted = rows[0] + rows[1], .true_positives = rows[positive]};
     if (counts.predicted == 0) continue;
-    const double edge = sgd::kProbabilityBinEdges[positive == 1 ? bins - taken : taken];
+    const double edge = sgd::kProbabilityBinEdges[bins - taken];  // They are symmetric.
     thresholds.push_back({has_probabilities ? edge : std::log(edge / (1 - edge)), counts.predicted,
                           sgd::compute_precision(counts), sgd::compute_recall(counts)});
   }
-  if (positive == 1) std::ranges::reverse(thresholds);
+  std::ranges::reverse(thresholds);
   return thresholds;
 }
 
@@ -88,7 +88,7 @@ std::optional<http::MetricsReport> make_metrics_report(const sgd::Metrics& metri
     report.balanced_accuracy = metrics.balanced_accuracy();
   }
   if (metrics.is_binary()) {
-    const std::size_t positive = metrics.positive_class();
+    const std::size_t positive = metrics.positive;
     report.positive_class = sgd::format_label(labels[positive], names);
     report.positive = label_reports[positive].label;
     report.precision = label_reports[positive].precision;

@@ -27,7 +27,7 @@ json::value setting_to_json(std::string_view name, const std::string& text) {
   if (text == "true" || text == "false") return text == "true";
   const json::string_view string = text;
   // Seeds and hashes may look like numbers, but must stay strings.
-  if (name == "seed" || name == "init" || name == "recipe") return string;
+  if (name == "seed" || name == "init" || name == "recipe" || name == "positive") return string;
   if (text == "0" && std::ranges::find(kOptionalSettings, name) != kOptionalSettings.end())
     return {};
   if (const auto time = http::parse_duration(text))
@@ -73,6 +73,12 @@ http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t upda
   }
   result.measures = make_metrics_report(evaluation.metrics, spec.constants.labels.labels,
                                         sgd::list_class_names(spec.recipe));
+  if (const sgd::UpdateTest& test = evaluation.update_test; !std::isnan(test.loss)) {
+    result.init_loss = test.loss;
+    result.init_baseline_loss = test.baseline;
+    (std::isnan(test.rmse) ? result.init_accuracy : result.init_rmse) =
+        std::isnan(test.rmse) ? test.accuracy : test.rmse;
+  }
   result.objective = if_finite(evaluation.objective);
   result.train_loss = if_finite(evaluation.train_loss);
   result.train_accuracy = if_finite(evaluation.train_accuracy);
@@ -130,7 +136,6 @@ DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& i
 json::object settings_to_json(const sgd::RunSettings& settings) {
   json::object result;
   for (const auto& [name, text] : settings.items()) result[name] = setting_to_json(name, text);
-  if (settings.lambda == sgd::kAutomaticLambda) result["lambda"] = nullptr;  // not chosen yet
   return result;
 }
 
@@ -140,6 +145,7 @@ int choose_exit_code(const sgd::Outcome& outcome, int cause) {
   // SIGTERM came too late to interrupt the run, so a supervisor must not repeat the job for it.
   if (cause != kDone && cause != kTerminated) return cause;
   if (!outcome.is_incomplete()) return kDone;
+  if (outcome.shortfall == kUpdateRefused) return kBadData;
   const bool lacks_work = outcome.shortfall == kRowsMissing || outcome.shortfall == kStepSkipped;
   return lacks_work ? kIncomplete : kFailed;
 }

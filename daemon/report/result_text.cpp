@@ -102,6 +102,14 @@ void add_quality(const NodeReport& report, http::Summary& summary) {
         {metric, fmt::format("{} on {} folds (standard deviation {})", format(scores->pooled),
                              scores->folds.size(), format(scores->stddev))});
   }
+  if (const http::ResultInfo& result = report.result; result.init_loss) {
+    const std::string quality = result.init_rmse
+                                    ? "RMSE " + format_rounded(result.init_rmse)
+                                    : "accuracy " + format_percent(result.init_accuracy);
+    summary.push_back({"before", fmt::format("{} on the new rows; loss {} (no model: {})", quality,
+                                             format_rounded(result.init_loss),
+                                             format_rounded(result.init_baseline_loss))});
+  }
   if (summary.empty())
     summary.push_back(
         {metric, std::string(report.has_test_data() ? "not measured" : http::kNoTestData)});
@@ -139,6 +147,8 @@ std::string describe_time(const http::ResultInfo& result) {
 
 // Before a run ends, its members confirm that their models are equal, bit for bit.
 std::string describe_model(const http::ResultInfo& result, const std::string& path) {
+  if (result.outcome_reason == sgd::Outcome{sgd::Shortfall::kUpdateRefused}.reason())
+    return "unchanged";
   const std::string place = !path.empty()      ? path
                             : result.nodes > 0 ? "not saved on this node"
                                                : "not saved; --model FILE saves it";

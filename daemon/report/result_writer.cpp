@@ -56,7 +56,8 @@ void ResultWriter::write_model(const sgd::LinearModel& model, const sgd::RunSpec
   result_.paths.report = options_.report.empty() ? in_out("report.html") : options_.report;
 
   const auto place = [&](std::filesystem::path path, std::string_view content) -> File {
-    if (path.empty()) return {};
+    // The old model under a new name would pass for the result of the update.
+    if (path.empty() || outcome.shortfall == sgd::Shortfall::kUpdateRefused) return {};
     const bool is_protected =
         outcome.is_incomplete() || (is_newer && is_newer(path) && read_file(path) != content);
     std::error_code error;

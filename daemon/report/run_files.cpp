@@ -85,10 +85,8 @@ std::expected<void, std::string> archive_earlier_files(const std::filesystem::pa
 std::expected<void, std::string> validate_output_names(const NodeOptions& options) {
   const LearnOptions& learn = options.learn;
   std::vector<std::filesystem::path> named{options.model, options.weights, options.report,
-                                           learn.train, learn.test};
+                                           learn.train,   learn.test,      learn.init};
   std::error_code error;
-  // An update may start from the last model, which the archive then keeps.
-  if (!equivalent(learn.init, options.out / "model.bin", error)) named.push_back(learn.init);
   for (const std::filesystem::path& path : named) {
     const auto file = absolute(resolve_trusted_links(path), error);
     if (options.out.empty() || std::ranges::count(kRunFiles, file.filename().native()) == 0)

@@ -61,15 +61,8 @@ sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path) {
   if (!read) return std::unexpected(std::move(read.error()));
   auto served = std::make_shared<const ServedModel>(std::move(*read));
   const sgd::LinearModel& model = served->model();
-  http::ModelSummary summary = describe_interface(model);
-  summary.file = path.filename().string();
-  summary.digest = sgd::compute_model_digest(sgd::serialize_model(model));
+  http::ModelSummary summary = describe_model_file(model, path);
   summary.loaded_at = wall_now();
-  if (model.rows > 0) summary.rows = model.rows;
-  summary.features = model.feature.size();
-  summary.nonzero_weights = model.nonzero_weights();
-  summary.norm = std::sqrt(
-      std::inner_product(model.weight.begin(), model.weight.end(), model.weight.begin(), 0.0));
   return LoadedModel{std::move(served), std::move(summary)};
 }
 

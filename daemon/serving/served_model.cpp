@@ -4,6 +4,7 @@
 
 #include <cmath>
 #include <new>
+#include <numeric>
 #include <utility>
 #include <vector>
 
@@ -86,6 +87,19 @@ http::ModelSummary describe_interface(const sgd::LinearModel& model) {
   summary.input_format = sgd::enum_name(sgd::kInputFormatNames, recipe->format);
   summary.columns = list_input_columns(*recipe);
   if (!recipe->label_column.empty()) summary.label_column = recipe->label_column;
+  return summary;
+}
+
+http::ModelSummary describe_model_file(const sgd::LinearModel& model,
+                                       const std::filesystem::path& path) {
+  http::ModelSummary summary = describe_interface(model);
+  summary.file = path.filename().string();
+  summary.digest = sgd::compute_model_digest(sgd::serialize_model(model));
+  if (model.rows > 0) summary.rows = model.rows;
+  summary.features = model.feature.size();
+  summary.nonzero_weights = model.nonzero_weights();
+  summary.norm = std::sqrt(
+      std::inner_product(model.weight.begin(), model.weight.end(), model.weight.begin(), 0.0));
   return summary;
 }
 

@@ -12,6 +12,7 @@
 // A ServedModel never changes. To replace the model, its owner builds another one, and requests
 // that have begun keep the old one alive through a shared_ptr.
 
+#include <filesystem>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -28,6 +29,9 @@ namespace hogwild::daemon {
 /// Returns the fields of `GET /v1/model` that describe the input and the output of `model`, whose
 /// weights are not used.
 [[nodiscard]] http::ModelSummary describe_interface(const sgd::LinearModel& model);
+/// Returns describe_interface() for the `model` in the file `path`, with its digest and its size.
+[[nodiscard]] http::ModelSummary describe_model_file(const sgd::LinearModel& model,
+                                                     const std::filesystem::path& path);
 
 /// A model that is ready to answer prediction requests.
 ///

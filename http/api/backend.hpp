@@ -36,8 +36,8 @@ struct ApiError {
   return std::unexpected(ApiError{code, std::move(detail)});
 }
 
-/// The file format of a model download.
-enum class ModelFormat { kLiblinear, kCsv, kBinary };
+/// The file format of a model download. Only kBinaryWithState can reveal training rows.
+enum class ModelFormat { kLiblinear, kCsv, kBinary, kBinaryWithState };
 /// The format of the rows sent to /v1/predict. CSV and text need a model trained on that format.
 enum class RowFormat {
   kSvmlight,

@@ -54,7 +54,7 @@ struct MetricsReport {
   /// Present with one class per row. `majority_accuracy` is the share of the largest class,
   /// whose label is `majority`.
   Metric majority, majority_accuracy, balanced_accuracy;
-  /// Present only with two classes. `positive` is the label of the rarer class.
+  /// Present only with two classes. `positive` is the label of the positive class.
   Metric positive, precision, recall, f1, roc_auc, average_precision;
   Omissible<std::string> positive_class;                  ///< Its name; not in logs or uploads.
   Omissible<std::vector<ThresholdReport>> thresholds;     ///< In ascending order.
@@ -108,6 +108,10 @@ struct ResultInfo {
   std::optional<double> train_accuracy, train_rmse, train_loss;
   std::optional<double> objective;  ///< The regularized loss on all training rows.
 
+  // The --init model on the new rows, before it was trained on them. Present only in an update.
+  Omissible<double> init_accuracy, init_rmse, init_loss;
+  Omissible<double> init_baseline_loss;  ///< The loss of a model without weights on these rows.
+
   // The work.
   std::optional<std::uint64_t> updates;  ///< The number of rows that SGD trained on, on all nodes.
   std::optional<double> epochs;
@@ -133,9 +137,10 @@ struct ResultInfo {
 };
 BOOST_DESCRIBE_STRUCT(ResultInfo, (),
                       (test_accuracy, test_rmse, test_loss, micro_f1, macro_f1, train_accuracy,
-                       train_rmse, train_loss, objective, digest, nonzero_weights, outcome,
-                       outcome_reason, stop_reason, advice, diverged, updates, epochs, exact_passes,
-                       finish, far_from_optimum, optimality_gap, reading_seconds, sgd_seconds,
+                       train_rmse, train_loss, objective, init_accuracy, init_rmse, init_loss,
+                       init_baseline_loss, digest, nonzero_weights, outcome, outcome_reason,
+                       stop_reason, advice, diverged, updates, epochs, exact_passes, finish,
+                       far_from_optimum, optimality_gap, reading_seconds, sgd_seconds,
                        exact_seconds, elapsed_seconds, state_digest, sampling, nodes, lost,
                        missing_rows, shards, measures))
 

@@ -23,6 +23,7 @@ struct ApiCall {
   RequestTarget target;
   std::string_view argument;  ///< The path segment that matched the pattern's {placeholder}.
   PredictionBackend& backend;
+  bool has_token = false;  ///< True if the request has proven that it knows the token.
 
   /// Returns the node. REQUIRES: the route is not shared with `hogwild serve`.
   [[nodiscard]] Backend& node() const { return *backend.as_node(); }
@@ -148,20 +149,22 @@ HandlerResult get_timeline(const ApiCall& call) {
 template <ModelFormat kFormat>
 HandlerResult get_model(const ApiCall& call) {
   constexpr const char* kFiles[] = {"model.liblinear", "weights.csv", "model.bin"};
+  const bool has_state = kFormat == ModelFormat::kBinary && call.has_token;
   const std::string file = kFiles[std::to_underlying(kFormat)];
   const std::string state = call.backend.model_tag();
   if (state.empty()) return make_error_response(503, kNoModelMessage);
-  const std::string tag = fmt::format("\"{}-{}\"", state, file);
+  const std::string tag = fmt::format("\"{}-{}{}\"", state, file, has_state ? "-state" : "");
   Response head =
       apply_etag({200, guess_content_type(file), {}}, tag, call.request["If-None-Match"]);
   if (head.result_int() == 304) return head;
   head.set("Content-Disposition", "attachment; filename=\"" + file + '"');
-  return [&backend = call.backend, head](ResponseCallback respond) {
-    backend.export_model(kFormat, [response = head, respond = std::move(respond)](
-                                      const ExportResult& bytes) mutable {
-      if (bytes) response.body = *bytes;
-      respond(bytes ? std::move(response) : to_response(bytes.error()));
-    });
+  return [&backend = call.backend, head, has_state](ResponseCallback respond) {
+    backend.export_model(
+        has_state ? ModelFormat::kBinaryWithState : kFormat,
+        [response = head, respond = std::move(respond)](const ExportResult& bytes) mutable {
+          if (bytes) response.body = *bytes;
+          respond(bytes ? std::move(response) : to_response(bytes.error()));
+        });
   };
 }
 
@@ -182,6 +185,7 @@ HandlerResult get_report_file(const ApiCall& call) {
   if (std::ranges::count(report.files, call.argument, &ReportFile::name) == 0) {
     return make_error_response(404, "the run has no such file; /v1/report lists its files");
   }
+  if (call.argument == "model.bin" && !call.has_token) return get_model<ModelFormat::kBinary>(call);
   const std::string_view type = guess_content_type(call.argument);
   Response response(200, type, std::filesystem::path(report.directory.value()) / call.argument);
   if (type != kHtmlType) return response;
@@ -312,7 +316,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/v1/model.liblinear", "the model in LIBLINEAR's format",
      {}, get_model<ModelFormat::kLiblinear>, "text/plain"},
     {"GET", "/v1/model.csv", "the table of weights", {}, get_model<ModelFormat::kCsv>, "text/csv", kShared},
-    {"GET", "/v1/model.bin", "the model in binary format",
+    {"GET", "/v1/model.bin", "the model; with the token, also its training state",
      {}, get_model<ModelFormat::kBinary>, kBinaryType},
     {"GET", "/v1/logs", "latest log lines; ?level=&limit=&since=",
      {"format", "level", "limit", "since"}, get_logs, "Logs"},
@@ -463,8 +467,12 @@ RouteResult route_request(const Request& request, const AccessPolicy& access,
         make_error_response(405, "this path allows only " + allowed).with_header("Allow", allowed)};
   }
   ApiCall call{request, *target, *match_pattern(found->pattern, target->path), backend};
+  // A proxy may send credentials of its own. A wrong token must not silently give less, though.
+  const bool offers_token = target->path.ends_with("/model.bin") &&
+                            ascii_iequal(request["Authorization"].substr(0, 7), "bearer ");
+  call.has_token = found->is_mutating() || offers_token;
   auto error =
-      found->is_mutating() ? check_authorization(request, host.value_or(""), access) : std::nullopt;
+      call.has_token ? check_authorization(request, host.value_or(""), access) : std::nullopt;
   if (!error) error = check_parameters(*found, call);
   return {found->pattern, error ? std::move(*error) : found->handle(call)};
 }

@@ -14,14 +14,14 @@ function addChart(parent, attributes, description) {
 /// Returns the line on which a perfect model has its points.
 const makeDiagonal = (from, to) => ({colour: "soft", borderWidth: 1, borderDash: [4, 4], pointHoverRadius: 0, points: [{x: from, y: from}, {x: to, y: to}]});
 
-/// Draws precision and recall by threshold. Like --threshold, the axis refers to the second class, whichever is positive.
-function drawThresholdChart({thresholds, calibration, positive, labels}, quoteClass, threshold) {
-  const second = quoteClass(labels[1].label);
+/// Draws precision and recall by threshold.
+function drawThresholdChart({thresholds, calibration, positive}, quoteClass, threshold) {
+  const name = quoteClass(positive);
   const makeSeries = (label, colour) => ({label, colour, borderWidth: 2, clip: 2, points: thresholds.map((row) => ({x: row.threshold, y: row[label]}))});
   addChart($("quality"), {id: "thresholds", class: "card"}, {
-    title: `Precision and recall of ${quoteClass(positive)}`,
+    title: `Precision and recall of ${name}`,
     series: [makeSeries("precision", "accent"), makeSeries("recall", "train")],
-    xAxis: calibration ? {...kShareAxis, name: `--threshold: the probability of ${second}`} : {name: `threshold of the score of ${second}`},
+    xAxis: calibration ? {...kShareAxis, name: `--threshold: the probability of ${name}`} : {name: `threshold of the score of ${name}`},
     markers: isKnown(threshold) ? [{x: threshold, label: `this model: ${threshold}`, colour: "soft"}] : [],
     yAxis: kShareAxis,
     formatTick: formatShare,

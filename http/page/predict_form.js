@@ -82,13 +82,13 @@ function createClassBars({probabilities, scores}) {
 
 function createPrediction({predictions: [prediction], warnings = []}) {
   const {label, score, scores, probabilities} = prediction;
-  const {task, label_column: column, positive_class: positive, classes, threshold} = formModel;
+  const {task, label_column: column, positive_class: positive, threshold} = formModel;
   const scoreNote = joinFacts([`score ${formatNumber(score, 3)}`, isKnown(positive) && `above 0 means “${positive}”`]);
   return [
     element("h3", {}, column ? `Predicted ${column}` : "Prediction"),
     element("b", {class: "figure"}, formatLabel(label)),
     probabilities || scores ? createClassBars(prediction) : task !== "regression" && element("p", {class: "soft"}, scoreNote),
-    isKnown(threshold) && element("p", {class: "soft"}, `“${classes.at(-1)}” is predicted above ${formatNumber(100 * threshold)} %.`),
+    isKnown(threshold) && element("p", {class: "soft"}, `“${positive}” is predicted above ${formatNumber(100 * threshold)} %.`),
     ...warnings.map((warning) => element("p", {class: "warning"}, warning)),
   ];
 }

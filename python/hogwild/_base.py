@@ -92,7 +92,7 @@ class LinearModel(BaseEstimator):
     # ── Training ──
 
     def _validate_rows(
-        self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None, reset: bool
+        self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None, groups: ArrayLike | None, reset: bool
     ) -> tuple[Rows, np.ndarray]:
         """Validate the parameters and the input. Return the rows whose weight is not 0, without labels, and their y.
 
@@ -102,7 +102,7 @@ class LinearModel(BaseEstimator):
         reject_distributed(X)
         if reset:
             self.__dict__.pop("_model", None)
-        return _validation.validate_rows(self, X, y, sample_weight, reset)
+        return _validation.validate_rows(self, X, y, sample_weight, groups, reset)
 
     def _train(self, rows: Rows, options: Sequence[str], initial_model: Model | None = None) -> TrainingResult:
         """Train on labelled `rows` with the flags `options`, and set the fitted attributes."""
@@ -189,7 +189,8 @@ class LinearModel(BaseEstimator):
         """Write the model to a file for `load`, ``hogwild predict`` and ``hogwild train --init``.
 
         The file has the weights, the names of the classes, and the recipe that converts a table to features. Use pickle
-        to keep the estimator's parameters and the words in `coef_names_` as well.
+        to keep the estimator's parameters and the words in `coef_names_` as well. Both keep the state for `partial_fit`,
+        which can reveal training rows. ``hogwild export`` removes it.
 
         Parameters
         ----------
@@ -239,10 +240,11 @@ class LinearModel(BaseEstimator):
         solver = "auto" if initial_model else None
         return _options.make_learning_options(self, alpha, _options.resolve_epochs(self), solver)
 
-    def _make_partial_fit_options(self, initial_model: Model | None) -> list[str]:
+    def _make_partial_fit_options(self, initial_model: Model | None, force: bool) -> list[str]:
         """Return the flags of `partial_fit`, apart from those for the classes, the recipe and the threads."""
         epochs = None if initial_model else 1  # a model continues without SGD
-        return _options.make_learning_options(self, _options.resolve_alpha(self), epochs, solver="auto")
+        options = _options.make_learning_options(self, _options.resolve_alpha(self), epochs, solver="auto")
+        return [*options, "--force"] if force else options
 
     @classmethod
     def load(

@@ -107,9 +107,13 @@ class ClassEncoding:
             totals += np.bincount(indices, None if weights is None else weights[rows], len(self.classes))
         return labels, totals
 
-    def convert_threshold(self, threshold: float) -> float:
-        """Convert a threshold for ``classes[1]`` to one for the larger label, or back."""
-        return threshold if self.labels[-1] > self.labels[0] else 1 - threshold
+    def convert_threshold(self, threshold: float, model: Model | None) -> float:
+        """Convert a threshold for ``classes[1]`` to one for the positive label of `model`, or back.
+
+        Without a model, that is the larger label.
+        """
+        positive = self.labels.max() if model is None else model.labels[0]
+        return threshold if positive == self.labels[-1] else 1 - threshold
 
     def match_outputs(self, model: Model) -> tuple[np.ndarray, float]:
         """Return the output of `model` for each row of ``coef_``, and the sign by which their scores differ."""

@@ -13,7 +13,7 @@ from sklearn.utils.validation import check_is_fitted
 
 from ._base import LinearModel, generate_init, warn_if_unconverged
 from ._classes import ClassEncoding, find_classes
-from ._cluster.dispatch import import_dask_engine, is_dask, per_partition
+from ._cluster.dispatch import import_dask_engine, is_dask, per_partition, reject_distributed_groups
 from ._data import Rows
 from ._messages import warn
 from ._model import Model
@@ -79,7 +79,8 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         Seconds for which a fit on Dask waits for the task of a lost worker, before it raises a TimeoutError.
     column_kinds : dict, default=None
         Kinds of columns of a table that override those of their types, as ``{column: kind}``. A kind is "numeric",
-        "date", "categorical", "text" or "ignored". "date:dmy:1930" also sets the order and the earliest two-digit year.
+        "date", "categorical", "text", "ignored" or "group", which works like the argument `groups` of `fit`.
+        "date:dmy:1930" also sets the order and the earliest two-digit year.
         "date@Europe/Rome" sets the time zone.
     crosses : list of pairs of columns, default=None
         Pairs of numeric, date or categorical columns of a table whose products are added as features.
@@ -255,7 +256,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
     def _choose_classes(self, scores: np.ndarray) -> np.ndarray:
         """Return the prediction for each row of `scores`, which has the shape (n_samples, n_outputs)."""
         if threshold := self._model.threshold:
-            scores = self._to_log_odds(scores)[:, 1:] - logit(self._encoding.convert_threshold(threshold))
+            scores = self._to_log_odds(scores)[:, 1:] - logit(self._encoding.convert_threshold(threshold, self._model))
         if self._model.is_multilabel:
             return (scores > 0).astype(int)
         return self.classes_[(scores[:, 0] > 0).astype(int) if scores.shape[1] == 1 else scores.argmax(axis=1)]
@@ -321,10 +322,12 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
 
     def _set_loaded_model(self, model: Model, feature_names: dict[int, str]) -> None:
         self._set_classes(ClassEncoding.from_model(model))
-        self.threshold = model.threshold and self._encoding.convert_threshold(model.threshold)
+        self.threshold = model.threshold and self._encoding.convert_threshold(model.threshold, model)
         self._set_model(model.with_label_names(()), feature_names)
 
-    def fit(self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None) -> "HogwildClassifier":
+    def fit(
+        self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None, groups: ArrayLike | None = None
+    ) -> "HogwildClassifier":
         """Train a new model, or continue from the previous model if `warm_start` is True.
 
         Parameters
@@ -335,6 +338,8 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
             Class labels.
         sample_weight : array-like of shape (n_samples,), default=None
             Weight of each sample. A weight of 3 counts as three copies. None gives every sample the weight 1.
+        groups : array-like of shape (n_samples,), default=None
+            Group of each sample, such as its patient. An automatic `alpha` is then chosen for new groups.
 
         Returns
         -------
@@ -349,9 +354,10 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
             If training diverges or the program fails.
         """
         if is_dask(X):
+            reject_distributed_groups(groups)
             return import_dask_engine().fit(self, X, y, sample_weight)
         initial_model = self._get_model() if self.warm_start and self.__sklearn_is_fitted__() else None
-        rows, y = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
+        rows, y = self._validate_rows(X, y, sample_weight, groups, reset=initial_model is None)
         classes, options = find_classes(y), self._make_fit_options(initial_model)
         if initial_model is None:
             self._set_classes(ClassEncoding.from_classes(classes))
@@ -360,12 +366,18 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
                 f"warm_start needs the same classes: the classes were {self.classes_}, but y has {classes}"
             )
         else:  # X may repeat the rows of the previous fit, so the old model gets only a tenth of the weight of X
-            options.append(f"--forget={1 + len(y) // 10}")
+            options += [f"--forget={1 + len(y) // 10}", "--force"]
         warn_if_unconverged(self._train_classes(rows, y, options, initial_model))
         return self
 
     def partial_fit(
-        self, X: Features, y: ArrayLike, classes: ArrayLike | None = None, sample_weight: ArrayLike | None = None
+        self,
+        X: Features,
+        y: ArrayLike,
+        classes: ArrayLike | None = None,
+        sample_weight: ArrayLike | None = None,
+        groups: ArrayLike | None = None,
+        force: bool = False,
     ) -> "HogwildClassifier":
         """Update the model with new samples, about as if `fit` had all samples so far.
 
@@ -382,6 +394,11 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
             All classes that this and later calls will see. None uses the classes in y. Ignored once a model exists.
         sample_weight : array-like of shape (n_samples,), default=None
             Weight of each sample. A weight of 3 counts as three copies. None gives every sample the weight 1.
+        groups : array-like of shape (n_samples,), default=None
+            Group of each sample, such as its patient. Pass it in every call, or in none.
+        force : bool, default=False
+            Whether to learn the samples even if they contradict the model so far. That otherwise raises ValueError,
+            and leaves the model as it was.
 
         Returns
         -------
@@ -396,8 +413,8 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
             If training diverges or the program fails.
         """
         initial_model = self._get_model() if self.__sklearn_is_fitted__() else None
-        rows, y = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
+        rows, y = self._validate_rows(X, y, sample_weight, groups, reset=initial_model is None)
         if initial_model is None:
             self._set_classes(ClassEncoding.from_classes(find_classes(y if classes is None else np.asarray(classes))))
-        self._train_classes(rows, y, self._make_partial_fit_options(initial_model), initial_model)
+        self._train_classes(rows, y, self._make_partial_fit_options(initial_model, force), initial_model)
         return self

@@ -36,12 +36,18 @@ class Rows:
         Positive sample weights. None means that all are 1.
     label_name : str
         Name of the label column in a new recipe.
+    groups : ndarray of shape (n_samples,) or None
+        For a matrix, a number below 2³² for the group of each row.
+    group_column : str or None
+        For a table, the name of the column that holds the argument `groups`.
     """
 
     X: Any
     labels: np.ndarray | None = None
     weights: np.ndarray | None = None
     label_name: str = "label"
+    groups: np.ndarray | None = None
+    group_column: str | None = None
 
     @property
     def is_table(self) -> bool:
@@ -102,12 +108,12 @@ def open_rows(
 # ── Matrices ──
 
 _ENTRIES_PER_BLOCK = 1 << 17
-_ROW_FILE_HEADER = struct.Struct("<8sI2HQ4I")
+_ROW_FILE_HEADER = struct.Struct("<8sIH2BQ4I")
 
 
 def _are_dense(parts: list[Rows]) -> bool:
-    """Return True if all `parts` are arrays, and some value is not 0. Only a row file can list an explicit 0."""
-    if any(sparse.issparse(part.X) for part in parts):
+    """Return True if all `parts` are arrays, and some value is not 0. Only a row file has an explicit 0, or groups."""
+    if any(sparse.issparse(part.X) or part.groups is not None for part in parts):
         return False
     return any(part.X[:1].any() or part.X.any() for part in parts)
 
@@ -156,8 +162,9 @@ def write_row_file(file: BinaryIO, rows: Rows) -> None:
     cuts = np.searchsorted(X.indptr, np.arange(0, X.nnz, _ENTRIES_PER_BLOCK))
     bounds = np.union1d(cuts, [0, X.shape[0]]).tolist()
     has_weights = rows.weights is not None and bool(np.any(rows.weights != 1))
+    has_groups = rows.groups is not None
     sizes = np.zeros((len(bounds) - 1, 3), "<u4")
-    header = _ROW_FILE_HEADER.pack(b"\x89HWD\r\n\x1a\n", 13, False, has_weights, 0, 0, len(sizes), 0, 0)
+    header = _ROW_FILE_HEADER.pack(b"\x89HWD\r\n\x1a\n", 13, False, has_weights, has_groups, 0, 0, len(sizes), 0, 0)
     no_checksum = bytes(8)
     file.write(header + sizes.tobytes() + no_checksum)
     for index, (first, last) in enumerate(pairwise(bounds)):
@@ -169,6 +176,7 @@ def write_row_file(file: BinaryIO, rows: Rows) -> None:
             (X.data[entries], "<f4"),
             (rows.labels[first:last], "<f8"),
             (rows.weights[first:last] if has_weights else [], "<f4"),
+            (rows.groups[first:last] if has_groups else [], "<u4"),
         ):
             file.write(np.ascontiguousarray(array, dtype).data)
         file.write(no_checksum)
@@ -203,7 +211,7 @@ class _Layout(NamedTuple):
 
 def _plan_recipe(rows: Rows, column_kinds: Mapping[str, str]) -> _Layout:
     """Return the layout from which the program fits a new recipe."""
-    kinds = {name: column_kinds.get(name) for name in rows.X.column_names}
+    kinds = {name: "group" if name == rows.group_column else column_kinds.get(name) for name in rows.X.column_names}
     label = make_unique_name(rows.label_name, list(kinds))
     weight = None if rows.weights is None else make_unique_name("sample_weight", [*kinds, label])
     declared = kinds | ({weight: "weight"} if weight else {})
@@ -219,6 +227,7 @@ def _follow_recipe(rows: Rows, recipe: Recipe) -> _Layout:
         return _Layout("label", {"text": "text"}, None, ["--from=text"], is_label_first=True)
     assert rows.weights is None or recipe.weight_column, "the program would ignore the sample weights"
     kinds: dict[str, str | None] = {c.name: c.kind for c in recipe.input_columns if c.kind != "ignored"}
+    kinds |= {column.name: None for column in recipe.update_columns if column.name in rows.X.column_names}
     weight = None if rows.weights is None else recipe.weight_column
     label = recipe.label or make_unique_name("label", [column.name for column in recipe.columns])
     return _Layout(label, kinds, weight, ["--from=csv", f"--decimal={',' if recipe.has_decimal_comma else '.'}"])

@@ -15,6 +15,7 @@ _PARAMETERS = {
     "columns": "column_kinds",
     "cross": "crosses",
     "epochs": "max_iter",
+    "force": "force=True",
     "forget": "fit",
     "hash": "hash_bits",
     "init": "partial_fit or warm_start",

@@ -55,7 +55,7 @@ class Model:
     intercept : ndarray of shape (n_outputs,) or None
         Intercepts.
     threshold : float or None
-        Probability above which the larger of two labels is predicted.
+        Probability above which ``labels[0]``, the positive one of two labels, is predicted.
     recipe : Recipe or None
         Conversion of tables or text to features.
     settings : Settings or None

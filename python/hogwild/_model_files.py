@@ -28,7 +28,7 @@ def save_model(model: Model, path: str | os.PathLike) -> None:
         raise ValueError(f"'{path}': cannot write a model in this format; use .model or .bin")
     with create_memory_file(model.content) as binary:
         try:
-            run_program(["export", get_path(binary), os.path.abspath(path)], [binary.fileno()])
+            run_program(["export", "--keep-state", get_path(binary), os.path.abspath(path)], [binary.fileno()])
         except RuntimeError as error:
             raise OSError(str(error)) from None
 

@@ -21,7 +21,7 @@ _MIN_CLASS_WEIGHT = 1e-12
 _DEFAULT_L1_ALPHA = 1e-4
 _PENALTIES = ("l2", "l1", "elasticnet", None)
 _SOLVERS = ("auto", "sgd")
-_COLUMN_KINDS = ("numeric", "date", "categorical", "text", "ignored", "exposure")
+_COLUMN_KINDS = ("numeric", "date", "categorical", "text", "ignored", "exposure", "group")
 
 
 def _is_number(value: Any, low: float, high: float, kind: type = Real) -> bool:
@@ -176,7 +176,7 @@ def make_class_options(
     if estimator.threshold is not None:
         if len(encoding.classes) != 2 or estimator.loss != "log_loss":
             raise ValueError(f'threshold={estimator.threshold!r} needs two classes and loss="log_loss"')
-        options.append(f"--threshold={encoding.convert_threshold(estimator.threshold)}")
+        options.append(f"--threshold={encoding.convert_threshold(estimator.threshold, initial_model)}")
     # The program keeps the class weights of an initial model, unless flags replace them.
     had_class_weights = initial_model and initial_model.settings and initial_model.settings.class_weights
     if estimator.class_weight is not None or had_class_weights:

@@ -23,11 +23,13 @@ class Column(NamedTuple):
     kind: str
     mean: float = 0.0
     deviation: float = 0.0
+    is_undecided: bool = False  # it is ignored only until an update brings the evidence
 
 
 def _read_column(fields: dict[str, Any]) -> Column:
     mean, deviation = float(fields.get("mean", 0)), float(fields.get("deviation", 0))
-    return Column(unquote(fields["name"]), fields["kind"], mean, deviation)
+    is_undecided = bool(fields.get("is_empty") or len(fields.get("value_hashes", ())))
+    return Column(unquote(fields["name"]), fields["kind"], mean, deviation, is_undecided)
 
 
 @dataclass(frozen=True, eq=False)
@@ -63,8 +65,13 @@ class Recipe:
 
     @property
     def input_columns(self) -> list[Column]:
-        """The columns of X: all except the label and the sample weights."""
-        return [column for column in self.columns if column.kind != "weight"]
+        """The columns of X: all except the label, the sample weights and the groups."""
+        return [column for column in self.columns if column.kind not in ("weight", "group")]
+
+    @property
+    def update_columns(self) -> list[Column]:
+        """The columns that an update reads if it has them, although prediction does not."""
+        return [column for column in self.columns if column.kind == "group" or column.is_undecided]
 
     @property
     def number_columns(self) -> list[Column]:

@@ -8,7 +8,7 @@ from sklearn.base import RegressorMixin
 from sklearn.utils.validation import check_is_fitted
 
 from ._base import LinearModel, generate_init, warn_if_unconverged
-from ._cluster.dispatch import import_dask_engine, is_dask, per_partition
+from ._cluster.dispatch import import_dask_engine, is_dask, per_partition, reject_distributed_groups
 from ._model import Model
 from ._validation import Features
 
@@ -57,7 +57,8 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         Seconds for which a fit on Dask waits for the task of a lost worker, before it raises a TimeoutError.
     column_kinds : dict, default=None
         Kinds of columns of a table that override those of their types, as ``{column: kind}``. A kind is "numeric",
-        "date", "categorical", "text" or "ignored". "date:dmy:1930" also sets the order and the earliest two-digit year.
+        "date", "categorical", "text", "ignored" or "group", which works like the argument `groups` of `fit`.
+        "date:dmy:1930" also sets the order and the earliest two-digit year.
         "date@Europe/Rome" sets the time zone. With ``loss="poisson"``, "exposure" is the time or size that a count
         covers.
     crosses : list of pairs of columns, default=None
@@ -112,7 +113,9 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         coef, intercept = super()._extract_coefficients(model)
         return coef[0], intercept
 
-    def fit(self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None) -> "HogwildRegressor":
+    def fit(
+        self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None, groups: ArrayLike | None = None
+    ) -> "HogwildRegressor":
         """Train a new model.
 
         Parameters
@@ -123,6 +126,8 @@ class HogwildRegressor(RegressorMixin, LinearModel):
             Targets.
         sample_weight : array-like of shape (n_samples,), default=None
             Weight of each sample. A weight of 3 counts as three copies. None gives every sample the weight 1.
+        groups : array-like of shape (n_samples,), default=None
+            Group of each sample, such as its patient. An automatic `alpha` is then chosen for new groups.
 
         Returns
         -------
@@ -137,12 +142,20 @@ class HogwildRegressor(RegressorMixin, LinearModel):
             If training diverges or the program fails.
         """
         if is_dask(X):
+            reject_distributed_groups(groups)
             return import_dask_engine().fit(self, X, y, sample_weight)
-        rows, y = self._validate_rows(X, y, sample_weight, reset=True)
+        rows, y = self._validate_rows(X, y, sample_weight, groups, reset=True)
         warn_if_unconverged(self._train(replace(rows, labels=y), self._make_fit_options()))
         return self
 
-    def partial_fit(self, X: Features, y: ArrayLike, sample_weight: ArrayLike | None = None) -> "HogwildRegressor":
+    def partial_fit(
+        self,
+        X: Features,
+        y: ArrayLike,
+        sample_weight: ArrayLike | None = None,
+        groups: ArrayLike | None = None,
+        force: bool = False,
+    ) -> "HogwildRegressor":
         """Update the model with new samples, about as if `fit` had all samples so far.
 
         Each call starts the program, so pass hundreds of samples at a time.
@@ -156,6 +169,11 @@ class HogwildRegressor(RegressorMixin, LinearModel):
             Targets.
         sample_weight : array-like of shape (n_samples,), default=None
             Weight of each sample. A weight of 3 counts as three copies. None gives every sample the weight 1.
+        groups : array-like of shape (n_samples,), default=None
+            Group of each sample, such as its patient. Pass it in every call, or in none.
+        force : bool, default=False
+            Whether to learn the samples even if they contradict the model so far. That otherwise raises ValueError,
+            and leaves the model as it was.
 
         Returns
         -------
@@ -170,8 +188,8 @@ class HogwildRegressor(RegressorMixin, LinearModel):
             If training diverges or the program fails.
         """
         initial_model = self._get_model() if self.__sklearn_is_fitted__() else None
-        rows, y = self._validate_rows(X, y, sample_weight, reset=initial_model is None)
-        self._train(replace(rows, labels=y), self._make_partial_fit_options(initial_model), initial_model)
+        rows, y = self._validate_rows(X, y, sample_weight, groups, reset=initial_model is None)
+        self._train(replace(rows, labels=y), self._make_partial_fit_options(initial_model, force), initial_model)
         return self
 
     @per_partition

@@ -5,6 +5,7 @@ becomes a table whose columns are named x0, x1, ….
 """
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -38,14 +39,14 @@ def record_columns(estimator: Any, labels: Sequence) -> None:
 
 
 def validate_rows(
-    estimator: Any, X: Features, y: ArrayLike, sample_weight: ArrayLike | None, reset: bool
+    estimator: Any, X: Features, y: ArrayLike, sample_weight: ArrayLike | None, groups: ArrayLike | None, reset: bool
 ) -> tuple[Rows, np.ndarray]:
     """Return the rows whose weight is not 0, without labels, and their y. With `reset`, record the columns of X."""
     if y is None:
         raise ValueError(f"{type(estimator).__name__} requires y to be passed, but the target y is None")
     targets, label_name = validate_targets(y, is_regressor(estimator)), get_label_name(y)
     if not reset:
-        X = validate_features(estimator, X)
+        X = validate_features(estimator, X, is_update=True)
         if isinstance(X, np.ndarray):
             _frames.reject_missing_values(X)
     elif _frames.is_table(X):
@@ -59,7 +60,30 @@ def validate_rows(
     weights = validate_weights(sample_weight, len(targets))
     if weights is not None and not weights.any():
         raise ValueError("sample_weight must have at least one weight that is not zero")
-    return make_rows(X, targets, weights, label_name)
+    rows, targets = make_rows(X, targets, weights, label_name)
+    if groups is None:
+        return rows, targets
+    groups = np.asarray(groups)
+    if groups.shape != (X.shape[0],):
+        raise ValueError(f"groups has the shape {groups.shape}; expected ({X.shape[0]},)")
+    recipe = None if reset else estimator._model.recipe
+    return _add_groups(rows, groups if weights is None else groups[weights != 0], recipe), targets
+
+
+def _add_groups(rows: Rows, groups: np.ndarray, recipe: Recipe | None) -> Rows:
+    """Return `rows` with a group for each. `recipe` is that of the model so far, if any."""
+    if any(group is None or group != group for group in set(groups.tolist())):
+        raise ValueError("groups has missing values")
+    numbers = np.unique(groups, return_inverse=True)[1]
+    if not rows.is_table:
+        return replace(rows, groups=numbers)
+    if recipe is None:
+        name = _frames.make_unique_name("group", rows.X.column_names)
+    else:
+        name = next((column.name for column in recipe.columns if column.kind == "group"), None)
+    if name is None or name in rows.X.column_names:
+        raise ValueError("groups must be passed to all calls of partial_fit, or to none")
+    return replace(rows, X=rows.X.append_column(name, [numbers]), group_column=name)
 
 
 def _validate_matrix(estimator: Any, X: Features, reset: bool) -> Any:
@@ -163,11 +187,15 @@ def _validate_new_table(estimator: Any, frame: _frames.Frame) -> Any:
     return _frames.to_arrow(frame)
 
 
-def validate_features(estimator: Any, X: Features) -> Any:
+def validate_features(estimator: Any, X: Features, is_update: bool = False) -> Any:
     """Check X against the columns of a fitted estimator, and return it as a matrix or as a ``pyarrow.Table``."""
     model = estimator._model
     if _frames.is_table(X) and (names := estimator._list_used_columns()) is not None:
-        return _frames.to_arrow(_frames.select_columns(_frames.as_frame(X), names))
+        frame = _frames.as_frame(X)
+        if is_update:
+            present = _frames.get_names(frame)
+            names += [column.name for column in model.recipe.update_columns if column.name in present]
+        return _frames.to_arrow(_frames.select_columns(frame, names))
     if model.recipe:
         return _to_table(estimator, X, model.recipe)
     X = _validate_matrix(estimator, X, reset=False)

@@ -345,10 +345,8 @@ class Run {
   [[nodiscard]] std::optional<FetchTarget> find_fetch_target() const;
   void fetch_missing_state(Instant now, RunOutbox& out);
   void fetch_rows(Instant now, RunOutbox& out);
-  [[nodiscard]] const ReadingRules& reading_rules() const {
-    return run_ ? run_->spec().reading : options().reading;
-  }
-  void on_reading_rules(FetchResult fetched, Instant now, RunOutbox& out);
+  [[nodiscard]] const Job& job() const { return run_ ? run_->spec().job : local_.job(); }
+  void on_job(FetchResult fetched, Instant now, RunOutbox& out);
   void on_snapshot(FetchResult fetched, Instant now, RunOutbox& out);
   void on_snapshot_failed(PeerId from, Instant now);
   void catch_up(Snapshot& snapshot, PeerId from, Instant now, RunOutbox& out);

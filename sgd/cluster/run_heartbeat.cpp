@@ -153,7 +153,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
                       .sent_us = to_timestamp(now),
                       .progress = local_.progress(),
                       .phase = phase(),
-                      .reading_key = reading_rules().key,
+                      .reading_key = job().reading_key,
                       .rows = row_state(),
                       .shard = data ? data->shard : std::nullopt,
                       .is_summing = reduce_server_.is_computing(),
@@ -163,7 +163,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
     // This is sent before the snapshot request, so that the other members keep all later deltas.
     heartbeat.run = lifecycle().target_run();
     heartbeat.job_key = bootstrap_.accepted_job();
-    if (options().states_job()) heartbeat.job = local_.job();
+    if (options().states_job()) heartbeat.job = abridge(local_.job());
     heartbeat.has_coordinator_task = bootstrap_.has_coordinator_task();
     heartbeat.waiting = {.has_checkpoint = bootstrap_.will_resume(),
                          .has_seeds = options().must_meet_peer,

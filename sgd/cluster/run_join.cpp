@@ -90,7 +90,7 @@ void Run::check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out
     return std::array{has_run, has_run || states_job, has_run || !has_seeds};
   };
   const auto own = rank_claim(run_ != nullptr, options().states_job(), options().must_meet_peer);
-  const auto other = rank_claim(heartbeat.phase >= Phase::kTraining, !heartbeat.job.empty(),
+  const auto other = rank_claim(heartbeat.phase >= Phase::kTraining, heartbeat.job.is_stated,
                                 heartbeat.waiting && heartbeat.waiting->has_seeds);
   if (own > other || (own == other && !local_.is_younger_than(from, peer))) return;
   refuse("the node " + peer.name + " has the same shard, so its rows would count twice", now, out);

@@ -57,7 +57,7 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
     return FetchTarget{{TransferKind::kSnapshot, target}, std::move(donors), /*is_for_all=*/true};
   }
   if (auto donors = bootstrap_.list_rule_donors(last_tick_at_); !donors.empty())
-    return FetchTarget{{TransferKind::kReadingRules, 0}, std::move(donors)};
+    return FetchTarget{{TransferKind::kJob, 0}, std::move(donors)};
   if (!run_) return std::nullopt;
   const RunId run = run_->spec().id;
   if (auto donors = run_->anti_entropy.donors(); !donors.empty()) {
@@ -88,13 +88,14 @@ void Run::fetch_missing_state(Instant now, RunOutbox& out) {
   if (kind == TransferKind::kSnapshot) return on_snapshot(std::move(*fetched), now, out);
   if (!fetched->is_complete) return;
   if (is_report(kind)) return on_report(kind, std::move(*fetched), now, out);
-  on_reading_rules(std::move(*fetched), now, out);
+  on_job(std::move(*fetched), now, out);
 }
 
-void Run::on_reading_rules(FetchResult fetched, Instant now, RunOutbox& out) {
-  auto rules = decode<ReadingRules>(concatenate(std::move(fetched.chunks)));
-  if (!rules) return local_.peers().record_response(fetched.from, false, now);
-  local_.load_rows(std::move(*rules), out);
+void Run::on_job(FetchResult fetched, Instant now, RunOutbox& out) {
+  auto received = decode<Job>(concatenate(std::move(fetched.chunks)));
+  if (!received || !received->is_stated)
+    return local_.peers().record_response(fetched.from, false, now);
+  local_.load_rows(std::move(*received), out);
 }
 
 void Run::on_snapshot(FetchResult fetched, Instant now, RunOutbox& out) {
@@ -170,7 +171,7 @@ std::weak_ptr<Exchange> Run::on_request(PeerId from, std::span<const std::byte> 
   if (!request || has_left()) return {};
   on_input(now);
   const auto [kind, run, offset] = *request;
-  if (kind != TransferKind::kReadingRules && run != (run_ ? run_->spec().id : 0)) return {};
+  if (kind != TransferKind::kJob && run != (run_ ? run_->spec().id : 0)) return {};
   const auto exchange = make_exchange(local_, now);
   if (kind >= TransferKind::kTrain) {
     if (!run_ || !run_->row_files.contains(kind)) return {};
@@ -186,8 +187,8 @@ void Run::serve_readers(Instant now, RunOutbox& out) {
     donor.on_tick(now);
     if (phase() == Phase::kDone && donor.has_readers()) local_.waits().note_progress(now);
     if (!donor.needs_copy()) continue;
-    if (kind == TransferKind::kReadingRules) {
-      donor.set_copy(encode(reading_rules()), now);
+    if (kind == TransferKind::kJob) {
+      donor.set_copy(encode(job()), now);
     } else if (!run_ || next_run_) {
       donor.set_copy({}, now);
     } else if (is_report(kind)) {

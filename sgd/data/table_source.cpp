@@ -14,6 +14,7 @@
 #include "sgd/data/features/table_notes.hpp"
 #include "sgd/data/features/text_table.hpp"
 #include "sgd/data/fitting/recipe_fitter.hpp"
+#include "sgd/data/fitting/undecided_columns.hpp"
 #include "sgd/data/io/file_type.hpp"
 #include "sgd/data/parquet/parquet_table.hpp"
 
@@ -37,6 +38,7 @@ class TableSource final : public Source {
 
   Result<void> open() {
     if (auto opened = open_reader(); !opened) return opened;
+    if (may_extend_recipe()) return extend_recipe();
     if (options_.recipe) {
       use_recipe(options_.recipe);
       return {};
@@ -100,10 +102,11 @@ class TableSource final : public Source {
     } else if (read_file_prefix(input_.name, kFrameFileMagic.size()) == kFrameFileMagic) {
       reader_ = make_frame_reader(input_.name, hints);
     } else {
-      if (!options_.recipe) {
+      if (!options_.recipe || may_extend_recipe()) {
         if (auto copied = input_.make_seekable(options_.create_file); !copied) return copied;
       }
-      reader_ = make_text_reader(input_, hints, options_.is_divided);
+      reader_ = make_text_reader(input_, {hints.format, hints.csv, options_.recipe.get()},
+                                 options_.is_divided);
     }
     const auto sizes = reader_->open(findings());
     if (!sizes) return std::unexpected(sizes.error());
@@ -140,6 +143,22 @@ class TableSource final : public Source {
         options_.is_divided ? fitter_->make_provisional_recipe() : fitter_->recipe());
     if (options_.is_divided) report_decisions(*std::exchange(fitter_, std::nullopt));
     use_recipe(recipe);
+    return {};
+  }
+
+  [[nodiscard]] bool may_extend_recipe() const {
+    return options_.recipe && options_.extension != Extension::kNone &&
+           std::ranges::any_of(options_.recipe->columns, &Column::is_undecided);
+  }
+
+  Result<void> extend_recipe() {
+    const auto sample = reader_->sample(options_.fitting);
+    if (!sample) return std::unexpected(sample.error());
+    auto extended = take_up_columns(*options_.recipe, *sample, options_.fitting,
+                                    options_.extension == Extension::kDeclared, options_.threads);
+    if (!extended) return std::unexpected(extended.error());
+    add_warnings("", extended->notes);
+    use_recipe(std::make_shared<const Recipe>(std::move(extended->recipe)));
     return {};
   }
 

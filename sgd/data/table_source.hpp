@@ -16,6 +16,9 @@ struct ShardRound {
   std::shared_ptr<const RecipeFitter> fitter{};    ///< SourceFindings::fitter of round 1.
 };
 
+/// Says which undecided columns of a given recipe are taken up; see take_up_columns().
+enum class Extension : std::uint8_t { kNone, kDeclared, kByEvidence };
+
 /// How an input is to be read. Formats with numeric features need only `is_divided`.
 struct SourceOptions {
   /// True if each node reads only some segments. Large files are then cut into several, and the
@@ -30,6 +33,7 @@ struct SourceOptions {
   TempFileFactory create_file{};  ///< Stores a large pipe, which fitting must read more than once.
   std::optional<std::span<const std::uint32_t>> model_features{};  ///< See ConversionOptions.
   std::optional<ShardRound> shard{};  ///< Set if the recipe is fitted together with other shards.
+  Extension extension = Extension::kNone;  ///< For the training rows of an update.
 };
 
 /// Returns the source of the CSV, Parquet, frame or text files that `path` expands to. Its findings

@@ -20,11 +20,17 @@ float to_finite_float(double value) {
 
 float to_stored_share(double share) { return static_cast<float>(std::clamp(share, 0.0, 1.0)); }
 
-/// Returns the features, the entries and the sketches in the profile of `state`.
-ColumnSummary restore_columns(const TrainingState& state) {
-  const DataProfile& profile = state.profile;
+/// Returns the ids that the `features` of `model` have in the rows of `recipe`.
+std::vector<std::uint32_t> to_present_ids(std::vector<std::uint32_t> features,
+                                          const LinearModel& model, const SharedRecipe& recipe) {
+  if (!model.recipe || !recipe) return features;
+  return translate_features(std::move(features), *model.recipe, *recipe);
+}
+
+/// Returns the entries and the sketches in `profile`, whose features have these `ids`.
+ColumnSummary restore_columns(const DataProfile& profile, std::span<const std::uint32_t> ids) {
   ColumnSummary columns{.max_norm = profile.max_norm};
-  for (const std::uint32_t id : state.features) columns.features.push_back({id});
+  for (const std::uint32_t id : ids) columns.features.push_back({id});
   std::size_t next = 0;
   for (std::uint32_t j = 0; j < profile.sizes.size(); ++j) {
     ColumnSketch& sketch = columns.sketches.emplace_back(ColumnSketch{j});
@@ -55,8 +61,8 @@ double compute_new_share(const RunSpec& spec) {
   return weight / (weight + spec.initial->weigh(weight));
 }
 
-/// Returns true if the new rows alone may revise a choice that the earlier rows have made.
-bool has_many_new_rows(const RunSpec& spec) {
+/// Returns true if the residuals of the new rows alone may set the width of a robust loss.
+bool can_revise_width(const RunSpec& spec) {
   constexpr double kMinShare = 0.25;
   return compute_new_share(spec) >= kMinShare;
 }
@@ -86,7 +92,7 @@ LossExpansion restore_expansion(const LinearModel& model) {
     const double penalty = model.settings->lambda / (scale * scale * expansion.unit);
     for (std::size_t c = 0; c < outputs; ++c) {
       expansion.slopes[(j + 1) * outputs + c] =
-          to_finite_float(-penalty * model.weight[rows[j] * outputs + c]);
+          to_finite_float(-penalty * model.orientation() * model.weight[rows[j] * outputs + c]);
     }
   }
   return expansion;
@@ -96,9 +102,10 @@ LossExpansion restore_expansion(const LinearModel& model) {
 void import_expansion(const LossExpansion& saved, const RunSpec& spec, double unit,
                       EarlierRows& earlier) {
   const RunConstants& constants = spec.constants;
+  const LinearModel& model = spec.initial->model;
   const std::size_t outputs = constants.labels.output_count();
   const auto indices = FeatureIndex::from_features(constants.feature_ids)
-                           .to_indices(spec.initial->model.state->features);
+                           .to_indices(to_present_ids(model.state->features, model, spec.recipe));
   const double ratio = saved.unit / unit;
   earlier.is_measured = true;
   earlier.loss = ratio * ratio * saved.loss;
@@ -158,8 +165,10 @@ void guess_expansion(const RunSpec& spec, const Problem& problem, EarlierRows& e
 std::vector<double> recover_scales(const RunSpec& spec, const Problem& problem,
                                    const EarlierRows& earlier) {
   const LinearModel& model = spec.initial->model;
-  if (problem.penalty_groups.empty() || problem.chooses_l2 || problem.l1 > 0.0) return {};
-  if (!spec.settings.is_lambda_automatic || !has_reliable_lambda(model) || model.settings->l1 > 0)
+  if (problem.penalty_groups.empty() || plan_selection(spec) == L2Selection::kEvidence ||
+      problem.l1 > 0.0)
+    return {};
+  if (!spec.settings.is_lambda_automatic || !model.find_lambda() || model.settings->l1 > 0)
     return {};
   const double l2 =
       std::ldexp(model.settings->lambda, 2 * spec.constants.scale_exponent) / problem.target.rate;
@@ -206,7 +215,8 @@ DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encodi
   return profile;
 }
 
-DataSummary summarize_earlier_rows(const InitialModel& initial, const DataSummary& new_rows) {
+DataSummary summarize_earlier_rows(const InitialModel& initial, const DataSummary& new_rows,
+                                   const SharedRecipe& recipe) {
   const LinearModel& model = initial.model;
   TrainingState assumed;
   if (!model.state) {
@@ -219,12 +229,14 @@ DataSummary summarize_earlier_rows(const InitialModel& initial, const DataSummar
   const double weight = initial.weigh(new_rows.columns.total_weight());
   const double rows =
       std::clamp(std::round(profile.rows * weight / profile.weight), 1.0, double{kMaxRunRows});
-  DataSummary summary{.columns = restore_columns(state),
+  const auto ids = model.state ? to_present_ids(state.features, model, recipe) : state.features;
+  DataSummary summary{.columns = restore_columns(profile, ids),
                       .labels = {.is_multilabel = model.is_multilabel},
                       .array_columns = model.array_columns};
   ColumnSummary& columns = summary.columns;
   // Each weight needs its feature. combine_columns() merges the duplicates.
-  for (const std::uint32_t id : model.feature) columns.features.push_back({id});
+  for (const std::uint32_t id : to_present_ids(model.feature, model, recipe))
+    columns.features.push_back({id});
   columns.rows = columns.sampled_rows = static_cast<std::uint64_t>(rows);
   columns.nonzeros = static_cast<std::uint64_t>(std::min(rows * profile.row_length, 0x1p62));
   columns.mean_weight = weight / rows;
@@ -270,20 +282,9 @@ TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
           scale_loss(std::move(expansion), spec.target().rate), std::move(scales)};
 }
 
-bool has_reliable_lambda(const LinearModel& model) {
-  constexpr double kMinRows = 200;
-  return model.settings && model.settings->lambda > 0 &&
-         (!model.state || model.state->profile.rows >= kMinRows);
-}
-
-// The evidence covers all rows, but needs curvature wherever there is a slope: else a smaller λ
-// would seem to gain without limit. Validation rows are all new.
+// New rows may belong to earlier groups, and would then speak for too small a λ.
 bool can_revise_lambda(const RunSpec& spec) {
-  if (find_expansion(spec) == nullptr) return false;
-  if (plan_selection(measure_problem(spec)) == L2Selection::kValidation)
-    return has_many_new_rows(spec);
-  const LossTraits& loss = traits(spec.settings.loss);
-  return loss.has_probabilities() || loss.is_quadratic;
+  return find_expansion(spec) != nullptr && !spec.constants.has_groups;
 }
 
 Weights import_weights(const RunSpec& spec) {
@@ -293,13 +294,15 @@ Weights import_weights(const RunSpec& spec) {
   Weights weights{std::vector<double>(spec.layout().sum_count()), model.intercept,
                   spec.target().unit};
   weights.bias.resize(outputs);
-  weights.bias[0] -= constants.labels.offset;
-  const auto indices = FeatureIndex::from_features(constants.feature_ids).to_indices(model.feature);
+  weights.bias[0] = model.orientation() * weights.bias[0] - constants.labels.offset;
+  const auto indices = FeatureIndex::from_features(constants.feature_ids)
+                           .to_indices(to_present_ids(model.feature, model, spec.recipe));
   for (std::size_t i = 0; i < model.weight.size(); ++i) {
     const std::uint32_t j = indices[i / outputs];
     if (j == FeatureIndex::kNoIndex) continue;
-    weights.w[j * outputs + i % outputs] = model.weight[i] / constants.total_scale(j);
-    weights.bias[i % outputs] += model.weight[i] * constants.subtracted_mean(j);
+    const double weight = model.orientation() * model.weight[i];
+    weights.w[j * outputs + i % outputs] = weight / constants.total_scale(j);
+    weights.bias[i % outputs] += weight * constants.subtracted_mean(j);
   }
   return weights;
 }
@@ -324,7 +327,7 @@ void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& prob
     problem.scales = recover_scales(spec, problem, earlier);
     if (!traits(problem.loss).is_robust()) {
       problem.fixed_width = std::min(1.0, saved->width);
-    } else if (!has_many_new_rows(spec)) {
+    } else if (!can_revise_width(spec)) {
       problem.fixed_width = saved->width * saved->unit / unit;
     }
   } else {

@@ -16,15 +16,13 @@ namespace hogwild::sgd {
 /// Returns the part of `summary` that a model keeps, whose labels have this `encoding`.
 [[nodiscard]] DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encoding);
 /// Returns the summary of the rows of `initial`. If the model has no profile, they are taken to
-/// resemble the `new_rows`.
+/// resemble the `new_rows`. The features are those of `recipe`, which may have taken up columns.
 [[nodiscard]] DataSummary summarize_earlier_rows(const InitialModel& initial,
-                                                 const DataSummary& new_rows);
+                                                 const DataSummary& new_rows,
+                                                 const SharedRecipe& recipe);
 
 /// Converts the `expansion` of the run `spec` to the units of the input.
 [[nodiscard]] TrainingState export_state(LossExpansion expansion, const RunSpec& spec);
-
-/// Returns false if `model` has no λ, or so few rows that they could hardly tell signal from noise.
-[[nodiscard]] bool has_reliable_lambda(const LinearModel& model);
 
 // The functions below require that `spec` has an initial model.
 
@@ -33,7 +31,8 @@ namespace hogwild::sgd {
 /// Returns the weights of the initial model in the order and the units of the run.
 [[nodiscard]] Weights import_weights(const RunSpec& spec);
 /// Adds the rows of the initial model, whose import_weights() are `weights`, to `problem`.
-/// If an automatic λ cannot be revised, the groups of `problem` also keep their relative penalties.
+/// Unless the evidence chooses an automatic λ, the groups of `problem` also keep their relative
+/// penalties.
 void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& problem);
 
 }  // namespace hogwild::sgd

@@ -120,6 +120,7 @@ void code(Codec& codec, DataSummary& summary) {
   codec.list(summary.segments, kMaxTextSegments);
   codec.list(summary.ranges, kMaxFeatures);
   code(codec, summary.evidence);
+  codec.array(summary.groups, kMinGroups);
   // Unlike a shard, a segment may have no rows.
   codec.check([&] {
     return summary.segments.empty() ? summary.rows() > 0
@@ -134,6 +135,12 @@ InputSchema DataSummary::schema() const {
   return schema;
 }
 
+void DataSummary::add_group(std::uint32_t group) {
+  const auto position = std::ranges::lower_bound(groups, group);
+  if (position == groups.end() || *position != group) groups.insert(position, group);
+  if (groups.size() > kMinGroups) groups.pop_back();
+}
+
 DataSummary combine_summaries(std::span<const DataSummary* const> parts) {
   DataSummary all{.labels = combine_labels(parts)};
   std::vector<const ColumnSummary*> columns;
@@ -142,6 +149,7 @@ DataSummary combine_summaries(std::span<const DataSummary* const> parts) {
     if (part->rows() > 0) columns.push_back(&part->columns);
     std::ranges::copy(part->segments, std::back_inserter(all.segments));
     std::ranges::copy(part->ranges, std::back_inserter(all.ranges));
+    for (const std::uint32_t group : part->groups) all.add_group(group);
   }
   std::ranges::sort(all.segments, {}, &SegmentSummary::index);
   all.columns = combine_columns(columns);

@@ -24,6 +24,11 @@
 
 namespace hogwild::sgd {
 
+/// The fewest groups that rows may have, if they have any.
+inline constexpr std::size_t kMinGroups = 5;
+inline constexpr const char* kMixedGroupsMessage =
+    "only some of the rows have groups; expected the group column in all files";
+
 /// The resolution of the sketch of the targets, which need a precise median; see SketchBuilder.
 inline constexpr int kTargetResolution = 16;
 
@@ -66,9 +71,13 @@ struct DataSummary {
   std::vector<ColumnRange> ranges{};       ///< For a table; they widen those of the recipe.
   /// The answer of a shard that fits its recipe with the others; see table_evidence.hpp.
   std::shared_ptr<const TableEvidence> evidence{};
+  /// The smallest values of Dataset::group, held out or not: all, or kMinGroups of them.
+  std::vector<std::uint32_t> groups{};
 
   [[nodiscard]] std::uint64_t rows() const { return columns.rows; }
   [[nodiscard]] InputSchema schema() const;
+  /// Adds `group` to `groups`, if it belongs there.
+  void add_group(std::uint32_t group);
 
   friend bool operator==(const DataSummary&, const DataSummary&) = default;
 };

@@ -13,8 +13,6 @@
 namespace hogwild::sgd {
 namespace {
 
-constexpr Interval kDefaultRoundLength{false, 20};
-
 /// Returns the mean squared norm of the standardized rows. No feature counts as more than 1.
 double mean_squared_norm(const RunSpec& spec) {
   double sum = 0.0;
@@ -31,8 +29,8 @@ Finish choose_finish(const RunSpec& spec) {
   if (settings.solver == SolverKind::kSgd || (spec.nonzeros == 0 && !spec.initial))
     return Finish::kNone;
   if (spec.initial && !can_revise_lambda(spec)) return Finish::kExact;
-  return settings.lambda == kAutomaticLambda && settings.l1 == 0 ? Finish::kExactWithLambda
-                                                                 : Finish::kExact;
+  return settings.is_lambda_automatic && settings.l1 == 0 ? Finish::kExactWithLambda
+                                                          : Finish::kExact;
 }
 
 /// Returns the epochs that SGD alone gets at least. Those over dense rows are cheap, and SGD needs
@@ -61,12 +59,10 @@ double choose_epochs(const RunSpec& spec, const ProblemSize& size) {
 double default_lambda(const RunSpec& spec) {
   if (spec.settings.l1 > 0) return 0.0;
   const double weight = spec.constants.total_weight();
-  if (spec.initial && has_reliable_lambda(spec.initial->model)) {
-    // The best λ falls like 1/n for a few weights, and as slowly as 1/√n for very many.
-    const double exponent =
-        is_small_model(spec.layout().features(), spec.layout().outputs()) ? 1.0 : 0.75;
-    const double ratio = spec.initial->trained_weight(weight) / spec.learned_weight();
-    return std::min(kMaxPenalty, spec.initial->model.settings->lambda * std::pow(ratio, exponent));
+  if (const auto lambda = spec.initial ? spec.initial->model.find_lambda() : std::nullopt) {
+    // The prior stays the same, and more rows outweigh it more.
+    return std::min(kMaxPenalty,
+                    *lambda * spec.initial->trained_weight(weight) / spec.learned_weight());
   }
   const double rows = static_cast<double>(spec.constants.rows) * (spec.learned_weight() / weight);
   // Longer rows reach the same scores with smaller weights, so they need a larger λ.
@@ -89,13 +85,9 @@ double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs) {
   return std::clamp(std::round(kWorkBudget / work_per_epoch), kMinDefaultEpochs, 1000.0);
 }
 
-void apply_defaults(const SettingValues& explicit_settings, RunSpec& spec) {
+void apply_defaults(RunSpec& spec) {
   RunSettings& settings = spec.settings;
-  if (settings.is_sync() && !explicit_settings.contains("broadcast-interval")) {
-    settings.broadcast_interval = kDefaultRoundLength;
-  }
   settings.finish = choose_finish(spec);
-  settings.is_lambda_automatic = settings.lambda == kAutomaticLambda;
   if (settings.is_lambda_automatic) settings.lambda = default_lambda(spec);
   if (spec.initial) {  // The shortest SGD that a run can have; see continuation.hpp.
     settings.epochs = 0;

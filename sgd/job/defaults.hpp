@@ -26,8 +26,7 @@ inline constexpr double kMinDefaultEpochs = 5;
 [[nodiscard]] double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs);
 
 /// Completes spec.settings: λ, the finish, the epochs and the length of a round.
-/// `explicit_settings` has the options that the user set.
 /// REQUIRES: the constants, the nonzeros and the recipe of `spec` are set.
-void apply_defaults(const SettingValues& explicit_settings, RunSpec& spec);
+void apply_defaults(RunSpec& spec);
 
 }  // namespace hogwild::sgd

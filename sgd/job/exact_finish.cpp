@@ -42,11 +42,21 @@ Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
           .l2 = scale * rule.lambda,
           .l1 = scale * rule.l1,
           .chooses_l2 = spec.settings.finish == Finish::kExactWithLambda,
+          .is_update = spec.initial != nullptr,
+          .has_groups = spec.constants.has_groups,
           .validation = rule.validation};
 }
 
+L2Selection plan_selection(const RunSpec& spec) {
+  if (spec.settings.finish != Finish::kExactWithLambda) return L2Selection::kGiven;
+  return plan_selection(Problem{.size = measure_problem(spec),
+                                .loss = spec.settings.loss,
+                                .is_update = spec.initial != nullptr,
+                                .has_groups = spec.constants.has_groups});
+}
+
 std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec) {
-  if (!spec.recipe || plan_selection(measure_problem(spec)) != L2Selection::kEvidence) return {};
+  if (!spec.recipe || !is_small_model(spec.layout().features(), spec.layout().outputs())) return {};
   const FeatureLayout layout(*spec.recipe);
   // The features of a group are adjacent, and the linear terms come first.
   std::vector<std::uint32_t> starts{layout.first_hashed};
@@ -93,9 +103,10 @@ std::string describe_finish(const RunSpec& spec, const Solution& solution) {
   }
   if (spec.settings.finish != Finish::kExactWithLambda || solution.is_cancelled) return line;
   return fmt::format("{}; lambda {:.3g} {}", line, spec.final_lambda(&solution),
-                     solution.lambda_ratio != 1.0 ? "was chosen from the data"
-                                                  : "is a default, because the rows are too few or "
-                                                    "too alike to choose it; --lambda sets it");
+                     solution.lambda_ratio != 1.0 || spec.initial
+                         ? "was chosen from the data"
+                         : "is a default, because the rows are too few or "
+                           "too alike to choose it; --lambda sets it");
 }
 
 }  // namespace hogwild::sgd

@@ -27,4 +27,7 @@ inline constexpr std::size_t kMaxHeldAnswers = 3;
 /// Returns one line for the user that says how the finish of `spec` ended, and with which λ.
 [[nodiscard]] std::string describe_finish(const RunSpec& spec, const Solution& solution);
 
+/// Returns how the finish of `spec` comes by its λ.
+[[nodiscard]] L2Selection plan_selection(const RunSpec& spec);
+
 }  // namespace hogwild::sgd

@@ -79,7 +79,7 @@ SharedRecipe list_unweighted_features(const LinearModel& model, const RunConstan
 LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const FeatureIndex* order,
                             unsigned threads) {
   const RunConstants& constants = spec.constants;
-  LinearModel model = make_empty_model(constants.labels);
+  LinearModel model = make_empty_model(constants.labels, constants.positive);
   model.loss = spec.settings.loss;
   const WeightConverter converter(weights, spec);
   if (spec.settings.bias) model.intercept = unstandardize_intercepts(weights, constants, converter);
@@ -128,6 +128,10 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
     return Result<void>();
   };
   parallel_for_ranges_ordered(kChunks, 1, threads, add_chunk).value();
+  if (constants.positive == 0) {
+    for (auto* numbers : {&model.weight, &model.intercept})
+      std::ranges::transform(*numbers, numbers->begin(), std::negate());
+  }
   model.threshold = spec.settings.threshold;
   model.recipe = spec.recipe;
   if (model.recipe) model.recipe = list_unweighted_features(model, constants);

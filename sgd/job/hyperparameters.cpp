@@ -72,10 +72,10 @@ double RunSpec::learned_weight() const {
 
 double RunSpec::validation_share() const {
   constexpr double kEnoughRows = 5'000;
-  if (settings.finish != Finish::kExactWithLambda ||
-      plan_selection(measure_problem(*this)) != L2Selection::kValidation)
-    return 0.0;
-  return std::clamp(kEnoughRows / static_cast<double>(constants.rows), 0.05, 0.2);
+  constexpr double kMaxShare = 0.2;
+  if (plan_selection(*this) != L2Selection::kValidation) return 0.0;
+  if (constants.has_groups) return kMaxShare;
+  return std::clamp(kEnoughRows / static_cast<double>(constants.rows), 0.05, kMaxShare);
 }
 
 UpdateRule RunSpec::rule() const {

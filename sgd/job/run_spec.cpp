@@ -133,6 +133,7 @@ bool is_valid(const RunConstants& constants) {
   return constants.has_valid_scales() && constants.rows > 0 && constants.mean_weight > 0 &&
          constants.mean_squared_weight > 0 && std::isfinite(constants.mean_weight) &&
          are_valid_labels(constants.labels.labels) && std::isfinite(constants.labels.offset) &&
+         (constants.positive == 1 || constants.labels.is_binary()) &&
          !constants.preconditioner.empty() && are_valid_feature_ids(constants.feature_ids) &&
          std::ranges::all_of(constants.positive_shares, is_share) && are_valid_shards(constants) &&
          count_segment_rows(constants.segments) == (constants.text_id == 0 ? 0 : constants.rows);
@@ -230,7 +231,8 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.bounded(constants.rows, kMaxRunRows);
   codec.zigzag(constants.scale_exponent, kMaxScaleExponent);
   codec.fixed(constants.train_fingerprint, constants.test_fingerprint);
-  codec.flags(constants.labels.is_multilabel);
+  codec.flags(constants.labels.is_multilabel, constants.has_groups);
+  codec.bounded(constants.positive, 1);
   codec.array(constants.labels.labels, kMaxOutputs);
   codec.raw(constants.positive_shares, constants.labels.output_count());
   code(codec, constants.target_stats);
@@ -255,8 +257,7 @@ void code(Codec& codec, RunSpec& spec) {
   codec.fixed(spec.id);
   codec.fixed(spec.creator_start_time);
   code(codec, spec.settings);
-  code_job(codec, spec.job);
-  code(codec, spec.reading);
+  code(codec, spec.job);
   code(codec, spec.constants);
   codec.counter(spec.nonzeros, spec.reading_time_ms);
   codec.array(spec.initial_members, kMaxInitialMembers);

@@ -3,10 +3,11 @@
 // sgd/job/ defines what a training run is. `hogwild train` and the nodes of a cluster share it, and
 // it knows nothing about the network.
 //
-//   RunSettings   the options that the user chose: loss, penalties, stopping limits, mode
+//   JobOptions    what the user has asked for; with the identity of the rows, it is a Job
+//   RunSettings   the values that follow from it: loss, penalties, stopping limits, mode
 //   RunConstants  the values derived from the training data: row count, labels, feature order and
 //                 scaling, preconditioner
-//   RunSpec       both of these, plus the run's id and initial members; fixed at creation
+//   RunSpec       all of these, plus the run's id and initial members; fixed at creation
 //   DataSummary   the statistics of the rows that one member has read
 //
 // The creator of a run computes the constants with derive_spec() from the summaries of all
@@ -32,8 +33,7 @@
 #include "sgd/data/dataset/source.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/standardization.hpp"
-#include "sgd/job/settings.hpp"
-#include "sgd/job/statement.hpp"
+#include "sgd/job/options/job.hpp"
 #include "sgd/learn/metrics/probability.hpp"
 #include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
@@ -50,7 +50,7 @@ struct SegmentSummary {
   std::uint64_t fingerprint = 0;  ///< a hash of the rows, to detect a changed file
   std::uint32_t index = 0;        ///< the position among all segments
   std::uint64_t bytes = 0;        ///< see Partition::bytes; set only in RunConstants
-  std::uint64_t test_rows = 0;    ///< held out, and not among `rows`; set only in RunConstants
+  std::uint64_t test_rows = 0;    ///< held out; in RunConstants, they are not among `rows`
   std::uint64_t parsed_by = 0;    ///< see Partition::parsed_by; set only in RunConstants
 
   friend bool operator==(const SegmentSummary&, const SegmentSummary&) = default;
@@ -64,6 +64,10 @@ struct RunConstants {
   std::uint64_t train_fingerprint = 0;  ///< a hash of the training data
   std::uint64_t test_fingerprint = 0;   ///< a hash of the test data, or 0 if there are none
   LabelEncoding labels{};               ///< maps labels to the outputs of the model
+  /// The index of the class that the model, its metrics and its threshold treat as positive, if
+  /// there are two, and otherwise 1. Training itself always favours the larger label.
+  std::uint32_t positive = 1;
+  bool has_groups = false;  ///< true if the rows have groups; see Dataset::group
   /// For each output, the share of the total sample weight that its positive rows have.
   std::vector<double> positive_shares;
   TargetStats target_stats{};  ///< location and spread of regression targets
@@ -158,8 +162,7 @@ struct RunSpec {
   /// When the node that created the run started, as Unix time in milliseconds. No older file can
   /// hold a result of this run.
   std::uint64_t creator_start_time = 0;
-  JobStatement job{};  ///< The job as it was stated, against which later members are checked.
-  ReadingRules reading{};
+  Job job{};  ///< The job as it was stated, against which later members are checked.
   std::uint64_t nonzeros = 0;  ///< The number of values in all training rows.
   /// The time that the members took to read the segments of --split, added up over the members.
   std::uint64_t reading_time_ms = 0;
@@ -174,7 +177,9 @@ struct RunSpec {
   /// RunConstants::test_fingerprint is 0.
   [[nodiscard]] bool has_private_test() const { return settings.holdout > 0 && is_read_in_parts(); }
   /// Returns the rule by which the model predicts a class.
-  [[nodiscard]] DecisionRule decision_rule() const { return DecisionRule(settings.threshold); }
+  [[nodiscard]] DecisionRule decision_rule() const {
+    return DecisionRule(settings.threshold, constants.positive);
+  }
   /// Returns the λ of the final model, given the result of the exact finish or null.
   [[nodiscard]] double final_lambda(const Solution* solution) const {
     return settings.lambda * (solution != nullptr ? solution->lambda_ratio : 1.0);

@@ -101,10 +101,16 @@ Result<DataSummary> summarize_rows(const RowSelection& rows, LabelKind kind, uns
                                    double share) {
   auto labels = summarize_labels(rows, kind);
   if (!labels) return std::unexpected(labels.error());
-  return DataSummary{
+  DataSummary summary{
       .columns = summarize_columns(rows, threads, share),
       .labels = std::move(*labels),
       .array_columns = rows.batches().empty() ? 0 : rows.batches().front().array_columns};
+  if (!rows.has_groups()) return summary;
+  for (const Dataset& batch : rows.batches()) {
+    if (batch.group.size() < batch.row_count()) return file_error(batch.name, kMixedGroupsMessage);
+    for (const std::uint32_t group : batch.group) summary.add_group(group);
+  }
+  return summary;
 }
 
 }  // namespace hogwild::sgd

@@ -9,6 +9,7 @@
 
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/mix64.hpp"
+#include "sgd/base/strings.hpp"
 #include "sgd/data/features/input_schema.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/job/continuation.hpp"
@@ -124,6 +125,43 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
   return LabelEncoding{{classes.begin(), classes.end()}, labels.is_multilabel};
 }
 
+/// Returns RunConstants::positive for the classes in `constants`, which have these `names`.
+std::expected<std::uint32_t, std::string> choose_positive(const std::string& given,
+                                                          const RunConstants& constants,
+                                                          std::span<const std::string> names) {
+  // Classes of about equal size would change places from one sample to the next.
+  constexpr double kMaxRareShare = 0.45;
+  constexpr std::array<std::string_view, 4> kAffirmatives{"t", "true", "y", "yes"};
+  const LabelEncoding& encoding = constants.labels;
+  if (!encoding.is_binary()) {
+    if (given.empty()) return 1;
+    return std::unexpected("--positive: expected two classes, and one label in each row");
+  }
+  if (given.empty()) {
+    // Numbers and answers have an order of their own.
+    if (names.size() != 2 || std::ranges::count(kAffirmatives, to_lower(names[1])) > 0) return 1;
+    return 1 - constants.positive_shares[0] < kMaxRareShare ? 0 : 1;
+  }
+  for (const std::uint32_t index : {0U, 1U}) {
+    if (is_label(given, encoding.labels[index], names)) return index;
+  }
+  return std::unexpected(fmt::format("--positive {}: expected {} or {}", given,
+                                     format_label(encoding.labels[0], names),
+                                     format_label(encoding.labels[1], names)));
+}
+
+/// Checks that the rows of `all` have the groups that `recipe` declares, and enough of them.
+std::expected<void, std::string> validate_groups(const DataSummary& all, const SharedRecipe& recipe,
+                                                 bool is_update) {
+  if (all.groups.empty() && recipe && recipe->has_column(&ColumnTraits::is_group))
+    return std::unexpected("the rows lack the group column of the model or the recipe");
+  // An update does not choose λ by its groups.
+  if (is_update || all.groups.empty() || all.groups.size() == kMinGroups) return {};
+  return std::unexpected(fmt::format(
+      "the rows are from only {} group{}; expected at least {}, so that some can be held out",
+      all.groups.size(), all.groups.size() == 1 ? "" : "s", kMinGroups));
+}
+
 /// Returns the segments of all summaries, in the order of the files.
 std::vector<SegmentSummary> merge_segments(std::span<const DataSummary* const> summaries) {
   std::vector<SegmentSummary> segments;
@@ -185,16 +223,18 @@ void set_distributions(const DataSummary& all, const LabelEncoding& encoding,
   if (settings.solver != SolverKind::kSgd) constants.profile = make_profile(all, encoding);
 }
 
-/// Takes the `fraction` of test rows out of the segments in `constants`. The number of a row
-/// decides, as on one machine, and it is known only now that all segments have been counted.
+/// Takes the `fraction` of test rows out of the segments in `constants`. Without groups, the
+/// number of a row decides, as on one machine, and it is known only now that all segments have been
+/// counted.
 std::expected<void, std::string> hold_out_of_segments(double fraction, RunConstants& constants) {
   HoldoutSelector selector(fraction);
   for (SegmentSummary& segment : constants.segments) {
-    segment.test_rows = selector.count_next(segment.rows);
+    segment.test_rows = constants.has_groups ? std::min(segment.test_rows, segment.rows)
+                                             : selector.count_next(segment.rows);
     segment.rows -= segment.test_rows;
   }
   const std::uint64_t all = std::exchange(constants.rows, count_segment_rows(constants.segments));
-  return validate_holdout(all - constants.rows, all);
+  return validate_holdout(all - constants.rows, all, constants.has_groups);
 }
 
 }  // namespace
@@ -236,12 +276,17 @@ std::expected<RunConstants, std::string> merge_summaries(
   if (all.columns.features.empty()) return std::unexpected(kNoFeaturesMessage);
   if (all.columns.mean_weight == 0) return std::unexpected(kNoWeightMessage);
 
+  constants.has_groups = !all.groups.empty();
   auto valid = validate_widths(parts, all.array_columns);
+  if (valid) valid = validate_groups(all, recipe, initial != nullptr);
+  if (std::ranges::any_of(parts,
+                          [&](auto* part) { return part->groups.empty() == constants.has_groups; }))
+    return std::unexpected(kMixedGroupsMessage);
   if (!valid) return std::unexpected(valid.error());
   if (initial != nullptr) {
     valid = validate_declared_labels(all.labels, initial->model.ascending_labels());
     if (!valid) return std::unexpected("the rows have " + valid.error());
-    const DataSummary earlier = summarize_earlier_rows(*initial, all);
+    const DataSummary earlier = summarize_earlier_rows(*initial, all, recipe);
     all = combine_summaries(std::array{&earlier, &std::as_const(all)});
   }
   const auto encoding = choose_encoding(all, settings, recipe, kind);
@@ -251,6 +296,9 @@ std::expected<RunConstants, std::string> merge_summaries(
 
   set_distributions(all, *encoding, settings, recipe, constants);
   if (!constants.has_valid_scales()) return impossible;
+  const auto positive = choose_positive(settings.positive, constants, list_class_names(recipe));
+  if (!positive) return std::unexpected(positive.error());
+  constants.positive = *positive;
   if (settings.holdout > 0 && !constants.segments.empty())
     valid = hold_out_of_segments(settings.holdout, constants);
   if (!valid) return std::unexpected(valid.error());

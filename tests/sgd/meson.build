@@ -20,7 +20,7 @@ sgd_run_tests = files(
   'base/codec_test.cpp',
   'sampling/block_counts_test.cpp', 'sampling/block_sampler_test.cpp', 'sampling/sampling_test.cpp',
   'job/data_summary_test.cpp', 'job/defaults_test.cpp', 'job/divergence_test.cpp', 'job/repeated_work_test.cpp',
-  'job/stages_test.cpp', 'job/statement_test.cpp',
+  'job/job_test.cpp', 'job/stages_test.cpp', 'job/train_test.cpp',
   'job/summary_constants_test.cpp',
   'replica/delta_log_test.cpp', 'replica/delta_test.cpp', 'replica/replica_test.cpp', 'replica/seq_window_test.cpp',
   'cluster/bootstrap_test.cpp', 'cluster/evaluator_test.cpp', 'cluster/heartbeat_test.cpp', 'cluster/coordinator_test.cpp',

@@ -97,7 +97,6 @@ struct FaultInjector {
     options.expect = 1;
     options.data_variant = cluster.size();
     options.epochs = 1;
-    options.explicit_settings["epochs"] = "1";
     const bool has_own_run = random_below(2) == 0;
     const std::size_t stranger =
         cluster.start(has_own_run ? std::vector<std::size_t>() : std::vector{seed_node});
@@ -181,7 +180,7 @@ void repair_as_operator(SimCluster& cluster) {
   while (cluster.up_nodes().size() < cluster.options().expect)
     cluster.start({cluster.up_nodes().front()});
   // It is possible that no survivor has data, or states the job.
-  cluster.options().explicit_settings["expect"] = std::to_string(cluster.options().expect);
+  cluster.options().states_job = true;
   cluster.start({cluster.up_nodes().front()});
   // A node may have lost its only seed before it had joined.
   for (const std::size_t node : cluster.up_nodes()) {

@@ -35,10 +35,10 @@ SimOptions learning_options(sgd::Loss loss, SimTask regression_task) {
           .loss_interval = 100s,
           .is_learning = true,
           .task = sgd::is_regression(loss) ? regression_task : SimTask::kText,
-          .configure = [loss](sgd::RunSettings& settings) {
-            settings.loss = loss;
-            settings.bias = true;
-            settings.lambda = 5e-5;
+          .configure = [loss](sgd::JobOptions& job) {
+            job.loss = loss;
+            job.bias = true;
+            job.lambda = sgd::LambdaOption{5e-5};
           }};
 }
 
@@ -53,7 +53,7 @@ SimOptions row_counting_options() {
           .loss_interval = 100s,
           .is_learning = true,
           .task = SimTask::kOneFeaturePerRow,
-          .configure = [](sgd::RunSettings& settings) { settings.lambda = 1; }};
+          .configure = [](sgd::JobOptions& job) { job.lambda = sgd::LambdaOption{1}; }};
 }
 
 /// Returns the number of rows that have less weight in the model of `node` than one visit gives.

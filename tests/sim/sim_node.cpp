@@ -51,28 +51,26 @@ SimProcess make_process(const SimOptions& options, std::size_t index,
   sgd::RunOptions run;
   run.must_meet_peer = !seeds.empty();
   run.names_training_data = has_data;
-  sgd::RunSettings& settings = run.settings;
-  settings.solver = sgd::SolverKind::kSgd;  // A finish would hide the faults of the first stage.
-  settings.epochs = options.epochs;
-  settings.expect = options.expect;
-  settings.loss_interval = {false, static_cast<std::uint64_t>(options.loss_interval.count())};
-  settings.early_stopping = options.early_stopping;
-  settings.is_sharded = options.is_sharded;
-  settings.holdout = options.has_private_test ? 0.1 : 0;
-  if (options.task == SimTask::kOneFeaturePerRow) settings.labels = {-1, 1};
-  settings.is_split = options.is_split;
-  if (options.is_regression) settings.loss = sgd::Loss::kSquared;
-  run.explicit_settings = options.explicit_settings;
-  run.explicit_settings.emplace("early-stopping", std::to_string(options.early_stopping));
+  sgd::JobOptions& job = run.job;
+  job = {.solver = sgd::SolverKind::kSgd,  // A finish would hide the faults of the first stage.
+         .loss = options.is_regression ? sgd::Loss::kSquared : sgd::Loss::kHinge,
+         .lambda = sgd::LambdaOption{1e-4},
+         .bias = false,
+         .early_stopping = options.early_stopping,
+         .loss_interval =
+             sgd::Interval{false, static_cast<std::uint64_t>(options.loss_interval.count())},
+         .is_sharded = options.is_sharded,
+         .is_split = options.is_split};
+  if (options.epochs > 0) job.epochs = options.epochs;
+  if (seeds.empty() || options.states_job) job.expect = options.expect;
+  if (options.has_private_test) job.holdout = 0.1;
+  if (options.task == SimTask::kOneFeaturePerRow) job.labels = {-1, 1};
   if (options.is_sync) {
-    settings.mode = "sync";
-    settings.broadcast_interval = options.round_updates > 0
-                                      ? sgd::Interval{true, options.round_updates}
-                                      : sgd::Interval{false, 20};
-    settings.seed = options.run_seed;
-    run.explicit_settings["broadcast-interval"] = settings.broadcast_interval.text();
+    job.mode = sgd::Mode::kSync;
+    if (options.round_updates > 0) job.broadcast_interval = {true, options.round_updates};
+    run.default_seed = options.run_seed;
   }
-  if (options.configure) options.configure(settings);
+  if (options.configure) options.configure(job);
   run.delta_log_bytes = options.delta_log_bytes;
   run.max_ended_origins = options.max_ended_origins;
   run.max_inline_bytes = options.max_inline_bytes;

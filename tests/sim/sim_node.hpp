@@ -52,8 +52,7 @@ struct SimOptions {
   bool is_regression = false;       ///< `--loss squared`
   /// The segments under `--split`, or 0 for a pipe, of which each node reads all rows.
   std::uint32_t text_segments = 0;
-  /// The flags that the user set, by name.
-  std::map<std::string, std::string> explicit_settings{};
+  bool states_job = false;  ///< True to give `--expect` to every process with seeds.
   std::chrono::milliseconds layout_time{0};  ///< Node n takes n times this to lay out its shard.
   std::chrono::milliseconds loss_interval{200};
   std::chrono::milliseconds evaluation_time{3};
@@ -66,8 +65,8 @@ struct SimOptions {
   /// True to learn from the rows. Otherwise workers add random gradients, which is cheaper.
   bool is_learning = false;
   SimTask task = SimTask::kText;  ///< The data to learn from.
-  /// If set, is called last to change the settings of each node, such as the loss.
-  std::function<void(sgd::RunSettings&)> configure{};
+  /// If set, is called last to change the options of each node, such as the loss.
+  std::function<void(sgd::JobOptions&)> configure{};
   /// Selects the training data. Nodes with different values have different rows.
   std::uint64_t data_variant = 0;
   /// The shard of the next process. By default, each process has a shard of its own.

@@ -108,8 +108,8 @@ BOOST_AUTO_TEST_CASE(others_train_on_the_share_of_a_node_whose_workers_hang) {
 
 BOOST_AUTO_TEST_CASE(the_end_of_an_epoch_does_not_wait_for_a_full_broadcast_interval) {
   StartedCluster cluster(
-      {.epochs = 3, .expect = 2, .is_split = true, .configure = [](sgd::RunSettings& settings) {
-         settings.broadcast_interval = {true, 7'000};
+      {.epochs = 3, .expect = 2, .is_split = true, .configure = [](sgd::JobOptions& job) {
+         job.broadcast_interval = {true, 7'000};
        }});
   require_consistent_result(cluster, 10s);
 }

@@ -26,10 +26,10 @@ SimOptions make_finished_job(Division division, std::uint32_t nodes = 3) {
           .is_split = division == Division::kSplit,
           .text_segments = division == Division::kSplit ? 4 * nodes : 0,
           .is_learning = true,
-          .configure = [](sgd::RunSettings& settings) {
-            settings.solver = sgd::SolverKind::kAuto;
-            settings.loss = sgd::Loss::kLogistic;
-            settings.lambda = sgd::kAutomaticLambda;
+          .configure = [](sgd::JobOptions& job) {
+            job.solver = sgd::SolverKind::kAuto;
+            job.loss = sgd::Loss::kLogistic;
+            job.lambda = sgd::LambdaOption();
           }};
 }
 
@@ -105,9 +105,9 @@ BOOST_AUTO_TEST_CASE(several_members_reach_the_objective_of_one) {
   for (const Division division : {Division::kReplicated, Division::kSplit}) {
     const auto find_objective = [&](std::uint32_t nodes) {
       SimOptions options = make_finished_job(division, nodes);
-      options.configure = [configure = options.configure](sgd::RunSettings& settings) {
-        configure(settings);
-        settings.lambda = 1e-3;
+      options.configure = [configure = options.configure](sgd::JobOptions& job) {
+        configure(job);
+        job.lambda = sgd::LambdaOption{1e-3};
       };
       return finish_undisturbed(options).objective;
     };
@@ -128,9 +128,9 @@ BOOST_AUTO_TEST_CASE(the_death_of_any_node_in_any_sum_loses_at_most_five_sums) {
 BOOST_AUTO_TEST_CASE(no_fault_at_any_place_in_the_tree_loses_a_partition_or_counts_it_twice) {
   constexpr std::uint32_t kNodes = 19;  // Three levels below the coordinator.
   SimOptions options = make_finished_job(Division::kSplit, kNodes);
-  options.configure = [configure = options.configure](sgd::RunSettings& settings) {
-    configure(settings);
-    settings.lambda = 1e-3;
+  options.configure = [configure = options.configure](sgd::JobOptions& job) {
+    configure(job);
+    job.lambda = sgd::LambdaOption{1e-3};
   };
   StartedCluster undisturbed(options);
   const sgd::EvaluationReport expected = require_finish(undisturbed);
@@ -181,9 +181,9 @@ BOOST_AUTO_TEST_CASE(the_finished_model_reaches_each_member_once) {
 
 BOOST_AUTO_TEST_CASE(a_successor_continues_the_finish_of_a_hinge) {
   SimOptions options = make_finished_job(Division::kSplit);
-  options.configure = [configure = options.configure](sgd::RunSettings& settings) {
-    configure(settings);
-    settings.loss = sgd::Loss::kHinge;
+  options.configure = [configure = options.configure](sgd::JobOptions& job) {
+    configure(job);
+    job.loss = sgd::Loss::kHinge;
   };
   StartedCluster undisturbed(options);
   const sgd::EvaluationReport expected = require_finish(undisturbed);
@@ -498,9 +498,9 @@ BOOST_AUTO_TEST_CASE(the_time_limit_interrupts_a_pass_but_does_not_count_the_wai
   SimOptions options = make_finished_job(Division::kShards);
   options.epochs = 1;
   options.sum_time = 4s;
-  options.configure = [configure = options.configure](sgd::RunSettings& settings) {
-    configure(settings);
-    settings.max_time_s = 10;
+  options.configure = [configure = options.configure](sgd::JobOptions& job) {
+    configure(job);
+    job.max_time_s = 10;
   };
   for (const bool loses_shard : {false, true}) {
     StartedCluster cluster(options);

@@ -30,7 +30,7 @@ BOOST_AUTO_TEST_CASE(the_time_limit_counts_from_the_first_update) {
                  .expect = 2,
                  .is_sharded = true,
                  .layout_time = 5s,
-                 .configure = [](sgd::RunSettings& settings) { settings.max_time_s = 2; }},
+                 .configure = [](sgd::JobOptions& job) { job.max_time_s = 2; }},
                 [](SimCluster& cluster) {
                   require_within(cluster, 10s, [&] { return cluster.applied_updates(0) > 0; });
                   cluster.run_for(1900ms);

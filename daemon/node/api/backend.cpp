@@ -30,9 +30,10 @@ constexpr std::size_t kMinIdDigits = 8;
 /// and browsers delay the timers of a hidden tab by up to another.
 constexpr std::chrono::seconds kMaxPagePollInterval{3};
 
-http::ApiResult<std::string> format_model(const sgd::LinearModel& model, const sgd::RunSpec& spec,
+http::ApiResult<std::string> format_model(sgd::LinearModel model, const sgd::RunSpec& spec,
                                           http::ModelFormat format) {
-  if (format == http::ModelFormat::kBinary) {
+  if (format == http::ModelFormat::kBinary) model.drop_training_state();
+  if (format == http::ModelFormat::kBinary || format == http::ModelFormat::kBinaryWithState) {
     auto bytes = sgd::serialize_model(model);
     if (!bytes) return api_error(ApiError::kConflict, bytes.error());
     return std::move(*bytes);
@@ -115,10 +116,13 @@ http::Logs NodeBackend::logs(const http::LogQuery& query) const {
 http::Config NodeBackend::config() const {
   const sgd::Run& run = context_.run();
   const bool has_run = run.spec() != nullptr;
-  auto settings = settings_to_json(has_run ? run.spec()->settings : run.options().settings);
-  if (!has_run && !context_.options.learn.settings.given_loss())
-    settings["loss"] = nullptr;  // not chosen yet
-  return make_config_response(context_.options, std::move(settings), has_run);
+  const sgd::RunSettings settings =
+      has_run ? run.spec()->settings : context_.options.learn.settings();
+  auto values = settings_to_json(settings);
+  // The rows will choose these.
+  if (!has_run && settings.is_loss_automatic) values["loss"] = nullptr;
+  if (!has_run && settings.is_lambda_automatic) values["lambda"] = nullptr;
+  return make_config_response(context_.options, std::move(values), has_run);
 }
 
 http::ReportStatus NodeBackend::report() const {

@@ -42,7 +42,7 @@ http::ModelSummary NodeBackend::describe_model_interface() const {
   assert(context_.run().joined());
   const sgd::Run& run = context_.run();
   const sgd::RunSpec& spec = *run.spec();
-  sgd::LinearModel model = sgd::make_empty_model(spec.constants.labels);
+  sgd::LinearModel model = sgd::make_empty_model(spec.constants.labels, spec.constants.positive);
   model.loss = spec.settings.loss;
   model.threshold = spec.settings.threshold;
   model.recipe = spec.recipe;

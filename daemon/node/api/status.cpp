@@ -131,7 +131,7 @@ http::ClusterInfo NodeBackend::cluster() const {
   const sgd::Run& run = context_.run();
   http::ClusterInfo cluster;
   cluster.name = context_.options.cluster;
-  cluster.mode = run.spec() != nullptr                      ? run.spec()->settings.mode
+  cluster.mode = run.spec() != nullptr ? sgd::enum_name(sgd::kModeNames, run.spec()->settings.mode)
                  : context_.options.mode == NodeMode::kIdle ? "idle"
                  : context_.options.mode == NodeMode::kSync ? "sync"
                                                             : "async";

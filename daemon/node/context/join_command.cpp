@@ -15,8 +15,8 @@ std::string format_join_arguments(const NodeOptions& options, std::string_view a
   } else if (options.insecure) {
     command += " --insecure";
   }
-  if (options.learn.settings.is_sharded) command += " --shard --train DATA";
-  if (options.learn.settings.is_split) command += " --split --train DATA";
+  if (options.learn.settings().is_sharded) command += " --shard --train DATA";
+  if (options.learn.settings().is_split) command += " --split --train DATA";
   return command;
 }
 

@@ -7,7 +7,7 @@
 #include <cassert>
 #include <filesystem>
 
-#include "daemon/load/reading_rules.hpp"
+#include "daemon/load/joiner_options.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/load_display.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -32,13 +32,13 @@ std::string_view split_name(sgd::DataSplit split) {
 
 }  // namespace
 
-void DataLoader::load(const sgd::ReadingRules& rules) {
+void DataLoader::load(const sgd::JobOptions& job) {
   assert(!is_loading());
   data_.reset();
   // With training data, this looks at their files, which the network thread must not do.
-  auto create_loader = [this, rules, options = context_.options, inputs = inputs_,
+  auto create_loader = [this, job, own = context_.options.learn, inputs = inputs_,
                         handlers = read_monitor_.make_handlers()]() mutable -> DataResult<void> {
-    const auto learn = apply_reading_rules(rules, options, inputs, handlers);
+    const auto learn = adopt_reading_options(job, own, inputs, handlers);
     if (!learn) return std::unexpected(learn.error());
     rows_.emplace(*learn, inputs, LoadContext{&progress_, handlers});
     return {};

@@ -28,9 +28,9 @@ class DataLoader {
 
   /// Starts to watch for reads that hang.
   void start() { read_monitor_.poll(); }
-  /// Starts to load --train and --test, as a joiner by the `rules` of its job, and notifies the run
-  /// when they are ready. If the data are invalid, the node leaves. REQUIRES: !is_loading().
-  void load(const sgd::ReadingRules& rules = {});
+  /// Starts to load --train and --test, as a joiner by the options of its `job`, and notifies the
+  /// run when they are ready. If the data are invalid, the node leaves. REQUIRES: !is_loading().
+  void load(const sgd::JobOptions& job = {});
   /// Starts the statistics pass, which counts the rows and features of this node's share.
   void run_statistics_pass(const sgd::command::ComputeStatistics& command);
   /// Starts to parse `segments` ahead of the statistics.

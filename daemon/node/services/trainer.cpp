@@ -23,7 +23,7 @@ Trainer::Session::Session(const sgd::TrainingRows& rows, const sgd::RunContext& 
     : channel(run.replica().sums().layout(), workers, run.spec().settings.is_sync(), wake),
       pool({rows, *run.rule(), run.replica().sums(), channel.pending, channel.queue,
             channel.control, sgd::get_kernels(learn.instructions), workers, channel.barrier.get()},
-           wake, select_cpus_for_pinning(learn.pin, workers)) {}
+           wake, make_pinner(learn.pin, workers)) {}
 
 Trainer::Trainer(NodeContext& context, const Transport& transport)
     : context_(context), transport_(transport), wake_(context.io) {
@@ -43,7 +43,7 @@ void Trainer::start(std::shared_ptr<const TrainingData> data) {
       [](const sgd::Peer& peer) { return peer.heartbeat.rows != sgd::RowState::kNone; });
   // Some initial members may still be unknown, and other members may have joined since.
   const std::size_t nodes = std::max(spec.initial_members.size(), others.size() + 1);
-  const unsigned workers = choose_worker_count(*data_->train, spec, nodes, learn.threads);
+  const unsigned workers = sgd::choose_worker_count(*data_->train, spec, nodes, learn.threads);
   context_.run_on(
       context_.protocol_thread,
       [this, &run = *context_.run().joined(), data = data_, learn, workers] {

@@ -7,7 +7,7 @@
 #include "daemon/node/context/node_context.hpp"
 #include "daemon/node/context/transport.hpp"
 #include "daemon/os/wake_signal.hpp"
-#include "daemon/training/worker_pool.hpp"
+#include "sgd/train/worker_pool.hpp"
 
 namespace hogwild::daemon {
 
@@ -59,7 +59,7 @@ class Trainer {
             unsigned workers, const std::function<void()>& wake);
 
     sgd::WorkerChannel channel;
-    WorkerPool pool;  ///< Declared last, so that its threads are joined first.
+    sgd::WorkerPool pool;  ///< Declared last, so that its threads are joined first.
   };
 
   void start_session(std::unique_ptr<Session> session, unsigned workers);

@@ -39,3 +39,9 @@ def per_partition(method: _Method) -> _Method:
         return method(self, X)
 
     return cast(_Method, dispatch)
+
+
+def reject_distributed_groups(groups: object) -> None:
+    """Raise ValueError unless `groups` is None. The rows of a cluster keep their groups in a column."""
+    if groups is not None:
+        raise ValueError('groups needs an X in memory; name a column of X instead, as in column_kinds={"id": "group"}')

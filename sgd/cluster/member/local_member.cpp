@@ -12,11 +12,11 @@ void LocalMember::set_data(LocalData data) {
     settings_.loss = data.loss.value_or(settings_.loss);
     settings_.recipe = data.shares_evidence() ? "" : hash_recipe(data.recipe);
     const bool has_all_rows = data.summary && !data.shard;
-    set_job(JobData{.loss = data.guesses_task ? std::nullopt : std::optional(settings_.loss),
-                    .recipe = settings_.recipe,
-                    .train_fingerprint = has_all_rows ? data.summary->fingerprint : 0,
-                    .text_id = data.text_id,
-                    .test_fingerprint = data.has_test ? data.test_fingerprint : 0});
+    set_job(RowIdentity{.loss = data.guesses_task ? std::nullopt : std::optional(settings_.loss),
+                        .text_id = data.text_id,
+                        .train = has_all_rows ? data.summary->fingerprint : 0,
+                        .recipe = settings_.recipe,
+                        .test = data.has_test ? data.test_fingerprint : 0});
   }
   data_ = std::make_shared<const LocalData>(std::move(data));
   awaits_data_ = false;
@@ -28,12 +28,12 @@ void LocalMember::request_data(RunEvent command, RunOutbox& out) {
   out.events.push_back(std::move(command));
 }
 
-void LocalMember::load_rows(ReadingRules rules, RunOutbox& out) {
+void LocalMember::load_rows(Job job, RunOutbox& out) {
   assert(lifecycle_.phase() == Phase::kNoRun);
-  rules_ = rules;
+  read_job_ = job;
   data_.reset();
   set_job(std::nullopt);
-  request_data(command::LoadRows{std::move(rules)}, out);
+  request_data(command::LoadRows{std::move(job.options)}, out);
 }
 
 void LocalMember::start_job(RunJob job, RunOutbox& out) {
@@ -53,37 +53,38 @@ void LocalMember::note_progress(Instant now) {
     ticks_.announce_change(now);  // Heartbeats may be rare.
 }
 
-bool LocalMember::try_inherit_job(JobStatement job) {
-  if (!job_data_ || !options_.brings_rows()) return false;
-  SettingValues given = job;
-  std::erase_if(given, [](const auto& entry) { return entry.second.empty(); });
-  RunSettings settings = settings_;
-  settings.assign(given);
-  JobStatement own = state_job(settings, given, job_data_);
-  if (!data_->has_test) own.erase("test");  // They only measure the model, and may yet return.
+bool LocalMember::try_inherit_job(const Job& job) {
+  if (!rows_ || !options_.brings_rows() || job.options.init != options_.job.init) return false;
+  // The options by which the rows were read have what a heartbeat omits.
+  const JobOptions options =
+      job.options.or_else(read_job_ ? read_job_->options.reading_options() : JobOptions())
+          .or_else(options_.job);
+  Job own = state_job(options, rows_);
+  own.reading_key = reading_key().value_or(own.reading_key);
+  // Test rows only measure the model, and may yet return.
+  if (!data_->has_test) own.rows->test = job.rows ? job.rows->test : std::nullopt;
+  RunSettings settings = resolve_settings(options, options_.default_seed);
+  settings.loss = options.loss.value_or(settings_.loss);
+  settings.recipe = settings_.recipe;
   const bool can_stop = !settings.stops_on_test_loss() || data_->has_test || settings.holdout > 0;
-  if (!can_stop || settings.init != settings_.init || find_conflict(own, job)) return false;
+  if (!can_stop || find_conflict(own, job)) return false;
 
-  own_options_ = {options_, std::exchange(settings_, std::move(settings))};
-  options_.explicit_settings = std::move(given);
-  if (rules_) options_.reading = *rules_;
-  job_ = std::move(job);
-  job_.merge(own);
+  own_options_ = {std::exchange(options_.job, options), std::exchange(settings_, settings)};
+  job_ = std::move(own);
   ticks_.note_change();
   return true;
 }
 
 void LocalMember::drop_inherited_job() {
   if (!own_options_) return;
-  std::tie(options_, settings_) = *std::exchange(own_options_, std::nullopt);
-  set_job(job_data_);
+  std::tie(options_.job, settings_) = *std::exchange(own_options_, std::nullopt);
+  set_job(rows_);
   ticks_.note_change();
 }
 
-void LocalMember::set_job(const std::optional<JobData>& data) {
-  job_data_ = data;
-  job_ = state_job(settings_, options_.explicit_settings, data);
-  if (!options_.states_job()) job_ = to_requirements(std::move(job_), options_.explicit_settings);
+void LocalMember::set_job(std::optional<RowIdentity> rows) {
+  rows_ = std::move(rows);
+  job_ = (options_.states_job() ? state_job : require_job)(options_.job, rows_);
 }
 
 }  // namespace hogwild::sgd

@@ -17,9 +17,9 @@ namespace hogwild::sgd {
 
 /// The configuration of one node for Run, which comes from its command line.
 struct RunOptions {
-  RunSettings settings;  ///< The settings of the run, if this node creates it.
-  /// The settings that the user gave. This node refuses to join a run with different values.
-  SettingValues explicit_settings;
+  /// The options that the user gave. This node refuses to join a run with different values.
+  JobOptions job{};
+  std::uint64_t default_seed = 0;  ///< The seed of a run that this node creates without --seed.
   /// True if the node has seeds (--join), and so creates no run until it has met one of them.
   bool must_meet_peer = false;
   bool is_trainer = true;  ///< False if this member only replicates the state.
@@ -40,16 +40,13 @@ struct RunOptions {
   std::optional<std::chrono::nanoseconds> join_timeout{};
   bool keeps_serving = false;  ///< True if this member stays after the run (--on-finish serve).
   bool waits_for_job = false;  ///< True if `join_timeout` applies only in a run.
-  ReadingRules reading{};      ///< Those of the job that this member states.
   bool reads_by_job = false;  ///< True if this member reads its rows only after a LoadRows command.
 
   /// Returns true if this member is meant to train on rows of its own.
   [[nodiscard]] bool brings_rows() const { return is_trainer && names_training_data; }
   /// Returns true if this member's options define a job, so that it may create a run. Any other
   /// member is a *joiner*, whose options are only checked against the job.
-  [[nodiscard]] bool states_job() const {
-    return brings_rows() && (!must_meet_peer || explicit_settings.contains("expect"));
-  }
+  [[nodiscard]] bool states_job() const { return brings_rows() && (!must_meet_peer || job.expect); }
 };
 
 /// The parts of this member that outlive any one run: its options, its data, its lifecycle and its
@@ -89,11 +86,12 @@ class LocalMember {
   /// Adds `command`, which the caller of Run answers with new data, to `out`.
   /// REQUIRES: !awaits_data().
   void request_data(RunEvent command, RunOutbox& out);
-  /// Drops the data, and requests them anew by `rules`. REQUIRES: !awaits_data(), and no run.
-  void load_rows(ReadingRules rules, RunOutbox& out);
-  /// Returns the ReadingRules::key of the last load_rows(), if there was one.
+  /// Drops the data, and requests them anew as `job` reads them.
+  /// REQUIRES: !awaits_data(), and no run.
+  void load_rows(Job job, RunOutbox& out);
+  /// Returns the Job::reading_key of the last load_rows(), if there was one.
   [[nodiscard]] std::optional<std::uint64_t> reading_key() const {
-    return rules_ ? std::optional(rules_->key) : std::nullopt;
+    return read_job_ ? std::optional(read_job_->reading_key) : std::nullopt;
   }
   /// Returns true from request_data() until set_data().
   [[nodiscard]] bool awaits_data() const { return awaits_data_; }
@@ -112,10 +110,10 @@ class LocalMember {
   /// Returns the settings of a run that this member creates, before apply_defaults().
   [[nodiscard]] const RunSettings& settings() const { return settings_; }
   /// Returns the job that this member states. For a joiner, returns what it requires of a job.
-  [[nodiscard]] const JobStatement& job() const { return job_; }
+  [[nodiscard]] const Job& job() const { return job_; }
   /// Makes this joiner state `job`, as if its command line had those options. Returns false, and
   /// changes nothing, if it lacks the rows or another input of that job.
-  bool try_inherit_job(JobStatement job);
+  bool try_inherit_job(const Job& job);
   /// Undoes try_inherit_job(), if that has succeeded.
   void drop_inherited_job();
 
@@ -134,18 +132,18 @@ class LocalMember {
   [[nodiscard]] std::uint64_t generate_id() { return std::max<std::uint64_t>(random_(), 1); }
 
  private:
-  void set_job(const std::optional<JobData>& data);
+  void set_job(std::optional<RowIdentity> rows);
 
   PeerId id_;
   std::uint64_t start_time_;
   RunOptions options_;
-  RunSettings settings_ = options_.settings;
-  JobStatement job_;
-  /// The values of `options_` and `settings_` that an inherited job has replaced.
-  std::optional<std::pair<RunOptions, RunSettings>> own_options_;
-  std::optional<JobData> job_data_;
+  RunSettings settings_ = resolve_settings(options_.job, options_.default_seed);
+  Job job_;
+  /// The values of `options_.job` and `settings_` that an inherited job has replaced.
+  std::optional<std::pair<JobOptions, RunSettings>> own_options_;
+  std::optional<RowIdentity> rows_;
   std::shared_ptr<const LocalData> data_;
-  std::optional<ReadingRules> rules_;
+  std::optional<Job> read_job_;  ///< The argument of the last load_rows().
   bool awaits_data_ = false;
   std::uint64_t progress_ = 0;
   Peers peers_;

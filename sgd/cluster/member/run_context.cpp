@@ -20,8 +20,8 @@ bool is_reader(const Heartbeat& heartbeat) {
 
 // --expect only says when a run starts. The fingerprint adds the rows of all shards.
 std::uint64_t compute_job_key(const RunSpec& spec) {
-  JobStatement job = spec.job;
-  job.erase("expect");
+  Job job = spec.job;
+  job.options.expect.reset();
   return hash_job(job) ^ spec.constants.train_fingerprint;
 }
 

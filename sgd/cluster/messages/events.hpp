@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "sgd/base/ids.hpp"
+#include "sgd/job/options/job.hpp"
 #include "sgd/job/stages/reduction.hpp"
-#include "sgd/job/statement.hpp"
 
 namespace hogwild::sgd {
 
@@ -35,9 +35,9 @@ enum class SnapshotSource : std::uint8_t {
 
 namespace command {
 
-/// Read the local rows by `rules`, dropping any earlier ones, then call Run::on_data_loaded().
+/// Read the local rows by `options`, dropping any earlier ones, then call Run::on_data_loaded().
 struct LoadRows {
-  ReadingRules rules;
+  JobOptions options{};
 };
 /// Parse these `segments` of the text and keep their rows, then call Run::on_data_loaded().
 struct ReadSegments {

@@ -87,7 +87,7 @@ void code(Codec& codec, Heartbeat& heartbeat) {
   codec.bounded(heartbeat.rows, RowState::kReady);
   codec.flags(heartbeat.is_summing);
   codec.fixed(heartbeat.run, heartbeat.job_key, heartbeat.reading_key);
-  code_job(codec, heartbeat.job);
+  code(codec, heartbeat.job);
   codec.flags(heartbeat.has_test, heartbeat.has_coordinator_task, heartbeat.is_leaving,
               heartbeat.knows_receiver_leaves);
   codec.flags(heartbeat.shard, heartbeat.waiting, heartbeat.running, heartbeat.ending);

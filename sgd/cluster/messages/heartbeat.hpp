@@ -135,9 +135,9 @@ struct Heartbeat {
   RunId run = 0;  ///< The run that the sender is in or is joining; 0 in kNoRun.
   /// RunContext::job_key(), or before kTraining the hash of the job that the sender accepts, or 0.
   std::uint64_t job_key = 0;
-  std::uint64_t reading_key = 0;  ///< ReadingRules::key of the sender's run, or else of its `job`.
-  /// The job that the sender states, if any. Empty in a run.
-  JobStatement job{};
+  std::uint64_t reading_key = 0;  ///< Job::reading_key of the sender's run, or else of its `job`.
+  /// The job that the sender states, if any, after abridge(). Not stated in a run.
+  Job job{};
   RowState rows = RowState::kNone;
   std::optional<ShardKey> shard{};  ///< The partition that only the sender can read, if any.
   bool is_summing = false;          ///< True while the sender computes its share of a reduction.
@@ -157,7 +157,7 @@ struct Heartbeat {
   /// Returns true if the run and the sections are those that the phase requires.
   [[nodiscard]] bool fits_phase() const;
   [[nodiscard]] bool has_train() const { return rows == RowState::kReady; }
-  [[nodiscard]] bool states_job() const { return waiting && !is_leaving && !job.empty(); }
+  [[nodiscard]] bool states_job() const { return waiting && !is_leaving && job.is_stated; }
   [[nodiscard]] bool has_checkpoint() const { return waiting && waiting->has_checkpoint; }
   /// Returns the id under which the sender publishes deltas, or 0 if it holds no run.
   [[nodiscard]] OriginId origin() const { return running ? running->origin : 0; }

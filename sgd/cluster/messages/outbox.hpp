@@ -26,13 +26,13 @@ struct PeerRequest {
 
 /// The kinds of objects that one member can fetch from another over TCP.
 enum class TransferKind : std::uint8_t {
-  kSnapshot,      ///< A Snapshot, for a member that joins or has fallen behind.
-  kReport,        ///< A RunReport, with the history and the final record.
-  kBriefReport,   ///< A RunReport for a member that holds the finished model already.
-  kReadingRules,  ///< The ReadingRules of a job, for a joiner with rows of its own.
-  kReduction,     ///< The PartialSum for the ReduceTask in the body of the request.
-  kTrain,         ///< The run's training rows, as a row file.
-  kTest,          ///< The run's test rows, as a row file.
+  kSnapshot,     ///< A Snapshot, for a member that joins or has fallen behind.
+  kReport,       ///< A RunReport, with the history and the final record.
+  kBriefReport,  ///< A RunReport for a member that holds the finished model already.
+  kJob,          ///< The unabridged Job, for a joiner with rows of its own.
+  kReduction,    ///< The PartialSum for the ReduceTask in the body of the request.
+  kTrain,        ///< The run's training rows, as a row file.
+  kTest,         ///< The run's test rows, as a row file.
 };
 
 /// Returns true if `kind` fetches a RunReport.

@@ -125,6 +125,7 @@ static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
   codec.counter(metrics.rows);
   if (metrics.rows == 0) return;
   codec.flags(metrics.is_multilabel);
+  if (codec.is_reading()) metrics.positive = spec.constants.positive;
   codec.array(metrics.labels, Codec::kAnySize);
   codec.array(metrics.unseen, Codec::kAnySize);
   codec.array(metrics.confusion, kMaxConfusionClasses * kMaxConfusionClasses);
@@ -183,7 +184,9 @@ void code(Codec& codec, EvaluationReport& result, const RunSpec& spec,
   bool has_known_model = known && result.solution == known;
   bool has_other_model = result.solution && !has_known_model;
   codec.flags(result.has_diverged, result.is_checked, result.lacks_memory, has_known_model,
-              has_other_model, result.contradicts_init);
+              has_other_model, result.update_test.is_refused);
+  UpdateTest& test = result.update_test;
+  if (spec.initial) codec.fixed(test.loss, test.baseline, test.accuracy, test.rmse);
   codec.check([&] { return !has_known_model || (known && !has_other_model); });
   if (has_known_model && codec.is_reading()) result.solution = known;
   if (has_other_model) code(codec, result.solution, spec);

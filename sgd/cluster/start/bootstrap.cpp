@@ -7,7 +7,6 @@
 #include <numeric>
 #include <utility>
 
-#include "sgd/base/decimal.hpp"
 #include "sgd/cluster/start/compatibility.hpp"
 #include "sgd/data/fitting/table_evidence.hpp"
 #include "sgd/job/stages/outcome.hpp"
@@ -35,15 +34,6 @@ struct RunPriority {
     return is_over != (other.phase >= Phase::kConfirmed) ? is_over : run < other.run;
   }
 };
-
-/// Returns `settings` with the seed of `job`, and with its values that decide which members count.
-RunSettings adopt_settings(RunSettings settings, JobStatement job) {
-  settings.seed = parse_number<std::uint64_t>(job["seed"]).value_or(settings.seed);
-  settings.expect = parse_number<std::uint32_t>(job["expect"]).value_or(settings.expect);
-  settings.is_sharded = job["shard"] == "true";
-  settings.is_split = job["split"] == "true";
-  return settings;
-}
 
 Wait wait_for_cluster() { return {Wait::Reason::kCluster, "a cluster to join"}; }
 
@@ -87,9 +77,9 @@ Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
   if (auto refusal = find_refusal()) return std::move(*refusal);
   const RunOptions& options = local_.options();
   if (will_resume()) {
-    const ReadingRules& rules = checkpoint_->spec.reading;
-    if (options.reads_by_job && !local_.awaits_data() && local_.reading_key() != rules.key)
-      local_.load_rows(rules, out);
+    const Job& saved = checkpoint_->spec.job;
+    if (options.reads_by_job && !local_.awaits_data() && local_.reading_key() != saved.reading_key)
+      local_.load_rows(saved, out);
     if (auto wait = find_wait_to_resume(now)) return std::move(*wait);
     return resume_unless_replaced();
   }
@@ -106,7 +96,7 @@ Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
     if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
   }
   JobChoice choice = choose_job(local_);
-  const auto* job = std::get_if<JobStatement>(&choice);
+  const auto* job = std::get_if<Job>(&choice);
   const std::uint64_t key = job != nullptr && local_.data() ? hash_job(*job) : 0;
   if (std::exchange(accepted_job_, key) != key) local_.ticks().note_change();
   if (auto* refusal = std::get_if<Refusal>(&choice)) {
@@ -134,7 +124,7 @@ bool Bootstrap::is_open(const Heartbeat& heartbeat) const {
     return true;
   return std::ranges::none_of(local_.peers(), [&](const auto& entry) {
     const Heartbeat& other = entry.second.heartbeat;
-    if (other.phase < Phase::kTraining) return !other.job.empty();
+    if (other.phase < Phase::kTraining) return other.job.is_stated;
     return other.phase != Phase::kDone && other.run != heartbeat.run && !has_rejected(other.run);
   });
 }
@@ -183,10 +173,10 @@ std::optional<Wait> Bootstrap::find_wait_for_newcomers(Instant now) const {
 // Start times only decide who does the work, because all members that state the job plan one run.
 CoordinatorRank Bootstrap::compute_rank(PeerId id) const {
   const Peer* peer = local_.peers().find(id);
-  return {
-      .is_unable = peer != nullptr ? peer->heartbeat.job.empty() : !local_.options().states_job(),
-      .start_time = peer != nullptr ? peer->start_time : local_.start_time(),
-      .id = id};
+  return {.is_unable =
+              peer != nullptr ? !peer->heartbeat.job.is_stated : !local_.options().states_job(),
+          .start_time = peer != nullptr ? peer->start_time : local_.start_time(),
+          .id = id};
 }
 
 std::vector<PeerId> Bootstrap::list_candidates(const RunSettings& settings) const {
@@ -197,8 +187,8 @@ std::vector<PeerId> Bootstrap::list_candidates(const RunSettings& settings) cons
   });
 }
 
-bool Bootstrap::has_expected_members(const JobStatement& job) const {
-  const RunSettings settings = adopt_settings({}, job);
+bool Bootstrap::has_expected_members(const Job& job) const {
+  const RunSettings settings = resolve_settings(job.options);
   const bool counts_self = !settings.divides_rows() || local_.options().brings_rows();
   return list_candidates(settings).size() + (counts_self ? 1 : 0) >= settings.expect;
 }
@@ -210,10 +200,10 @@ void Bootstrap::track_expected_members(RunOutbox& out) {
   };
   if (!peers.filter(states_other_job).empty()) local_.drop_inherited_job();
 
-  const JobStatement* job = local_.options().states_job() ? &local_.job() : nullptr;
+  const Job* job = local_.options().states_job() ? &local_.job() : nullptr;
   for (const auto& [id, peer] : local_.peers()) {
     if (is_open(peer.heartbeat)) return;
-    if (job == nullptr && !peer.heartbeat.job.empty()) job = &peer.heartbeat.job;
+    if (job == nullptr && peer.heartbeat.job.is_stated) job = &peer.heartbeat.job;
   }
   if (job == nullptr) {
     if (met_job_ && local_.try_inherit_job(*met_job_)) {
@@ -233,7 +223,7 @@ void Bootstrap::track_expected_members(RunOutbox& out) {
       !peers.filter(has_met).empty() && std::ranges::none_of(peers.gone(), &MemberView::has_failed);
   const bool is_met =
       is_vouched || (met_job_ && !find_conflict(*met_job_, *job)) || has_expected_members(*job);
-  met_job_ = is_met && !adopt_settings({}, *job).is_sharded ? std::optional(*job) : std::nullopt;
+  met_job_ = is_met && job->options.is_sharded != true ? std::optional(*job) : std::nullopt;
 }
 
 // A member that is refused, or whose input is unusable, was never one of the expected members.
@@ -293,20 +283,21 @@ std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
                                             missing == 1 ? "" : "s", present, settings.expect)}));
 }
 
-Bootstrap::Step Bootstrap::plan_run(const JobStatement& job, Instant now, RunOutbox& out) {
+Bootstrap::Step Bootstrap::plan_run(const Job& job, Instant now, RunOutbox& out) {
   const LocalData& data = *local_.data();
-  const RunSettings settings = adopt_settings(local_.settings(), job);
-  const auto members = count_members(settings, accepted_job_);
+  const auto members = count_members(resolve_settings(job.options), accepted_job_);
   if (!members) return members.error();
   if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
 
-  RunPlan plan{.settings = settings,
-               .explicit_settings = local_.options().explicit_settings,
+  // Only a member that states the job creates the run. It may lack the seed, or have no rows.
+  RunPlan plan{.settings = local_.settings(),
                .initial_members = {},
                .data = local_.data(),
                .creator_start_time = local_.start_time(),
-               .job = job,
-               .reading = local_.options().reading};
+               .job = local_.job()};
+  plan.settings.seed = job.options.seed.value_or(plan.settings.seed);
+  plan.job.options.seed = job.options.seed;
+  plan.job.rows = job.rows;
   for (const PeerId id : *members) {
     const Peer* peer = local_.peers().find(id);
     plan.members.push_back({id, peer != nullptr ? peer->name : local_.options().name});
@@ -486,11 +477,8 @@ void Bootstrap::set_checkpoint(Snapshot checkpoint) {
     const RunEnd end{.stop_reason = record->stop.reason, .missing_rows = record->missing_rows()};
     if (derive_outcome(spec, record->result, end).is_incomplete()) return;
   }
-  if (options.explicit_settings.contains("expect") &&
-      spec.settings.expect != options.settings.expect && !checkpoint.state.final_record) {
-    spec.settings.expect = options.settings.expect;
-    spec.job["expect"] = local_.job().at("expect");
-  }
+  if (options.job.expect && !checkpoint.state.final_record)
+    spec.job.options.expect = spec.settings.expect = *options.job.expect;
   checkpoint_ = std::move(checkpoint);
 }
 
@@ -606,7 +594,7 @@ Bootstrap::Step Bootstrap::resume_unless_replaced() const {
       return Refusal{
           fmt::format("the unfinished run in --state differs in {} from the job that {} states; "
                       "remove the checkpoint to join that job",
-                      conflict->option(), peer.name)};
+                      conflict->option, peer.name)};
     }
     if (heartbeat.rows == RowState::kLoading)
       return Wait{Wait::Reason::kPeers, peer.name + " to load its data"};

@@ -67,7 +67,8 @@ class Bootstrap {
   }
 
   // ── Joining the run of another member ──
-  /// Returns the members that have the ReadingRules which this member needs now, if it needs any.
+  /// Returns the members that have the options for reading rows that this member needs now, if it
+  /// needs any.
   [[nodiscard]] std::vector<PeerId> list_rule_donors(Instant now) const;
   /// Returns true if this member should aim at the run that `peer` announces. That run must take
   /// precedence over the previous target and over this member's `current` run, which is null if it
@@ -110,7 +111,7 @@ class Bootstrap {
   [[nodiscard]] std::optional<Wait> find_wait_for_newcomers(Instant now) const;
   /// Returns the peers that may count for --expect, whether or not they are ready.
   [[nodiscard]] std::vector<PeerId> list_candidates(const RunSettings& settings) const;
-  [[nodiscard]] bool has_expected_members(const JobStatement& job) const;
+  [[nodiscard]] bool has_expected_members(const Job& job) const;
   /// Notes whether --expect has been met, and inherits the job if no member states it any more.
   void track_expected_members(RunOutbox& out);
   /// Returns the members that count for the --expect of `settings`, including this member if it
@@ -119,7 +120,7 @@ class Bootstrap {
       const RunSettings& settings, std::optional<std::uint64_t> job_key) const;
   /// Returns the position of the member `id` in the order in which members create the run.
   [[nodiscard]] CoordinatorRank compute_rank(PeerId id) const;
-  [[nodiscard]] Step plan_run(const JobStatement& job, Instant now, RunOutbox& out);
+  [[nodiscard]] Step plan_run(const Job& job, Instant now, RunOutbox& out);
   [[nodiscard]] std::optional<Wait> await_creator(const std::vector<PeerId>& readers, Instant now);
   [[nodiscard]] std::vector<Partition> list_partitions(const std::vector<PeerId>& readers) const;
   /// Returns nothing once this member must create the run, and has the statistics for it.
@@ -135,7 +136,7 @@ class Bootstrap {
   ReduceCollector& collector_;
   bool needs_seed_ = local_.options().must_meet_peer;
   std::uint64_t accepted_job_ = 0;
-  std::optional<JobStatement> met_job_;  ///< The stated job, once its --expect has been met.
+  std::optional<Job> met_job_;  ///< The stated job, once its --expect has been met.
   std::map<RunId, std::string> rejected_runs_;
   TakeoverTimer takeover_timer_;
   std::vector<Partition> partitions_;       ///< The last result of list_partitions().

@@ -5,12 +5,14 @@
 
 namespace hogwild::sgd {
 
-std::optional<JobConflict> find_run_conflict(JobStatement job, const RunSpec& spec,
-                                             bool is_finished) {
+std::optional<JobConflict> find_run_conflict(Job job, const RunSpec& spec, bool is_finished) {
   // --expect only says when a run starts, but the shards of a finished run are part of its job.
-  if (!is_finished || spec.constants.shards.empty()) job.erase("expect");
+  if (!is_finished || spec.constants.shards.empty()) job.options.expect = spec.job.options.expect;
   // A node may name the loss that the run has chosen from its labels.
-  if (job.contains("loss") && job["loss"] == to_string(spec.settings.loss)) job.erase("loss");
+  if (job.loss() == spec.settings.loss) {
+    job.options.loss = spec.job.loss();
+    if (job.rows) job.rows->loss = spec.job.loss();
+  }
   return find_conflict(job, spec.job);
 }
 
@@ -38,7 +40,7 @@ std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
     return std::unexpected(
         "each node of the run holds out its own test rows; expected --test N% here, or no --test");
   }
-  const auto conflict = find_conflict({{"test", hex(fingerprint)}}, spec.job);
+  const auto conflict = find_conflict({.rows = RowIdentity{.test = fingerprint}}, spec.job);
   if (fingerprint == 0 || fingerprint == spec.constants.test_fingerprint || !conflict) return {};
   return std::unexpected(conflict->describe("in the run"));
 }

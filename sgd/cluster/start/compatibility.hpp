@@ -13,7 +13,7 @@
 namespace hogwild::sgd {
 
 /// Returns the entry, if any, in which `job` contradicts the run `spec`.
-[[nodiscard]] std::optional<JobConflict> find_run_conflict(JobStatement job, const RunSpec& spec,
+[[nodiscard]] std::optional<JobConflict> find_run_conflict(Job job, const RunSpec& spec,
                                                            bool is_finished);
 
 /// Checks that this member may enter the run `spec`, which has the `state`. `local` supplies its

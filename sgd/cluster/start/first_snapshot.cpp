@@ -26,9 +26,8 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   spec->initial_members = plan.initial_members;
   spec->creator_start_time = plan.creator_start_time;
   spec->job = plan.job;
-  spec->reading = plan.reading;
   spec->reading_time_ms = plan.reading_time_ms;
-  auto planned = plan_job(std::move(*spec), plan.explicit_settings);
+  auto planned = plan_job(std::move(*spec));
   if (!planned) return std::unexpected(planned.error());
   Snapshot snapshot{.spec = std::move(*planned), .state = {}};
   snapshot.state.members = plan.members;

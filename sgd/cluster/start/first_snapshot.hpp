@@ -13,14 +13,12 @@ namespace hogwild::sgd {
 struct RunPlan {
   RunId id = 0;
   RunSettings settings;
-  SettingValues explicit_settings;      ///< The settings that defaults must not replace.
   std::vector<PeerId> initial_members;  ///< Sorted.
   std::shared_ptr<const LocalData> data;
   /// The statistics of all parts of the data.
   std::vector<std::shared_ptr<const DataSummary>> summaries{};
   std::uint64_t creator_start_time = 0;  ///< See RunSpec::creator_start_time.
-  JobStatement job{};
-  ReadingRules reading{};
+  Job job{};
   std::vector<RunMember> members{};     ///< All members that have accepted the job.
   std::vector<Partition> partitions{};  ///< Those of the statistics, which say who has parsed them.
   std::uint64_t reading_time_ms = 0;    ///< See RunSpec::reading_time_ms.

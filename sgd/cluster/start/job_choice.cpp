@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <tuple>
 #include <vector>
 
 namespace hogwild::sgd {
@@ -10,7 +11,7 @@ namespace {
 /// A job, and the member that states it.
 struct StatedJob {
   std::string member;
-  const JobStatement* job;
+  const Job* job;
   bool has_seeds;
   bool is_loaded;
 };
@@ -33,15 +34,17 @@ std::vector<StatedJob> list_stated_jobs(const LocalMember& local) {
 /// Returns the fullest of the `stated` jobs, if all of them and this member agree with it.
 JobChoice find_common_job(const std::vector<StatedJob>& stated, const LocalMember& local) {
   assert(!stated.empty());
-  const StatedJob& fullest =
-      *std::ranges::max_element(stated, {}, [](const StatedJob& one) { return one.job->size(); });
+  const StatedJob& fullest = *std::ranges::max_element(stated, {}, [](const StatedJob& one) {
+    const Job& job = *one.job;
+    return std::tuple(job.rows.has_value(), job.rows && job.rows->test, job.loss().has_value());
+  });
   for (const StatedJob& other : stated) {
     auto conflict = find_conflict(*fullest.job, *other.job);
     if (!conflict) conflict = find_conflict(*other.job, *fullest.job);
     if (conflict) {
       return Wait{Wait::Reason::kJob, fullest.member + " and " + other.member +
                                           " to state the same job; they differ in " +
-                                          conflict->option()};
+                                          conflict->option};
     }
   }
   if (const auto conflict = find_conflict(local.job(), *fullest.job)) {
@@ -50,7 +53,7 @@ JobChoice find_common_job(const std::vector<StatedJob>& stated, const LocalMembe
     return Refusal{conflict->describe("on " + fullest.member + ", which states the job") + hint};
   }
   const auto loading = std::ranges::find(stated, false, &StatedJob::is_loaded);
-  if (!has_rows(*fullest.job) && loading != stated.end())
+  if (!fullest.job->rows && loading != stated.end())
     return Wait{Wait::Reason::kPeers, loading->member + " to load its data"};
   return *fullest.job;
 }
@@ -73,13 +76,13 @@ JobChoice choose_job(const LocalMember& local) {
   std::erase_if(without_seeds, [](const StatedJob& one) { return one.has_seeds; });
   if (!without_seeds.empty()) {
     JobChoice choice = find_common_job(without_seeds, local);
-    const auto* job = std::get_if<JobStatement>(&choice);
-    if (job == nullptr || has_rows(*job)) return choice;
+    const auto* job = std::get_if<Job>(&choice);
+    if (job == nullptr || job->rows) return choice;
     // These members have empty shards, so others must complete their job.
     std::erase_if(stated, [&](const StatedJob& one) { return find_conflict(*one.job, *job); });
   }
   JobChoice choice = find_common_job(stated, local);
-  if (const auto* job = std::get_if<JobStatement>(&choice); job != nullptr && !has_rows(*job)) {
+  if (const auto* job = std::get_if<Job>(&choice); job != nullptr && !job->rows) {
     return Wait{Wait::Reason::kJob, "a node with rows that repeats the settings and --expect of " +
                                         stated.front().member + ", whose shard is empty"};
   }

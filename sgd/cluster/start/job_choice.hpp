@@ -13,7 +13,7 @@ struct Refusal {
 };
 
 /// The job of the next run, or the reason why this member cannot accept one.
-using JobChoice = std::variant<JobStatement, Wait, Refusal>;
+using JobChoice = std::variant<Job, Wait, Refusal>;
 
 /// Returns the job that the members without a run state; see RunOptions::states_job().
 ///

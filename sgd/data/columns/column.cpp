@@ -96,6 +96,12 @@ void Column::forget_local_state() {
   call_if_present(reading, HOGWILD_IF_PRESENT(kind.forget_local_state()));
 }
 
+void Column::forget_values() { call_if_present(reading, HOGWILD_IF_PRESENT(kind.forget_values())); }
+
+bool Column::is_undecided() const {
+  return call_if_present<bool>(reading, HOGWILD_IF_PRESENT(kind.is_undecided()));
+}
+
 FeatureCounts Column::count_features() const {
   return call_if_present<FeatureCounts>(reading, HOGWILD_IF_PRESENT(kind.count_features()));
 }

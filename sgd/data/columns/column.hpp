@@ -24,6 +24,7 @@
 #include "sgd/data/columns/categorical_column.hpp"
 #include "sgd/data/columns/date_column.hpp"
 #include "sgd/data/columns/exposure_column.hpp"
+#include "sgd/data/columns/group_column.hpp"
 #include "sgd/data/columns/ignored_column.hpp"
 #include "sgd/data/columns/numeric_column.hpp"
 #include "sgd/data/columns/text_column.hpp"
@@ -33,7 +34,7 @@ namespace hogwild::sgd {
 
 /// One of the kinds of columns, with its parameters.
 using ColumnReading = std::variant<NumericColumn, DateColumn, CategoricalColumn, TextColumn,
-                                   IgnoredColumn, WeightColumn, ExposureColumn>;
+                                   IgnoredColumn, WeightColumn, ExposureColumn, GroupColumn>;
 /// Names an alternative of ColumnReading.
 enum class ColumnKind : std::uint8_t {
   kNumeric,
@@ -42,7 +43,8 @@ enum class ColumnKind : std::uint8_t {
   kText,
   kIgnored,
   kWeight,
-  kExposure
+  kExposure,
+  kGroup
 };
 
 /// The traits of each ColumnKind.
@@ -101,6 +103,10 @@ struct Column {
   void forget_range();
   /// Forgets the parameters that come from the machine, and not from the data.
   void forget_local_state();
+  /// Forgets what only an update needs, and what may reveal values of the training rows.
+  void forget_values();
+  /// Returns true if the column is ignored only for lack of evidence; see take_up_columns().
+  [[nodiscard]] bool is_undecided() const;
 
   // ── Describing ──
 

@@ -35,6 +35,7 @@ struct ColumnTraits {
   bool has_numbers = false;      ///< True if its values show the decimal separator of a file.
   bool lists_values = false;     ///< True if the recipe has its values, which shards thus share.
   bool is_weight = false;        ///< True if it multiplies the weight of a row.
+  bool is_group = false;         ///< True if it says which rows belong together.
   bool needs_counts = false;     ///< True if it suits only a loss for counts.
   std::string_view if_absent{};  ///< Replaces the usual message for a table that lacks it.
 

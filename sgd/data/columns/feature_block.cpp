@@ -91,6 +91,7 @@ void FeatureBlock::start_batch(std::span<double> labels) {
   labels_ = labels;
   weights_.clear();
   exposures_.clear();
+  groups_.clear();
   lane_pool_.used = list_pool_.used = category_pool_.used = factor_pool_.used = 0;
   lanes_.clear();
   hashed_lanes_.clear();
@@ -142,6 +143,11 @@ std::vector<std::span<const CrossFactor>> FeatureBlock::list_factors(std::size_t
 std::span<float> FeatureBlock::scale_weights() {
   weights_.resize(labels_.size(), 1.0F);
   return weights_;
+}
+
+std::span<std::uint32_t> FeatureBlock::refine_groups() {
+  groups_.resize(labels_.size());
+  return groups_;
 }
 
 std::span<double> FeatureBlock::scale_exposures() {

@@ -116,6 +116,10 @@ class FeatureBlock {
   [[nodiscard]] std::span<const double> exposures() const { return exposures_; }
   /// Returns the exposure of each row, for a column to multiply.
   [[nodiscard]] std::span<double> scale_exposures();
+  /// Returns the group of each row, or nothing if no column has called refine_groups().
+  [[nodiscard]] std::span<const std::uint32_t> groups() const { return groups_; }
+  /// Returns the group of each row, for a column to combine with its value. They start as 0.
+  [[nodiscard]] std::span<std::uint32_t> refine_groups();
 
   /// Makes room for `entries` entries in all batches together.
   void reserve(std::size_t entries);
@@ -145,6 +149,7 @@ class FeatureBlock {
   std::span<double> labels_;
   std::vector<float> weights_;
   std::vector<double> exposures_;
+  std::vector<std::uint32_t> groups_;
   Pool<std::vector<FeatureEntry>> lane_pool_;
   Pool<EntryLists> list_pool_;
   Pool<std::string> category_pool_;

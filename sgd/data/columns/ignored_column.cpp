@@ -1,5 +1,7 @@
 #include "sgd/data/columns/ignored_column.hpp"
 
+#include <algorithm>
+
 #include "sgd/data/io/archive.hpp"
 
 namespace hogwild::sgd {
@@ -24,7 +26,18 @@ std::unique_ptr<ColumnEncoder> IgnoredColumn::make_encoder(const EncoderSetup& /
   return is_empty ? std::make_unique<EmptyColumnWatch>() : nullptr;
 }
 
-void IgnoredColumn::archive(Archive& archive) { archive.field("is_empty", is_empty); }
+void IgnoredColumn::remember(std::uint64_t hash) {
+  const auto position = std::ranges::lower_bound(value_hashes, shorten(hash));
+  if (position == value_hashes.end() || *position != shorten(hash))
+    value_hashes.insert(position, shorten(hash));
+  if (value_hashes.size() > kMaxHashes) value_hashes.pop_back();
+}
+
+void IgnoredColumn::archive(Archive& archive) {
+  archive.field("is_empty", is_empty);
+  archive.field("value_hashes", value_hashes);
+  archive.check(value_hashes.size() <= kMaxHashes && is_sorted_and_unique(value_hashes));
+}
 
 std::vector<std::string> IgnoredColumn::describe_invalid(const std::string& name,
                                                          const ColumnStats& stats) {

@@ -38,6 +38,7 @@ std::vector<std::uint64_t> hash_rows(const Dataset& batch) {
       const std::uint64_t hash = mix64(std::uint64_t{*feature++} << 32U | bits(value)) + 1;
       sum += hash * (bits(value) << 33U != 0 ? 1U : 0U);  // branch-free: zeros are unpredictable
     }
+    if (!batch.group.empty()) sum = mix64(sum) + batch.group[row];
     const float weight = batch.row_weight(row);
     hashes[row] = mix64(sum) + (weight == 1.0F ? 0 : mix64(~bits(weight)));
   }

@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <limits>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -61,6 +62,9 @@ struct Dataset {
   std::shared_ptr<const TableChunk> records{};
   /// The exposure of each row, if a table that has any is read for prediction.
   std::vector<double> exposure{};
+  /// Empty, or for each row a number that it shares with the rows that belong with it. Test rows
+  /// and validation rows consist of whole groups.
+  std::vector<std::uint32_t> group{};
 
   [[nodiscard]] std::size_t row_count() const { return rows.row_count(); }
   /// Returns true if some row has a weight other than 1.
@@ -69,6 +73,9 @@ struct Dataset {
   }
   [[nodiscard]] float row_weight(std::size_t row) const {
     return weight.empty() ? 1.0F : weight[row];
+  }
+  [[nodiscard]] std::optional<std::uint32_t> row_group(std::size_t row) const {
+    return group.empty() ? std::nullopt : std::optional(group[row]);
   }
   /// Records that `count` lines without a row come directly before `row`, the latest row so far.
   void skip_lines(std::size_t row, std::size_t count);
@@ -91,7 +98,7 @@ struct Dataset {
 /// Consecutive batches of rows. All are sparse, or all are dense with the features 0, 1, 2, ….
 using Batches = std::vector<Dataset>;
 
-/// Returns one hash per row, of its labels, its nonzeros and its weight.
+/// Returns one hash per row, of its labels, its nonzeros, its weight and its group.
 [[nodiscard]] std::vector<std::uint64_t> hash_rows(const Dataset& batch);
 
 /// A hash of rows and their order. It depends neither on their format nor on their division into

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
+#include <optional>
+#include <span>
 #include <variant>
 
 #include "sgd/base/mix64.hpp"
@@ -13,8 +15,20 @@ namespace hogwild::sgd {
 struct Fold {
   unsigned index = 0;
   unsigned count = 1;
+  // If the rows have groups, the fold has those from `first_group` to `last_group`.
+  std::uint32_t first_group = 0;
+  std::uint32_t last_group = 0;
 
-  /// Returns true if the row with the number `row` is in this fold. Each group of `count` rows
+  /// Returns the fold `index` of `count`, with an equal share of the ascending `groups`.
+  /// REQUIRES: `groups` is empty, or has at least `count` elements.
+  [[nodiscard]] static Fold create(unsigned index, unsigned count,
+                                   std::span<const std::uint32_t> groups) {
+    if (groups.empty()) return {index, count};
+    return {index, count, groups[index * groups.size() / count],
+            groups[(index + 1) * groups.size() / count - 1]};
+  }
+
+  /// Returns true if the row with the number `row` is in this fold. Each run of `count` rows
   /// gives one row to each fold, in a varying order, so that sorted and periodic rows are divided
   /// fairly.
   [[nodiscard]] bool contains(std::uint64_t row) const {
@@ -31,6 +45,8 @@ using Holdout = std::variant<double, Fold>;
 /// to be held out, and every prefix of the rows has its share of test rows, rounded up or down.
 /// Sorted and periodic rows therefore give a fair sample too.
 /// Source: sequential sample selection (Chromy, 1979).
+///
+/// For a row with a group, only the group decides. Each group has the same chance.
 class HoldoutSelector {
  public:
   /// Starts at the row with the number `first_row`.
@@ -46,9 +62,10 @@ class HoldoutSelector {
     return count;
   }
 
-  /// Returns true if the next row is a test row.
-  [[nodiscard]] bool select_next() {
+  /// Returns true if the next row, which may have a `group`, is a test row.
+  [[nodiscard]] bool select_next(std::optional<std::uint32_t> group = std::nullopt) {
     const std::uint64_t row = next_row_++;
+    if (group) return select_group(*group);
     if (const Fold* fold = std::get_if<Fold>(&holdout_)) return fold->contains(row);
     if (row % kRestartRows == 0) deficit_ = 0;
     const std::int64_t share = std::llround(std::get<double>(holdout_) * kWholeRow);
@@ -62,6 +79,13 @@ class HoldoutSelector {
   }
 
  private:
+  [[nodiscard]] bool select_group(std::uint32_t group) const {
+    if (const Fold* fold = std::get_if<Fold>(&holdout_))
+      return fold->first_group <= group && group <= fold->last_group;
+    return static_cast<double>(mix64(group + std::uint64_t{1}) >> 11U) <
+           std::get<double>(holdout_) * 0x1p53;
+  }
+
   /// One row in the fixed-point unit of deficit_, in which percentages are exact.
   static constexpr std::int64_t kWholeRow = 1'000'000'000;
   /// The selection starts afresh at multiples of this number, so a segment need not replay all

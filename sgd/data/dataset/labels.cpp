@@ -159,8 +159,8 @@ void RowLabels::set_mean_weight(double mean, double mean_square) {
 }
 
 RowLabels RowLabels::select_rows(std::span<const std::size_t> source) const {
-  const auto pick = [&](std::span<const float> from) {
-    std::vector<float> picked(from.empty() ? 0 : source.size());
+  const auto pick = [&]<class T>(const std::vector<T>& from) {
+    std::vector<T> picked(from.empty() ? 0 : source.size());
     for (std::size_t row = 0; row < picked.size(); ++row) picked[row] = from[source[row]];
     return picked;
   };
@@ -175,6 +175,7 @@ RowLabels RowLabels::select_rows(std::span<const std::size_t> source) const {
     }
   }
   ordered.set_weights(pick(weight_));
+  ordered.set_groups(pick(group_));
   return ordered;
 }
 
@@ -273,6 +274,13 @@ Result<RowLabels> encode_labels(const RowSelection& rows, const LabelEncoding& e
   }
   auto labels = encoding.output_count() == 1 ? encode_targets(rows, encoding)
                                              : encode_outputs(rows, encoding);
+  if (labels && rows.has_groups()) {
+    std::vector<std::uint32_t> groups(rows.row_count());
+    rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t number) {
+      groups[number] = batch.row_group(row).value_or(0);
+    });
+    labels->set_groups(std::move(groups));
+  }
   if (!labels || !has_weights) return labels;
   std::vector<float> weights(rows.row_count());
   rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t number) {
@@ -351,6 +359,11 @@ std::optional<std::vector<float>> parse_label_list(std::string_view text) {
   const bool is_unique = std::ranges::adjacent_find(labels) == labels.end();
   if (!is_unique || labels.size() < 2 || labels.size() > kMaxOutputs) return std::nullopt;
   return labels;
+}
+
+bool is_label(std::string_view text, float label, std::span<const std::string> names) {
+  if (names.empty()) return parse_numeric_class(text) == label;
+  return to_key(text, '.') == to_key(format_label(label, names), '.');
 }
 
 }  // namespace hogwild::sgd

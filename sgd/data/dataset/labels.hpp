@@ -125,6 +125,10 @@ class RowLabels {
   void set_weights(std::span<const float> weights);
   /// Returns the sample weight of each row, or an empty span if all rows have equal weight.
   [[nodiscard]] std::span<const float> weights() const { return weight_; }
+  /// Sets Dataset::group for each row.
+  void set_groups(std::vector<std::uint32_t> groups) { group_ = std::move(groups); }
+  /// Returns the group of each row, or an empty span if the rows have none.
+  [[nodiscard]] std::span<const std::uint32_t> groups() const { return group_; }
   /// Declares these rows to be part of a larger set, whose sample weights have the given `mean` and
   /// `mean_square`. Unweighted rows get the weight 1, unless `mean` is 1. REQUIRES: mean > 0.
   void set_mean_weight(double mean, double mean_square);
@@ -140,7 +144,7 @@ class RowLabels {
   [[nodiscard]] std::vector<std::uint64_t> counts() const;
   /// Returns the fraction of rows that have the most frequent label, or 0 if there are no rows.
   [[nodiscard]] double majority_fraction() const;
-  /// Returns the labels and weights of the rows source[0], source[1], … in that order.
+  /// Returns the labels, weights and groups of the rows source[0], source[1], … in that order.
   /// REQUIRES: each index is below row_count().
   [[nodiscard]] RowLabels select_rows(std::span<const std::size_t> source) const;
 
@@ -154,6 +158,7 @@ class RowLabels {
   std::vector<std::uint32_t> positive_;
   std::vector<float> unseen_;
   std::vector<float> weight_;
+  std::vector<std::uint32_t> group_;
   double mean_weight_ = 1.0;
   double mean_squared_weight_ = 1.0;
 };
@@ -237,5 +242,8 @@ struct KeyLess {
 /// Parses a comma-separated list of 2 to kMaxOutputs distinct numeric classes, and sorts it.
 /// Returns an empty list for empty text, and nullopt for invalid text.
 [[nodiscard]] std::optional<std::vector<float>> parse_label_list(std::string_view text);
+
+/// Returns true if the user means `label` by `text`. `names` are those of the labels 1, 2, ….
+[[nodiscard]] bool is_label(std::string_view text, float label, std::span<const std::string> names);
 
 }  // namespace hogwild::sgd

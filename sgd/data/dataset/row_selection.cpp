@@ -13,7 +13,7 @@ RowSelection::RowSelection(std::span<const Dataset> batches, std::optional<Holdo
     if (holdout) {
       std::vector<bool>& is_selected = is_selected_.emplace_back(batch.row_count());
       for (std::size_t row = 0; row < is_selected.size(); ++row) {
-        if (selector.select_next() != (split == DataSplit::kTest)) continue;
+        if (selector.select_next(batch.row_group(row)) != (split == DataSplit::kTest)) continue;
         is_selected[row] = true;
         ++end;
         nonzeros_ += batch.rows.nonzero_count(row);
@@ -25,8 +25,19 @@ RowSelection::RowSelection(std::span<const Dataset> batches, std::optional<Holdo
   }
 }
 
-std::expected<void, std::string> validate_holdout(std::uint64_t held_out, std::uint64_t rows) {
+bool RowSelection::has_groups() const {
+  return std::ranges::any_of(batches_, [](const Dataset& batch) { return !batch.group.empty(); });
+}
+
+std::expected<void, std::string> validate_holdout(std::uint64_t held_out, std::uint64_t rows,
+                                                  bool has_groups) {
   if (held_out > 0 && held_out < rows) return {};
+  if (has_groups) {
+    return std::unexpected(fmt::format(
+        "there are too few groups: {} of {} rows would be held out; use a different fraction, "
+        "--cv, or --test DATA",
+        held_out, rows));
+  }
   return std::unexpected(fmt::format(
       "{} of {} rows would be held out; use more rows, a different fraction, or --test DATA",
       held_out, rows));

@@ -22,6 +22,8 @@ class RowSelection {
   [[nodiscard]] std::span<const Dataset> batches() const { return batches_; }
   [[nodiscard]] std::uint64_t row_count() const { return first_number_.back(); }
   [[nodiscard]] std::uint64_t nonzero_count() const { return nonzeros_; }
+  /// Returns true if some batch has Dataset::group.
+  [[nodiscard]] bool has_groups() const;
 
   /// Calls visit(batch, row, number) for each selected row of batches()[index].
   template <class Visit>
@@ -46,6 +48,7 @@ class RowSelection {
 
 /// Checks that holding out `held_out` of `rows` rows leaves both training and test rows.
 [[nodiscard]] std::expected<void, std::string> validate_holdout(std::uint64_t held_out,
-                                                                std::uint64_t rows);
+                                                                std::uint64_t rows,
+                                                                bool has_groups = false);
 
 }  // namespace hogwild::sgd

@@ -54,7 +54,7 @@ struct DeclaredColumn {
   std::optional<unsigned> first_year{};
   std::optional<std::string> zone{};  ///< A name for TimeZone::load().
 
-  /// Returns true if `column` is read as this statement says.
+  /// Returns true if `column` is read as this statement says, or an update may yet read it so.
   [[nodiscard]] bool matches(const Column& column) const;
 
   friend bool operator==(const DeclaredColumn&, const DeclaredColumn&) = default;
@@ -98,8 +98,9 @@ struct RecipeOptions {
 /// sorted and numbered from 1.
 struct Recipe {
   InputFormat format = InputFormat::kText;
-  unsigned hash_bits = 18;  ///< 1 to 24.
-  unsigned ngrams = 1;      ///< 1 to 5; the maximum number of words in a term.
+  unsigned hash_bits = 18;   ///< 1 to 24.
+  unsigned ngrams = 1;       ///< 1 to 5; the maximum number of words in a term.
+  bool has_splines = false;  ///< True if numeric columns get knots where their values allow it.
   // The syntax of the training data, which decides if that of a later file is ambiguous.
   char delimiter = ',';
   char decimal_separator = '.';
@@ -184,6 +185,12 @@ void widen_ranges(const std::vector<ColumnRange>& ranges, Recipe& recipe);
 void widen_ranges(const TableStats& stats, Recipe& recipe);
 /// Returns a copy of `recipe` after Column::forget_range(), or null for null.
 [[nodiscard]] SharedRecipe copy_without_ranges(const SharedRecipe& recipe);
+/// Returns a copy of `recipe` after Column::forget_values().
+[[nodiscard]] Recipe copy_without_values(Recipe recipe);
+/// Returns the ids that the `features` of the recipe `from` have in `to`, which may have decided on
+/// columns that `from` ignores. Their order stays the same.
+[[nodiscard]] std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> features,
+                                                            const Recipe& from, const Recipe& to);
 /// Returns the columns of `recipe` that have a NumberScale, and so give its first features. Returns
 /// none for null.
 [[nodiscard]] std::vector<const Column*> list_number_columns(const SharedRecipe& recipe);

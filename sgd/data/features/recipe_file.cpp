@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <expected>
+#include <numeric>
 #include <set>
 #include <string>
 #include <string_view>
@@ -36,6 +37,8 @@ void archive_table(Archive& archive, Recipe& recipe) {
   archive.field("quoting", recipe.quoting, kQuotingNames);
   archive.field("label_column", recipe.label_column);
   archive.field("label_unit", recipe.label_unit);
+
+  archive.field("has_splines", recipe.has_splines);
 
   std::vector<Column>& columns = recipe.columns;
   archive.field("columns", columns, archive_column);
@@ -107,7 +110,7 @@ void write_recipe_field(Archive& archive, const Recipe& recipe) {
 
 bool DeclaredColumn::matches(const Column& column) const {
   const auto* const dates = std::get_if<DateColumn>(&column.reading);
-  if (dates == nullptr) return kind == column.kind();
+  if (dates == nullptr) return kind == column.kind() || column.is_undecided();
   // Inference leaves the order to the separator unless it finds the day or the year first.
   const DateOrder order =
       dates->order == DateOrder::kBySeparator ? DateOrder::kMonthFirst : dates->order;
@@ -199,6 +202,32 @@ SharedRecipe copy_without_ranges(const SharedRecipe& recipe) {
   return copy;
 }
 
+Recipe copy_without_values(Recipe recipe) {
+  for (Column& column : recipe.columns) column.forget_values();
+  return recipe;
+}
+
+std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> features,
+                                              const Recipe& from, const Recipe& to) {
+  const FeatureLayout before(from);
+  const FeatureLayout after(to);
+  std::vector<std::uint32_t> unhashed(before.first_hashed);
+  for (std::size_t i = 0; i < std::min(from.columns.size(), to.columns.size()); ++i) {
+    const auto move = [&](std::uint32_t ColumnFeatures::*first, std::uint32_t count) {
+      std::iota(unhashed.begin() + before.columns[i].*first,
+                unhashed.begin() + before.columns[i].*first + count, after.columns[i].*first);
+    };
+    const std::uint32_t numbers = from.columns[i].scale() ? 1 : 0;
+    move(&ColumnFeatures::value, numbers);
+    move(&ColumnFeatures::missing, numbers);
+    move(&ColumnFeatures::calendar, from.columns[i].count_features().calendar);
+    move(&ColumnFeatures::listed, from.columns[i].count_features().listed);
+  }
+  for (std::uint32_t& id : features)
+    id = id < before.first_hashed ? unhashed[id] : id - before.first_hashed + after.first_hashed;
+  return features;
+}
+
 std::vector<const Column*> list_number_columns(const SharedRecipe& recipe) {
   std::vector<const Column*> columns;
   for (std::size_t i = 0; recipe && i < recipe->columns.size(); ++i) {
@@ -213,7 +242,7 @@ std::vector<std::string> list_class_names(const SharedRecipe& recipe) {
 
 std::string hash_recipe(const SharedRecipe& recipe) {
   if (!recipe) return {};
-  Recipe definition = *copy_without_ranges(recipe);
+  Recipe definition = copy_without_values(*copy_without_ranges(recipe));
   definition.unweighted_features.clear();
   for (Column& column : definition.columns) column.forget_local_state();
   return fmt::format("{:016x}", hash_chunk(format_recipe(definition)));

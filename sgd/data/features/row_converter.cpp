@@ -116,6 +116,7 @@ class RowConverter::Conversion {
     block_.start_batch(std::span(rows.label).subspan(first));
     for (position_ = 1; position_ < fields_.size(); ++position_) convert_column();
     rows.weight.insert(rows.weight.end(), block_.weights().begin(), block_.weights().end());
+    rows.group.insert(rows.group.end(), block_.groups().begin(), block_.groups().end());
     if (options_.use == TableUse::kPredict)
       rows.exposure.insert(rows.exposure.end(), block_.exposures().begin(),
                            block_.exposures().end());

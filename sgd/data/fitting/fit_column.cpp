@@ -146,7 +146,7 @@ class ColumnFitter {
     }
     if (are_all_distinct())
       return with_hashes(note.empty() ? ignore_as_ids("categorical")
-                                      : finish(IgnoredColumn(), note));
+                                      : finish(ignore_until_values_repeat(), note));
     return with_hashes(finish(CategoricalColumn(), note.empty() ? describe_rare_values() : note));
   }
 
@@ -300,7 +300,7 @@ class ColumnFitter {
     } else if ((numbers_.range.min == 0.0 || numbers_.range.min == 1.0) &&
                20 * (numbers_.steps - numbers_.unit_steps) < profile_.values) {
       // In a file that is sorted by label, row numbers would leak the label. The sample has gaps.
-      fitted = ignore_as_ids("numeric");
+      fitted = with_hashes(ignore_as_ids("numeric"));
     } else {
       fitted = fit_numbers(
           "has a larger number in each row; if it numbers the rows, leave it out with " +
@@ -360,9 +360,17 @@ class ColumnFitter {
 
   // ── Results ──
 
+  [[nodiscard]] IgnoredColumn ignore_until_values_repeat() const {
+    IgnoredColumn column;
+    for (const DistinctValues::Entry& entry : profile_.distinct.smallest)
+      column.remember(entry.hash);
+    return column;
+  }
+
   [[nodiscard]] FittedColumn ignore_as_ids(std::string_view kind) const {
-    return finish(IgnoredColumn(), "has a different value in each row, so it is ignored; " +
-                                       option(kind) + " uses it");
+    return finish(
+        ignore_until_values_repeat(),
+        "has a different value in each row, so it is ignored; " + option(kind) + " uses it");
   }
 
   /// Returns a note if most values, but too few, are numbers or dates.

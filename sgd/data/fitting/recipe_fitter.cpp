@@ -162,6 +162,7 @@ Result<void> RecipeFitter::decide_columns() {
   recipe_ = {.format = options_.format,
              .hash_bits = options_.hash_bits,
              .ngrams = options_.ngrams,
+             .has_splines = options_.has_splines,
              .delimiter = profile_.delimiter,
              .decimal_separator = profile_.decimal_separator,
              .has_header = profile_.has_header,

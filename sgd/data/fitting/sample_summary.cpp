@@ -102,7 +102,7 @@ Result<SampleSummary> summarize_sample(const TableSample& sample, const Recipe& 
       if (!values[i].term_ends.empty()) texts.push_back(i);
     }
     for (std::size_t row = 0; row < converted->stats.rows; ++row) {
-      if (holdout && held_out.select_next()) continue;
+      if (holdout && held_out.select_next(converted->rows.row_group(row))) continue;
       ++summary.documents;
       for (const std::size_t i : texts) terms[i] += counter.add(values[i], row);
     }

@@ -260,6 +260,19 @@ std::uint64_t hash_options(const RecipeOptions& options) {
 
 }  // namespace
 
+Result<std::vector<ColumnProfile>> profile_columns(const TableSample& sample,
+                                                   std::span<const std::string> names,
+                                                   const RecipeOptions& options, unsigned threads) {
+  const SampledTable table(sample, threads);
+  if (const auto read = table.status(); !read) return std::unexpected(read.error());
+  std::vector<ColumnProfile> profiles(names.size());
+  parallel_for(names.size(), threads, [&](std::size_t i) {
+    const std::size_t field = sample.chunks.front().file->find_field(names[i]);
+    if (field != kNoField) profiles[i] = table.profile(field, options.find_declaration(names[i]));
+  });
+  return profiles;
+}
+
 Result<TableProfile> profile_table(const TableSample& sample, const RecipeOptions& options,
                                    const std::string& name, unsigned threads) {
   TableProfile profile{.options_hash = hash_options(options),

@@ -40,6 +40,13 @@ struct TableProfile {
                                                  const RecipeOptions& options,
                                                  const std::string& name, unsigned threads);
 
+/// Returns the profiles of only the columns `names`. That of an absent column is empty.
+/// Errors: malformed input.
+[[nodiscard]] Result<std::vector<ColumnProfile>> profile_columns(const TableSample& sample,
+                                                                 std::span<const std::string> names,
+                                                                 const RecipeOptions& options,
+                                                                 unsigned threads);
+
 /// Returns the profile of all `parts` together, with the columns in the order of the first. Returns
 /// a message for the user if they cannot be parts of one table. REQUIRES: there is a part.
 [[nodiscard]] std::expected<TableProfile, std::string> merge_profiles(

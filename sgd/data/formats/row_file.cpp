@@ -13,6 +13,7 @@
 
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/mix64.hpp"
+#include "sgd/data/dataset/row_selection.hpp"
 #include "sgd/data/io/file_type.hpp"
 #include "sgd/data/io/input_file.hpp"
 
@@ -29,7 +30,8 @@ struct StoredLabel {
 
 std::uint64_t count_block_bytes(const RowFileHeader& header, RowBlockSize size) {
   const bool is_sparse = header.dense_columns == 0;
-  const std::uint64_t words_per_row = (is_sparse ? 3U : 2U) + (header.has_weights != 0 ? 1U : 0U);
+  const std::uint64_t words_per_row = (is_sparse ? 3U : 2U) + (header.has_weights != 0 ? 1U : 0U) +
+                                      (header.has_groups != 0 ? 1U : 0U);
   const std::uint64_t words_per_entry = is_sparse ? 2 : 1;
   return 4 * (words_per_row * size.rows + words_per_entry * size.entries) +
          sizeof(StoredLabel) * size.extra_labels + sizeof(std::uint64_t);
@@ -173,13 +175,14 @@ class RowFileSource final : public Source {
                   .weight = std::vector<float>(header_.has_weights != 0 ? rows : 0),
                   .feature_count = columns,
                   .array_columns = columns,
-                  .lines_before = block.first_row};
+                  .lines_before = block.first_row,
+                  .group = std::vector<std::uint32_t>(header_.has_groups != 0 ? rows : 0)};
     std::vector<std::uint32_t> lengths(columns == 0 ? rows : 0);
     Array<std::uint32_t> features(columns == 0 ? entries : 0);
     Array<float> values(entries);
     std::vector<StoredLabel> extras(extra_labels);
     const auto done = read_arrays(file, block.offset, lengths, features.span(), values.span(),
-                                  batch.label, batch.weight, extras);
+                                  batch.label, batch.weight, batch.group, extras);
     if (!done) return std::unexpected(done.error());
 
     if (rows == 0 || columns > kMaxFeatures ||
@@ -226,6 +229,7 @@ Result<std::unique_ptr<Source>> open_row_file(const std::string& path, bool is_d
 
 RowFileImage::RowFileImage(std::span<const Dataset> batches, const HashedNames& names)
     : header_{.has_weights = std::ranges::any_of(batches, &Dataset::has_weights),
+              .has_groups = RowSelection(batches).has_groups(),
               .dense_columns = batches.front().array_columns} {
   std::vector<std::uint64_t> starts{0};
   std::uint64_t entries = 0;
@@ -238,13 +242,15 @@ RowFileImage::RowFileImage(std::span<const Dataset> batches, const HashedNames& 
     const Dataset& batch = batches.begin()[start - starts.begin()];
     const std::size_t row = number - *start;
     batch.for_each_label(row, [&](double label) { labels.push_back(label); });
-    return Row{batch.rows.features(row), batch.rows.values(row), batch.row_weight(row)};
+    return Row{batch.rows.features(row), batch.rows.values(row), batch.row_weight(row),
+               batch.row_group(row).value_or(0)};
   };
   lay_out(starts.back(), entries, names);
 }
 
 RowFileImage::RowFileImage(TrainingRows rows, LabelEncoding labels, std::uint64_t encoded_id)
     : header_{.has_weights = !rows.weights().empty(),
+              .has_groups = !rows.labels().groups().empty(),
               .encoded_id = encoded_id,
               .dense_columns = static_cast<std::uint32_t>(rows.matrix().dense_columns())} {
   std::ranges::copy(rows.labels().unseen(), std::back_inserter(labels.labels));
@@ -255,7 +261,9 @@ RowFileImage::RowFileImage(TrainingRows rows, LabelEncoding labels, std::uint64_
     } else {
       found.push_back(classes.empty() ? rows.target(row) : classes[rows.target(row) > 0 ? 1 : 0]);
     }
-    return Row{rows.features(row), rows.values(row), static_cast<float>(rows.weight(row))};
+    const std::span<const std::uint32_t> groups = rows.labels().groups();
+    return Row{rows.features(row), rows.values(row), static_cast<float>(rows.weight(row)),
+               groups.empty() ? 0 : groups[row]};
   };
   lay_out(rows.row_count(), rows.matrix().entry_count(), {});
 }
@@ -285,7 +293,7 @@ void RowFileImage::lay_out(std::uint64_t rows, std::uint64_t entries, const Hash
 
 Bytes RowFileImage::make_part(std::size_t part) const {
   if (part == 0) return head_;
-  std::vector<std::uint32_t> lengths, features;
+  std::vector<std::uint32_t> lengths, features, groups;
   std::vector<float> values, weights;
   std::vector<double> first_labels, labels;
   std::vector<StoredLabel> extras;
@@ -299,10 +307,12 @@ Bytes RowFileImage::make_part(std::size_t part) const {
     values.insert(values.end(), row.values.begin(), row.values.end());
     first_labels.push_back(labels.empty() ? kNoLabel : labels.front());
     if (header_.has_weights != 0) weights.push_back(row.weight);
+    if (header_.has_groups != 0) groups.push_back(row.group);
     for (std::size_t k = 1; k < labels.size(); ++k)
       extras.push_back({i, static_cast<float>(labels[k])});
   }
-  return join_arrays(offsets_[part], lengths, features, values, first_labels, weights, extras);
+  return join_arrays(offsets_[part], lengths, features, values, first_labels, weights, groups,
+                     extras);
 }
 
 void RowFileImage::read(std::uint64_t offset, std::span<std::byte> out) const {

@@ -26,7 +26,8 @@ struct RowFileHeader {
   std::array<char, 8> magic{};
   std::uint32_t version = kVersion;
   std::uint16_t has_checksums = 1;  ///< If 0, all checksums are 0, which spares writers a library.
-  std::uint16_t has_weights = 0;
+  std::uint8_t has_weights = 0;
+  std::uint8_t has_groups = 0;
   /// 0 for rows with the ids and values of an input. Otherwise it identifies the encoded rows of a
   /// run, which one node has sent to another. Their features need not ascend.
   std::uint64_t encoded_id = 0;
@@ -72,6 +73,7 @@ class RowFileImage {
     std::span<const std::uint32_t> features;
     std::span<const float> values;
     float weight;
+    std::uint32_t group;
   };
 
   void lay_out(std::uint64_t rows, std::uint64_t entries, const HashedNames& names);

@@ -6,6 +6,7 @@
 #include <cmath>
 
 #include "sgd/job/stages/stop_rule.hpp"
+#include "sgd/job/stages/update_check.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -47,15 +48,16 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
 std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics) {
   if (!metrics.is_binary() || !traits(spec.settings.loss).has_probabilities())
     return "--class-weight balanced may find the rare classes";
-  const LabelCounts& rare = metrics.labels[metrics.positive_class()];
+  const LabelCounts& rare =
+      metrics.labels[metrics.labels[0].actual < metrics.labels[1].actual ? 0 : 1];
   if (rare.predicted >= rare.actual) return {};
-  // A threshold at the share of the second class maximizes the balanced accuracy.
+  // A threshold at the share of the positive class maximizes the balanced accuracy.
   const double rare_share = rare.actual / metrics.weight;
   const int decimals = rare_share > 0.0 && rare_share < 0.01
                            ? static_cast<int>(std::ceil(-std::log10(rare_share)))
                            : 2;
   return fmt::format("--threshold {:.{}f} may find the rare class",
-                     metrics.labels[1].actual / metrics.weight, decimals);
+                     metrics.labels[metrics.positive].actual / metrics.weight, decimals);
 }
 
 }  // namespace
@@ -68,13 +70,10 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
                                   std::span<const HistoryPoint> history, StopReason reason) {
   constexpr double kMinDominantClassShare = 0.8;
   if (result.has_diverged) return std::string(kDivergedWarning);
+  if (result.update_test.is_refused) return std::string(kRefusedUpdateWarning);
   if (result.lacks_memory) return std::string(kMemoryWarning);
   std::optional<std::string> advice;
   const auto add = [&](const std::string& text) { advice = advice ? *advice + "; " + text : text; };
-  if (result.contradicts_init) {
-    add("the model of --init is worse on these rows than no model: if columns or labels have "
-        "changed, train on all files again, or use --forget");
-  }
   const Metrics& metrics = result.metrics;
   const bool has_reached_limit = reason == StopReason::kEpochs || reason == StopReason::kUpdates ||
                                  reason == StopReason::kMaxTime;

@@ -9,6 +9,7 @@
 #include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/column_shares.hpp"
 #include "sgd/job/stages/divergence.hpp"
+#include "sgd/job/stages/update_check.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -26,7 +27,7 @@ class Conclusion {
         report_{.number = request.number} {}
 
   EvaluationReport run() && {
-    if (spec_.settings.finish != Finish::kNone) finish();
+    if (spec_.settings.finish != Finish::kNone && (!spec_.initial || test_update())) finish();
     model_ = report_.solution ? report_.solution
                               : std::make_shared<const Solution>(Solution{compute_sgd_weights()});
     const auto is_finite = [](double value) { return std::isfinite(value); };
@@ -39,7 +40,7 @@ class Conclusion {
       set_test_results(
           sum_test_metrics(model_->weights, spec_, rule_, *rows_.test, /*partitions=*/{},
                            /*is_final=*/true, options_.resources.threads),
-          report_);
+          report_, spec_.constants.positive);
     }
     return std::move(report_);
   }
@@ -80,6 +81,17 @@ class Conclusion {
     return solution.passes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;
   }
 
+  /// Measures the initial model on the new rows. Returns true if the finish may go on. A
+  /// coordinator that resumes repeats the test, so that it can report it.
+  [[nodiscard]] bool test_update() {
+    const auto total =
+        sum({.kind = ReduceKind::kMetrics,
+             .model = std::make_shared<const Solution>(Solution{compute_sgd_weights()})});
+    if (!total) return options_.resume != nullptr;  // An earlier coordinator has accepted the rows.
+    report_.update_test = judge_update(spec_, total->training);
+    return !report_.update_test.is_refused;
+  }
+
   void finish() {
     const ReduceRequest saved = options_.resume != nullptr ? *options_.resume : ReduceRequest();
     report_.solution = saved.model ? saved.model : fit(saved);
@@ -106,7 +118,7 @@ class Conclusion {
     if (!total) return;
     const TrainingSums& training = total->training;
     const Metrics metrics = compute_metrics(training.metrics);
-    set_test_results(total->private_test, report_);
+    set_test_results(total->private_test, report_, spec_.constants.positive);
     report_.train_loss = metrics.mean_loss;
     report_.column_shares =
         ColumnContributions(spec_, model_->weights).compute_shares(training.column_moments);
@@ -115,12 +127,8 @@ class Conclusion {
     if (metrics.is_regression()) report_.train_rmse = metrics.regression.rmse;
     const double baseline = metrics.rows > 0 ? training.zero_loss / metrics.weight : 0.0;
     report_.is_checked = true;
-    if (spec_.initial) {  // The best model for all rows need not be good for the new ones.
-      constexpr std::uint64_t kMinRows = 100;
-      report_.contradicts_init = metrics.rows >= kMinRows && report_.train_loss > 2 * baseline;
-    } else {
-      report_.has_diverged = is_worse_than(baseline, report_.train_loss);
-    }
+    // The best model for the earlier and the new rows need not be good for the new ones.
+    report_.has_diverged = !spec_.initial && is_worse_than(baseline, report_.train_loss);
   }
 
   const EvaluationRequest& request_;
@@ -149,7 +157,7 @@ EvaluationReport evaluate_state(const EvaluationRequest& request, const RunSpec&
     set_test_results(sum_test_metrics(ModelState{request.sums}.weights(spec, rule), spec, rule,
                                       *rows.test, loaded,
                                       /*is_final=*/false, options.resources.threads),
-                     report);
+                     report, spec.constants.positive);
   }
   return report;
 }

@@ -84,11 +84,15 @@ std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel&
   const bool may_be_memorized = features.size() * features.size() > rows;
   if (result.metrics.rows == 0 && may_be_memorized) return std::nullopt;
   if (spec.recipe) features.clear();  // Their numbers mean nothing to the user.
+  const bool may_have_groups =
+      spec.recipe && spec.recipe->format == InputFormat::kCsv && !spec.constants.has_groups;
   return fmt::format(
       "the labels are predicted almost perfectly{}; check for a leak, and leave out any input that "
-      "is unknown at prediction time{}",
+      "is unknown at prediction time{}{}",
       name_sources(result.column_shares, features),
-      result.column_shares.empty() ? "" : " (--columns NAME=ignored)");
+      result.column_shares.empty() ? "" : " (--columns NAME=ignored)",
+      may_have_groups ? "; if several rows are from one subject, name it with --columns NAME=group"
+                      : "");
 }
 
 }  // namespace hogwild::sgd

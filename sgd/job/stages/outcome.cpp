@@ -25,6 +25,7 @@ bool has_lost_stop_rule(const RunSettings& settings, const EvaluationReport& res
 std::optional<Shortfall> find_shortfall(const RunSpec& spec, const EvaluationReport& result,
                                         const RunEnd& end) {
   if (end.stop_reason == StopReason::kInterrupted) return Shortfall::kInterrupted;
+  if (result.update_test.is_refused) return Shortfall::kUpdateRefused;
   if (result.has_diverged) return Shortfall::kDiverged;
   if (end.stop_reason == StopReason::kOverflow) return Shortfall::kOverflowed;
   if (end.missing_rows > 0 || end.stop_reason == StopReason::kDataMissing)
@@ -52,6 +53,8 @@ std::optional<std::string_view> Outcome::reason() const {
       return "rows_missing";
     case Shortfall::kStepSkipped:
       return "step_skipped";
+    case Shortfall::kUpdateRefused:
+      return "update_refused";
   }
   std::unreachable();
 }

@@ -15,11 +15,12 @@ namespace hogwild::sgd {
 
 /// The reason why a job was not done as stated.
 enum class Shortfall : std::uint8_t {
-  kInterrupted,  ///< A signal or a failure ended the run before its limit.
-  kDiverged,     ///< The model fits the training rows far worse than no model.
-  kOverflowed,   ///< A gradient sum grew too large, so the run stopped before its limit.
-  kRowsMissing,  ///< The model lacks some of the job's training rows.
-  kStepSkipped,  ///< A planned step after SGD, such as the exact finish, was not done.
+  kInterrupted,    ///< A signal or a failure ended the run before its limit.
+  kDiverged,       ///< The model fits the training rows far worse than no model.
+  kOverflowed,     ///< A gradient sum grew too large, so the run stopped before its limit.
+  kRowsMissing,    ///< The model lacks some of the job's training rows.
+  kStepSkipped,    ///< A planned step after SGD, such as the exact finish, was not done.
+  kUpdateRefused,  ///< The new rows contradict the --init model; see judge_update().
 };
 
 /// Says whether a job was done as stated: complete or incomplete.

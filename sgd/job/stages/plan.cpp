@@ -36,13 +36,16 @@ std::expected<RunSpec, std::string> derive_spec(
                .feature_names = data.names,
                .initial = data.initial,
                .nonzeros = nonzeros};
+  const LabelEncoding& labels = spec.constants.labels;
+  spec.settings.positive =
+      labels.is_binary() ? format_label(labels.labels[spec.constants.positive]) : "";
   if (data.guesses_task) spec.settings.loss = default_loss(spec.constants.labels.is_regression());
   return spec;
 }
 
-std::expected<RunSpec, std::string> plan_job(RunSpec spec, const SettingValues& explicit_settings) {
+std::expected<RunSpec, std::string> plan_job(RunSpec spec) {
   spec.settings.recipe = hash_recipe(spec.recipe);
-  apply_defaults(explicit_settings, spec);
+  apply_defaults(spec);
   if (auto valid = validate_run_spec(spec); !valid) return std::unexpected(valid.error());
   return spec;
 }

@@ -29,9 +29,8 @@ namespace hogwild::sgd {
     std::span<const std::shared_ptr<const DataSummary>> summaries);
 
 /// Completes `spec`, a result of derive_spec(), with the
-/// defaults. `explicit_settings` has the options that the user set.
+/// defaults.
 /// Returns a message for the user if the data or the settings make a run impossible.
-[[nodiscard]] std::expected<RunSpec, std::string> plan_job(RunSpec spec,
-                                                           const SettingValues& explicit_settings);
+[[nodiscard]] std::expected<RunSpec, std::string> plan_job(RunSpec spec);
 
 }  // namespace hogwild::sgd

@@ -1,5 +1,6 @@
 #include "sgd/learn/methods/earlier_rows.hpp"
 
+#include <Eigen/Cholesky>
 #include <algorithm>
 #include <cmath>
 
@@ -58,6 +59,42 @@ template void EarlierRows::compute_gradient(std::span<const float>, std::span<fl
                                             LossPoint&) const;
 template void EarlierRows::compute_gradient(std::span<const double>, std::span<double>, double,
                                             LossPoint&) const;
+
+// In terms of z, only the parameters of the head are coupled, so this is one step of Newton.
+Eigen::VectorXd EarlierRows::find_minimum(double l2, const Eigen::VectorXd& scales,
+                                          const Problem& problem) const {
+  // The intercepts of a softmax may all move together, and the head may have unused rows.
+  constexpr double kRelativeDamping = 1e-6;
+  const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
+  Eigen::MatrixXd system = head;
+  if (head.size() > 0) system.diagonal().array() += kRelativeDamping * head.diagonal().maxCoeff();
+  Eigen::VectorXd head_slopes = Eigen::VectorXd::Zero(head.rows());
+  Eigen::VectorXd z = Eigen::VectorXd::Zero(origin.size());
+  for (Eigen::Index i = 0; i < origin.size(); ++i) {
+    const double penalty = i < outputs         ? 0.0
+                           : scales.size() > 0 ? l2 / (scales[i] * scales[i])
+                                               : l2;
+    const double slope = slopes[i] + penalty * origin[i];
+    const double curvature = diagonal[i] + penalty;
+    const int row = head_index.data()[i];
+    if (row != kNotInHead) {
+      system(row, row) += curvature;
+      head_slopes[row] = slope;
+    } else if (curvature > 0.0) {
+      z[i] = -slope / curvature;
+    }
+    if (i >= outputs || problem.has_bias || row == kNotInHead) continue;
+    system.row(row).setZero();  // This intercept stays 0.
+    system.col(row).setZero();
+  }
+  const Eigen::VectorXd head_step = system.ldlt().solve(-head_slopes);
+  for (Eigen::Index i = 0; i < origin.size(); ++i) {
+    if (const int row = head_index.data()[i]; row != kNotInHead) z[i] = head_step[row];
+    if (i >= outputs) z[i % outputs] -= centres[i] * z[i];
+  }
+  if (!problem.has_bias) z.head(outputs).setZero();
+  return origin + z;
+}
 
 void EarlierRows::mix_into(LossHessian& hessian, const Problem& problem) const {
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);

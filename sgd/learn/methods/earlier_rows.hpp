@@ -31,6 +31,10 @@ struct EarlierRows {
   template <class T>
   void compute_gradient(std::span<const T> parameters, std::span<T> gradient, double new_share,
                         LossPoint& point) const;
+  /// Returns the parameters that these rows alone would give with the penalty `l2`. `scales` are
+  /// those of a MeanLoss. REQUIRES: is_measured.
+  [[nodiscard]] Eigen::VectorXd find_minimum(double l2, const Eigen::VectorXd& scales,
+                                             const Problem& problem) const;
   /// Turns `hessian`, a mean over the new rows of `problem`, into the mean over all rows. Its
   /// `centres` must still be the row of the intercepts.
   void mix_into(LossHessian& hessian, const Problem& problem) const;

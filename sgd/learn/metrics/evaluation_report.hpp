@@ -32,6 +32,15 @@ struct ColumnShare {
 /// The maximum size of EvaluationReport::column_shares.
 inline constexpr std::size_t kMaxColumnShares = 10;
 
+/// The metrics of the --init model on the new rows, before it is trained on them.
+struct UpdateTest {
+  double loss = kUnknown;
+  double baseline = kUnknown;  ///< The loss of a model without weights.
+  double accuracy = kUnknown;
+  double rmse = kUnknown;
+  bool is_refused = false;  ///< True if the rows contradict the model, which then stays as it is.
+};
+
 /// The metrics of a model, in response to an EvaluationRequest. Unknown values are NaN.
 struct EvaluationReport {
   std::uint64_t number = 0;  ///< EvaluationRequest::number of the request.
@@ -43,9 +52,8 @@ struct EvaluationReport {
   Metrics metrics{};            ///< On the test rows. Detailed only in a final evaluation.
   /// True if a final evaluation found that training diverged. The run then fails.
   bool has_diverged = false;
-  /// True if a continued model is far worse than none on the new rows.
-  bool contradicts_init = false;
-  bool is_checked = false;  ///< True if `has_diverged` was determined on training rows.
+  UpdateTest update_test{};  ///< Only in a final evaluation with --init.
+  bool is_checked = false;   ///< True if `has_diverged` was determined on training rows.
   /// The result of the exact finish, or null. If it is set, it is the model that was evaluated, in
   /// place of the state in the request. Only in a final evaluation.
   std::shared_ptr<const Solution> solution{};
@@ -60,6 +68,7 @@ struct EvaluationReport {
 };
 
 /// Stores the metrics of the `test` rows in `report`. They stay unknown if there are no rows.
-void set_test_results(MetricSums test, EvaluationReport& report);
+/// `positive` is Metrics::positive.
+void set_test_results(MetricSums test, EvaluationReport& report, std::size_t positive = 1);
 
 }  // namespace hogwild::sgd

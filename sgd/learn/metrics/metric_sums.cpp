@@ -50,7 +50,7 @@ void reduce_to_quantiles(std::vector<WeightedValue>& scores, std::size_t count) 
 
 /// Sets the ROC AUC and the average precision from the `scores` of the two classes.
 void measure_ranking(std::array<std::vector<WeightedValue>, 2> scores, Metrics& metrics) {
-  const std::size_t positive = metrics.positive_class();
+  const std::size_t positive = metrics.positive;
   for (std::vector<WeightedValue>& list : scores) {
     for (WeightedValue& score : list) score.value *= positive == 1 ? 1 : -1;
     std::ranges::sort(list, {}, &WeightedValue::value);
@@ -223,14 +223,15 @@ void MetricSums::summarize() {
   }
 }
 
-Metrics compute_metrics(MetricSums sums) {
+Metrics compute_metrics(MetricSums sums, std::size_t positive) {
   if (sums.rows == 0) return {};
   Metrics metrics{.rows = sums.rows,
                   .weight = sums.weight,
                   .correct = sums.correct,
                   .mean_loss = sums.loss / sums.weight,
                   .is_multilabel = sums.is_multilabel,
-                  .probability_bins = std::move(sums.probability_bins)};
+                  .probability_bins = std::move(sums.probability_bins),
+                  .positive = positive};
   list_labels(sums, metrics);
   if (metrics.is_binary()) measure_ranking(std::move(sums.scores), metrics);
   if (sums.log_loss_weight > 0.0) metrics.log_loss = sums.log_loss / sums.log_loss_weight;

@@ -94,6 +94,7 @@ struct MetricSums {
 };
 
 /// Returns the metrics of the rows in `sums`.
-[[nodiscard]] Metrics compute_metrics(MetricSums sums);
+/// `positive` becomes Metrics::positive.
+[[nodiscard]] Metrics compute_metrics(MetricSums sums, std::size_t positive = 1);
 
 }  // namespace hogwild::sgd

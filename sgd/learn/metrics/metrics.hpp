@@ -102,7 +102,7 @@ struct Metrics {
   /// negative row, with ties counted as ½. It is NaN unless there are two classes and both have
   /// rows.
   double roc_auc = std::numeric_limits<double>::quiet_NaN();
-  /// The mean, over the rows of positive_class(), of the precision among the rows that rank at
+  /// The mean, over the rows of the `positive` class, of the precision among the rows that rank at
   /// least as high. It is NaN unless there are two classes and the positive one has rows.
   double average_precision = std::numeric_limits<double>::quiet_NaN();
   /// The mean of −ln P(true label), with P clipped at 2⁻⁵², or NaN if the model has no
@@ -115,17 +115,13 @@ struct Metrics {
   std::vector<ProbabilityBin> probability_bins{};
   /// A sample of a regression's rows. It quotes labels, so it must stay out of logs and uploads.
   std::vector<PredictedValue> predictions{};
+  std::size_t positive = 1;  ///< The index of the class that binary metrics describe.
 
   [[nodiscard]] bool is_regression() const { return rows > 0 && labels.empty(); }
 
   /// Returns true if the model has exactly two classes, even if the rows contain others.
   [[nodiscard]] bool is_binary() const {
     return !is_multilabel && labels.size() == unseen.size() + 2;
-  }
-  /// Returns the index of the class that binary metrics describe: the rarer class in these rows, or
-  /// the second in a tie. REQUIRES: is_binary().
-  [[nodiscard]] std::size_t positive_class() const {
-    return labels[0].actual < labels[1].actual ? 0 : 1;
   }
   /// Returns the accuracy of always predicting the most frequent class. REQUIRES: !is_multilabel.
   [[nodiscard]] double majority_accuracy() const;

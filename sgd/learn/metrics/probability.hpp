@@ -54,9 +54,11 @@ class DecisionRule {
  public:
   /// Creates the rule that the score must exceed 0.
   DecisionRule() = default;
-  /// Creates the rule that the probability must exceed `threshold`, if there is one.
-  explicit DecisionRule(std::optional<double> threshold)
-      : min_score_(threshold ? std::log(*threshold / (1.0 - *threshold)) : 0.0) {}
+  /// Creates the rule that the probability of the class `positive`, 0 or 1, must exceed
+  /// `threshold`, if there is one.
+  explicit DecisionRule(std::optional<double> threshold, std::uint32_t positive = 1)
+      : min_score_(threshold ? std::log(*threshold / (1.0 - *threshold)) : 0.0),
+        positive_(positive) {}
 
   /// Sets `labels` to the ascending indices of the predicted labels. A single score decides between
   /// the classes 0 and 1. Among more classes the highest score wins, and ties go to the first.
@@ -68,7 +70,8 @@ class DecisionRule {
         if (scores[c] > min_score_) labels.push_back(c);
       }
     } else if (scores.size() == 1) {
-      labels[0] = scores[0] > min_score_ ? 1 : 0;
+      labels[0] =
+          (positive_ == 1 ? scores[0] : -scores[0]) > min_score_ ? positive_ : 1 - positive_;
     } else {
       labels[0] = static_cast<std::uint32_t>(std::ranges::max_element(scores) - scores.begin());
     }
@@ -76,6 +79,7 @@ class DecisionRule {
 
  private:
   double min_score_ = 0.0;
+  std::uint32_t positive_ = 1;
 };
 
 }  // namespace hogwild::sgd

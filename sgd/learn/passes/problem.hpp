@@ -53,7 +53,9 @@ struct Problem {
   double l1 = 0.0;
   /// If true, `l2` is only the start of a search. REQUIRES: a positive `l2`, and no `l1`.
   bool chooses_l2 = false;
-  /// The rows on which a model that is not small chooses `l2`, or null.
+  bool is_update = false;   ///< True if solve() gets `earlier` rows.
+  bool has_groups = false;  ///< True if the rows have groups, and so are not independent.
+  /// The rows on which L2Selection::kValidation chooses `l2`, or null.
   std::shared_ptr<const ValidationRows> validation{};
   /// The rows that count in the mean loss although no pass reaches them, or null. Only solve()
   /// reads this and the remaining fields.

@@ -70,7 +70,11 @@ std::uint32_t ValidationRows::hash_row(const RowMatrix& rows, std::uint64_t row)
 }
 
 std::uint8_t ValidationRows::find_arc(const TrainingRows& rows, std::uint64_t row) const {
-  const auto arc = static_cast<std::uint8_t>(1 + (kArcs * hash_row(rows.matrix(), row) >> 32U));
+  const std::span<const std::uint32_t> groups = rows.labels().groups();
+  // The hash of a group must be independent of the one that selects the test rows.
+  const std::uint64_t hash =
+      groups.empty() ? hash_row(rows.matrix(), row) : mix64(~std::uint64_t{groups[row]}) >> 32U;
+  const auto arc = static_cast<std::uint8_t>(1 + (kArcs * hash >> 32U));
   rows.cached_hash(row).store(arc, std::memory_order_relaxed);  // See contains().
   return arc;
 }

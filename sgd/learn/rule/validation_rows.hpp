@@ -1,7 +1,8 @@
 #pragma once
 
-// Which rows choose λ? Their features must decide, so that no row is validated on its own copy, and
-// so that every format and every division of the rows gets the same λ.
+// Which rows choose λ? If they have groups, these decide. Otherwise their features must decide, so
+// that no row is validated on its own copy, and so that every format and every division of the rows
+// gets the same λ.
 //
 // But the learner's rows are renumbered, centred and scaled, and each route does that a little
 // differently. Undoing it gives the input values only up to rounding, which an ordinary hash would

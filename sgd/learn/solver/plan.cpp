@@ -46,6 +46,16 @@ std::uint64_t count_head_rows(const ProblemSize& size, std::uint64_t columns, do
   return std::min(size.rows, std::max(kMinRowsPerParameter * columns * size.outputs, affordable));
 }
 
+/// Returns the number of folds that together have 800 validation rows, unless passes are costly.
+/// The rows of a group count as much less, so groups get all folds.
+std::size_t count_folds(const Problem& problem) {
+  constexpr double kEnoughRows = 800;
+  if (!problem.validation || measure_relative_cost(problem.size) == 1.0) return 1;
+  if (problem.has_groups) return kMaxFolds;
+  const double rows = problem.validation->share() * static_cast<double>(problem.size.rows);
+  return std::min(kMaxFolds, static_cast<std::size_t>(std::ceil(kEnoughRows / rows)));
+}
+
 SolverPlan plan_newton(const Problem& problem, L2Selection selection) {
   constexpr double kNegligibleCost = 3e7;
   const ProblemSize& size = problem.size;
@@ -61,6 +71,7 @@ SolverPlan plan_newton(const Problem& problem, L2Selection selection) {
   return {.method = Method::kNewton,
           .selection = selection,
           .hessian = {columns, rows, rows == size.rows ? 0 : size.rows},
+          .fold_count = count_folds(problem),
           .trial = {kNewtonTrialGain, kGapTolerance, kMaxTrialPasses},
           .last = {last_gain, kGapTolerance, kMaxPasses},
           .min_evidence_gain = choose_min_gain(problem),
@@ -79,14 +90,6 @@ HessianSample sample_wide_hessian(const ProblemSize& size) {
   // The features that a sample misses are so rare that λ makes up most of their curvature.
   return {columns, count_head_rows(size, columns, size.pass_cost() / 8),
           std::max(kFewRows, size.rows / 4)};
-}
-
-/// Returns the number of folds that together have 800 validation rows, unless passes are costly.
-std::size_t count_folds(const Problem& problem) {
-  constexpr double kEnoughRows = 800;
-  if (!problem.validation || measure_relative_cost(problem.size) == 1.0) return 1;
-  const double rows = problem.validation->share() * static_cast<double>(problem.size.rows);
-  return std::min(kMaxFolds, static_cast<std::size_t>(std::ceil(kEnoughRows / rows)));
 }
 
 SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
@@ -137,13 +140,18 @@ SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
 
 }  // namespace
 
-L2Selection plan_selection(const ProblemSize& size) {
-  return is_small(size) ? L2Selection::kEvidence : L2Selection::kValidation;
+// The evidence counts rows as independent. In an update, it also needs curvature wherever there is
+// a slope: else a smaller λ would seem to gain without limit.
+L2Selection plan_selection(const Problem& problem) {
+  const LossTraits& loss = traits(problem.loss);
+  const bool has_evidence = is_small(problem.size) && !problem.has_groups &&
+                            (!problem.is_update || loss.has_probabilities() || loss.is_quadratic);
+  if (has_evidence) return L2Selection::kEvidence;
+  return problem.is_update ? L2Selection::kNewRows : L2Selection::kValidation;
 }
 
 SolverPlan plan_solver(const Problem& problem) {
-  const L2Selection selection =
-      problem.chooses_l2 ? plan_selection(problem.size) : L2Selection::kGiven;
+  const L2Selection selection = problem.chooses_l2 ? plan_selection(problem) : L2Selection::kGiven;
   return is_small(problem.size) ? plan_newton(problem, selection) : plan_lbfgs(problem, selection);
 }
 

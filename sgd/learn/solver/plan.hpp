@@ -26,6 +26,7 @@ enum class L2Selection : std::uint8_t {
   kGiven,
   kEvidence,    ///< See evidence.hpp. It needs Newton's method.
   kValidation,  ///< See lambda_search.hpp. It needs Problem::validation.
+  kNewRows,     ///< See l2_revision.hpp. It needs Problem::earlier.
 };
 
 /// Says when Minimizer::minimize() ends. Gains and gaps are fractions of the objective.
@@ -67,8 +68,8 @@ struct SolverPlan {
 /// Problem::earlier can tell the kinds of L-BFGS apart.
 [[nodiscard]] SolverPlan plan_solver(const Problem& problem);
 
-/// Returns how the solver chooses the L2 strength for a problem of this `size`, if it has to.
-[[nodiscard]] L2Selection plan_selection(const ProblemSize& size);
+/// Returns how the solver chooses the L2 strength for `problem`, if it has to.
+[[nodiscard]] L2Selection plan_selection(const Problem& problem);
 
 /// Returns the peak memory of solve() and of sum_rows() on two threads, beside the rows. Each
 /// further thread of a pass needs less memory than a worker of SGD has freed.

@@ -12,6 +12,7 @@
 #include "sgd/learn/methods/newton.hpp"
 #include "sgd/learn/methods/orthant_lbfgs.hpp"
 #include "sgd/learn/solver/evidence.hpp"
+#include "sgd/learn/solver/l2_revision.hpp"
 #include "sgd/learn/solver/minimizer.hpp"
 #include "sgd/learn/solver/model_conversion.hpp"
 
@@ -53,6 +54,8 @@ SolverState make_first_state(const Problem& problem, const SolverPlan& plan) {
     state.stage = SolverStage::kCommonPenalty;
     // A hinge has no likelihood, and so no evidence, but its best weights are of similar size.
     if (!is_regression(problem.loss)) state.function.loss = Loss::kLogistic;
+  } else if (plan.selection == L2Selection::kNewRows) {
+    state.stage = SolverStage::kRevision;
   }
   return state;
 }
@@ -102,6 +105,7 @@ class Solver {
   Solution run() && {
     Solution solution;
     try {
+      if (state_.stage == SolverStage::kRevision) revise_penalty();
       start();
       while (state_.stage != SolverStage::kLastSteps) run_stage();
       solution.has_converged = minimizer_.minimize(plan_.last) && !state_.is_l2_at_bound;
@@ -145,6 +149,14 @@ class Solver {
     return loss_.evaluate(make_zero_parameters(problem_, plan_));
   }
 
+  /// Comes before start(), because it measures the new rows alone.
+  void revise_penalty() {
+    auto [l2, parameters] = revise_l2(problem_, loss_, plan_.has_floats());
+    set_l2(l2);
+    minimizer_.move_to({.parameters = std::move(parameters)});
+    state_.stage = SolverStage::kWidth;
+  }
+
   // Test: a_diverged_start_is_replaced_by_the_zero_model.
   void start() {
     loss_.include_earlier_rows();
@@ -180,6 +192,7 @@ class Solver {
           minimizer_.is_smooth() ? settle_robust_width() : sharpen_corners();
         state_.stage = SolverStage::kLastSteps;
         return;
+      case SolverStage::kRevision:
       case SolverStage::kLastSteps:
         break;
     }
@@ -200,7 +213,7 @@ class Solver {
 
   // ── λ by the evidence ──
 
-  /// Returns the method of L2Selection::kEvidence, or null if the plan has another.
+  /// Returns the method of a small model, or null if the plan has another.
   [[nodiscard]] Newton* newton() const { return dynamic_cast<Newton*>(direction_.get()); }
 
   /// Returns Census::effective_sample_size. The first call makes a pass.
@@ -269,7 +282,7 @@ class Solver {
   /// Test: test_the_chosen_lambda_is_as_good_as_the_best_of_a_grid[one-category].
   void validate_repeated_rows_by_position() {
     constexpr double kMaxRowLength = 16;  // Longer rows are seldom equal, which saves a pass.
-    if (problem_.size.row_length() > kMaxRowLength ||
+    if (problem_.size.row_length() > kMaxRowLength || problem_.has_groups ||
         state_.function.validation == Validation::kByPosition || !loss_.take_census().has_repeats) {
       return;
     }
@@ -365,7 +378,9 @@ class Solver {
     while (true) {
       if (point().validation_rows > 0.0) folds.push_back(search_fold());
       LossFunction next = state_.function;
-      if (++next.fold >= plan_.fold_count) break;
+      // With few groups, a fold may have no rows.
+      if (++next.fold >= (folds.empty() && problem_.has_groups ? kMaxFolds : plan_.fold_count))
+        break;
       set_function(next);
       direction_->reset();
       minimizer_.move_to(evaluate_zero_model());  // The present model has seen the next fold.

@@ -51,6 +51,8 @@ static bool has_valid_stage(const SolverState& state, const Problem& problem,
   if (state.stage >= SolverStage::kSearchSetup)
     return selection == L2Selection::kValidation && has_own_loss && validates &&
            state.folds.size() <= state.function.fold;
+  if (state.stage == SolverStage::kRevision)
+    return selection == L2Selection::kNewRows && has_own_loss && !validates;
   return selection == L2Selection::kEvidence && !validates;
 }
 

@@ -13,6 +13,7 @@ namespace hogwild::sgd {
 
 /// The stages of solve(), in their order. It begins with the first one that its L2Selection has.
 enum class SolverStage : std::uint8_t {
+  kRevision,  ///< For L2Selection::kNewRows.
   // For L2Selection::kEvidence.
   kCommonPenalty,   ///< One L2 strength for all weights.
   kGroupPenalties,  ///< One for each of the Problem::penalty_groups.

@@ -67,7 +67,7 @@ struct SingleNodeFixture : TemporaryDirectory {
 }  // namespace
 
 BOOST_FIXTURE_TEST_CASE(a_node_waits_for_its_data_and_then_for_members, SingleNodeFixture) {
-  context.options.learn.settings.expect = 3;
+  context.options.learn.job.expect = 3;
   start();
   const WaitMonitor wait_monitor(context, seeds, loader);
   loader.load();
@@ -90,7 +90,7 @@ BOOST_FIXTURE_TEST_CASE(a_node_that_cannot_join_reports_the_address_and_the_caus
 
 BOOST_FIXTURE_TEST_CASE(workers_train_up_to_the_limit_and_all_updates_are_published,
                         SingleNodeFixture) {
-  context.options.learn.settings.updates = 1'000;
+  context.options.learn.job.updates = 1'000;
   create_run();
   Trainer trainer(context, transport);
   trainer.start(loader.loaded());

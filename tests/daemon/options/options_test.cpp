@@ -148,13 +148,12 @@ BOOST_AUTO_TEST_CASE(a_node_without_flags_has_the_documented_defaults) {
       "on_finish":"exit","upload":"none","log_level":1,"log_format":"text"})");
   const Options options = parse_or_fail("node");
   const http::Config config =
-      make_config_response(options, settings_to_json(options.learn.settings), /*has_run=*/false);
+      make_config_response(options, settings_to_json(options.learn.settings()), /*has_run=*/false);
   for (const auto& [name, value] : defaults.as_object()) {
     BOOST_TEST(http::format_json_value(config.settings.at(name)) == http::format_json_value(value),
                name);
   }
-  BOOST_TEST(
-      (options.upload.empty() && !options.fault.is_enabled() && options.explicit_options.empty()));
+  BOOST_TEST((options.upload.empty() && !options.fault.is_enabled() && options.sources.empty()));
 }
 
 BOOST_AUTO_TEST_CASE(every_node_flag_sets_its_field) {
@@ -166,14 +165,15 @@ BOOST_AUTO_TEST_CASE(every_node_flag_sets_its_field) {
       "50.5 --bandwidth 200Mbit --join-timeout 30s --seed 18446744073709551615 --on-finish "
       "serve --out o --upload https://transfer.sh/ --ca-file ca --http-token-file tok "
       "--http-host x.example --log-level 3 --log-format json --log-file l --fault drop=.1,seed=7");
-  const auto& [learn, settings, log] = std::tie(got.learn, got.learn.settings, got.log);
+  const auto& [learn, log] = std::tie(got.learn, got.log);
+  const sgd::RunSettings settings = learn.settings();
   BOOST_TEST((got.name == "n1" && got.cluster == "c" && got.insecure && settings.expect == 4));
   BOOST_TEST((got.gossip.text() == "127.0.0.1:0" && got.advertise->text() == "10.0.0.9:0"));
   BOOST_TEST((got.join == std::vector<HostPort>{{"a", 1}, {"b", 2}, {"::1", 3}}));
   BOOST_TEST((got.mode == NodeMode::kIdle && got.on_finish == OnFinish::kServe));
-  BOOST_TEST((learn.train == "-" && learn.test == "t.svm" &&
-              learn.settings.given_loss() == sgd::Loss::kLogistic));
-  BOOST_TEST((learn.settings.lambda == 0.0 && learn.threads == 2 && settings.seed == UINT64_MAX));
+  BOOST_TEST(
+      (learn.train == "-" && learn.test == "t.svm" && learn.job.loss == sgd::Loss::kLogistic));
+  BOOST_TEST((learn.settings().lambda == 0.0 && learn.threads == 2 && settings.seed == UINT64_MAX));
   BOOST_TEST((settings.epochs == 0.5 && settings.max_time_s == 60.0 && settings.updates == 1000U));
   BOOST_TEST((settings.min_loss == 0.22 && got.rate == 50.5 && got.join_timeout == 30s));
   BOOST_TEST(
@@ -192,43 +192,42 @@ BOOST_AUTO_TEST_CASE(node_and_train_take_the_same_learning_options) {
                       " x --loss squared-hinge --l1 1e-5 --init m --class-weight -1=2 "
                       "--class-weight 1=0.5 --labels 2,-1,1 --pin on --test 0.5%")
             .learn;
-    BOOST_TEST((learn.train == "x" && learn.init == "m" && learn.settings.l1 == 1e-5));
-    BOOST_TEST(
-        (learn.settings.given_loss() == sgd::Loss::kSquaredHinge && learn.pin == Pinning::kOn));
-    BOOST_TEST(learn.settings.class_weight.to_string() == "-1=2,1=0.5");
-    BOOST_TEST((learn.settings.labels == std::vector<float>{-1, 1, 2}));
-    BOOST_TEST(learn.holdout_fraction().value() == 0.005);
+    BOOST_TEST((learn.train == "x" && learn.init == "m" && learn.settings().l1 == 1e-5));
+    BOOST_TEST((learn.job.loss == sgd::Loss::kSquaredHinge && learn.pin == Pinning::kOn));
+    BOOST_TEST(learn.settings().class_weight.to_string() == "-1=2,1=0.5");
+    BOOST_TEST((learn.settings().labels == std::vector<float>{-1, 1, 2}));
+    BOOST_TEST(learn.job.holdout.value() == 0.005);
   }
-  BOOST_TEST((parse_or_fail("train x --test y --lambda auto").learn.settings.lambda ==
-              sgd::kAutomaticLambda));
+  BOOST_TEST(
+      (parse_or_fail("train x --test y --lambda auto").learn.job.lambda == sgd::LambdaOption()));
   for (const std::string test : {"./10", "sales%"}) {
-    BOOST_TEST(!parse_or_fail("train x --test " + test).learn.holdout_fraction().has_value());
+    BOOST_TEST(!parse_or_fail("train x --test " + test).learn.job.holdout.has_value());
   }
   BOOST_TEST(parse_or_fail("local --test 10%").learn.train == "synth:rcv1");
 }
 
 BOOST_AUTO_TEST_CASE(file_commands_parse_their_options) {
   auto got = parse_or_fail("train a.csv --label y --model m --report r --cv 5");
-  BOOST_TEST((got.learn.recipe_options.label_column == "y" && got.model == "m" &&
-              got.report == "r" && got.folds == 5));
+  BOOST_TEST((got.learn.job.table.label == "y" && got.model == "m" && got.report == "r" &&
+              got.folds == 5));
   got = parse_or_fail("predict --model m - --output o --scores");
   BOOST_TEST((got.model == "m" && got.data == "-" && got.output == "o" && got.scores));
   got = parse_or_fail("data info --json -- --odd");
   BOOST_TEST((got.command == kDataInfoCommand && got.data == "--odd" &&
               got.format == OutputFormat::kJson));
   BOOST_TEST(parse_or_fail("data synth synth:rcv1?n=10").output.empty());
-  BOOST_TEST(parse_or_fail("data convert --hash 9 in.csv out.svm").learn.recipe_options.hash_bits ==
-             9U);
+  BOOST_CHECK(parse_or_fail("data convert --hash 9 in.csv out.svm").learn.job.table.hash_bits ==
+              9U);
   got = parse_or_fail(
       "data convert --from csv --columns a=b=text,c=ignored --columns d=numeric --delimiter tab - "
       "y.svm.gz");
   BOOST_TEST((got.data == "-" && got.output == "y.svm.gz"));
-  BOOST_TEST(
-      (got.learn.from == sgd::InputFormat::kCsv && got.learn.recipe_options.csv.delimiter == '\t'));
+  BOOST_TEST((got.learn.job.table.format == sgd::InputFormat::kCsv &&
+              got.learn.job.table.delimiter == '\t'));
   using enum sgd::ColumnKind;
   BOOST_TEST(
-      (got.learn.recipe_options.columns == decltype(got.learn.recipe_options.columns){
-                                               {"a=b", kText}, {"c", kIgnored}, {"d", kNumeric}}));
+      (got.learn.job.table.columns ==
+       decltype(got.learn.job.table.columns){{"a=b", kText}, {"c", kIgnored}, {"d", kNumeric}}));
   got = parse_or_fail("report out --upload https://x/ --ca-file ca");
   BOOST_TEST((got.out == "out" && got.upload == "https://x" && got.ca_file == "ca"));
 }
@@ -309,9 +308,9 @@ BOOST_AUTO_TEST_CASE(flags_override_the_environment_which_overrides_the_config_f
 
 BOOST_AUTO_TEST_CASE(options_record_their_sources) {
   const Options options = parse_or_fail("HOGWILD_EPOCHS=9 HOGWILD_BIAS=true node --bias=false");
-  BOOST_TEST((options.explicit_options ==
-              ExplicitOptions{{"bias", "--bias"}, {"epochs", "HOGWILD_EPOCHS"}}));
-  BOOST_TEST(!options.learn.settings.bias);
+  BOOST_TEST((options.sources ==
+              decltype(options.sources){{"bias", "--bias"}, {"epochs", "HOGWILD_EPOCHS"}}));
+  BOOST_TEST(!options.learn.settings().bias);
 }
 
 BOOST_AUTO_TEST_CASE(config_shows_values_and_sources_but_no_column_names) {
@@ -350,7 +349,7 @@ BOOST_AUTO_TEST_CASE(column_names_may_contain_commas) {
        {"train t.csv --columns 'Price, EUR=numeric,b=text'",
         "'HOGWILD_COLUMNS=Price, EUR=numeric,b=text' train t.csv", "train t.csv --config text.toml",
         "train t.csv --config list.toml"}) {
-    BOOST_TEST((parse_or_fail(line).learn.recipe_options.columns == expected), line);
+    BOOST_TEST((parse_or_fail(line).learn.job.table.columns == expected), line);
   }
 }
 
@@ -400,9 +399,9 @@ BOOST_AUTO_TEST_CASE(partially_valid_values_are_rejected) {
     }
   }
   for (const std::string word : {"true", "1", "yes", "on"})
-    BOOST_TEST(parse_or_fail("node --bias=" + word).learn.settings.bias);
+    BOOST_TEST(parse_or_fail("node --bias=" + word).learn.settings().bias);
   for (const std::string word : {"false", "0", "no", "off"})
-    BOOST_TEST(!parse_or_fail("node --bias=" + word).learn.settings.bias);
+    BOOST_TEST(!parse_or_fail("node --bias=" + word).learn.settings().bias);
   BOOST_TEST((parse_or_fail("node --fault seed=7,reorder=.2,dup=.05,drop=.1").fault ==
               FaultSpec{0.1, 0.05, 0.2, 7}));
 }
@@ -470,11 +469,12 @@ BOOST_AUTO_TEST_CASE(random_command_lines_are_parsed_or_rejected) {
 }
 
 BOOST_AUTO_TEST_CASE(only_the_demo_defaults_to_sgd_and_only_its_own_data_to_an_svm) {
-  BOOST_CHECK(parse_or_fail("local").learn.settings.solver == sgd::SolverKind::kAuto);
-  BOOST_CHECK(parse_or_fail("demo").learn.settings.solver == sgd::SolverKind::kSgd);
-  BOOST_CHECK(parse_or_fail("demo --solver auto").learn.settings.solver == sgd::SolverKind::kAuto);
-  BOOST_CHECK(parse_or_fail("demo").learn.settings.given_loss() == sgd::Loss::kHinge);
-  BOOST_CHECK(!parse_or_fail("demo prices.csv").learn.settings.given_loss());
+  BOOST_CHECK(parse_or_fail("local").learn.settings().solver == sgd::SolverKind::kAuto);
+  BOOST_CHECK(parse_or_fail("demo").learn.settings().solver == sgd::SolverKind::kSgd);
+  BOOST_CHECK(parse_or_fail("demo --solver auto").learn.settings().solver ==
+              sgd::SolverKind::kAuto);
+  BOOST_CHECK(parse_or_fail("demo").learn.job.loss == sgd::Loss::kHinge);
+  BOOST_CHECK(!parse_or_fail("demo prices.csv").learn.job.loss);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -65,7 +65,7 @@ BOOST_AUTO_TEST_CASE(workers_are_pinned_according_to_the_pinning_mode) {
   BOOST_TEST(select_cpus_for_pinning(Pinning::kAuto, cpus).size() == (cpus > 1 ? cpus : 0U));
   const std::vector<unsigned> pinned = select_cpus_for_pinning(Pinning::kOn, cpus);
   std::jthread([&] {
-    pin_to_cpu(pinned.back());
+    make_pinner(Pinning::kOn, cpus)(pinned.size() - 1);
     BOOST_TEST(sched_getcpu() == static_cast<int>(pinned.back()));
     BOOST_TEST(affinity() == 1U);
   }).join();

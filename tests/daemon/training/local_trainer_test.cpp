@@ -1,11 +1,11 @@
-#include "daemon/training/local_trainer.hpp"
+#include "sgd/train/local_trainer.hpp"
 
 #include <algorithm>
 #include <boost/test/unit_test.hpp>
 #include <vector>
 
-#include "daemon/training/worker_pool.hpp"
 #include "sgd/learn/metrics/evaluate.hpp"
+#include "sgd/train/worker_pool.hpp"
 #include "tests/sgd/learn/unbalanced_set.hpp"
 #include "tests/support/labels.hpp"
 
@@ -25,8 +25,8 @@ BOOST_AUTO_TEST_CASE(the_worst_of_fifty_runs_of_two_threads_is_near_the_median, 
     spec.constants.rows = set.rows.row_count();
     spec.settings.epochs = 10;
     spec.settings.seed = seed;
-    LocalTrainer trainer(set.rows, rule, spec, sgd::get_kernels(sgd::best_instruction_set()), 2,
-                         Pinning::kOff);
+    sgd::LocalTrainer trainer(set.rows, rule, spec, sgd::get_kernels(sgd::best_instruction_set()),
+                              2);
     while (!trainer.train_to_next_evaluation().is_done) {
     }
     const sgd::Weights weights = sgd::compute_weights(trainer.snapshot(), trainer.rule());
@@ -48,7 +48,7 @@ BOOST_AUTO_TEST_CASE(workers_are_limited_by_the_work_of_the_node_and_the_rows_of
     std::ranges::fill(matrix.all_values(), 1.0F);
     for (std::uint32_t row = 0; row <= kRows; ++row) matrix.starts()[row] = row * row_length;
     const sgd::TrainingRows rows(std::move(matrix), std::vector(kRows, 1.0F), 1000);
-    return choose_worker_count(rows, spec, nodes, max_workers);
+    return sgd::choose_worker_count(rows, spec, nodes, max_workers);
   };
   BOOST_TEST(workers(1, 1, 64) == 1U);
   BOOST_TEST(workers(16, 1, 64) == 2U);

@@ -316,7 +316,7 @@ def test_a_warm_start_adds_its_values_to_the_known_values(tables, options):
     new = tables.write_lines("new.csv", "x,country", "1000000,Mali")
     tables.train(narrow, *options)
     assert len(warnings(tables, wide)) == 2
-    tables.train(wide, "--init", tables.model, *options)
+    tables.train(wide, "--init", tables.model.rename(tables.model.with_name("old.model")), "--force", *options)
     assert warnings(tables, narrow) + warnings(tables, wide) == []
     assert len(warnings(tables, new)) == 2
 

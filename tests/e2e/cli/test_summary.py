@@ -125,7 +125,7 @@ def test_the_server_suggests_a_plausible_row(tmp_path):
 @pytest.mark.parametrize(("option", "name"), [("--init", "earlier/model.bin"), ("--test", "val_stats.csv")])
 def test_an_input_that_the_run_would_replace_is_refused(tmp_path, option, name):
     hogwild("train", *PENGUINS, "--out", tmp_path)
-    hogwild("train", *PENGUINS, "--out", tmp_path, "--init", tmp_path / "model.bin")
+    hogwild("train", *PENGUINS, "--out", tmp_path)
     content = (tmp_path / name).read_bytes()
     refused = hogwild("train", *PENGUINS[:3], "--out", tmp_path, option, tmp_path / name, code=2)
     assert "each run replaces this file" in refused.stderr

@@ -30,8 +30,8 @@ def write_shops(swarm, name, rows, classes):
 
 def train(swarm, *options):
     model = swarm.directory / "m.bin"
-    hogwild("train", *options, "--model", model)
-    return model
+    hogwild("train", *options, "--model", swarm.directory / "new.bin")
+    return (swarm.directory / "new.bin").replace(model)
 
 
 def predict_line(swarm, model):

@@ -135,7 +135,7 @@ def test_a_placeholder_among_dates_is_reported_as_a_date(swarm):
 def test_init_keeps_the_lack_of_an_intercept(swarm):
     source, model = write_formats(swarm, *wide(np.random.default_rng(4)))[1], swarm.directory / "model"
     hogwild("train", *source, "--bias=false", "--model", model)
-    hogwild("train", *source, "--init", model, "--model", model)
+    hogwild("train", *source, "--init", model.rename(swarm.directory / "old.model"), "--model", model)
     assert not read_model(model)["intercepts"]
 
 

@@ -30,7 +30,7 @@ def test_both_spellings_give_the_same_scores_and_the_classes_of_training(swarm, 
     else:
         hogwild("train", both if route == "two files" else files[0], *JOB, "--model", model)
     if route == "--init":
-        hogwild("train", files[1], "--init", model, "--model", model)
+        hogwild("train", files[1], "--init", model.rename(swarm.directory / "old.model"), "--model", model)
     assert read_model(model)["recipe"]["columns"][0]["categories"] == sorted(SQL)
     first, second = (hogwild("predict", model, file, "--scores") for file in files)
     assert first.stdout == second.stdout

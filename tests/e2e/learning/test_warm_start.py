@@ -179,22 +179,9 @@ def test_regression_weights_the_last_day_like_earlier_days(trainer):
     assert (high + low) / 2 == pytest.approx(101, abs=0.01)
 
 
-def test_a_contradicting_day_does_not_overturn_the_model_and_is_reported(swarm, trainer):
+def test_a_contradicting_day_that_is_forced_does_not_overturn_the_model(swarm, trainer):
     agreeing, contrary = ["1 1:1\n", "-1 1:-1\n"], ["-1 1:1\n", "1 1:-1\n"]
-    trainer.train(swarm.write("old.svm", agreeing * 22500), "--loss", "squared")
-    for lines in [agreeing, contrary]:
-        before, trainer.model = trainer.model, trainer.model.with_name(trainer.model.name + "-next")
-        output = run(
-            "train",
-            swarm.write("day.svm", lines * 2500),
-            "--loss",
-            "squared",
-            "--init",
-            before,
-            "--model",
-            trainer.model,
-        ).stdout
-        assert ("worse on these rows than no model" in " ".join(output.split())) == (lines is contrary), output
+    trainer.train_days([agreeing * 22500, agreeing * 2500, contrary * 2500], "--loss", "squared", "--force")
     assert trainer.predict("0 1:1\n")[0] == pytest.approx(9 / 11, abs=0.001)
 
 

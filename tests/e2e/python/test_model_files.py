@@ -140,8 +140,8 @@ def test_both_sides_continue_the_other_ones_model_with_its_class_weights():
     y = TARGETS["two classes"]
     X.join(y).to_csv("table.csv", index=False)
     HogwildClassifier(class_weight={"stays": 3}, random_state=0).fit(X, y).save("m.bin")
-    assert "class weights leaves=1,stays=3" in hogwild("train", "table.csv", "--init=m.bin", "--model=m.bin").stdout
-    assert HogwildClassifier.load("m.bin").partial_fit(X, y).score(X, y) > 0.85
+    assert "class weights leaves=1,stays=3" in hogwild("train", "table.csv", "--init=m.bin", "--model=n.bin").stdout
+    assert HogwildClassifier.load("n.bin").partial_fit(X, y).score(X, y) > 0.85
 
 
 @pytest.mark.parametrize(
@@ -165,8 +165,8 @@ def test_the_program_keeps_the_class_names_when_it_continues_a_model():
     with pytest.warns(UserWarning, match="above all by the column with index 0"):
         HogwildClassifier().fit(MATRIX, np.where(MATRIX[:, 0] > 0, "spam", "ham")).save("m.bin")
     write_svmlight(1 + (MATRIX[:, 0] > 0))
-    hogwild("train", "rows.svm", "--init=m.bin", "--model=m.bin")
-    assert HogwildClassifier.load("m.bin").predict([[3, 0, 0, 0], [-3, 0, 0, 0]]).tolist() == ["spam", "ham"]
+    hogwild("train", "rows.svm", "--init=m.bin", "--model=n.bin")
+    assert HogwildClassifier.load("n.bin").predict([[3, 0, 0, 0], [-3, 0, 0, 0]]).tolist() == ["spam", "ham"]
 
 
 @pytest.mark.parametrize(

@@ -40,7 +40,7 @@ struct NewMember {
   /// Returns the heartbeat of a joiner with data that accepts this member's job.
   [[nodiscard]] Heartbeat accepting() const {
     Heartbeat heartbeat = make_stating_heartbeat(local);
-    heartbeat.job.clear();
+    heartbeat.job = {};
     return heartbeat;
   }
   [[nodiscard]] std::string awaited() {
@@ -99,7 +99,7 @@ BOOST_AUTO_TEST_CASE(the_oldest_member_that_states_the_job_creates_the_run_first
 }
 
 BOOST_AUTO_TEST_CASE(a_joiner_never_creates_a_run) {
-  NewMember joiner({.settings = {}, .explicit_settings = {}, .must_meet_peer = true});
+  NewMember joiner({.must_meet_peer = true});
   joiner.bootstrap.allow_start(joiner.now);
   joiner.heartbeats[kLater] = make_stating_heartbeat(NewMember().local);
   BOOST_CHECK(joiner.create() == 1h);
@@ -107,7 +107,7 @@ BOOST_AUTO_TEST_CASE(a_joiner_never_creates_a_run) {
 }
 
 BOOST_AUTO_TEST_CASE(only_members_that_have_accepted_the_job_count_for_expect) {
-  NewMember member({.settings = {.expect = 3}, .explicit_settings = {}});
+  NewMember member({.job = {.expect = 3}});
   member.heartbeats = {{1, member.accepting()}};
   BOOST_TEST(member.awaited() == "1 more node (2 of 3, see --expect)");
   member.heartbeats[kLater] = std::nullopt;
@@ -124,8 +124,7 @@ BOOST_AUTO_TEST_CASE(only_members_that_have_accepted_the_job_count_for_expect) {
 
 BOOST_AUTO_TEST_CASE(with_shards_only_members_that_name_distinct_training_data_are_counted) {
   for (const bool is_sharded : {false, true}) {
-    NewMember member(
-        {.settings = {.expect = 9, .is_sharded = is_sharded}, .explicit_settings = {}});
+    NewMember member({.job = {.expect = 9, .is_sharded = is_sharded}});
     for (const std::uint64_t id : {12U, 13U, 14U, 15U})
       member.heartbeats[PeerId(id)] = member.accepting();
     member.heartbeats[12]->rows = RowState::kEmpty;  // its files are empty
@@ -137,7 +136,7 @@ BOOST_AUTO_TEST_CASE(with_shards_only_members_that_name_distinct_training_data_a
 
 BOOST_AUTO_TEST_CASE(a_run_gets_a_finish_and_without_a_limit_the_default_epochs) {
   for (const bool has_limit : {false, true}) {
-    NewMember member({.settings = {.updates = has_limit ? 500U : 0U}, .explicit_settings = {}});
+    NewMember member({.job = {.updates = has_limit ? std::optional(500U) : std::nullopt}});
     member.create();
     const RunSettings& settings = member.created.value().settings;
     BOOST_TEST(settings.epochs == (has_limit ? 0.0 : 5.0));
@@ -210,8 +209,7 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_with_more_deltas_is_resumed_and_only_expect_ma
                (has < 5));
   }
   BOOST_TEST(member.bootstrap.take_checkpoint().state.stop.has_value());
-  NewMember other({.settings = {.epochs = 9, .expect = 2},
-                   .explicit_settings = {{"epochs", "9"}, {"expect", "2"}}});
+  NewMember other({.job = {.epochs = 9, .expect = 2}});
   other.bootstrap.set_checkpoint(saved);
   const Snapshot resumed = other.bootstrap.take_checkpoint();
   BOOST_TEST(resumed.spec.id == saved.spec.id);

@@ -99,17 +99,16 @@ BOOST_AUTO_TEST_CASE(each_flag_round_trips_on_its_own) {
 }
 
 BOOST_AUTO_TEST_CASE(a_stated_job_round_trips_in_one_datagram_even_with_long_values) {
-  RunSettings settings;
-  settings.lambda = settings.l1 = 1e-5 / 3;
-  settings.epochs = settings.max_time_s = settings.min_loss = 1e-300 / 3;
-  settings.seed = settings.updates = UINT64_MAX;
-  settings.loss_interval = settings.broadcast_interval = {true, UINT64_MAX};
-  settings.init = "0123456789abcdef:18446744073709551615";
-  settings.recipe = "0123456789abcdef";
+  JobOptions options{
+      .threshold = 0.5, .positive = std::string(100, 'p'), .init = "0123456789abcdef"};
+  options.epochs = options.max_time_s = options.holdout = 0.5;
+  options.seed = options.updates = options.forget = UINT64_MAX;
+  options.loss_interval = options.broadcast_interval = {true, UINT64_MAX};
+  options.labels.emplace();
+  auto& weights = options.class_weight.emplace().by_label;
   for (int label = 0; label < 100; ++label) {
-    settings.labels.push_back(static_cast<float>(label));
-    settings.class_weight.by_label.insert(settings.class_weight.by_label.end(),
-                                          {std::to_string(label), 2.5F});
+    options.labels->push_back(static_cast<float>(label));
+    weights.insert(weights.end(), {std::to_string(label), 2.5F});
   }
   Heartbeat sent = full_heartbeat();
   sent.running = RunningSection{.origin = 2};
@@ -117,7 +116,7 @@ BOOST_AUTO_TEST_CASE(a_stated_job_round_trips_in_one_datagram_even_with_long_val
   sent.number = sent.sent_us = sent.echo_us = sent.running->updates = sent.progress =
       ByteReader::kMaxCounter;
   sent.job =
-      state_job(settings, {{"seed", ""}}, JobData{Loss::kSquaredHinge, settings.recipe, 1, 2, 3});
+      abridge(state_job(options, RowIdentity{Loss::kSquaredHinge, 1, 2, "0123456789abcdef", 3}));
   const auto fragments = encode_heartbeat(sent);
   BOOST_TEST_REQUIRE(fragments.size() == 1U);
   BOOST_TEST(fragments[0].size() <= kMaxPayloadBytes);

@@ -36,7 +36,6 @@ LocalData local_data() {
 Snapshot make_first_snapshot(const LocalData& data = local_data()) {
   return build_first_snapshot({.id = 7,
                                .settings = {},
-                               .explicit_settings = {},
                                .initial_members = {kSelf, kFaulty},
                                .data = std::make_shared<const LocalData>(data),
                                .summaries = {data.summary}})
@@ -181,10 +180,7 @@ struct SingleNode {
 
 /// A SingleNode that has created a run.
 struct Creator : SingleNode {
-  explicit Creator(const RunSettings& settings = {})
-      : SingleNode({.settings = settings, .explicit_settings = {}}) {
-    begin();
-  }
+  explicit Creator(const JobOptions& job = {}) : SingleNode({.job = job}) { begin(); }
 };
 
 }  // namespace
@@ -240,9 +236,7 @@ BOOST_FIXTURE_TEST_CASE(malformed_messages_change_nothing_and_are_counted, Creat
 
 BOOST_AUTO_TEST_CASE(no_run_starts_without_a_shard_whose_summary_is_unavailable_or_invalid) {
   for (const bool is_served : {false, true}) {
-    SingleNode node({.settings = {.expect = 2, .is_sharded = true},
-                     .explicit_settings = {},
-                     .join_timeout = 30s});
+    SingleNode node({.job = {.expect = 2, .is_sharded = true}, .join_timeout = 30s});
     DataSummary local{.columns = {.rows = 10, .features = {{2, 0.5F}, {4, 0.25F}}},
                       .labels = {.classes = {{-1, 5, 5}, {1, 5, 5}}},
                       .fingerprint = 3};
@@ -300,7 +294,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_with_a_checkpoint_does_not_join_an_unrelated_ru
 }
 
 BOOST_AUTO_TEST_CASE(the_join_timeout_counts_from_the_last_progress_of_a_loading_member) {
-  SingleNode node({.settings = {.expect = 2}, .explicit_settings = {}, .join_timeout = 5s});
+  SingleNode node({.job = {.expect = 2}, .join_timeout = 5s});
   node.repeated_heartbeat = make_loading_heartbeat();
   node.load();
   for (int second = 0; second < 60; ++second) {
@@ -313,7 +307,7 @@ BOOST_AUTO_TEST_CASE(the_join_timeout_counts_from_the_last_progress_of_a_loading
 }
 
 BOOST_AUTO_TEST_CASE(the_join_timeout_limits_a_run_in_which_nobody_trains) {
-  SingleNode node({.settings = {}, .explicit_settings = {}, .join_timeout = 20s});
+  SingleNode node({.join_timeout = 20s});
   node.begin();
   node.repeated_heartbeat = node.in_run();
   node.step(kStallDelay + 1s);
@@ -353,11 +347,11 @@ BOOST_AUTO_TEST_CASE(the_last_member_out_exports_a_model_if_it_has_trained) {
 }
 
 BOOST_AUTO_TEST_CASE(a_large_snapshot_is_encoded_and_decoded_in_jobs) {
-  SingleNode donor({.settings = {}, .explicit_settings = {}, .max_inline_bytes = 1});
+  SingleNode donor({.max_inline_bytes = 1});
   donor.begin();
   BOOST_TEST(donor.jobs == 1U);
   donor.publish(1, 10);
-  SingleNode joiner({.settings = {}, .explicit_settings = {}, .max_inline_bytes = 1});
+  SingleNode joiner({.max_inline_bytes = 1});
   joiner.load();
   joiner.response = SingleNode::Response::kForward;
   joiner.donor_run = &donor.run;

@@ -105,7 +105,7 @@ std::shared_ptr<const Solution> transfer_solution(const Solution& solution) {
 
 BOOST_AUTO_TEST_CASE(a_synchronous_snapshot_carries_its_commit) {
   Snapshot sent = full_snapshot();
-  sent.spec.settings.mode = "sync";
+  sent.spec.settings.mode = Mode::kSync;
   sent.state.commit = RoundCommit{.number = 1, .term = 1, .roster = {{70, 7, true, 0}}};
   BOOST_CHECK(checked_decode<Snapshot>(encoded(sent)).state.commit == sent.state.commit);
 }
@@ -327,7 +327,7 @@ BOOST_AUTO_TEST_CASE(an_inconsistent_snapshot_is_rejected) {
   BOOST_TEST(is_refused([](Snapshot& s) { s.spec.settings.loss_interval.amount = 1ULL << 50U; }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.spec.initial_members = {12, 11}; }));
   // A synchronous run needs a commit.
-  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.settings.mode = "sync"; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.settings.mode = Mode::kSync; }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.state.elapsed_s = 1e300; }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.state.final_record->history.clear(); }));
   BOOST_TEST(is_refused([](Snapshot& s) { s.state.final_record->run = 6; }));
@@ -335,7 +335,7 @@ BOOST_AUTO_TEST_CASE(an_inconsistent_snapshot_is_rejected) {
 
 BOOST_AUTO_TEST_CASE(an_impossible_run_spec_is_rejected) {
   BOOST_TEST(is_refused([](Snapshot& s) { s.spec.constants.preconditioner[1] = 0.0F; }));
-  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.settings.mode = "chaos"; }));
+  BOOST_TEST(is_refused([](Snapshot& s) { s.spec.settings.mode = Mode{2}; }));
   BOOST_TEST(is_refused([](Snapshot& s) {
     s.spec.settings.class_weight.by_label = {{"5", 2.5F}};
   }));  // a label that the run does not have
@@ -397,8 +397,8 @@ BOOST_AUTO_TEST_CASE(settings_round_trip_unless_they_are_invalid) {
   BOOST_TEST_REQUIRE(back.has_value());
   BOOST_CHECK(*back == settings);
   for (const RunSettings& invalid :
-       {RunSettings{.mode = "idle"}, RunSettings{.lambda = kUnknown}, RunSettings{.labels = {1, 1}},
-        RunSettings{.loss_interval = {}}})
+       {RunSettings{.mode = Mode{2}}, RunSettings{.lambda = kUnknown},
+        RunSettings{.labels = {1, 1}}, RunSettings{.loss_interval = {}}})
     BOOST_TEST(!decode<RunSettings>(encode(invalid)));
 }
 

@@ -168,7 +168,7 @@ BOOST_AUTO_TEST_CASE(reaching_min_loss_stops_the_run) {
 }
 
 BOOST_AUTO_TEST_CASE(rounds_have_the_configured_number_of_updates_and_the_last_round_has_the_rest) {
-  Cluster alone({.mode = "sync", .updates = 450, .broadcast_interval = {true, 200}});
+  Cluster alone({.mode = Mode::kSync, .updates = 450, .broadcast_interval = {true, 200}});
   PendingDelta& pending = alone.workers.pending;
   RoundBarrier& barrier = *alone.workers.barrier;
   alone.start_workers();
@@ -356,7 +356,7 @@ BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluste
 }
 
 BOOST_AUTO_TEST_CASE(the_rate_limit_releases_rows_in_proportion_to_time) {
-  Cluster alone({}, {.settings = {}, .explicit_settings = {}, .rate_limit = 1'000});
+  Cluster alone({}, {.rate_limit = 1'000});
   alone.start_workers();
   const auto tokens_after = [&](std::chrono::milliseconds time) {
     alone.feeder.refill_tokens(64, alone.now + time);
@@ -391,7 +391,7 @@ BOOST_FIXTURE_TEST_CASE(a_late_joiner_is_limited_only_while_all_other_trainers_a
 }
 
 BOOST_AUTO_TEST_CASE(a_late_joiner_keeps_its_own_rate_limit) {
-  Cluster cluster({}, {.settings = {}, .explicit_settings = {}, .rate_limit = 50});
+  Cluster cluster({}, {.rate_limit = 50});
   cluster.add_members({7});
   RowFeeder joiner(cluster.run, /*is_late_joiner=*/true);
   joiner.start(cluster.now);

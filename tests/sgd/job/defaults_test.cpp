@@ -18,7 +18,7 @@ constexpr std::uint64_t kNonzeros = 100'000;
 RunSpec make_spec(std::uint32_t features, double squared_norm) {
   RunSpec spec;
   spec.settings.loss = Loss::kLogistic;
-  spec.settings.lambda = kAutomaticLambda;
+  spec.settings.is_lambda_automatic = true;
   spec.constants.rows = 1'000;
   spec.constants.preconditioner.assign(features,
                                        static_cast<float>(std::sqrt(squared_norm / features)));
@@ -34,10 +34,9 @@ RunSpec with_rows(RunSpec spec, std::uint64_t rows) {
   return spec;
 }
 
-RunSettings complete(RunSpec spec, const SettingValues& explicit_settings = {},
-                     std::uint64_t nonzeros = kNonzeros) {
+RunSettings complete(RunSpec spec, std::uint64_t nonzeros = kNonzeros) {
   spec.nonzeros = nonzeros;
-  apply_defaults(explicit_settings, spec);
+  apply_defaults(spec);
   return spec.settings;
 }
 
@@ -71,7 +70,7 @@ BOOST_AUTO_TEST_CASE(lambda_grows_with_the_length_of_the_rows_for_the_logistic_l
   BOOST_TEST(default_lambda(make_table(40)) == 4e-3);
 }
 
-BOOST_AUTO_TEST_CASE(a_small_continued_model_keeps_the_product_of_lambda_and_the_rows_that_count) {
+BOOST_AUTO_TEST_CASE(a_continued_model_keeps_the_product_of_lambda_and_the_rows_that_count) {
   RunSpec spec = make_table();
   const LinearModel model{.rows = 3'000, .settings = ObjectiveSettings{.lambda = 8}};
   spec.initial = std::make_shared<InitialModel>(InitialModel{model});
@@ -79,14 +78,6 @@ BOOST_AUTO_TEST_CASE(a_small_continued_model_keeps_the_product_of_lambda_and_the
   BOOST_TEST(find_finish(spec) == "exact");
   spec.initial = std::make_shared<InitialModel>(InitialModel{model, 1'000});
   BOOST_TEST(default_lambda(spec) == 12.0);
-}
-
-BOOST_AUTO_TEST_CASE(a_lambda_from_very_few_rows_gives_way_to_the_default) {
-  RunSpec spec = with_rows(make_text(), 980);
-  const LinearModel model{.state = TrainingState{.profile = {.rows = 20, .weight = 20}},
-                          .settings = ObjectiveSettings{.lambda = 8}};
-  spec.initial = std::make_shared<InitialModel>(InitialModel{model});
-  BOOST_TEST(default_lambda(spec) == 1e-4);
 }
 
 BOOST_AUTO_TEST_CASE(a_small_model_gets_five_epochs_and_an_exact_finish) {
@@ -100,9 +91,9 @@ BOOST_AUTO_TEST_CASE(a_small_model_gets_five_epochs_and_an_exact_finish) {
 BOOST_AUTO_TEST_CASE(the_finish_chooses_lambda_unless_it_is_given_or_there_is_l1) {
   BOOST_TEST(find_finish(make_table(511)) == "exact-with-lambda");
   BOOST_TEST(find_finish(make_table(512)) == "exact-with-lambda");
-  BOOST_CHECK(complete(with_rows(make_table(512), 100'000), {}, 10'000'000).finish ==
+  BOOST_CHECK(complete(with_rows(make_table(512), 100'000), 10'000'000).finish ==
               Finish::kExactWithLambda);
-  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.lambda = 0; }) == "exact");
+  BOOST_TEST(find_finish(make_table(), [](auto& s) { s.is_lambda_automatic = false; }) == "exact");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.l1 = 0.1; }) == "exact");
   BOOST_TEST(find_finish(make_table(), [](auto& s) { s.loss = Loss::kHinge; }) ==
              "exact-with-lambda");
@@ -122,13 +113,13 @@ BOOST_AUTO_TEST_CASE(large_dense_rows_get_one_epoch_and_a_finish_or_else_more_ep
   RunSpec spec = with_rows(make_table(1'000), 100'000);
   for (const Loss loss : {Loss::kLogistic, Loss::kHinge}) {
     spec.settings.loss = loss;
-    BOOST_CHECK(complete(spec, {}, 100'000'000).finish == Finish::kExactWithLambda);
-    BOOST_TEST(complete(spec, {}, 100'000'000).epochs == 1.0);
+    BOOST_CHECK(complete(spec, 100'000'000).finish == Finish::kExactWithLambda);
+    BOOST_TEST(complete(spec, 100'000'000).epochs == 1.0);
   }
   spec.settings.solver = SolverKind::kSgd;
-  BOOST_CHECK(complete(spec, {}, 100'000'000).finish == Finish::kNone);
-  BOOST_TEST(complete(spec, {}, 100'000'000).epochs == 20.0);
-  BOOST_TEST(complete(with_rows(spec, 10'000'000), {}, 10'000'000'000).epochs == 5.0);
+  BOOST_CHECK(complete(spec, 100'000'000).finish == Finish::kNone);
+  BOOST_TEST(complete(spec, 100'000'000).epochs == 20.0);
+  BOOST_TEST(complete(with_rows(spec, 10'000'000), 10'000'000'000).epochs == 5.0);
 }
 
 BOOST_AUTO_TEST_CASE(no_stopping_option_changes_the_finish) {
@@ -159,8 +150,8 @@ BOOST_AUTO_TEST_CASE(without_a_finish_smaller_data_get_more_epochs) {
   spec.settings.solver = SolverKind::kSgd;
   BOOST_TEST(complete(spec).epochs == 500.0);
   BOOST_TEST(complete(spec).early_stopping == 0U);
-  BOOST_TEST(complete(spec, {}, 1'000).epochs == 1'000.0);
-  BOOST_TEST(complete(with_rows(spec, 10'000'000), {}, 1'000'000'000).epochs == 5.0);
+  BOOST_TEST(complete(spec, 1'000).epochs == 1'000.0);
+  BOOST_TEST(complete(with_rows(spec, 10'000'000), 1'000'000'000).epochs == 5.0);
 }
 
 BOOST_AUTO_TEST_CASE(a_run_that_may_never_reach_its_min_loss_gets_the_default_epochs) {

@@ -59,7 +59,7 @@ struct SmallJob {
   }
 
   TrainingSet set = prepare_training(to_batches(read_rows()));
-  RunSpec spec = plan_job(make_spec(), {}).value();
+  RunSpec spec = plan_job(make_spec()).value();
 };
 
 }  // namespace

@@ -15,23 +15,33 @@ void guarantee(bool condition, const SimNode& node, const std::string& violation
 
 /// Returns true if `spec` has each setting that the user gave to `node`.
 bool has_given_settings(const sgd::RunSpec& spec, const SimNode& node) {
-  const sgd::SettingValues& given = node.process.run.explicit_settings;
-  return std::ranges::all_of(spec.settings.items(), [&](const auto& item) {
-    return !given.contains(item.first) || given.at(item.first) == item.second;
-  });
+  const sgd::JobOptions& given = node.process.run.job;
+  const sgd::RunSettings& run = spec.settings;
+  const auto fits = [](const auto& option, const auto& setting) {
+    return !option || option == setting;
+  };
+  return fits(given.mode, run.mode) && fits(given.solver, run.solver) &&
+         fits(given.loss, run.loss) &&
+         fits(given.lambda.value_or(sgd::LambdaOption()).strength, run.lambda) &&
+         fits(given.l1, run.l1) && fits(given.bias, run.bias) && fits(given.epochs, run.epochs) &&
+         fits(given.updates, run.updates) && fits(given.max_time_s, run.max_time_s) &&
+         fits(given.min_loss, run.min_loss) && fits(given.early_stopping, run.early_stopping) &&
+         fits(given.loss_interval, run.loss_interval) &&
+         fits(given.broadcast_interval, run.broadcast_interval) && fits(given.expect, run.expect) &&
+         fits(given.seed, run.seed) && fits(given.is_sharded, run.is_sharded) &&
+         fits(given.is_split, run.is_split) && fits(given.holdout, run.holdout);
 }
 
 /// Returns true if `node` states a job, and `spec` is that job.
 bool is_stated_by(const sgd::RunSpec& spec, const SimNode& node) {
-  const sgd::RunSettings& stated = node.process.run.settings;
+  const sgd::RunSettings stated = sgd::resolve_settings(node.process.run.job);
   // The plan fills in these settings, unless the user gave them.
   sgd::RunSettings planned = stated;
-  if (stated.lambda == sgd::kAutomaticLambda) planned.lambda = spec.settings.lambda;
+  if (stated.is_lambda_automatic) planned.lambda = spec.settings.lambda;
   if (!stated.has_length()) planned.epochs = spec.settings.epochs;
-  planned.is_lambda_automatic = spec.settings.is_lambda_automatic;
+  planned.positive = spec.settings.positive;
   planned.finish = spec.settings.finish;
   planned.is_loss_automatic = spec.settings.is_loss_automatic;
-  planned.broadcast_interval = spec.settings.broadcast_interval;
   planned.seed = spec.settings.seed;
   return node.process.run.states_job() && planned == spec.settings &&
          has_given_settings(spec, node) &&

@@ -4,7 +4,6 @@
 #include <array>
 #include <stdexcept>
 
-#include "daemon/load/reading_rules.hpp"
 #include "daemon/node/context/run_options.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/report/report_types.hpp"
@@ -248,14 +247,12 @@ void ScriptRunner::start(const std::string& name) {
     arguments.emplace_back("--mode=sync");
   const daemon::Options& options = parse_node_options(arguments);
   process.run = daemon::make_run_options(options);
-  const std::uint64_t seed = random_();
-  if (!options.explicit_options.contains("seed")) process.run.settings.seed = seed;
-  process.run.reading = daemon::state_reading_rules(options, {});
+  process.run.default_seed = random_();
   process.run.reads_by_job = process.run.brings_rows() && !states_job;
   if (process.run.is_trainer) {
     process.files = {
         find_file(options.learn.train), find_file(options.learn.test),
-        options.learn.settings.is_split && options.learn.train.ends_with(".svm") ? 8U : 0U};
+        options.learn.settings().is_split && options.learn.train.ends_with(".svm") ? 8U : 0U};
   }
   for (const http::HostPort& peer : options.join) {
     process.seeds.push_back(find_or_add_machine(peer.host).address);

@@ -10,15 +10,18 @@
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/workers/worker.hpp"
 
-namespace hogwild::daemon {
+namespace hogwild::sgd {
 
 /// Returns the number of worker threads to use for `rows`, from 1 to `max_workers`, on one of the
 /// `nodes` nodes that train the run `spec`. It leaves out workers that would have too little work
 /// to save time, or that would make the model worse.
-[[nodiscard]] unsigned choose_worker_count(const sgd::TrainingRows& rows, const sgd::RunSpec& spec,
+[[nodiscard]] unsigned choose_worker_count(const TrainingRows& rows, const RunSpec& spec,
                                            std::size_t nodes, unsigned max_workers);
 
-/// Runs each sgd::Worker on its own thread. The pool can be restarted after join(), and the workers
+/// Is called on the thread of the `worker` before it trains, as to pin it to a CPU. May be empty.
+using WorkerSetup = std::function<void(std::size_t worker)>;
+
+/// Runs each Worker on its own thread. The pool can be restarted after join(), and the workers
 /// keep their local models and rounding residuals from one start to the next.
 ///
 /// Thread safety: call start(), stop() and join() from one thread. Any thread may call nonzeros()
@@ -27,10 +30,9 @@ class WorkerPool {
  public:
   /// Creates `context.workers` workers, but starts no threads. `context` refers to the rows, the
   /// model state and the queue that they share. The last worker to exit calls `on_all_exited` on
-  /// its own thread, unless that function is empty. Workers are pinned to `cpus` round-robin, or
-  /// not at all if `cpus` is empty.
-  WorkerPool(const sgd::WorkerContext& context, std::function<void()> on_all_exited,
-             std::vector<unsigned> cpus);
+  /// its own thread, unless that function is empty.
+  WorkerPool(const WorkerContext& context, std::function<void()> on_all_exited,
+             WorkerSetup set_up_worker);
   /// Stops the workers and waits for them to exit.
   ~WorkerPool();
   WorkerPool(const WorkerPool&) = delete;
@@ -50,12 +52,12 @@ class WorkerPool {
   [[nodiscard]] bool is_running() const { return running_.load() > 0; }
 
  private:
-  sgd::WorkerContext context_;
+  WorkerContext context_;
   std::function<void()> on_all_exited_;
-  std::vector<unsigned> cpus_;
-  std::vector<std::unique_ptr<sgd::Worker>> workers_;
+  WorkerSetup set_up_worker_;
+  std::vector<std::unique_ptr<Worker>> workers_;
   std::atomic<unsigned> running_{0};
   std::vector<std::jthread> threads_;  ///< Declared last, so that they are joined first.
 };
 
-}  // namespace hogwild::daemon
+}  // namespace hogwild::sgd

@@ -2,7 +2,6 @@
 
 #include <array>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -25,8 +24,10 @@ struct Interval {
   friend bool operator==(const Interval&, const Interval&) = default;
 };
 
-/// Maps the names of command-line options (without dashes) to their values as text.
-using SettingValues = std::map<std::string, std::string>;
+/// Selects how the nodes of a run exchange their updates (--mode).
+enum class Mode : std::uint8_t { kAsync, kSync };
+/// The names of the Mode values in options, settings and reports.
+inline constexpr std::array<std::string_view, 2> kModeNames{"async", "sync"};
 
 /// Selects the learner (--solver).
 enum class SolverKind : std::uint8_t {
@@ -45,16 +46,14 @@ enum class Finish : std::uint8_t {
 /// The names of the Finish values in settings and reports.
 inline constexpr std::array<std::string_view, 3> kFinishNames{"none", "exact", "exact-with-lambda"};
 
-/// The value of RunSettings::lambda that leaves the choice to apply_defaults().
-inline constexpr double kAutomaticLambda = -1.0;
 /// The limit of --lambda and --l1.
 inline constexpr double kMaxPenalty = 1e6;
 
-/// The settings of a training run. The command line is parsed straight into them, --init and
-/// apply_defaults() complete them, and every member that joins receives them. A stopping limit of 0
-/// is disabled. A new setting needs a field, a line in for_each_setting(), and its option.
+/// The settings of a training run. resolve_settings() derives them from the JobOptions,
+/// apply_defaults() completes them, and every member that joins receives them. A stopping limit of
+/// 0 is disabled. A new setting needs a field, and a line in for_each_setting().
 struct RunSettings {
-  std::string mode = "async";  ///< "async" or "sync"
+  Mode mode = Mode::kAsync;
   SolverKind solver = SolverKind::kAuto;
   Loss loss = Loss::kHinge;
   bool is_loss_automatic = false;     ///< true if the labels choose `loss`
@@ -62,16 +61,20 @@ struct RunSettings {
   double l1 = 0;                      ///< the L1 strength, for the standardized features
   bool bias = false;                  ///< true to fit an intercept
   std::optional<double> threshold{};  ///< see LinearModel::threshold
+  /// The positive one of two classes, or empty if the labels decide. In a planned run, it is a
+  /// number, because reports must not quote names.
+  std::string positive{};
   ClassWeightSetting class_weight{};
   std::vector<float> labels{};  ///< the labels that the user declared, ascending; may be empty
   /// Identifies the --init model and --forget. Empty if training starts from zero weights.
   std::string init{};
-  double epochs = 0;                 ///< stop after this many passes of the cluster over the rows
-  double max_time_s = 0;             ///< stop this long after the run's first update
-  std::uint64_t updates = 0;         ///< stop after this many updates on all nodes together
-  double min_loss = 0;               ///< stop when the test loss falls below this value
+  bool is_forced = false;     ///< true to update the --init model even if the rows contradict it
+  double epochs = 0;          ///< stop after this many passes of the cluster over the rows
+  double max_time_s = 0;      ///< stop this long after the run's first update
+  std::uint64_t updates = 0;  ///< stop after this many updates on all nodes together
+  double min_loss = 0;        ///< stop when the test loss falls below this value
   std::uint64_t early_stopping = 0;  ///< stop after this many epochs without improvement
-  bool is_lambda_automatic = false;  ///< true if apply_defaults() chose `lambda`
+  bool is_lambda_automatic = false;  ///< true if apply_defaults() chooses `lambda`
   Finish finish = Finish::kNone;
   /// The period between evaluations.
   Interval loss_interval{false, 1000};
@@ -84,16 +87,8 @@ struct RunSettings {
   double holdout = 0;        ///< the fraction of the rows that become test rows (--test N%)
   std::string recipe{};      ///< a hash of the recipe that turns CSV or text into features
 
-  /// Returns the loss, unless the labels choose it.
-  [[nodiscard]] std::optional<Loss> given_loss() const {
-    return is_loss_automatic ? std::nullopt : std::optional(loss);
-  }
-  void set_loss(Loss given) {
-    loss = given;
-    is_loss_automatic = false;
-  }
   /// Returns true if the run trains in synchronous rounds.
-  [[nodiscard]] bool is_sync() const { return mode == "sync"; }
+  [[nodiscard]] bool is_sync() const { return mode == Mode::kSync; }
   /// Returns true if each member trains only on the partitions that it owns.
   [[nodiscard]] bool divides_rows() const { return is_sharded || is_split; }
   /// Returns true if a limit sets the length of SGD. With --solver auto, --max-time does not: it is
@@ -106,11 +101,8 @@ struct RunSettings {
   /// Returns true if rounds are synchronous and measured in updates instead of time. The same seed
   /// and members then give the same model, bit for bit.
   [[nodiscard]] bool is_reproducible() const { return is_sync() && broadcast_interval.in_updates; }
-  /// Returns all settings as (option name, value) pairs, in a fixed order. Settings are
-  /// displayed and compared in this form.
+  /// Returns all settings as (option name, value) pairs for reports, in a fixed order.
   [[nodiscard]] std::vector<std::pair<std::string, std::string>> items() const;
-  /// Sets each setting for which `values` has a valid text in the form of items().
-  void assign(const SettingValues& values);
   friend bool operator==(const RunSettings&, const RunSettings&) = default;
 };
 

@@ -1,4 +1,4 @@
-#include "daemon/training/local_trainer.hpp"
+#include "sgd/train/local_trainer.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -13,7 +13,7 @@
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/metrics/history.hpp"
 
-namespace hogwild::daemon {
+namespace hogwild::sgd {
 namespace {
 
 /// How often the calling thread checks for an interruption while the workers run.
@@ -21,37 +21,37 @@ constexpr std::chrono::duration<double> kInterruptPollInterval(0.05);
 
 /// Returns an upper bound on the queue entries per epoch.
 std::size_t max_ranges_per_epoch(std::uint64_t rows) {
-  return static_cast<std::size_t>(rows / sgd::BlockSampler::rows_per_block(rows) + 3);
+  return static_cast<std::size_t>(rows / BlockSampler::rows_per_block(rows) + 3);
 }
 
 std::size_t queue_capacity(std::uint64_t rows) {
   return std::bit_ceil(std::max<std::size_t>(max_ranges_per_epoch(rows), 4096));
 }
 
-std::uint64_t max_updates(const sgd::RunSpec& spec) {
+std::uint64_t max_updates(const RunSpec& spec) {
   const double limit = std::ceil(spec.max_updates());
   return limit > 0 && limit < 0x1p64 ? static_cast<std::uint64_t>(limit) : UINT64_MAX;
 }
 
 }  // namespace
 
-LocalTrainer::LocalTrainer(const sgd::TrainingRows& rows, sgd::UpdateRule rule,
-                           const sgd::RunSpec& spec, const sgd::Kernels& kernels, unsigned threads,
-                           Pinning pinning, const std::atomic<bool>* is_interrupted)
+LocalTrainer::LocalTrainer(const TrainingRows& rows, UpdateRule rule, const RunSpec& spec,
+                           const Kernels& kernels, unsigned threads, WorkerSetup set_up_worker,
+                           CancelCheck is_interrupted, ClockReader read_clock)
     : row_count_(rows.row_count()),
-      is_small_(sgd::default_epochs(rows.nonzero_count(), rows.output_count()) >
-                sgd::kMinDefaultEpochs),
+      is_small_(default_epochs(rows.nonzero_count(), rows.output_count()) > kMinDefaultEpochs),
       rule_(std::move(rule)),
       settings_(spec.settings),
-      is_interrupted_(is_interrupted),
+      is_interrupted_(std::move(is_interrupted)),
       max_updates_(max_updates(spec)),
       sampler_(row_count_, settings_.seed, /*self=*/0),
-      sums_(std::in_place, sgd::SumsLayout{rule_.feature_count(), rows.output_count()}),
+      sums_(std::in_place, SumsLayout{rule_.feature_count(), rows.output_count()}),
       pending_(std::in_place, sums_->layout()),
       queue_(queue_capacity(row_count_)),
       pool_(std::in_place,
-            sgd::WorkerContext{rows, rule_, *sums_, *pending_, queue_, control_, kernels, threads},
-            nullptr, select_cpus_for_pinning(pinning, threads)) {
+            WorkerContext{rows, rule_, *sums_, *pending_, queue_, control_, kernels, threads},
+            nullptr, std::move(set_up_worker)),
+      read_clock_(std::move(read_clock)) {
   sampler_.start(0, {});
 }
 
@@ -91,11 +91,11 @@ std::chrono::duration<double> LocalTrainer::seconds_left() const {
 }
 
 double LocalTrainer::elapsed_s() const {
-  return sgd::seconds_between(started_at_, std::chrono::steady_clock::now());
+  return read_clock_ ? seconds_between(started_at_, read_clock_()) : 0.0;
 }
 
 bool LocalTrainer::should_stop() const {
-  return is_out_of_time() || (is_interrupted_ != nullptr && is_interrupted_->load());
+  return is_out_of_time() || (is_interrupted_ && is_interrupted_());
 }
 
 bool LocalTrainer::is_done() const {
@@ -105,7 +105,7 @@ bool LocalTrainer::is_done() const {
 std::uint64_t LocalTrainer::next_evaluation_epoch() const {
   const std::uint64_t done = sums_->updates() / row_count_;
   if (!is_small_ || settings_.stops_on_test_loss() || done == 0) return done + 1;
-  return static_cast<std::uint64_t>(sgd::next_milestone_epoch(static_cast<double>(done)));
+  return static_cast<std::uint64_t>(next_milestone_epoch(static_cast<double>(done)));
 }
 
 LocalProgress LocalTrainer::train_to_next_evaluation() {
@@ -131,4 +131,4 @@ void LocalTrainer::release() {
   sums_.reset();
 }
 
-}  // namespace hogwild::daemon
+}  // namespace hogwild::sgd

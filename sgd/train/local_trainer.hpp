@@ -1,26 +1,16 @@
 #pragma once
 
-// daemon/training/ runs the worker threads, and trains a model on one machine without a cluster.
-//
-//   WorkerPool        one thread per sgd::Worker; used both by nodes and by LocalTrainer
-//   LocalTrainer      the training loop of `hogwild train`
-//
-// The rows come from daemon/load/. The owner of a pool pushes row ranges into a queue. Each worker
-// pops ranges, trains its local copy of the model, and adds its gradients to a pending delta. A
-// node broadcasts that delta to its peers, whereas LocalTrainer adds it straight to its own sums.
-// The weights are computed from a snapshot of the sums.
-
-#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <optional>
 
-#include "daemon/load/training_data.hpp"
-#include "daemon/os/cpu_limits.hpp"
-#include "daemon/training/worker_pool.hpp"
 #include "sgd/sampling/block_sampler.hpp"
+#include "sgd/train/worker_pool.hpp"
 
-namespace hogwild::daemon {
+namespace hogwild::sgd {
+
+/// Returns the time of a steady clock, on any thread. If it is empty, no time passes.
+using ClockReader = std::function<Instant()>;
 
 /// The progress of a LocalTrainer after a call of train_to_next_evaluation().
 struct LocalProgress {
@@ -40,12 +30,12 @@ struct LocalProgress {
 class LocalTrainer {
  public:
   /// Prepares to train on `rows`, with the seed and the limits of `spec`. `rule` computes the
-  /// weights
-  /// from the accumulated gradients, and `kernels` are the inner loops for this CPU. Training ends
-  /// soon after `is_interrupted` becomes true. All arguments but `rule` must outlive the trainer.
-  LocalTrainer(const sgd::TrainingRows& rows, sgd::UpdateRule rule, const sgd::RunSpec& spec,
-               const sgd::Kernels& kernels, unsigned threads, Pinning pinning,
-               const std::atomic<bool>* is_interrupted = nullptr);
+  /// weights from the accumulated gradients, and `kernels` are the inner loops for this CPU.
+  /// Training ends soon after `is_interrupted` returns true. `rows`, `spec` and `kernels` must
+  /// outlive the trainer.
+  LocalTrainer(const TrainingRows& rows, UpdateRule rule, const RunSpec& spec,
+               const Kernels& kernels, unsigned threads, WorkerSetup set_up_worker = {},
+               CancelCheck is_interrupted = {}, ClockReader read_clock = {});
 
   /// Trains until the next evaluation is due or a limit is reached, and blocks meanwhile. An
   /// evaluation is due after each epoch. For small data, which get hundreds of epochs, it is due
@@ -54,11 +44,11 @@ class LocalTrainer {
   LocalProgress train_to_next_evaluation();
   /// Returns a copy of the accumulated gradient sums, from which rule() computes the weights.
   /// REQUIRES: train_to_next_evaluation() is not running.
-  [[nodiscard]] sgd::SumsSnapshot snapshot() const { return sums_->snapshot(); }
+  [[nodiscard]] SumsSnapshot snapshot() const { return sums_->snapshot(); }
   /// Frees the memory of the workers and of the sums. Only the functions below may be called then.
   void release();
   /// Returns the rule that computes the model's weights from the accumulated gradient sums.
-  [[nodiscard]] const sgd::UpdateRule& rule() const { return rule_; }
+  [[nodiscard]] const UpdateRule& rule() const { return rule_; }
 
   /// Returns the wall time since the trainer was created. Any thread may call it.
   [[nodiscard]] double elapsed_s() const;
@@ -76,18 +66,19 @@ class LocalTrainer {
 
   std::uint64_t row_count_;  ///< Rows per epoch.
   bool is_small_;
-  sgd::UpdateRule rule_;
-  const sgd::RunSettings& settings_;
-  const std::atomic<bool>* is_interrupted_;  ///< May be null.
+  UpdateRule rule_;
+  const RunSettings& settings_;
+  CancelCheck is_interrupted_;  ///< May be empty.
   std::uint64_t max_updates_;
-  sgd::BlockSampler sampler_;
-  std::optional<sgd::SharedSums> sums_;  ///< Empty after release(), like `pending_` and `pool_`.
-  std::optional<sgd::PendingDelta> pending_;
-  sgd::RowQueue queue_;
-  sgd::WorkerControl control_;
+  BlockSampler sampler_;
+  std::optional<SharedSums> sums_;  ///< Empty after release(), like `pending_` and `pool_`.
+  std::optional<PendingDelta> pending_;
+  RowQueue queue_;
+  WorkerControl control_;
   std::uint64_t pushed_updates_ = 0;
   std::optional<WorkerPool> pool_;
-  std::chrono::steady_clock::time_point started_at_ = std::chrono::steady_clock::now();
+  ClockReader read_clock_;
+  Instant started_at_ = read_clock_ ? read_clock_() : Instant();
 };
 
-}  // namespace hogwild::daemon
+}  // namespace hogwild::sgd

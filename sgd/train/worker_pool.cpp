@@ -1,18 +1,16 @@
-#include "daemon/training/worker_pool.hpp"
+#include "sgd/train/worker_pool.hpp"
 
 #include <algorithm>
 #include <cassert>
 #include <cmath>
 
-#include "daemon/os/cpu_limits.hpp"
-
-namespace hogwild::daemon {
+namespace hogwild::sgd {
 
 // The look-ahead multiplies a worker's steps by the number of workers in the cluster, and steps
 // shrink like 1/√t after t rows. So the workers that a run can bear grow with the root of its rows.
 // More workers overshoot, and leave noise in the weights that takes many passes to remove.
-unsigned choose_worker_count(const sgd::TrainingRows& rows, const sgd::RunSpec& spec,
-                             std::size_t nodes, unsigned max_workers) {
+unsigned choose_worker_count(const TrainingRows& rows, const RunSpec& spec, std::size_t nodes,
+                             unsigned max_workers) {
   constexpr std::uint64_t kMinWorkPerWorker = 500'000;  // Multiplications per epoch.
   constexpr double kRowsPerSquaredWorker = 1'000;
   auto run_rows = static_cast<double>(spec.constants.rows);
@@ -23,11 +21,13 @@ unsigned choose_worker_count(const sgd::TrainingRows& rows, const sgd::RunSpec& 
   return static_cast<unsigned>(std::clamp<std::uint64_t>(std::min(stable, busy), 1, max_workers));
 }
 
-WorkerPool::WorkerPool(const sgd::WorkerContext& context, std::function<void()> on_all_exited,
-                       std::vector<unsigned> cpus)
-    : context_(context), on_all_exited_(std::move(on_all_exited)), cpus_(std::move(cpus)) {
+WorkerPool::WorkerPool(const WorkerContext& context, std::function<void()> on_all_exited,
+                       WorkerSetup set_up_worker)
+    : context_(context),
+      on_all_exited_(std::move(on_all_exited)),
+      set_up_worker_(std::move(set_up_worker)) {
   for (std::uint32_t i = 0; i < context.workers; ++i) {
-    workers_.push_back(std::make_unique<sgd::Worker>(context, i));
+    workers_.push_back(std::make_unique<Worker>(context, i));
   }
 }
 
@@ -38,7 +38,7 @@ void WorkerPool::start() {
   running_ = static_cast<unsigned>(workers_.size());
   for (std::size_t i = 0; i < workers_.size(); ++i) {
     threads_.emplace_back([this, i] {
-      if (!cpus_.empty()) pin_to_cpu(cpus_[i % cpus_.size()]);
+      if (set_up_worker_) set_up_worker_(i);
       workers_[i]->run();
       if (--running_ == 0 && on_all_exited_) on_all_exited_();
     });
@@ -58,4 +58,4 @@ std::uint64_t WorkerPool::nonzeros() const {
   return sum;
 }
 
-}  // namespace hogwild::daemon
+}  // namespace hogwild::sgd

@@ -1,0 +1,147 @@
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <boost/json.hpp>
+
+#include "daemon/commands/commands.hpp"
+#include "daemon/load/data_failure.hpp"
+#include "daemon/load/read_retry.hpp"
+#include "daemon/log/console.hpp"
+#include "daemon/log/errors.hpp"
+#include "daemon/os/exit_code.hpp"
+#include "daemon/report/result_text.hpp"
+#include "daemon/serving/served_model.hpp"
+#include "http/util/json.hpp"
+#include "http/util/strings.hpp"
+#include "sgd/model/model_file.hpp"
+
+namespace hogwild::daemon {
+namespace {
+
+/// Joins the first of `names`, so that even a very wide model fits on a screen.
+std::string list_first_names(std::span<const std::string> names) {
+  constexpr std::size_t kMaxNames = 20;
+  const auto shown = names.first(std::min(names.size(), kMaxNames));
+  const std::string text = http::to_printable(fmt::to_string(fmt::join(shown, ", ")));
+  return shown.size() == names.size()
+             ? text
+             : fmt::format("{} and {} more", text, names.size() - shown.size());
+}
+
+std::string describe_output(const http::ModelSummary& model) {
+  const std::string target =
+      model.label_column ? fmt::format("\"{}\": ", http::to_printable(*model.label_column)) : "";
+  if (model.classes.empty()) return target + (model.link == "log" ? "a count" : "a number");
+  return fmt::format("{}{} of {}{}", target, model.task == "multilabel" ? "any" : "one",
+                     list_first_names(model.classes),
+                     model.has_probabilities ? "; with probabilities" : "");
+}
+
+void add_input(const sgd::LinearModel& model, const http::ModelSummary& interface,
+               http::Summary& summary) {
+  if (!model.recipe) {
+    return summary.push_back(
+        {"input",
+         model.array_columns > 0
+             ? fmt::format("an array with {} columns", model.array_columns)
+             : fmt::format("svmlight rows with the features 1 to {}", model.feature_count)});
+  }
+  if (model.recipe->format == sgd::InputFormat::kText)
+    return summary.push_back({"input", "lines of text"});
+  std::string text = "a table with these columns";
+  for (const std::string_view kind : sgd::kColumnKindNames) {
+    std::vector<std::string> names;
+    for (const http::InputColumn& column : interface.columns) {
+      if (column.kind == kind) names.push_back(column.name);
+    }
+    if (!names.empty()) text += fmt::format("; {}: {}", kind, list_first_names(names));
+  }
+  summary.push_back({"input", text});
+}
+
+/// Returns the options with which the features of `recipe` were made, unless they are the defaults.
+std::vector<std::string> list_feature_options(const sgd::Recipe& recipe) {
+  const sgd::Recipe defaults;
+  std::vector<std::string> options;
+  if (recipe.has_splines) options.emplace_back("--splines");
+  for (const auto& [first, second] : recipe.crosses)
+    options.push_back("--cross " + recipe.columns[first].name + ':' + recipe.columns[second].name);
+  if (recipe.ngrams != defaults.ngrams)
+    options.push_back(fmt::format("--ngrams {}", recipe.ngrams));
+  if (recipe.hash_bits != defaults.hash_bits)
+    options.push_back(fmt::format("--hash {}", recipe.hash_bits));
+  for (const sgd::Column& column : recipe.columns) {
+    const sgd::ColumnTraits& traits = column.traits();
+    if (traits.presence == sgd::ColumnTraits::Presence::kWhileFitting)
+      options.push_back(fmt::format("--columns {}={}", column.name, traits.name));
+  }
+  return options;
+}
+
+std::string describe_training(const sgd::LinearModel& model) {
+  std::string text = model.rows > 0 ? fmt::format("on {} rows, ", model.rows) : "";
+  text += fmt::format("with the {} loss", sgd::to_string(model.loss));
+  if (!model.settings) return text;
+  const sgd::ObjectiveSettings& settings = *model.settings;
+  text += fmt::format(", lambda {:.3g}{}", settings.lambda,
+                      settings.is_lambda_automatic ? " (automatic)" : "");
+  if (settings.l1 > 0) text += fmt::format(", l1 {}", settings.l1);
+  if (!settings.class_weight.empty())
+    text += ", class weights " + http::to_printable(settings.class_weight);
+  return text;
+}
+
+http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSummary& interface) {
+  http::Summary summary{{"predicts", describe_output(interface)}};
+  if (interface.positive_class) {
+    std::string text = fmt::format("\"{}\"", http::to_printable(*interface.positive_class));
+    if (model.threshold) text += fmt::format(", if its probability exceeds {}", *model.threshold);
+    summary.push_back({"positive", text});
+  }
+  add_input(model, interface, summary);
+  summary.push_back({"trained", describe_training(model)});
+  if (const auto options = list_feature_options(model.recipe ? *model.recipe : sgd::Recipe());
+      !options.empty())
+    summary.push_back({"options", list_first_names(options)});
+  summary.push_back({"weights", fmt::format("{} nonzero; digest {}", model.nonzero_weights(),
+                                            *interface.digest)});
+  summary.push_back({"state", model.has_training_state()
+                                  ? "kept for --init; it can reveal training rows, so hand out "
+                                    "the result of hogwild export"
+                                  : "none; --init would have to guess what the earlier rows were"});
+  return summary;
+}
+
+boost::json::object to_model_json(const sgd::LinearModel& model,
+                                  const http::ModelSummary& interface) {
+  boost::json::object fields = http::to_json(interface).as_object();
+  for (const char* of_server : {"state_digest", "updates", "loaded_at", "reload_error"})
+    fields.erase(of_server);
+  fields["objective"] = nullptr;
+  if (const auto& settings = model.settings) {
+    fields["objective"] = {{"lambda", settings->lambda},
+                           {"is_lambda_automatic", settings->is_lambda_automatic},
+                           {"l1", settings->l1},
+                           {"class_weight", settings->class_weight}};
+  }
+  fields["options"] =
+      http::to_json(list_feature_options(model.recipe ? *model.recipe : sgd::Recipe()));
+  fields["has_training_state"] = model.has_training_state();
+  return fields;
+}
+
+}  // namespace
+
+int run_info(const Options& options) {
+  const auto model = read_with_retries([&] { return sgd::load_model(options.model.string()); });
+  if (!model) return report_error("info", model.error().message(), to_exit_code(model.error()));
+  const http::ModelSummary interface = describe_model_file(*model, options.model);
+  if (options.format == OutputFormat::kJson) {
+    print_to(stdout, "{}\n", http::format_json_value(to_model_json(*model, interface)));
+  } else {
+    print_summary(stdout, summarize_model(*model, interface));
+  }
+  return kDone;
+}
+
+}  // namespace hogwild::daemon

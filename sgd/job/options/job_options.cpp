@@ -1,0 +1,177 @@
+#include "sgd/job/options/job_options.hpp"
+
+#include <algorithm>
+
+#include "sgd/job/options/setting_values.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Sets `value` to `fallback` if it is unset or empty.
+template <typename Value>
+void fall_back(Value& value, const Value& fallback) {
+  if (value == Value()) value = fallback;
+}
+
+void fall_back(TableOptions& table, const TableOptions& fallback) {
+  [&](auto... members) { (fall_back(table.*members, fallback.*members), ...); }(
+      &TableOptions::format, &TableOptions::label, &TableOptions::classes, &TableOptions::columns,
+      &TableOptions::crosses, &TableOptions::has_splines, &TableOptions::hash_bits,
+      &TableOptions::ngrams, &TableOptions::delimiter, &TableOptions::decimal_separator,
+      &TableOptions::quoting, &TableOptions::has_header, &TableOptions::recipe);
+}
+
+/// Codes `value`, which must lie between `min` and `max` if it is set.
+template <typename Value>
+void code_within(Codec& codec, std::optional<Value>& value, Value min, Value max) {
+  codec.flags(value);
+  if (value) codec.bounded(*value, max);
+  codec.check([&] { return value.value_or(min) >= min; });
+}
+
+}  // namespace
+
+// These functions are static, because Codec would not find them in an unnamed namespace.
+
+static void code_setting(Codec& codec, LambdaOption& lambda) {
+  code_setting(codec, lambda.strength);
+}
+
+static void code(Codec& codec, DeclaredColumn& column) {
+  code_setting(codec, column.name);
+  codec.bounded(column.kind, kColumnKindNames.size() - 1);
+  code_within(codec, column.date_order, DateOrder{}, DateOrder{kDateOrderNames.size() - 1});
+  code_within(codec, column.first_year, 1U, unsigned{kMaxFirstYear});
+  code_setting(codec, column.zone);
+}
+
+static void code(Codec& codec, TableOptions& table) {
+  code_within(codec, table.format, InputFormat::kText, InputFormat::kCsv);
+  code_setting(codec, table.label);
+  codec.strings(table.classes, kMaxOutputs, Codec::kAnySize);
+  codec.list(table.columns, kMaxFeatures);
+  codec.strings(table.crosses, kMaxFeatures, Codec::kAnySize);
+  code_setting(codec, table.has_splines);
+  code_within(codec, table.hash_bits, 1U, 24U);
+  code_within(codec, table.ngrams, 1U, 5U);
+  code_within(codec, table.delimiter, '\t', '~');
+  code_within(codec, table.decimal_separator, ',', '.');
+  code_within(codec, table.quoting, Quoting{}, Quoting{kQuotingNames.size() - 1});
+  code_setting(codec, table.has_header);
+  code(codec, table.recipe);
+  codec.check([&] {
+    return std::ranges::is_sorted(table.classes) && table.decimal_separator != '-' &&
+           !std::string_view("\"\n\r").contains(table.delimiter.value_or(','));
+  });
+}
+
+JobOptions JobOptions::or_else(const JobOptions& fallback) const {
+  JobOptions options = *this;
+  for_each_option(
+      [&](const char*, auto member, OptionUnit) { fall_back(options.*member, fallback.*member); });
+  fall_back(options.table, fallback.table);
+  return options;
+}
+
+JobOptions JobOptions::with_defaults() const {
+  return or_else({.mode = Mode::kAsync,
+                  .solver = SolverKind::kAuto,
+                  .lambda = LambdaOption(),
+                  .l1 = 0.0,
+                  .bias = true,
+                  .is_forced = false,
+                  .min_loss = 0.0,
+                  .early_stopping = 0,
+                  .loss_interval = Interval{false, 1000},
+                  .broadcast_interval = Interval{false, mode == Mode::kSync ? 20U : 5U},
+                  .expect = 1,
+                  .is_sharded = false,
+                  .is_split = false});
+}
+
+// An update reads its rows differently, because it may take up columns that its recipe ignores.
+JobOptions JobOptions::reading_options() const {
+  return {.loss = loss,
+          .bias = bias,
+          .threshold = threshold,
+          .positive = positive,
+          .class_weight = class_weight,
+          .labels = labels,
+          .init = init,
+          .is_split = is_split,
+          .holdout = holdout,
+          .table = table};
+}
+
+LabelKind JobOptions::label_kind() const {
+  if (loss) return traits(*loss).targets;
+  return threshold || positive || class_weight || labels ? LabelKind::kClasses : LabelKind::kGuess;
+}
+
+RunSettings resolve_settings(const JobOptions& given, std::uint64_t default_seed) {
+  const JobOptions options = given.with_defaults();
+  const bool forgets = options.init && options.forget;
+  return {
+      .mode = *options.mode,
+      .solver = *options.solver,
+      .loss = options.loss.value_or(Loss::kLogistic),
+      .is_loss_automatic = !options.loss,
+      .lambda = options.lambda->strength.value_or(0.0),
+      .l1 = *options.l1,
+      .bias = *options.bias,
+      .threshold = options.threshold,
+      .positive = options.positive.value_or(""),
+      .class_weight = options.class_weight.value_or(ClassWeightSetting()),
+      .labels = options.labels.value_or(std::vector<float>()),
+      .init = options.init.value_or("") + (forgets ? ':' + format_setting(*options.forget) : ""),
+      .is_forced = *options.is_forced,
+      .epochs = options.epochs.value_or(0.0),
+      .max_time_s = options.max_time_s.value_or(0.0),
+      .updates = options.updates.value_or(0),
+      .min_loss = *options.min_loss,
+      .early_stopping = *options.early_stopping,
+      .is_lambda_automatic = !options.lambda->strength,
+      .loss_interval = *options.loss_interval,
+      .broadcast_interval = *options.broadcast_interval,
+      .expect = *options.expect,
+      .seed = options.seed.value_or(default_seed),
+      .is_sharded = *options.is_sharded,
+      .is_split = *options.is_split,
+      .holdout = options.holdout.value_or(0.0)};
+}
+
+RecipeOptions resolve_recipe_options(const TableOptions& table) {
+  const RecipeOptions defaults;
+  return {.hash_bits = table.hash_bits.value_or(defaults.hash_bits),
+          .ngrams = table.ngrams.value_or(defaults.ngrams),
+          .csv = {.delimiter = table.delimiter.value_or('\0'),
+                  .quoting = table.quoting,
+                  .decimal_separator = table.decimal_separator.value_or('\0'),
+                  .has_header = table.has_header},
+          .label_column = table.label.value_or(""),
+          .classes = table.classes,
+          .columns = table.columns,
+          .crosses = table.crosses,
+          .has_splines = table.has_splines.value_or(defaults.has_splines)};
+}
+
+RecipeOptions resolve_recipe_options(const JobOptions& options) {
+  RecipeOptions resolved = resolve_recipe_options(options.table);
+  resolved.needs_labels = true;
+  resolved.label_kind = options.label_kind();
+  resolved.has_intercept = *options.with_defaults().bias;
+  return resolved;
+}
+
+std::string format_setting(LambdaOption lambda) {
+  return lambda.strength ? format_setting(*lambda.strength) : "auto";
+}
+
+void code(Codec& codec, JobOptions& options) {
+  for_each_option(
+      [&](const char*, auto member, OptionUnit) { code_setting(codec, options.*member); });
+  code(codec, options.table);
+  codec.check([&] { return options.holdout.value_or(0.0) < 1.0; });
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,136 @@
+#pragma once
+
+// The one description of what a user asks for. The command line is parsed into it, the --init model
+// and the job of a cluster complete it, and all other settings are resolved from it:
+//
+//   JobOptions -> resolve_recipe_options() -> RecipeOptions, with which rows are read
+//              -> resolve_settings()       -> RunSettings, which plan_job() completes from the data
+//
+// A new option needs a field, a line in for_each_option(), and a row in the table of the options.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sgd/data/features/recipe.hpp"
+#include "sgd/job/options/settings.hpp"
+
+namespace hogwild::sgd {
+
+/// The value of --lambda.
+struct LambdaOption {
+  std::optional<double> strength{};  ///< Unset for `auto`.
+
+  friend bool operator==(const LambdaOption&, const LambdaOption&) = default;
+};
+
+/// The options that say how tables and text become rows. Each is unset or empty unless it is given.
+/// RecipeOptions and CsvOptions describe the fields.
+struct TableOptions {
+  std::optional<InputFormat> format{};  ///< Overrides the ending of a file's name.
+  std::optional<std::string> label{};
+  std::vector<std::string> classes{};
+  std::vector<DeclaredColumn> columns{};
+  std::vector<std::string> crosses{};
+  std::optional<bool> has_splines{};
+  std::optional<unsigned> hash_bits{};
+  std::optional<unsigned> ngrams{};
+  std::optional<char> delimiter{};
+  std::optional<char> decimal_separator{};
+  std::optional<Quoting> quoting{};
+  std::optional<bool> has_header{};
+  SharedRecipe recipe{};  ///< From --recipe or --init; null if the recipe is to be fitted.
+
+  friend bool operator==(const TableOptions&, const TableOptions&) = default;
+};
+
+/// The options of a job. Each is unset unless it is given. RunSettings describes the fields.
+struct JobOptions {
+  std::optional<Mode> mode{};
+  std::optional<SolverKind> solver{};
+  std::optional<Loss> loss{};
+  std::optional<LambdaOption> lambda{};
+  std::optional<double> l1{};
+  std::optional<bool> bias{};
+  std::optional<double> threshold{};
+  std::optional<std::string> positive{};
+  std::optional<ClassWeightSetting> class_weight{};
+  std::optional<std::vector<float>> labels{};
+  std::optional<std::string> init{};      ///< The digest of the --init model.
+  std::optional<std::uint64_t> forget{};  ///< See InitialModel::max_weight.
+  std::optional<bool> is_forced{};
+  std::optional<double> epochs{};
+  std::optional<double> max_time_s{};
+  std::optional<std::uint64_t> updates{};
+  std::optional<double> min_loss{};
+  std::optional<std::uint64_t> early_stopping{};
+  std::optional<Interval> loss_interval{};
+  std::optional<Interval> broadcast_interval{};
+  std::optional<std::uint32_t> expect{};
+  std::optional<std::uint64_t> seed{};
+  std::optional<bool> is_sharded{};
+  std::optional<bool> is_split{};
+  std::optional<double> holdout{};
+  TableOptions table{};
+
+  /// Returns these options, with each unset one taken from `fallback`.
+  [[nodiscard]] JobOptions or_else(const JobOptions& fallback) const;
+  /// Returns these options, with the default for each unset one that has a fixed default.
+  [[nodiscard]] JobOptions with_defaults() const;
+  /// Returns only the options that say how rows are read. A joiner takes them from its job.
+  [[nodiscard]] JobOptions reading_options() const;
+  /// Returns how labels are interpreted. Without a loss or an option for classes, that is guessed.
+  [[nodiscard]] LabelKind label_kind() const;
+
+  friend bool operator==(const JobOptions&, const JobOptions&) = default;
+};
+
+/// The unit in which a message shows the value of an option.
+enum class OptionUnit : std::uint8_t { kNone, kSeconds, kPercent };
+
+/// Calls `visit(name, member, unit)` with a pointer to each member of JobOptions but `table`. The
+/// mode comes first, because it changes the defaults of others.
+void for_each_option(const auto& visit) {
+  const auto plain = [&](const char* name, auto member) { visit(name, member, OptionUnit::kNone); };
+  plain("mode", &JobOptions::mode);
+  plain("bias", &JobOptions::bias);
+  plain("broadcast-interval", &JobOptions::broadcast_interval);
+  plain("class-weight", &JobOptions::class_weight);
+  plain("early-stopping", &JobOptions::early_stopping);
+  plain("epochs", &JobOptions::epochs);
+  plain("expect", &JobOptions::expect);
+  visit("test N%", &JobOptions::holdout, OptionUnit::kPercent);
+  plain("init", &JobOptions::init);
+  plain("forget", &JobOptions::forget);
+  plain("force", &JobOptions::is_forced);
+  plain("l1", &JobOptions::l1);
+  plain("labels", &JobOptions::labels);
+  plain("lambda", &JobOptions::lambda);
+  plain("loss-interval", &JobOptions::loss_interval);
+  visit("max-time", &JobOptions::max_time_s, OptionUnit::kSeconds);
+  plain("min-loss", &JobOptions::min_loss);
+  plain("positive", &JobOptions::positive);
+  plain("seed", &JobOptions::seed);
+  plain("shard", &JobOptions::is_sharded);
+  plain("solver", &JobOptions::solver);
+  plain("split", &JobOptions::is_split);
+  plain("threshold", &JobOptions::threshold);
+  plain("updates", &JobOptions::updates);
+  plain("loss", &JobOptions::loss);  // It may follow from any of the others.
+}
+
+/// Returns the settings for `options`. `default_seed` applies unless they have a seed.
+[[nodiscard]] RunSettings resolve_settings(const JobOptions& options,
+                                           std::uint64_t default_seed = 0);
+/// Returns the settings for reading a table whose rows need no labels.
+[[nodiscard]] RecipeOptions resolve_recipe_options(const TableOptions& table);
+/// Returns the settings for reading the training and test rows of a job.
+[[nodiscard]] RecipeOptions resolve_recipe_options(const JobOptions& options);
+
+/// Formats `lambda` as on the command line.
+[[nodiscard]] std::string format_setting(LambdaOption lambda);
+/// Encodes or decodes `options`, depending on the direction of `codec`. Decoding validates them.
+void code(Codec& codec, JobOptions& options);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,64 @@
+#include "sgd/job/options/setting_values.hpp"
+
+#include <cmath>
+
+namespace hogwild::sgd {
+namespace {
+
+/// Codes `value` as the text of its option, so that the option's parser `parse` validates it.
+void code_as_text(Codec& codec, auto& value, const auto& parse) {
+  std::string text = format_setting(value);
+  code_setting(codec, text);
+  const auto parsed = parse(text);
+  codec.check([&] { return parsed.has_value(); });
+  if (parsed && codec.is_reading()) value = *parsed;
+}
+
+}  // namespace
+
+std::string format_setting(bool flag) { return flag ? "true" : "false"; }
+std::string format_setting(const std::string& text) { return text; }
+std::string format_setting(std::optional<double> number) {
+  return number ? format_setting(*number) : "";
+}
+std::string format_setting(Mode mode) {
+  return std::string(kModeNames[static_cast<std::size_t>(mode)]);
+}
+std::string format_setting(Loss loss) { return std::string(to_string(loss)); }
+std::string format_setting(SolverKind solver) {
+  return std::string(kSolverNames[static_cast<std::size_t>(solver)]);
+}
+std::string format_setting(Finish finish) {
+  return std::string(kFinishNames[static_cast<std::size_t>(finish)]);
+}
+std::string format_setting(const Interval& interval) { return interval.text(); }
+std::string format_setting(const ClassWeightSetting& weights) { return weights.to_string(); }
+std::string format_setting(const std::vector<float>& labels) { return format_label_list(labels); }
+
+void code_setting(Codec& codec, bool& flag) { codec.flags(flag); }
+void code_setting(Codec& codec, std::string& text) { codec.array(text, Codec::kAnySize); }
+void code_setting(Codec& codec, Mode& mode) { codec.bounded(mode, Mode::kSync); }
+void code_setting(Codec& codec, Loss& loss) { codec.bounded(loss, kLossNames.size() - 1); }
+void code_setting(Codec& codec, SolverKind& solver) { codec.bounded(solver, SolverKind::kSgd); }
+void code_setting(Codec& codec, Finish& finish) { codec.bounded(finish, Finish::kExactWithLambda); }
+
+void code_setting(Codec& codec, double& number) {
+  codec.fixed(number);
+  codec.check([&] { return std::isfinite(number) && number >= 0; });
+}
+
+void code_setting(Codec& codec, Interval& interval) {
+  constexpr std::uint64_t kMaxIntervalMs = 1'000'000'000'000;  // 31 years
+  codec.flags(interval.in_updates);
+  codec.bounded(interval.amount, interval.in_updates ? UINT64_MAX : kMaxIntervalMs);
+  codec.check([&] { return interval.amount > 0; });
+}
+
+void code_setting(Codec& codec, ClassWeightSetting& weights) {
+  code_as_text(codec, weights, ClassWeightSetting::parse);
+}
+void code_setting(Codec& codec, std::vector<float>& labels) {
+  code_as_text(codec, labels, parse_label_list);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,53 @@
+#pragma once
+
+// The text and the encoding of each type that an option or a setting has. The type selects the
+// overload, so JobOptions and RunSettings need only list their fields.
+
+#include <charconv>
+#include <concepts>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sgd/job/options/settings.hpp"
+
+namespace hogwild::sgd {
+
+/// Formats a value as on the command line. A number reads back exactly.
+template <typename Number>
+requires std::is_arithmetic_v<Number>
+[[nodiscard]] std::string format_setting(Number value) {
+  char buffer[32];
+  return {buffer, std::to_chars(buffer, buffer + sizeof buffer, value).ptr};
+}
+[[nodiscard]] std::string format_setting(bool flag);
+[[nodiscard]] std::string format_setting(const std::string& text);
+[[nodiscard]] std::string format_setting(std::optional<double> number);
+[[nodiscard]] std::string format_setting(Mode mode);
+[[nodiscard]] std::string format_setting(Loss loss);
+[[nodiscard]] std::string format_setting(SolverKind solver);
+[[nodiscard]] std::string format_setting(Finish finish);
+[[nodiscard]] std::string format_setting(const Interval& interval);
+[[nodiscard]] std::string format_setting(const ClassWeightSetting& weights);
+[[nodiscard]] std::string format_setting(const std::vector<float>& labels);
+
+/// Encodes or decodes a value, depending on the direction of `codec`. Decoding validates it.
+void code_setting(Codec& codec, std::unsigned_integral auto& count) { codec.fixed(count); }
+void code_setting(Codec& codec, bool& flag);
+void code_setting(Codec& codec, double& number);
+void code_setting(Codec& codec, std::string& text);
+void code_setting(Codec& codec, Mode& mode);
+void code_setting(Codec& codec, Loss& loss);
+void code_setting(Codec& codec, SolverKind& solver);
+void code_setting(Codec& codec, Finish& finish);
+void code_setting(Codec& codec, Interval& interval);
+void code_setting(Codec& codec, ClassWeightSetting& weights);
+void code_setting(Codec& codec, std::vector<float>& labels);
+
+template <typename Value>
+void code_setting(Codec& codec, std::optional<Value>& value) {
+  codec.flags(value);
+  if (value) code_setting(codec, *value);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,66 @@
+#include "sgd/learn/solver/l2_revision.hpp"
+
+#include <cmath>
+#include <utility>
+
+#include "sgd/learn/methods/earlier_rows.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr int kMaxDoublings = 30;
+/// A smaller gain in the log likelihood of all new rows together is no reason to change λ.
+constexpr double kMinGainNats = 0.1;
+
+/// Returns the loss that stands for one nat in one row. In a regression, it is the dispersion.
+double estimate_dispersion(const Problem& problem, const LossPoint& point) {
+  return is_regression(problem.loss) ? point.mean_squared_gradient / point.mean_curvatures[0]
+                                     : problem.mean_class_weight;
+}
+
+/// Returns the standard error of the difference between the mean losses at `a` and `b`.
+///
+/// If the score of a row changes by δ, its loss changes by about ℓ′·δ. The mean square of that is
+/// the dispersion times the mean of ℓ″·δ², which is (∇b − ∇a)·(b − a).
+double estimate_standard_error(const Problem& problem, const LossPoint& a, const LossPoint& b) {
+  double curvature = 0.0;
+  for (std::size_t i = 0; i < a.parameters.size(); ++i)
+    curvature += (b.gradient[i] - a.gradient[i]) * (b.parameters[i] - a.parameters[i]);
+  return std::sqrt(estimate_dispersion(problem, a) * std::abs(curvature) /
+                   static_cast<double>(problem.size.rows));
+}
+
+}  // namespace
+
+// A step must gain more than its standard error. Far above the best λ, the gains are tiny but
+// double with each step, and towards either end of the range they shrink. So a small gain ends the
+// walk only if it is less than the one before.
+// Test: test_updates_revise_a_lambda_that_the_first_files_made_far_too_large.
+RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
+  const auto evaluate = [&](double l2) {
+    Eigen::VectorXd minimum =
+        problem.earlier->find_minimum(l2 / (1.0 - problem.new_share), loss.scales(), problem);
+    return loss.evaluate(loss.from_model(to_pass_vector(std::move(minimum)).convert(has_floats)));
+  };
+  const LossPoint start = evaluate(problem.l2);
+  const double min_gain =
+      kMinGainNats * estimate_dispersion(problem, start) / static_cast<double>(problem.size.rows);
+  for (const double factor : {0.5, 2.0}) {
+    double l2 = problem.l2;
+    LossPoint best = start;
+    double last_gain = 0.0;
+    for (int i = 0; i < kMaxDoublings; ++i) {
+      LossPoint next = evaluate(factor * l2);
+      const double gain = best.loss - next.loss;
+      if (!(gain > estimate_standard_error(problem, best, next))) break;
+      if (gain < min_gain && gain < last_gain) break;
+      last_gain = gain;
+      l2 *= factor;
+      best = std::move(next);
+    }
+    if (start.loss - best.loss > min_gain) return {l2, best.parameters};
+  }
+  return {problem.l2, start.parameters};
+}
+
+}  // namespace hogwild::sgd

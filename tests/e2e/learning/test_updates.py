@@ -1,0 +1,196 @@
+"""Updates that must be refused, and what the first file must not decide for ever."""
+
+import json
+import random
+
+import pytest
+
+from support import hogwild, trained
+from support.model_file import read_model
+
+
+def write(swarm, name, header, rows):
+    return swarm.write(f"{name}.csv", [header + "\n", *(",".join(map(str, row)) + "\n" for row in rows)])
+
+
+def update(swarm, days, *options):
+    """Trains on each file in turn, with `options` for the first. Returns the last model."""
+    start = options
+    for number, day in enumerate(days):
+        model = swarm.directory / f"{number}.model"
+        hogwild("train", day, *start, "--model", model)
+        start = "--init", model
+    return model
+
+
+def measure(model, test):
+    report = json.loads(hogwild("predict", model, test, "--output", "/dev/null", "--report", "-").stdout)["measures"]
+    return report.get("deviance") or report.get("rmse") or report["log_loss"]
+
+
+def assert_like_all_rows(swarm, days, test, *options, limit=1.05):
+    whole = swarm.directory / "all.model"
+    hogwild("train", swarm.directory / "day-*.csv", *options, "--model", whole)
+    assert measure(update(swarm, days, *options), test) < limit * measure(whole, test)
+
+
+# ---- Test, then train ------------------------------------------------------------------------------------------------
+
+
+def write_waits(swarm, name, count, x_unit=1, y_unit=1):
+    rng = random.Random(name)
+    waits = [rng.gauss(0, 20) for _ in range(count)]
+    return write(swarm, name, "wait,label", [(x_unit * x, y_unit * (x + rng.gauss(0, 5))) for x in waits])
+
+
+@pytest.fixture
+def waits(swarm):
+    return update(swarm, [write_waits(swarm, "first", 3000)])
+
+
+def test_an_update_reports_the_old_model_on_the_new_rows(swarm, waits):
+    day = write_waits(swarm, "day", 300)
+    result = trained(day, "--init", waits)["result"]
+    assert result["init_rmse"] == pytest.approx(measure(waits, day), rel=1e-4)
+    assert result["init_loss"] == pytest.approx(result["init_rmse"] ** 2 / 2, rel=1e-3)
+    assert result["init_baseline_loss"] == pytest.approx((20**2 + 5**2) / 2, rel=0.2)
+    assert f"before    RMSE {result['init_rmse']:.6g} on the new rows" in hogwild("train", day, "--init", waits).stdout
+
+
+@pytest.mark.parametrize("rows", [5, 300])
+@pytest.mark.parametrize("units", [(60, 1), (1, 60)], ids=["column", "label"])
+def test_a_day_in_another_unit_is_refused(swarm, waits, units, rows):
+    day, new = write_waits(swarm, "day", rows, *units), swarm.directory / "new.model"
+    assert "--force" in hogwild("train", day, "--init", waits, "--model", new, code=3).stderr
+    assert list(swarm.directory.glob("new*")) == []
+    hogwild("train", day, "--init", waits, "--model", new, "--force")
+    assert read_model(new)["rows"] == 3000 + rows
+
+
+@pytest.mark.parametrize("route", [[], ["--split"], ["--shard"]], ids=str)
+def test_a_cluster_refuses_the_same_day(swarm, waits, route):
+    days = [write_waits(swarm, f"day-{i}", 200, x_unit=60) for i in range(2)]
+    sources = days if route == ["--shard"] else [swarm.directory / "day-*.csv"] * 2
+    new = swarm.directory / "new.model"
+    first = swarm.start("node-1", sources[0], *route, "--init", waits, "--expect", 2, "--model", new)
+    for node in swarm.launch("node-2", sources[1], *route, "--join", first.gossip), first:
+        node.assert_ends(3, "update_refused")
+    assert not new.exists()
+    assert (first.out / "model.bin").read_bytes() == waits.read_bytes()
+
+
+@pytest.mark.parametrize("loss", ["logistic", "hinge", "squared-hinge"])
+def test_a_file_of_only_a_new_class_does_not_destroy_the_model(swarm, loss):
+    rng = random.Random(1)
+
+    def write_classes(name, classes):
+        rows = [(*(rng.gauss(3 * (j == k), 1) for j in range(4)), "abcd"[k]) for k in classes]
+        return write(swarm, name, "p,q,r,s,label", rows)
+
+    old = update(swarm, [write_classes("first", [0, 1, 2] * 1000)], "--labels", "a,b,c,d", "--loss", loss)
+    test, new = write_classes("test", [0, 1, 2, 3] * 250), swarm.directory / "new.model"
+    hogwild("train", write_classes("alone", [3] * 40), "--init", old, "--model", new, code=3)
+    mixed = write_classes("mixed", [3] * 40 + [0, 1, 2] * 70)
+    assert trained(mixed, "--init", old, "--test", test)["result"]["test_accuracy"] > 0.85
+
+
+@pytest.mark.parametrize("loss", ["logistic", "squared", "poisson"])
+def test_ordinary_days_and_single_rows_are_accepted(swarm, loss):
+    rng = random.Random(1)
+
+    def make_row(day):
+        x = rng.gauss(0, 1)
+        score = 2 * x + day / 20 + rng.gauss(0, 1)
+        return x, {"logistic": int(score > 0), "squared": score, "poisson": round(2 ** (score / 2))}[loss]
+
+    sizes = [200, *[1, 2, 1, 30, 1, 3] * 5]
+    days = [write(swarm, f"day-{d}", "x,label", [make_row(d) for _ in range(size)]) for d, size in enumerate(sizes)]
+    assert read_model(update(swarm, days, "--loss", loss))["rows"] == sum(sizes)
+
+
+def test_the_options_of_the_first_day_may_be_repeated_but_not_changed(swarm):
+    day = write(swarm, "day", "shop,member,label", [(f"s{i % 7}", i % 2, i % 3 % 2) for i in range(200)])
+    model = update(swarm, [day], "--splines", "--hash", 12)
+    hogwild("train", day, "--init", model, "--splines", "--hash", 12)
+    for bits in 17, 18:
+        assert "another --hash" in hogwild("train", day, "--init", model, "--hash", bits, code=2).stderr
+
+
+# ---- The first file decides nothing for ever -------------------------------------------------------------------------
+
+
+def write_shop_days(swarm, name_shop, count=10):
+    rng = random.Random(1)
+    levels = [rng.gauss(100, 30) for _ in range(80)]
+
+    def write_day(name, repeats=1):
+        rows = [(s, rng.gauss(0, 1), rng.choice("abc")) for s in range(80) for _ in range(repeats)]
+        rows = [(name_shop(s), x, kind, levels[s] + 3 * x + 9 * (kind == "b") + rng.gauss(0, 5)) for s, x, kind in rows]
+        return write(swarm, name, "shop_id,x,kind,label", rows)
+
+    return [write_day(f"day-{d}") for d in range(count)], write_day("test", 10)
+
+
+@pytest.mark.parametrize("name_shop", ["s{}".format, "{:04}".format, str], ids=["names", "codes", "row numbers"])
+def test_a_column_with_one_row_per_shop_and_day_is_taken_up(swarm, name_shop):
+    assert_like_all_rows(swarm, *write_shop_days(swarm, name_shop, 15))
+
+
+@pytest.mark.parametrize("kind", ["numeric", "categorical", "date", "text"])
+def test_a_column_that_is_empty_on_the_first_day_is_taken_up(swarm, kind):
+    rng = random.Random(1)
+    spell = {
+        "numeric": lambda x: 1000 + x,
+        "categorical": lambda x: f"c{x}",
+        "date": lambda x: f"2026-03-{x + 1:02}",
+        "text": lambda x: f"w{x} " + " ".join(f"n{rng.randrange(30)}" for _ in range(4)),
+    }[kind]
+
+    def write_day(name, rows=300):
+        triples = [(rng.randrange(10), rng.gauss(5, 1), rng.choice("ab")) for _ in range(rows)]
+        return write(swarm, name, "x,z,shop,label", [
+            ("" if name == "day-0" else spell(x), z, shop, x + 2 * z + 3 * (shop == "a") + rng.gauss(0, 1))
+            for x, z, shop in triples
+        ])  # fmt: skip
+
+    assert_like_all_rows(swarm, [write_day(f"day-{d}") for d in range(10)], write_day("test", 2000))
+
+
+def test_true_ids_stay_ignored_even_if_a_few_return(swarm):
+    rng = random.Random(1)
+    days = [
+        write(swarm, f"day-{d}", "id,x,label", [(f"o{95 * d + i}", rng.random(), i % 2) for i in range(100)])
+        for d in range(4)
+    ]
+    assert [
+        column["name"] for column in json.loads(hogwild("info", update(swarm, days), "--json").stdout)["columns"]
+    ] == ["x"]
+
+
+@pytest.mark.parametrize("route", [[], ["--split"], ["--shard", "--columns=shop_id=categorical"]], ids=str)
+def test_a_cluster_takes_up_a_column_like_one_machine(swarm, route):
+    days, test = write_shop_days(swarm, "s{}".format, 3)
+    job = ["--init", update(swarm, days[:1]), "--test", test]
+    both = swarm.directory / "day-[12].csv"
+    expected = trained(both, *job)["result"]["test_rmse"]
+    sources = days[1:] if "--shard" in route else [both] * 2
+    first = swarm.start("node-1", sources[0], *route, *job, "--expect", 2)
+    for node in swarm.launch("node-2", sources[1], *route[:1], "--join", first.gossip), first:
+        node.assert_ends()
+    assert measure(first.out / "model.bin", test) == pytest.approx(expected, rel=0.02)
+    assert expected < 10
+
+
+@pytest.mark.slow
+def test_updates_revise_a_lambda_that_the_first_files_made_far_too_large(swarm):
+    rng = random.Random(1)
+    users, items = ([rng.gauss(0, 0.5) for _ in range(1000)] for _ in range(2))
+
+    def write_day(name, rows, strength=1):
+        pairs = [(rng.randrange(1000), rng.randrange(1000)) for _ in range(rows)]
+        rows = [(f"u{u}", f"i{i}", strength * (users[u] + items[i]) + rng.gauss(0, 1)) for u, i in pairs]
+        return write(swarm, name, "user,item,label", rows)
+
+    days = [write_day(f"day-{d}", 250 if d < 4 else 700, strength=d > 1) for d in range(20)]
+    options = "--columns", "user=categorical,item=categorical"
+    assert_like_all_rows(swarm, days, write_day("test", 5000), *options, limit=1.02)
