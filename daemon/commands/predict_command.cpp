@@ -24,6 +24,7 @@
 #include "sgd/base/strings.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/data/io/file_type.hpp"
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/model/prediction_table.hpp"
 #include "sgd/model/predictor.hpp"
@@ -218,7 +219,8 @@ int run_predict(const Options& options) {
   if (const auto valid =
           sgd::validate_input(model->input(), {source.format}, /*is_converted=*/true);
       !valid) {
-    return report_error("predict", source.path + ": " + valid.error(), kBadData);
+    const auto foreign = sgd::describe_foreign_format(sgd::read_file_prefix(source.path, 4096));
+    return report_error("predict", source.path + ": " + foreign.value_or(valid.error()), kBadData);
   }
   std::vector<std::string> classes = source.format ? recipe->classes : model->class_names;
   const auto table = source.format && sgd::can_predict_table(*model)

@@ -295,6 +295,7 @@ DataResult<void> RowLoader::answer_round(sgd::SharedEvidence request) {
 }
 
 DataResult<void> RowLoader::read_shard_again(const sgd::SharedRecipe& recipe) {
+  has_common_recipe_ = true;
   auto batches = read(sgd::DataSplit::kTrain, recipe);
   if (!batches) return std::unexpected(batches.error());
   train_ = std::move(*batches);
@@ -308,7 +309,6 @@ DataResult<void> RowLoader::read_shard_again(const sgd::SharedRecipe& recipe) {
   summary->evidence = evidence_;
   // The other shards may show that a label such as "NA" is a class, or that it is none.
   description_.shard->rows = summary->rows();
-  has_common_recipe_ = true;
   if (auto done = identify_test_rows(description_.recipe, /*is_read_in_parts=*/true); !done)
     return done;
   return set_summary(std::move(*summary));
@@ -364,8 +364,10 @@ void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit spl
   // Rows that are converted already do not show which dates and categories they had, so their
   // recipe must not clamp or drop any.
   description_.recipe = findings.recipe ? findings.recipe : sgd::copy_without_ranges(given_recipe_);
-  description_.guesses_task = learn_.job.label_kind() == sgd::LabelKind::kGuess &&
-                              sgd::list_class_names(description_.recipe).empty();
+  // The classes of one shard alone do not decide the task.
+  const bool has_classes =
+      !sgd::list_class_names(description_.recipe).empty() && (!evidence_ || has_common_recipe_);
+  description_.guesses_task = learn_.job.label_kind() == sgd::LabelKind::kGuess && !has_classes;
   if (!description_.guesses_task) description_.loss = settings_.loss;
 }
 

@@ -17,7 +17,7 @@ def load_model(path: str | os.PathLike) -> Model:
     os.stat(path)
     with tempfile.TemporaryDirectory(prefix="hogwild-") as directory:
         binary = Path(directory, "model.bin")
-        run_program(["export", os.path.abspath(path), str(binary)])
+        run_program(["export", "--keep-state", os.path.abspath(path), str(binary)])
         return Model(binary.read_bytes())
 
 

@@ -70,9 +70,16 @@ def validate_rows(
     return _add_groups(rows, groups if weights is None else groups[weights != 0], recipe), targets
 
 
+def _is_missing(value: Any) -> bool:
+    try:
+        return value is None or bool(value != value)
+    except TypeError:  # pandas.NA is neither equal nor unequal to itself.
+        return True
+
+
 def _add_groups(rows: Rows, groups: np.ndarray, recipe: Recipe | None) -> Rows:
     """Return `rows` with a group for each. `recipe` is that of the model so far, if any."""
-    if any(group is None or group != group for group in set(groups.tolist())):
+    if any(map(_is_missing, set(groups.tolist()))):
         raise ValueError("groups has missing values")
     numbers = np.unique(groups, return_inverse=True)[1]
     if not rows.is_table:

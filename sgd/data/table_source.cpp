@@ -86,11 +86,11 @@ class TableSource final : public Source {
     const auto has_records = [](const TableStats& stats) { return stats.unlabeled.count > 0; };
     if (std::ranges::none_of(segment_stats_, has_records))
       return empty_table_error(name, recipe_->format, reader_->has_columns());
-    const std::string expected =
-        recipe_->format == InputFormat::kText
-            ? "lines of LABEL<TAB>TEXT"
-            : fmt::format(R"(values in the column "{}")", recipe_->label_column);
-    return {.file = name, .reason = "no row has a label; expected " + expected};
+    const std::string reason = "no row has a label; expected ";
+    if (recipe_->format == InputFormat::kText)
+      return {.file = name, .reason = reason + "lines of LABEL<TAB>TEXT"};
+    return empty_input_error(
+        name, fmt::format(R"({}values in the column "{}")", reason, recipe_->label_column));
   }
 
  private:

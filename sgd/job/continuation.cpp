@@ -282,10 +282,7 @@ TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
           scale_loss(std::move(expansion), spec.target().rate), std::move(scales)};
 }
 
-// New rows may belong to earlier groups, and would then speak for too small a λ.
-bool can_revise_lambda(const RunSpec& spec) {
-  return find_expansion(spec) != nullptr && !spec.constants.has_groups;
-}
+bool can_revise_lambda(const RunSpec& spec) { return find_expansion(spec) != nullptr; }
 
 Weights import_weights(const RunSpec& spec) {
   const LinearModel& model = spec.initial->model;

@@ -137,7 +137,7 @@ class ColumnFitter {
                                                                " reads them as numbers"));
     }
     if (is_mostly_valid(numbers_.valid)) return infer_numbers();
-    if (is_mostly_valid(dates_.valid)) return fit_dates({});
+    if (is_mostly_valid(dates_.valid)) return with_hashes(fit_dates({}));
     std::string note = describe_near_miss();
     if (is_text()) {
       FittedColumn text = finish(TextColumn(), note);
@@ -165,7 +165,7 @@ class ColumnFitter {
       case WriterType::kTime:
         return "times";
       case WriterType::kString:
-        if (is_mostly_valid(dates_.valid)) return "times";
+        if (has_values(WriterType::kTime) && is_mostly_valid(dates_.valid)) return "times";
         [[fallthrough]];
       case WriterType::kCategory:
       case WriterType::kUnknown:
@@ -282,8 +282,9 @@ class ColumnFitter {
     if (has_durations() || has_values(WriterType::kDuration))
       return finish(NumericColumn{.is_duration = true});
     FittedColumn fitted = finish(NumericColumn{.unit = numbers_.unit}, note);
-    // Among few distinct numbers, a few words in other shards make the column categorical.
-    fitted.needs_hashes = distinct_ < kMinPatternValues && 2 * distinct_ <= values_;
+    // Among numbers that repeat, a few words in other shards make the column categorical. Codes
+    // may repeat in all shards together although they are rare in each.
+    fitted.needs_hashes = numbers_.are_integers || 2 * distinct_ <= values_;
     return fitted;
   }
 
@@ -292,9 +293,11 @@ class ColumnFitter {
     const bool are_integers = numbers_.are_integers && profile_.values >= kMinPatternValues;
     FittedColumn fitted;
     if (are_integers && may_be_ids && 2 * distinct_ <= values_) {
-      fitted = finish(CategoricalColumn(),
-                      "is named like an id, so its numbers are read as categories; " +
-                          option("numeric") + " reads them as numbers");
+      fitted = with_hashes(finish(CategoricalColumn(),
+                                  "is named like an id, so its numbers are read as categories; " +
+                                      option("numeric") + " reads them as numbers"));
+    } else if (may_be_ids && are_all_distinct()) {
+      fitted = with_hashes(ignore_as_ids("numeric"));
     } else if (!are_integers || !is_ascending()) {
       fitted = fit_numbers();
     } else if ((numbers_.range.min == 0.0 || numbers_.range.min == 1.0) &&
@@ -306,7 +309,6 @@ class ColumnFitter {
           "has a larger number in each row; if it numbers the rows, leave it out with " +
           option("ignored"));
     }
-    fitted.needs_hashes |= may_be_ids;
     return fitted;
   }
 

@@ -99,20 +99,24 @@ class ChunkSample {
       values.push_back({is_string ? array.strings[row] : formatted_.back(), separator,
                         chunk.has_true_lines ? batch.lines[row] : 0});
     };
-    if (array.writer_type == WriterType::kCategory || array.writer_type >= WriterType::kNumber ||
-        has_fractions(array)) {
-      for (std::size_t row = 0; row < array.size() && values.size() < kMaxTypedValues; ++row)
-        add(row);
-    } else {
+    const std::optional<std::size_t> fraction = find_fraction(array);
+    if (array.writer_type < WriterType::kNumber && !fraction) {
       std::ranges::for_each(picked, add);
+      return;
     }
+    for (std::size_t row = 0; row < array.size() && values.size() < kMaxTypedValues; ++row)
+      add(row);
+    if (fraction) add(*fraction);
   }
 
-  /// Returns true for typed numbers that are certainly no ids.
-  static bool has_fractions(const ValueArray& array) {
-    const auto has_fraction = [](double x) { return x > std::floor(x); };
-    return array.has_plain_numbers() && array.type > ValueArray::Type::kIntegers &&
-           std::ranges::any_of(array.numbers, has_fraction);
+  /// Returns the first row whose typed number is certainly no id.
+  static std::optional<std::size_t> find_fraction(const ValueArray& array) {
+    if (!array.has_plain_numbers() || array.type <= ValueArray::Type::kIntegers)
+      return std::nullopt;
+    const auto found =
+        std::ranges::find_if(array.numbers, [](double x) { return x > std::floor(x); });
+    if (found == array.numbers.end()) return std::nullopt;
+    return static_cast<std::size_t>(found - array.numbers.begin());
   }
 
   std::unique_ptr<BatchReader> reader_;  ///< Owns some of the strings.
@@ -336,6 +340,9 @@ std::expected<TableProfile, std::string> merge_profiles(
       return std::unexpected("the shards differ in their columns, or in options such as --label");
     for (std::size_t i = 0; i < part->names.size(); ++i)
       all.columns[indices.at(part->names[i])].merge(part->columns[i]);
+    // A part without fractions shows no separator.
+    if (part->decimal_separator == ',' && part->delimiter == all.delimiter)
+      all.decimal_separator = ',';
     // Plain numbers fit any unit.
     if (all.label_unit.empty()) all.label_unit = part->label_unit;
     all.is_regression |= part->is_regression;

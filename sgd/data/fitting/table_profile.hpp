@@ -16,7 +16,7 @@ namespace hogwild::sgd {
 /// The evidence from which the columns and the classes of a Recipe are decided.
 struct TableProfile {
   std::uint64_t options_hash = 0;  ///< Covers the RecipeOptions that all shards must share.
-  // As in Recipe. They come from the first file.
+  // As in Recipe. They come from the first file, except that any shard may show a decimal comma.
   char delimiter = ',';
   char decimal_separator = '.';
   bool has_header = true;

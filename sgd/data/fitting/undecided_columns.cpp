@@ -32,10 +32,19 @@ bool do_values_return(const IgnoredColumn& column, const DistinctValues& values)
 /// Returns what the evidence so far makes of the undecided `column`, given its new `profile`.
 std::expected<FittedColumn, std::string> decide_again(Column column, ColumnProfile profile) {
   auto& ignored = std::get<IgnoredColumn>(column.reading);
-  if (ignored.is_empty) return fit_column(column.name, profile);
-  if (do_values_return(ignored, profile.distinct)) {
-    profile.merge(ColumnProfile(profile));  // The copy stands for the earlier rows.
+  if (ignored.is_empty) {
+    // A few stray values would fix the kind for ever. A small file cannot have more.
+    const bool has_evidence = profile.values >= ColumnProfile::kMinValuesForPatterns ||
+                              2 * profile.weight >= profile.rows;
+    if (!has_evidence) return FittedColumn{std::move(column)};
     return fit_column(column.name, profile);
+  }
+  if (do_values_return(ignored, profile.distinct)) {
+    ColumnProfile doubled = profile;  // One half stands for the earlier rows.
+    doubled.merge(profile);
+    auto fitted = fit_column(column.name, doubled);
+    // Row numbers return in each file. As a quantity, they would leak the label of sorted rows.
+    if (!fitted || !std::holds_alternative<NumericColumn>(fitted->column.reading)) return fitted;
   }
   for (const DistinctValues::Entry& entry : profile.distinct.smallest) ignored.remember(entry.hash);
   return FittedColumn{std::move(column)};

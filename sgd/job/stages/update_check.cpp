@@ -9,16 +9,47 @@ namespace {
 /// A model of fewer rows may be wrong about anything, and little is lost with it.
 constexpr double kMinEarlierRows = 50;
 
-/// Returns true if `loss` is absurd for `rows` rows on which no model has the loss `baseline`.
+/// Returns the share of the new rows whose class no earlier row has, or 0 if that is unknown.
+double measure_new_classes(const RunSpec& spec, const Metrics& metrics) {
+  const std::optional<TrainingState>& state = spec.initial->model.state;
+  if (!state || metrics.is_regression() || metrics.is_multilabel) return 0.0;
+  double known = 0.0;
+  for (std::size_t i = 0; i < state->profile.labels.size(); ++i) {
+    const auto k = spec.constants.labels.find_output(static_cast<float>(state->profile.labels[i]));
+    if (state->profile.label_shares[i] > 0 && k < metrics.labels.size())
+      known += metrics.labels[k].actual;
+  }
+  return std::max(0.0, 1.0 - known / metrics.weight);
+}
+
+/// Returns the largest credible loss, as a multiple of the loss of no model.
 ///
-/// On a year of real days the ratio stays below 2.5, and after a change of a unit, or for a class
-/// that the model has never seen, it is above 9. Single rows may be surprising, so all rows
-/// together get the further loss of 25 rows without a model. Test:
-/// test_ordinary_days_and_single_rows_are_accepted.
-bool is_absurd_loss(double loss, double baseline, std::uint64_t rows) {
+/// On real days the ratio is mostly below 1, and after a change of a unit it is above 9. Single
+/// rows may be surprising, so all rows together get the further loss of 25 rows without a model.
+/// Rows of a new class must be surprising, and do no harm while other rows hold the balance.
+/// Tests: test_ordinary_days_and_single_rows_are_accepted,
+/// test_a_file_of_only_a_new_class_does_not_destroy_the_model.
+double find_max_loss_ratio(const RunSpec& spec, const Metrics& metrics) {
   constexpr double kMaxRatio = 4;
   constexpr double kSpareRows = 25;
-  return !(loss <= (kMaxRatio + kSpareRows / static_cast<double>(rows)) * baseline);
+  constexpr double kMaxRatioOfNewClass = 100;
+  const double new_classes = measure_new_classes(spec, metrics);
+  return kMaxRatio + kSpareRows / static_cast<double>(metrics.rows) +
+         (2 * new_classes <= 1 ? kMaxRatioOfNewClass * new_classes : 0.0);
+}
+
+/// Returns true if clearly fewer predictions are right than if they were shuffled. The loss does
+/// not show that, unless the model is confident. Test: test_a_day_with_swapped_labels_is_refused.
+bool is_worse_than_chance(const Metrics& metrics) {
+  constexpr double kMaxShareOfChance = 0.8;
+  constexpr double kMinStandardErrors = 5;
+  if (metrics.is_regression() || metrics.is_multilabel) return false;
+  double chance = 0.0;
+  for (const LabelCounts& label : metrics.labels)
+    chance += (label.actual / metrics.weight) * (label.predicted / metrics.weight);
+  const double error = std::sqrt(chance * (1 - chance) / static_cast<double>(metrics.rows));
+  return metrics.accuracy() <
+         std::min(kMaxShareOfChance * chance, chance - kMinStandardErrors * error);
 }
 
 /// Returns about the mean loss of no model on all rows of a regression. The new targets alone may
@@ -57,13 +88,15 @@ UpdateTest judge_update(const RunSpec& spec, const TrainingSums& sums) {
                   .baseline = sums.zero_loss / metrics.weight,
                   .accuracy = metrics.accuracy(),
                   .rmse = metrics.is_regression() ? metrics.regression.rmse : kUnknown};
+  const LinearModel& model = spec.initial->model;
   const double earlier_rows =
-      spec.constants.profile.rows - static_cast<double>(spec.constants.rows);
+      model.state ? model.state->profile.rows : static_cast<double>(model.rows);
   if (spec.settings.is_forced || earlier_rows < kMinEarlierRows) return test;
   const double baseline =
       std::max(test.baseline, metrics.is_regression() ? estimate_usual_baseline(spec) : 0.0);
-  test.is_refused = (baseline > 0 && is_absurd_loss(test.loss, baseline, metrics.rows)) ||
-                    are_targets_absurd(spec, metrics);
+  test.is_refused =
+      (baseline > 0 && !(test.loss <= find_max_loss_ratio(spec, metrics) * baseline)) ||
+      is_worse_than_chance(metrics) || are_targets_absurd(spec, metrics);
   return test;
 }
 

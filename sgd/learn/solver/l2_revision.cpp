@@ -1,5 +1,6 @@
 #include "sgd/learn/solver/l2_revision.hpp"
 
+#include <algorithm>
 #include <cmath>
 #include <utility>
 
@@ -8,14 +9,17 @@
 namespace hogwild::sgd {
 namespace {
 
-constexpr int kMaxDoublings = 30;
+/// How far λ may move if the new rows have all the weight. The earlier rows have chosen it too, so
+/// the new ones get their share of this. Test: test_a_few_surprising_rows_do_not_change_lambda.
+constexpr double kMaxDoublings = 30;
 /// A smaller gain in the log likelihood of all new rows together is no reason to change λ.
 constexpr double kMinGainNats = 0.1;
 
-/// Returns the loss that stands for one nat in one row. In a regression, it is the dispersion.
+/// Returns the loss that stands for one nat in one row. It is larger than the model claims if
+/// many rows are misclassified with confidence.
 double estimate_dispersion(const Problem& problem, const LossPoint& point) {
-  return is_regression(problem.loss) ? point.mean_squared_gradient / point.mean_curvatures[0]
-                                     : problem.mean_class_weight;
+  const double measured = point.mean_squared_gradient / point.mean_curvatures[0];
+  return is_regression(problem.loss) ? measured : std::max(problem.mean_class_weight, measured);
 }
 
 /// Returns the standard error of the difference between the mean losses at `a` and `b`.
@@ -45,11 +49,15 @@ RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
   const LossPoint start = evaluate(problem.l2);
   const double min_gain =
       kMinGainNats * estimate_dispersion(problem, start) / static_cast<double>(problem.size.rows);
-  for (const double factor : {0.5, 2.0}) {
+  const double reach = kMaxDoublings * problem.new_share;
+  for (const double direction : {-1.0, 1.0}) {
+    // New rows may belong to earlier groups, and would then speak for too small a λ.
+    if (direction < 0 && problem.has_groups) continue;
     double l2 = problem.l2;
     LossPoint best = start;
     double last_gain = 0.0;
-    for (int i = 0; i < kMaxDoublings; ++i) {
+    for (int doublings = 0; doublings < reach; ++doublings) {
+      const double factor = std::exp2(direction * std::min(1.0, reach - doublings));
       LossPoint next = evaluate(factor * l2);
       const double gain = best.loss - next.loss;
       if (!(gain > estimate_standard_error(problem, best, next))) break;

@@ -164,6 +164,25 @@ def test_the_categories_and_periods_of_pandas_keep_their_meaning():
         assert pd.to_datetime(rows[frequency]).tolist() == frame[frequency].dt.to_timestamp().tolist()
 
 
+def test_values_after_the_first_few_decide_as_they_do_in_csv():
+    pd = pytest.importorskip("pandas")
+    days = sorted(pd.date_range("2020-01-01", periods=1800).strftime("%d/%m/%Y"))
+    frame = pd.DataFrame({"day": pd.Categorical(days), "size": [i + 0.5 * (i > 40) for i in range(1800)]})
+    frame["label"] = pd.Categorical(["1.1", "1.2", "2.1"] * 400 + ["other"] * 600)
+    frame.to_parquet("a.parquet")
+    frame.to_csv("a.csv", index=False)
+    job = "--columns", "day=date", "--lambda", 0.01, "--test", "a.csv"
+    expected, found = (trained(name, *job)["result"]["test_loss"] for name in ["a.csv", "a.parquet"])
+    assert found == pytest.approx(expected, rel=1e-3)
+
+
+def test_strings_with_and_without_a_dictionary_agree():
+    days = pa.array([f"2024-01-{1 + i % 9:02}" for i in range(90)])
+    for name, values in {"plain": days, "coded": days.dictionary_encode()}.items():
+        write(f"lake/{name}", {"day": values, "label": [0, 1] * 45})
+    assert trained("lake")["run"]["rows"] == 180
+
+
 def test_a_table_without_rows_has_no_predictions_and_no_model():
     write("a.parquet", {"x": [0.5, 1.5] * 10, "label": [0, 1] * 10})
     write("none.parquet", {"x": pa.array([], pa.float64()), "label": pa.array([], pa.int8())})

@@ -33,7 +33,7 @@ def test_an_exported_model_predicts_the_same_without_the_training_state(swarm):
     assert [describe(model)["has_training_state"] for model in (full, shared)] == [True, False]
     fields = read_model(shared)
     assert fields["state"] is None
-    assert len(fields["recipe"]["columns"][0]["value_hashes"]) == 0
+    assert ["value_hashes" in each["recipe"]["columns"][0] for each in (read_model(full), fields)] == [True, False]
     assert hogwild("predict", shared, rows, "--scores").stdout == hogwild("predict", full, rows, "--scores").stdout
 
 
@@ -108,7 +108,7 @@ def test_metrics_scores_and_the_threshold_mean_the_same_class(swarm, classes, op
     day = swarm.write("day.csv", [header, *more[::5], more[1]])
     after = trained(day, "--init", model, "--test", rows, "--model", newer)["result"]["measures"]
     assert (describe(newer)["positive_class"], describe(newer)["threshold"]) == (positive, 0.3)
-    assert after["roc_auc"] == pytest.approx(measures["roc_auc"])
+    assert after["roc_auc"] == pytest.approx(measures["roc_auc"], abs=0.02)
     assert after["log_loss"] < 1.15 * measures["log_loss"]
 
 

@@ -129,7 +129,7 @@ def test_a_locked_mismatched_or_corrupt_checkpoint_is_refused(swarm):
     assert_refused(4, "belongs to cluster tests-", *CHECKPOINTING, "--cluster", "other")
     assert_refused(
         4,
-        "cannot resume the checkpoint in --state: --lambda is 0.001 here and not set in the run",
+        "cannot resume the checkpoint in --state: --lambda is 0.001 here and auto in the run",
         *CHECKPOINTING,
         "--lambda",
         "1e-3",

@@ -53,7 +53,7 @@ def test_train_writes_its_files_and_exits_with_1(swarm, outliers):
 def test_a_run_that_starts_from_a_bad_model_has_not_diverged(swarm, outliers):
     model = swarm.directory / "model"
     hogwild("train", outliers, *DIVERGING, "--model", model, code=1)
-    report = trained(outliers, "--init", model, "--loss", "huber", "--epochs", 1)
+    report = trained(outliers, "--init", model, "--loss", "huber", "--epochs", 1, "--force")
     assert not report["result"]["diverged"]
 
 

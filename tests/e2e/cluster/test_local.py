@@ -133,7 +133,7 @@ def test_nodes_train_and_the_result_is_shown(swarm, mode, name):
     assert len(models) == 1
     for file in [model, weights]:
         exported = file.with_stem("exported")
-        hogwild("export", swarm.directory / mode / "node-1" / "model.bin", exported)
+        hogwild("export", swarm.directory / mode / "node-1" / "model.bin", exported, "--keep-state")
         assert file.read_bytes() == exported.read_bytes()
     assert_no_processes_remain(swarm)
 

@@ -147,6 +147,8 @@ RECORDS_BY_SHARD = {
     "repeated numbers": lambda k, i: (1000 + i * 7 % 300, 1, i % 2),
     "unique names": lambda k, i: (f"shop{k}x{i}", 1, i % 2),
     "named class in one shard": lambda k, i: ("abc"[i % 3], 1, "more" if k == 1 and i % 3 == 2 else i % 3),
+    "a name among numbers": lambda k, i: ("abc"[i % 3], 1, "3+" if k == 0 and i % 3 == 2 else i % 2),
+    "no label in one shard": lambda k, i: ("abc"[i % 3], 1, "" if k == 1 else i % 3 % 2),
     "no weight in one shard": lambda k, i: (i % 7 + 0.5, k, int(i % 7 > i % 5)),
 }
 
@@ -164,6 +166,26 @@ def test_shards_read_ids_labels_and_weights_as_one_machine_does(swarm, records):
     result = json.loads((first.out / "report.json").read_text())["result"]
     assert result["test_loss"] == pytest.approx(trained(whole, *job)["result"]["test_loss"], rel=0.02)
     assert b"id_hashes" not in (first.out / "model.bin").read_bytes()
+
+
+@pytest.mark.parametrize("spell", [lambda i: 10115 + i, lambda i: f"{1900 + i}-01-05"], ids=["numbers", "dates"])
+def test_values_that_repeat_only_in_all_shards_together_are_categories(swarm, spell):
+    rng = random.Random(1)
+    rows = [f"{spell(i % 100)},{i % 100 % 3 % 2}\n" for i in range(1200)] + ["K1A,1\n", "M5V,0\n"] * 10
+    rng.shuffle(rows)
+    shards = [["--shard", "--train", swarm.write(f"{k}.csv", ["code,label\n", *rows[k::4]])] for k in range(4)]
+    first, *_ = start_job(swarm, shards)
+    first.assert_ends()
+    assert read_model(first.out / "model.bin")["recipe"]["columns"][0]["kind"] == "categorical"
+
+
+@pytest.mark.parametrize("with_fractions", [0, 1])
+def test_any_shard_shows_the_decimal_comma(swarm, with_fractions):
+    parts = [[f"{i % 9}{',5' * (k == with_fractions)};{i % 2}\n" for i in range(100)] for k in range(2)]
+    shards = [["--shard", "--train", swarm.write(f"{k}.csv", ["x;label\n", *part])] for k, part in enumerate(parts)]
+    first, *_ = start_job(swarm, shards)
+    first.assert_ends()
+    assert read_model(first.out / "model.bin")["recipe"]["decimal_separator"] == ","
 
 
 def test_a_restarted_shard_takes_the_recipe_of_the_run(swarm):

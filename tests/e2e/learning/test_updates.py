@@ -63,6 +63,7 @@ def test_a_day_in_another_unit_is_refused(swarm, waits, units, rows):
     day, new = write_waits(swarm, "day", rows, *units), swarm.directory / "new.model"
     assert "--force" in hogwild("train", day, "--init", waits, "--model", new, code=3).stderr
     assert list(swarm.directory.glob("new*")) == []
+    hogwild("train", day, "--init", waits, "--forget", 40, code=3)
     hogwild("train", day, "--init", waits, "--model", new, "--force")
     assert read_model(new)["rows"] == 3000 + rows
 
@@ -92,6 +93,39 @@ def test_a_file_of_only_a_new_class_does_not_destroy_the_model(swarm, loss):
     hogwild("train", write_classes("alone", [3] * 40), "--init", old, "--model", new, code=3)
     mixed = write_classes("mixed", [3] * 40 + [0, 1, 2] * 70)
     assert trained(mixed, "--init", old, "--test", test)["result"]["test_accuracy"] > 0.85
+
+
+@pytest.mark.parametrize("classes", ["ab", "abc"])
+def test_a_day_with_swapped_labels_is_refused(swarm, classes):
+    rng = random.Random(1)
+
+    def write_classes(name, count, shift):
+        rows = [(*(rng.gauss(j == k, 1) for j in range(3)), classes[k - shift]) for k in [*range(len(classes))] * count]
+        return write(swarm, name, "p,q,r,label", rows)
+
+    old = update(swarm, [write_classes("first", 1000, 0)])
+    hogwild("train", write_classes("ordinary", 200, 0), "--init", old)
+    result = json.loads(
+        hogwild("train", write_classes("swapped", 200, 1), "--init", old, "--report", "-", code=3).stdout
+    )["result"]
+    assert result["init_loss"] < 4 * result["init_baseline_loss"]
+
+
+@pytest.mark.parametrize("rows", [1, 5, 20])
+def test_a_few_surprising_rows_do_not_change_lambda(swarm, rows):
+    rng = random.Random(1)
+
+    def write_texts(name, count, is_wrong=False):
+        labels = [int(rng.random() < 0.3) for _ in range(count)]
+        words = [[rng.randrange(6000) for _ in range(6)] + [2 * rng.randrange(150) + y] for y in labels]
+        rows = [(" ".join(f"w{w}" for w in text), y ^ is_wrong) for text, y in zip(words, labels)]
+        return write(swarm, name, "text,label", rows)
+
+    old, test = update(swarm, [write_texts("first", 4000)]), write_texts("test", 1000)
+    new = swarm.directory / "new.model"
+    hogwild("train", write_texts("corrections", rows, is_wrong=True), "--init", old, "--force", "--model", new)
+    assert read_model(new)["lambda"] == pytest.approx(read_model(old)["lambda"], rel=0.15)
+    assert measure(new, test) < 0.3
 
 
 @pytest.mark.parametrize("loss", ["logistic", "squared", "poisson"])
@@ -131,7 +165,11 @@ def write_shop_days(swarm, name_shop, count=10):
     return [write_day(f"day-{d}") for d in range(count)], write_day("test", 10)
 
 
-@pytest.mark.parametrize("name_shop", ["s{}".format, "{:04}".format, str], ids=["names", "codes", "row numbers"])
+@pytest.mark.parametrize(
+    "name_shop",
+    ["s{}".format, "{:04}".format, str, lambda shop: 1000 + shop * 37 % 101],
+    ids=["names", "codes", "row numbers", "numbers"],
+)
 def test_a_column_with_one_row_per_shop_and_day_is_taken_up(swarm, name_shop):
     assert_like_all_rows(swarm, *write_shop_days(swarm, name_shop, 15))
 
@@ -156,15 +194,32 @@ def test_a_column_that_is_empty_on_the_first_day_is_taken_up(swarm, kind):
     assert_like_all_rows(swarm, [write_day(f"day-{d}") for d in range(10)], write_day("test", 2000))
 
 
+def list_columns(model):
+    return {column["name"]: column["kind"] for column in json.loads(hogwild("info", model, "--json").stdout)["columns"]}
+
+
+def test_row_numbers_stay_ignored(swarm):
+    rng = random.Random(1)
+    days = [write(swarm, f"day-{d}", "row,x,label", [(i, rng.random(), i // 50) for i in range(100)]) for d in range(3)]
+    assert list_columns(update(swarm, days)) == {"x": "numeric"}
+
+
+def test_one_stray_value_does_not_decide_the_kind_of_an_empty_column(swarm):
+    codes = [[""] * 100, ["1", *[""] * 99], ["1", "2", "3a", "b"] * 25]
+    days = [
+        write(swarm, f"day-{d}", "code,x,label", [(c, i % 7, i % 2) for i, c in enumerate(day)])
+        for d, day in enumerate(codes)
+    ]
+    assert list_columns(update(swarm, days)) == {"code": "categorical", "x": "numeric"}
+
+
 def test_true_ids_stay_ignored_even_if_a_few_return(swarm):
     rng = random.Random(1)
     days = [
         write(swarm, f"day-{d}", "id,x,label", [(f"o{95 * d + i}", rng.random(), i % 2) for i in range(100)])
         for d in range(4)
     ]
-    assert [
-        column["name"] for column in json.loads(hogwild("info", update(swarm, days), "--json").stdout)["columns"]
-    ] == ["x"]
+    assert list_columns(update(swarm, days)) == {"x": "numeric"}
 
 
 @pytest.mark.parametrize("route", [[], ["--split"], ["--shard", "--columns=shop_id=categorical"]], ids=str)

@@ -267,7 +267,10 @@ def test_daily_tables_are_as_good_as_all_at_once(swarm, trainer, task, options):
     expected = trainer.train(swarm.directory / "day-*.csv", "--test", test, *options)["result"]
     trainer.train(days[0], *options)
     for day in days[1:]:
-        result = trainer.train(day, "--init", trainer.model, "--test", test)["result"]
+        # On the second day, the counter is 40 times its range away. No check can tell that from another unit.
+        result = trainer.train(day, "--init", trainer.model, "--test", test, f"--force={day == days[1]}".lower())[
+            "result"
+        ]
     loss, best = (each["measures"].get("rmse") or each["test_loss"] for each in (result, expected))
     assert loss < 1.03 * best
 
@@ -307,7 +310,7 @@ def test_an_update_that_is_cut_short_is_incomplete_and_leaves_the_model_as_it_wa
 def test_a_cluster_continues_a_model_like_one_machine(swarm, trainer, route):
     days, test = write_days(swarm, "two", count=3)
     trainer.train(days[0])
-    both, job = swarm.directory / "day-[12].csv", ["--init", trainer.model, "--test", test]
+    both, job = swarm.directory / "day-[12].csv", ["--init", trainer.model, "--test", test, "--force"]
     expected = trainer.train(both, *job)["result"]["test_loss"]
     sources = days[1:] if "--shard" in route else [both] * 2
     first = swarm.start("node-1", "--train", sources[0], *route, *job, "--expect", 2)

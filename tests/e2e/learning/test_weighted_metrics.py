@@ -47,7 +47,7 @@ def measure_binary(y, probability, thresholds):
     is_rare = y == rare
 
     def measure_at(threshold):
-        predicted = (probability[:, 1] > threshold) == rare
+        predicted = probability[:, rare] > threshold
         hits = (predicted & is_rare).sum()
         return [threshold, predicted.sum(), hits / predicted.sum(), hits / is_rare.sum()]
 
@@ -100,6 +100,7 @@ def test_a_row_of_weight_three_is_three_rows(swarm, task, route):
     train, (X, y, weights) = make_rows(task, 1), make_rows(task, 2)
     test = write_svmlight(swarm, "test.svm", X, y, weights)
     options = ["--test", test, "--seed", 1, *([] if task == "regression" else ["--class-weight", "1=2"])]
+    options += ["--positive", 0] if task == "rare first" else []
     files = [write_svmlight(swarm, "train.svm", *train)] * 2
     if route == "--shard":
         files = [write_svmlight(swarm, f"{i}.svm", *(array[i::2] for array in train)) for i in range(2)]

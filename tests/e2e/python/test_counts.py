@@ -115,9 +115,9 @@ def test_train_predict_and_a_cluster_report_the_same_deviance(swarm, kind):
 
 @pytest.mark.parametrize("rate", [0.05, 1e4])
 def test_an_update_keeps_the_automatic_penalties_of_the_columns(rate):
-    X, y, _ = make_policies(rate, rows=8000, shape=2)
+    X, y, mean = make_policies(rate, rows=8000, shape=2)
     X["useless"] = pd.Categorical(np.arange(len(X)) % 50)
     model = make_regressor().fit(X[:4000], y[:4000])
-    first_alpha = model.alpha_
-    # Each penalty halves. Their mean also depends on the weights, but must not on the rate.
-    assert first_alpha / 4 < model.partial_fit(X[4000:], y[4000:]).alpha_ < first_alpha
+    error = relative_error(mean, model.predict(X))
+    # With one penalty for all columns, either the useless one would add noise, or the others would shrink.
+    assert relative_error(mean, model.partial_fit(X[4000:], y[4000:]).predict(X)) < error

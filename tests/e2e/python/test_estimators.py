@@ -421,7 +421,9 @@ def test_a_class_of_weight_zero_is_not_predicted():
     assert np.mean(model.predict(ROWS) == "a") < 0.01
     # One batch has only that class, and one lacks it.
     with pytest.warns(HogwildWarning, match="no summary of its rows"):
-        model.partial_fit(ROWS[LABELS == "a"][:20], ["a"] * 20).partial_fit(ROWS[LABELS == "b"][:20], ["b"] * 20)
+        model.partial_fit(ROWS[LABELS == "a"][:20], ["a"] * 20, force=True).partial_fit(
+            ROWS[LABELS == "b"][:20], ["b"] * 20
+        )
     assert np.mean(model.predict(ROWS) == "a") < 0.01
     assert model.score(ROWS[LABELS != "a"], LABELS[LABELS != "a"]) > 0.7
 
