@@ -195,7 +195,8 @@ BOOST_AUTO_TEST_CASE(arguments_reach_the_backend_from_query_or_body) {
   check("GET /v1/model.liblinear", 200,
         {kText, "attachment; filename=\"model.liblinear\"", "_DUAL\n<export 0>"});
   check("GET /v1/model.csv", 200, {kCsv, "<export 1>"});
-  check("GET /v1/model.bin", 200, {"application/octet-stream", "<export 2>"});
+  check("GET /v1/model.bin", 200, {"application/octet-stream", "<export 3>"});
+  check("GET /v1/model.bin\n-Authorization", 200, {"application/octet-stream", "<export 2>"});
 }
 
 BOOST_AUTO_TEST_CASE(content_type_selects_the_row_format_unless_from_is_given) {

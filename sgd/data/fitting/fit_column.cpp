@@ -281,7 +281,9 @@ class ColumnFitter {
   [[nodiscard]] FittedColumn fit_numbers(const std::string& note = {}) const {
     if (has_durations() || has_values(WriterType::kDuration))
       return finish(NumericColumn{.is_duration = true});
-    FittedColumn fitted = finish(NumericColumn{.unit = numbers_.unit}, note);
+    // A typo such as "12o" looks like a unit if some shard starts with it.
+    const bool has_unit = 100 * (numbers_.valid - numbers_.plain) > profile_.weight;
+    FittedColumn fitted = finish(NumericColumn{.unit = has_unit ? numbers_.unit : ""}, note);
     // Among numbers that repeat, a few words in other shards make the column categorical. Codes
     // may repeat in all shards together although they are rare in each.
     fitted.needs_hashes = numbers_.are_integers || 2 * distinct_ <= values_;

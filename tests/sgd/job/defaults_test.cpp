@@ -164,6 +164,7 @@ BOOST_AUTO_TEST_CASE(a_run_that_may_never_reach_its_min_loss_gets_the_default_ep
 BOOST_AUTO_TEST_CASE(the_choices_of_the_user_are_kept) {
   RunSpec spec = make_table();
   spec.settings.solver = SolverKind::kSgd;
+  spec.settings.is_lambda_automatic = false;
   spec.settings.lambda = 0.5;
   spec.settings.epochs = 2;
   BOOST_CHECK(complete(spec) == spec.settings);
