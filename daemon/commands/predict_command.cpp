@@ -219,8 +219,7 @@ int run_predict(const Options& options) {
   if (const auto valid =
           sgd::validate_input(model->input(), {source.format}, /*is_converted=*/true);
       !valid) {
-    const auto foreign = sgd::describe_foreign_format(sgd::read_file_prefix(source.path, 4096));
-    return report_error("predict", source.path + ": " + foreign.value_or(valid.error()), kBadData);
+    return report_error("predict", source.path + ": " + valid.error(), kBadData);
   }
   std::vector<std::string> classes = source.format ? recipe->classes : model->class_names;
   const auto table = source.format && sgd::can_predict_table(*model)
@@ -243,8 +242,11 @@ int run_predict(const Options& options) {
   if (!written) return report_error("predict", written.error(), kFailed);
   if (!stats) {
     std::string message = stats.error().message();
-    if (source.kind == sgd::DataSource::Kind::kSvmlight && recipe)
-      message += "; for a table add --from csv, for lines of text --from text";
+    if (source.kind == sgd::DataSource::Kind::kSvmlight && recipe) {
+      const auto foreign = sgd::describe_foreign_format(sgd::read_file_prefix(source.path, 4096));
+      message = foreign ? source.path + ": " + *foreign
+                        : message + "; for a table add --from csv, for lines of text --from text";
+    }
     return report_error("predict", message, to_exit_code(stats.error()));
   }
   return report_metrics(options, predictor, std::move(*stats), classes, report->get());

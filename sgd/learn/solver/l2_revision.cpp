@@ -9,9 +9,6 @@
 namespace hogwild::sgd {
 namespace {
 
-/// How far λ may move if the new rows have all the weight. The earlier rows have chosen it too, so
-/// the new ones get their share of this. Test: test_a_few_surprising_rows_do_not_change_lambda.
-constexpr double kMaxDoublings = 30;
 /// A smaller gain in the log likelihood of all new rows together is no reason to change λ.
 constexpr double kMinGainNats = 0.1;
 
@@ -34,6 +31,19 @@ double estimate_standard_error(const Problem& problem, const LossPoint& a, const
                    static_cast<double>(problem.size.rows));
 }
 
+/// Returns how often the prior may be halved, or doubled if `direction` is positive.
+///
+/// The earlier rows have chosen it too, so the new ones get only their share of the way. Drift also
+/// speaks for a larger λ, which then keeps the model from learning the change. So λ may grow at
+/// most in proportion to the rows. And new rows of earlier groups would speak for too small a λ.
+/// Tests: test_a_few_surprising_rows_do_not_change_lambda,
+/// test_daily_tables_are_as_good_as_all_at_once.
+double find_reach(const Problem& problem, double direction) {
+  constexpr double kMaxDoublings = 30;
+  if (direction > 0) return std::min(kMaxDoublings, -2 * std::log2(1.0 - problem.new_share));
+  return problem.has_groups ? 0.0 : kMaxDoublings * problem.new_share;
+}
+
 }  // namespace
 
 // A step must gain more than its standard error. Far above the best λ, the gains are tiny but
@@ -49,10 +59,8 @@ RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
   const LossPoint start = evaluate(problem.l2);
   const double min_gain =
       kMinGainNats * estimate_dispersion(problem, start) / static_cast<double>(problem.size.rows);
-  const double reach = kMaxDoublings * problem.new_share;
   for (const double direction : {-1.0, 1.0}) {
-    // New rows may belong to earlier groups, and would then speak for too small a λ.
-    if (direction < 0 && problem.has_groups) continue;
+    const double reach = find_reach(problem, direction);
     double l2 = problem.l2;
     LossPoint best = start;
     double last_gain = 0.0;

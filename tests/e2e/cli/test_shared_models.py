@@ -19,7 +19,7 @@ def describe(model):
 def write_patients(swarm, classes=("ill", "well"), name="patients.csv"):
     """Writes a table in which the first class has a fifth of the rows, and the larger values of x."""
     rng = random.Random(name)
-    rows = [f"{name}{i},{rng.gauss(2 * (i % 5 == 0), 1):.3f},{classes[i % 5 > 0]}\n" for i in range(500)]
+    rows = [f"{name[0]}{i},{rng.gauss(2 * (i % 5 == 0), 1):.3f},{classes[i % 5 > 0]}\n" for i in range(500)]
     return swarm.write(name, ["email,x,label\n", *rows])
 
 

@@ -124,7 +124,7 @@ def test_a_few_surprising_rows_do_not_change_lambda(swarm, rows):
     old, test = update(swarm, [write_texts("first", 4000)]), write_texts("test", 1000)
     new = swarm.directory / "new.model"
     hogwild("train", write_texts("corrections", rows, is_wrong=True), "--init", old, "--force", "--model", new)
-    assert read_model(new)["lambda"] == pytest.approx(read_model(old)["lambda"], rel=0.15)
+    assert read_model(new)["settings"]["lambda"] == pytest.approx(read_model(old)["settings"]["lambda"], rel=0.02)
     assert measure(new, test) < 0.3
 
 
