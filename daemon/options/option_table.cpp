@@ -357,7 +357,7 @@ constexpr OptionSpec kOptions[] = {
      "membership changes and elections. "
      "3: also rounds, and every send and receive.",
      member_target<&Options::log, &LogOptions::level>(), ValueRange{0, 3}},
-    {"log-format", "FORMAT", kNodeCommand | kTrainCommand | kPredictCommand | kServeCommand | kExportCommand, "text", {},
+    {"log-format", "FORMAT", kNodeCommand | kTrainCommand | kPredictCommand | kServeCommand | kExportCommand | kDataConvertCommand, "text", {},
      "Log format: text or json. json prints each event and error as one object per line.",
      member_target<&Options::log, &LogOptions::format>()},
     {"log-file", kOutputFileValue, kNodeCommand | kServeCommand, {}, "standard error",
