@@ -407,7 +407,7 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
                                           &job.data.encoding->index, job.learn.threads),
                      job.spec, evaluation, outcome);
   const SavedResult& result = writer.result();
-  const NodeReport report = make_train_report(job, trained, outcome, result);
+  NodeReport report = make_train_report(job, trained, outcome, result);
   writer.write_statistics(report.history);
   writer.write_reports(report);
 
@@ -416,14 +416,15 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
   for (const std::string& path : result.kept_files)
     report_error("train", path + " was not written, because the model is incomplete", kFailed);
   if (result.is_rescued) report_error("train", model + " has the model instead", kFailed);
+  const bool is_refused = outcome.shortfall == sgd::Shortfall::kUpdateRefused;
+  if (is_refused) report.result.advice.reset();  // It is printed as the error.
   print_result(job, report, {model, result.errors.empty() ? result.paths.report : ""});
   const int cause = outcome.is_incomplete() ? Interruption::cause() : kDone;
   const int code = choose_exit_code(outcome, result.errors.empty() ? cause : kFailed);
   if (report.result.diverged && !job.prints_text(0))
     report_error("train", sgd::kDivergedWarning, code);
   if (result.is_rescued) return code;
-  if (outcome.shortfall == sgd::Shortfall::kUpdateRefused)
-    return report_error("train", std::string(sgd::kRefusedUpdateWarning), code);
+  if (is_refused) return report_error("train", std::string(sgd::kRefusedUpdateWarning), code);
   if (outcome.is_incomplete()) {
     const std::string saved =
         model.empty() ? "the model was not saved, see --model" : model + " has the model so far";

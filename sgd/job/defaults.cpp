@@ -54,6 +54,12 @@ double choose_epochs(const RunSpec& spec, const ProblemSize& size) {
                   default_epochs(spec.nonzeros, spec.constants.labels.output_count()));
 }
 
+/// Returns the number of rows, with those of the initial model as rows of the present mean weight.
+double count_learned_rows(const RunSpec& spec) {
+  return static_cast<double>(spec.constants.rows) *
+         (spec.learned_weight() / spec.constants.total_weight());
+}
+
 }  // namespace
 
 double default_lambda(const RunSpec& spec) {
@@ -64,7 +70,7 @@ double default_lambda(const RunSpec& spec) {
     return std::min(kMaxPenalty,
                     *lambda * spec.initial->trained_weight(weight) / spec.learned_weight());
   }
-  const double rows = static_cast<double>(spec.constants.rows) * (spec.learned_weight() / weight);
+  const double rows = count_learned_rows(spec);
   // Longer rows reach the same scores with smaller weights, so they need a larger λ.
   const double norm = mean_squared_norm(spec);
   const bool is_provisional = spec.settings.finish == Finish::kExactWithLambda;
@@ -77,6 +83,11 @@ double default_lambda(const RunSpec& spec) {
   // Under the log link, the loss may grow with the unit of the targets, but the weights do not.
   if (loss.has_log_link()) strength = std::min(strength * spec.loss_scale(), kMaxPenalty * rows);
   return parse_number<double>(fmt::format("{:.3g}", strength / rows)).value_or(0.0);
+}
+
+double min_revised_lambda(const RunSpec& spec) {
+  if (!spec.initial || is_regression(spec.settings.loss)) return 0.0;
+  return mean_squared_norm(spec) / (100 * count_learned_rows(spec));
 }
 
 double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs) {

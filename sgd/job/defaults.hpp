@@ -19,6 +19,12 @@ namespace hogwild::sgd {
 /// falls as the rows add up.
 [[nodiscard]] double default_lambda(const RunSpec& spec);
 
+/// Returns the λ below which the new rows of an update cannot lower that of a classifier:
+/// k/(100·n). That prior lets scores have a deviation of 10. The loss is flat so far out, so the
+/// quadratic of the earlier rows would show the gain of a weaker prior, but not its overfitting.
+/// Test: test_updates_do_not_drive_the_lambda_of_a_classifier_towards_zero.
+[[nodiscard]] double min_revised_lambda(const RunSpec& spec);
+
 /// The default number of epochs for large data, and before an exact finish.
 inline constexpr double kMinDefaultEpochs = 5;
 /// Returns the number of epochs for a run of SGD alone: as many as take about 0.1 s for this many

@@ -6,6 +6,8 @@
 #include <functional>
 #include <vector>
 
+#include "sgd/job/defaults.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
@@ -42,6 +44,7 @@ Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
           .l2 = scale * rule.lambda,
           .l1 = scale * rule.l1,
           .chooses_l2 = spec.settings.finish == Finish::kExactWithLambda,
+          .min_revised_l2 = scale * min_revised_lambda(spec),
           .is_update = spec.initial != nullptr,
           .has_groups = spec.constants.has_groups,
           .validation = rule.validation};

@@ -53,8 +53,9 @@ struct Problem {
   double l1 = 0.0;
   /// If true, `l2` is only the start of a search. REQUIRES: a positive `l2`, and no `l1`.
   bool chooses_l2 = false;
-  bool is_update = false;   ///< True if solve() gets `earlier` rows.
-  bool has_groups = false;  ///< True if the rows have groups, and so are not independent.
+  double min_revised_l2 = 0.0;  ///< revise_l2() does not lower `l2` below this.
+  bool is_update = false;       ///< True if solve() gets `earlier` rows.
+  bool has_groups = false;      ///< True if the rows have groups, and so are not independent.
   /// The rows on which L2Selection::kValidation chooses `l2`, or null.
   std::shared_ptr<const ValidationRows> validation{};
   /// The rows that count in the mean loss although no pass reaches them, or null. Only solve()

@@ -41,7 +41,9 @@ double estimate_standard_error(const Problem& problem, const LossPoint& a, const
 double find_reach(const Problem& problem, double direction) {
   constexpr double kMaxDoublings = 30;
   if (direction > 0) return std::min(kMaxDoublings, -2 * std::log2(1.0 - problem.new_share));
-  return problem.has_groups ? 0.0 : kMaxDoublings * problem.new_share;
+  if (problem.has_groups) return 0.0;
+  return std::min(kMaxDoublings * problem.new_share,
+                  std::log2(problem.l2 / problem.min_revised_l2));
 }
 
 }  // namespace

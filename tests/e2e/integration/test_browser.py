@@ -272,7 +272,7 @@ def test_the_report_of_train_shows_names_as_text_and_needs_no_other_file(swarm, 
     assert re.search(r"100.00 %\s+always predicting “.*”: \d\d", report.text("#accuracy-tile"))
     assert re.search(rf"(?m)^{re.escape(HOSTILE)}\s+[1-9]\d\s+0$", report.text(".matrix tbody"))
     assert "higher <b>mass" in report.text("#effects")
-    assert report.curves("#thresholds")["recall"][-1] == 1  # the first class is the rarer one
+    assert report.curves("#thresholds")["recall"][0] == 1
     assert report.page.is_visible("#calibration canvas")
     assert "rows/s" not in report.text("main")
     assert not report.page.is_visible("#throughput")

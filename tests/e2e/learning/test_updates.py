@@ -236,6 +236,21 @@ def test_a_cluster_takes_up_a_column_like_one_machine(swarm, route):
     assert expected < 10
 
 
+def test_updates_do_not_drive_the_lambda_of_a_classifier_towards_zero(swarm):
+    rng = random.Random(1)
+
+    def write_day(name, rows=300):
+        labels = [rng.randrange(8) for _ in range(rows)]
+        words = [[rng.randrange(500) for _ in range(3)] + [8 * rng.randrange(40) + y for _ in range(3)] for y in labels]
+        return write(
+            swarm, name, "text,label", [(" ".join(f"w{w}" for w in text), y) for text, y in zip(words, labels)]
+        )
+
+    days = [write_day(f"day-{d}") for d in range(12)]
+    first, last = (read_model(update(swarm, each))["settings"]["lambda"] for each in (days[:1], days))
+    assert last * 3600 > 0.9 * min(0.01, first * 300)
+
+
 @pytest.mark.slow
 def test_updates_revise_a_lambda_that_the_first_files_made_far_too_large(swarm):
     rng = random.Random(1)

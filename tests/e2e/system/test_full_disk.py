@@ -42,7 +42,7 @@ def test_a_node_serves_its_model_until_the_disk_has_room(swarm):
     filler = mount_full_disk(swarm, "node")
     node = swarm.start("node", *DATA, "--epochs", 1)
     node.await_log("event=disk_full .*No space left")
-    served = node.text("/v1/model.bin")
+    _, _, served = node.request("/v1/model.bin", headers=node.authorization())
     filler.unlink()
     node.assert_ends()
     assert (node.out / "model.bin").read_bytes().decode(errors="replace") == served
@@ -53,7 +53,7 @@ def test_a_node_that_must_leave_a_full_disk_saves_its_model_elsewhere(swarm):
     mount_full_disk(swarm, "node")
     node = swarm.start("node", *DATA, "--epochs", 1, env={"TMPDIR": str(swarm.directory)})
     node.await_log("event=disk_full")
-    served = node.text("/v1/model.bin")
+    _, _, served = node.request("/v1/model.bin", headers=node.authorization())
     node.signal(SIGTERM)
     node.assert_ends(1, "event=model_rescued")
     (rescued,) = swarm.directory.glob("hogwild-node-*.bin")
