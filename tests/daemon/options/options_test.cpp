@@ -142,7 +142,7 @@ BOOST_AUTO_TEST_CASE(only_a_joiner_without_a_cluster_name_adopts_one) {
 // ── Values ──
 
 BOOST_AUTO_TEST_CASE(a_node_without_flags_has_the_documented_defaults) {
-  const auto defaults = http::parse_json(R"({"train":null,"automatic-lambda":true,"bias":true,
+  const auto defaults = http::parse_json(R"({"train":null,"automatic_lambda":true,"bias":true,
       "threads":3,"epochs":null,"http":"127.0.0.1:7421","cluster":"hogwild","mode":"async",
       "loss_interval":"1s","broadcast_interval":"5ms","expect":1,"bandwidth":null,"pin":"auto",
       "on_finish":"exit","upload":"none","log_level":1,"log_format":"text"})");
