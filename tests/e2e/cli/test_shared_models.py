@@ -33,7 +33,10 @@ def test_an_exported_model_predicts_the_same_without_the_training_state(swarm):
     assert [describe(model)["has_training_state"] for model in (full, shared)] == [True, False]
     fields = read_model(shared)
     assert fields["state"] is None
-    assert ["value_hashes" in each["recipe"]["columns"][0] for each in (read_model(full), fields)] == [True, False]
+    assert [len(each["recipe"]["columns"][0]["value_hashes"]) > 0 for each in (read_model(full), fields)] == [
+        True,
+        False,
+    ]
     assert hogwild("predict", shared, rows, "--scores").stdout == hogwild("predict", full, rows, "--scores").stdout
 
 

@@ -28,6 +28,10 @@ def measure(model, test):
     return report.get("deviance") or report.get("rmse") or report["log_loss"]
 
 
+def read_lambda(model):
+    return json.loads(hogwild("info", model, "--json").stdout)["objective"]["lambda"]
+
+
 def assert_like_all_rows(swarm, days, test, *options, limit=1.05):
     whole = swarm.directory / "all.model"
     hogwild("train", swarm.directory / "day-*.csv", *options, "--model", whole)
@@ -124,7 +128,7 @@ def test_a_few_surprising_rows_do_not_change_lambda(swarm, rows):
     old, test = update(swarm, [write_texts("first", 4000)]), write_texts("test", 1000)
     new = swarm.directory / "new.model"
     hogwild("train", write_texts("corrections", rows, is_wrong=True), "--init", old, "--force", "--model", new)
-    assert read_model(new)["settings"]["lambda"] == pytest.approx(read_model(old)["settings"]["lambda"], rel=0.02)
+    assert read_lambda(new) == pytest.approx(read_lambda(old), rel=0.02)
     assert measure(new, test) < 0.3
 
 
@@ -247,7 +251,7 @@ def test_updates_do_not_drive_the_lambda_of_a_classifier_towards_zero(swarm):
         )
 
     days = [write_day(f"day-{d}") for d in range(12)]
-    first, last = (read_model(update(swarm, each))["settings"]["lambda"] for each in (days[:1], days))
+    first, last = (read_lambda(update(swarm, each)) for each in (days[:1], days))
     assert last * 3600 > 0.9 * min(0.01, first * 300)
 
 
