@@ -245,7 +245,9 @@ def test_updates_do_not_drive_the_lambda_of_a_classifier_towards_zero(swarm):
 
     def write_day(name, rows=300):
         labels = [rng.randrange(8) for _ in range(rows)]
-        words = [[rng.randrange(500) for _ in range(3)] + [8 * rng.randrange(40) + y for _ in range(3)] for y in labels]
+        # The frequencies of the words follow Zipf's law, so new ones keep arriving.
+        noise = [[int(2000 ** rng.random()) for _ in range(4)] for _ in labels]
+        words = [common + [f"{y}x{int(300 ** rng.random())}" for _ in range(2)] for common, y in zip(noise, labels)]
         return write(
             swarm, name, "text,label", [(" ".join(f"w{w}" for w in text), y) for text, y in zip(words, labels)]
         )
