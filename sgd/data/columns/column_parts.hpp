@@ -121,7 +121,7 @@ class NameProposals {
   NameVotes* votes_ = nullptr;
 };
 
-/// What the encoder of a column needs from the rest of the recipe. The references must outlive it.
+/// Gives a column's encoder the shared parts of the recipe. The references must outlive it.
 struct EncoderSetup {
   const std::string& name;
   std::size_t index;  ///< In Recipe::columns.

@@ -10,7 +10,7 @@
 
 namespace hogwild::sgd {
 
-/// What numeric and date columns have in common: the feature (x − mean)/deviation, an indicator for
+/// Numeric and date columns share this part: the feature (x − mean)/deviation, an indicator for
 /// a missing value, and the rules for values that do not parse.
 ///
 /// The mean and the deviation only bring numbers into the range and the precision of a float. Their
@@ -21,7 +21,7 @@ struct NumberScale {
   bool is_lenient = false;  ///< If true, unparsable values count as missing instead of as errors.
   /// True if training had values of other types too. Otherwise such a value is an error.
   bool has_mixed_types = false;
-  /// What training has seen. Further training widens it, and hash_recipe() ignores it. It is unset
+  /// Spans the training values. Updates widen it, and hash_recipe() ignores it. It is unset
   /// if no process has seen all training rows.
   std::optional<NumberRange> range{};
 
@@ -49,7 +49,7 @@ struct NumberScale {
     [[nodiscard]] std::string format_invalid(std::string_view text) const;
   };
   /// Reports that `row` of `input` has a value of the type `found`, which is not the expected one.
-  /// That is an error unless the column tolerates it.
+  /// Such a value is an error unless the column tolerates it.
   void check_other_type(ColumnInput& input, std::size_t row, const std::string& found,
                         const Expectation& expected) const;
   /// Reports that `row` of `input` has a value that counts as missing if the column tolerates it.

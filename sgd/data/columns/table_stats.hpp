@@ -117,7 +117,7 @@ struct ColumnStats {
 /// The number of rows with each label.
 using LabelOccurrences = std::map<std::string, Occurrences, KeyLess>;
 
-/// What a RowConverter has observed in some or all records of a table.
+/// Holds the statistics that a RowConverter has gathered from some or all records of a table.
 struct TableStats {
   std::uint64_t rows = 0;                                ///< The number of rows produced.
   std::vector<NumberStats> numbers{};                    ///< Parallel to Recipe::columns, or empty.

@@ -169,7 +169,7 @@ void code(Codec& codec, SharedRecipe& recipe);
 /// It ignores what training has merely observed, such as ranges, which further training widens.
 [[nodiscard]] std::string hash_recipe(const SharedRecipe& recipe);
 
-/// What some training rows have in one column.
+/// Records which values some training rows have in one column.
 struct ColumnRange {
   std::uint64_t column = 0;  ///< An index into Recipe::columns.
   ObservedRange seen{};

@@ -58,14 +58,14 @@ struct DateProfile {
   Example first_short_year{};
 };
 
-/// What the words in the distinct values of a column are like.
+/// Describes the words in the distinct values of a column.
 struct WordProfile {
   std::uint64_t spaces = 0;  ///< In all sampled values.
   std::uint64_t terms = 0;   ///< In the distinct values of each part.
   DistinctValues distinct_terms{};
 };
 
-/// What the files say about a column with one WriterType.
+/// Records whether any file gives a column one WriterType, and whether it has values there.
 struct TypeEvidence {
   bool is_present = false;
   std::uint64_t values = 0;  ///< A lower bound on the values that are not missing.
