@@ -11,6 +11,7 @@
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
+#include "daemon/options/feature_options.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
@@ -155,6 +156,8 @@ std::expected<std::unique_ptr<OutputFile>, std::string> open_recipe_output(
 
 void print_findings(const sgd::SourceFindings& findings) {
   for (const std::string& line : findings.summary) print_prose(stderr, line);
+  if (!findings.summary.empty() && findings.recipe->has_auto_features)
+    print_prose(stderr, describe_chosen_features(*findings.recipe));
   for (const std::string& line : findings.warnings) print_prose(stderr, line);
   const sgd::SharedRecipe& recipe = findings.recipe;
   if (recipe && sgd::has_too_many_classes(recipe->classes.size(), recipe->document_count)) {

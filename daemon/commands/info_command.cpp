@@ -8,6 +8,7 @@
 #include "daemon/load/read_retry.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
+#include "daemon/options/feature_options.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/report/result_text.hpp"
 #include "daemon/serving/served_model.hpp"
@@ -60,16 +61,8 @@ void add_input(const sgd::LinearModel& model, const http::ModelSummary& interfac
 }
 
 /// Returns the options with which the features of `recipe` were made, unless they are the defaults.
-std::vector<std::string> list_feature_options(const sgd::Recipe& recipe) {
-  const sgd::Recipe defaults;
-  std::vector<std::string> options;
-  if (recipe.has_splines) options.emplace_back("--splines");
-  for (const auto& [first, second] : recipe.crosses)
-    options.push_back("--cross " + recipe.columns[first].name + ':' + recipe.columns[second].name);
-  if (recipe.ngrams != defaults.ngrams)
-    options.push_back(fmt::format("--ngrams {}", recipe.ngrams));
-  if (recipe.hash_bits != defaults.hash_bits)
-    options.push_back(fmt::format("--hash {}", recipe.hash_bits));
+std::vector<std::string> list_recipe_options(const sgd::Recipe& recipe) {
+  std::vector<std::string> options = list_feature_options(recipe);
   for (const sgd::Column& column : recipe.columns) {
     const sgd::ColumnTraits& traits = column.traits();
     if (traits.presence == sgd::ColumnTraits::Presence::kWhileFitting)
@@ -100,7 +93,7 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
   }
   add_input(model, interface, summary);
   summary.push_back({"trained", describe_training(model)});
-  if (const auto options = list_feature_options(model.recipe ? *model.recipe : sgd::Recipe());
+  if (const auto options = list_recipe_options(model.recipe ? *model.recipe : sgd::Recipe());
       !options.empty())
     summary.push_back({"options", list_first_names(options)});
   summary.push_back({"weights", fmt::format("{} nonzero; digest {}", model.nonzero_weights(),
@@ -125,7 +118,7 @@ boost::json::object to_model_json(const sgd::LinearModel& model,
                            {"class_weight", settings->class_weight}};
   }
   fields["options"] =
-      http::to_json(list_feature_options(model.recipe ? *model.recipe : sgd::Recipe()));
+      http::to_json(list_recipe_options(model.recipe ? *model.recipe : sgd::Recipe()));
   fields["has_training_state"] = model.has_training_state();
   return fields;
 }

@@ -9,6 +9,7 @@
 #include <cmath>
 #include <expected>
 
+#include "daemon/options/feature_options.hpp"
 #include "sgd/base/block_hash.hpp"
 #include "sgd/data/fitting/table_evidence.hpp"
 #include "sgd/data/formats/row_file.hpp"
@@ -352,6 +353,16 @@ DataResult<void> RowLoader::validate_schema(const sgd::InputSchema& given, sgd::
 }
 
 void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit split) {
+  if (!findings.summary.empty() && !settings_.is_sharded) {
+    const sgd::Recipe& recipe = *findings.recipe;
+    if (recipe.has_auto_features) {
+      findings.summary.push_back(describe_chosen_features(recipe));
+    } else if (list_feature_options(recipe).empty() &&
+               std::ranges::any_of(recipe.columns, &sgd::ColumnTraits::is_input,
+                                   &sgd::Column::traits)) {
+      findings.summary.emplace_back("--auto-features often finds a better model, but takes longer");
+    }
+  }
   for (const std::string& line : std::exchange(findings.summary, {}))
     data_.notes.emplace_back(line);
   for (const std::string& line : std::exchange(findings.warnings, {})) add_warning(line);

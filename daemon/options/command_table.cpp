@@ -83,7 +83,7 @@ constexpr CommandSpec kCommands[] = {
      "hogwild train train.svm --cv 5 --model my.model\n"
      "hogwild train houses.csv --label price --test 10% --model my.model\n",
      kTrainShorthands,
-     "label test model report out from columns loss lambda cv solver epochs"},
+     "label test model report out from columns auto-features loss lambda cv solver epochs"},
     {kPredictCommand,
      "predict",
      "Predict labels, scores or probabilities with a model",

@@ -472,7 +472,8 @@ inline ParseResult<char> parse_decimal_separator(const OptionSpec&, std::string_
 
 /// Validates one value of --cross. The names are looked up when the header has been read.
 inline ParseResult<std::string> parse_cross(const OptionSpec&, std::string_view text) {
-  return accept_if(text.contains(':'), text, "two column names, such as carat:color");
+  return accept_if(text.contains(':') || text.contains('@'), text,
+                   "two column names, such as carat:color");
 }
 
 /// Validates --reason: one line of at most 200 bytes of UTF-8.

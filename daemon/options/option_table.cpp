@@ -72,8 +72,15 @@ constexpr OptionSpec kOptions[] = {
      "the earliest two-digit year. date@Europe/Rome sets the time zone of its hours and weekdays. A "
      "name may contain commas.",
      columns_target()},
+    {"auto-features", {}, kRecipeFitting, {}, "off",
+     "Find curves, pairs of columns and pieces of words. It turns on --splines, --char-ngrams and "
+     "--ngrams 2, and chooses values for --cross on a sample of the training rows. The model is usually more "
+     "accurate, but takes longer, and can be worse on rows from a later time.",
+     member_target<&Options::learn, &LearnOptions::job, &JobOptions::table, &TableOptions::has_auto_features>()},
     {"cross", "A:B", kRecipeFitting, {}, "none",
-     "Add the product of two columns as features. Each may hold numbers, dates or categories.",
+     "Add the product of two columns as features. Each may hold numbers, dates or categories. "
+     "A@8 cuts a number or a date into 8 bins, and A@values gives each number a weight of its own; "
+     "both also work without B. A@hour, A@weekday and A@month are parts of a date.",
      parsed_job_target<parse_cross, &JobOptions::table, &TableOptions::crosses>()},
     {"splines", {}, kRecipeFitting, {}, "off",
      "Learn a curve for each numeric column. It is piecewise linear, instead of a straight line.",
@@ -84,12 +91,16 @@ constexpr OptionSpec kOptions[] = {
      "converted data only with this option.",
      member_target<&Options::learn, &LearnOptions::recipe>()},
     {"hash", "BITS", kRecipeFitting, "18", {},
-     "Hash words into 2^BITS features. Crosses and unlisted categories share them. More bits mean "
-     "fewer collisions, but larger models.",
+     "Hash words into 2^BITS features. Unlisted categories and very large crosses share them. "
+     "More bits mean fewer collisions, but larger models.",
      job_target<&JobOptions::table, &TableOptions::hash_bits>(), ValueRange{1, 24}},
     {"ngrams", "N", kRecipeFitting, "1", {},
      "Use word n-grams of up to N words as features.",
      job_target<&JobOptions::table, &TableOptions::ngrams>(), ValueRange{1, 5}},
+    {"char-ngrams", {}, kRecipeFitting, {}, "off",
+     "Use pieces of 3 and 4 characters as features too. They relate words with a common stem or a "
+     "typo, and include punctuation.",
+     member_target<&Options::learn, &LearnOptions::job, &JobOptions::table, &TableOptions::has_char_ngrams>()},
     {"delimiter", "C", kRecipeFitting | kPredictCommand, {}, "detected per file: , or ; or | or tab",
      "CSV field delimiter: a single character, or tab.",
      parsed_job_target<parse_delimiter, &JobOptions::table, &TableOptions::delimiter>()},

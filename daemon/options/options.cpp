@@ -238,7 +238,8 @@ bool is_csv_or_text(const std::string& data, const LearnOptions& learn) {
 /// Rejects options for fitting a recipe if no recipe will be fitted to `data`.
 void validate_recipe(const Options& options, const std::string& data, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
-  const auto names = {"model", "hash", "ngrams", "label", "columns", "cross", "splines"};
+  const auto names = {"model", "hash",    "ngrams",      "label",        "columns",
+                      "cross", "splines", "char-ngrams", "auto-features"};
   const auto is_given = [&](const char* name) {
     return !options.option_source(name).empty() &&
            (name != std::string_view("model") || options.command == kDataConvertCommand);

@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 
-_FIRST_LINE = b"hogwild model 6"
+_FIRST_LINE = b"hogwild model 7"
 
 
 def escape(name: str) -> str:

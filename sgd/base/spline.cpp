@@ -10,8 +10,7 @@ std::array<SplineTerm, kSplineLevels + 1> evaluate_spline_basis(std::span<const 
   constexpr float kRise = 4.0F;  // About the range of a standardized column.
   x = std::clamp(x, knots.front(), knots.back());
   const auto segments = static_cast<std::uint32_t>(knots.size() - 1);
-  std::uint32_t segment = 0;
-  for (std::uint32_t i = 1; i < segments; ++i) segment += knots[i] <= x ? 1U : 0U;
+  const std::uint32_t segment = count_points_up_to(knots.subspan(1, segments - 1), x);
   const double position = segment + (x - knots[segment]) / (knots[segment + 1] - knots[segment]);
 
   std::array<SplineTerm, kSplineLevels + 1> terms{};

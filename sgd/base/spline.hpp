@@ -21,6 +21,17 @@ inline constexpr std::size_t kSplineLevels = 4;
 inline constexpr std::size_t kMinKnots = 3;
 inline constexpr std::size_t kMaxKnots = (1U << kSplineLevels) + 1;
 
+/// Returns how many of the ascending `points` are at most `number`. Unlike std::upper_bound(), it
+/// has no branch that depends on the number.
+[[nodiscard]] inline std::uint32_t count_points_up_to(std::span<const double> points,
+                                                      double number) {
+  if (points.empty()) return 0;
+  std::size_t first = 0;
+  for (std::size_t size = points.size(); size > 1; size -= size / 2)
+    first += points[first + size / 2] <= number ? size / 2 : 0;
+  return static_cast<std::uint32_t>(first) + (points[first] <= number ? 1U : 0U);
+}
+
 /// The value of one basis function.
 struct SplineTerm {
   std::uint32_t index = 0;

@@ -139,11 +139,16 @@ class TableSource final : public Source {
     if (!sample) return std::unexpected(sample.error());
     fitter_.emplace(options_.fitting, input_.name, options_.shard.has_value());
     if (auto fitted = fitter_->fit(*sample, options_.threads); !fitted) return fitted;
+    if (auto chosen = choose_crosses(*sample); !chosen) return chosen;
     const auto recipe = std::make_shared<const Recipe>(
         options_.is_divided ? fitter_->make_provisional_recipe() : fitter_->recipe());
     if (options_.is_divided) report_decisions(*std::exchange(fitter_, std::nullopt));
     use_recipe(recipe);
     return {};
+  }
+
+  Result<void> choose_crosses(const TableSample& sample) {
+    return fitter_->choose_crosses(sample, *reader_, segment_bytes().size(), options_.threads);
   }
 
   [[nodiscard]] bool may_extend_recipe() const {
@@ -236,9 +241,10 @@ class TableSource final : public Source {
     // Reading the sample again saves its memory during the pass.
     const auto sample = reader_->sample(options_.fitting);
     if (!sample) return std::unexpected(sample.error());
-    needs_sample_ = false;
     if (auto listed = fitter_->observe_sample(*sample, options_.threads); !listed)
       return std::unexpected(listed.error());
+    if (auto chosen = choose_crosses(*sample); !chosen) return std::unexpected(chosen.error());
+    needs_sample_ = false;
     use_recipe(std::make_shared<const Recipe>(fitter_->recipe()));
     return false;
   }

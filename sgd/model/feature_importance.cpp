@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
-#include "sgd/data/features/cross.hpp"
 #include "sgd/data/features/csv_reader.hpp"
 #include "sgd/data/features/feature_names.hpp"
 
@@ -209,21 +208,11 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   for (std::size_t i = 0; i < model.feature.size(); ++i)
     order.emplace_back(-effects.row(i).abs().maxCoeff(), i);
   std::stable_sort(order.begin(), order.end());
-  std::multimap<std::uint32_t, FeatureDescription> products;
-  if (model.recipe) products = list_products(*model.recipe, model.feature);
   for (const auto& [negated_effect, i] : order) {
     if (info.features[i].role == FeatureRole::kCurve) continue;
-    const std::string& own_name = info.features[i].name;
-    const auto append_feature = [&, i = i](std::string_view name) {
-      append_lines(model.feature[i] + 1, &model.weight[i * outputs], name,
-                   effects.has_effect(i) ? effects.row(i).data() : nullptr,
-                   effects.find_number_column(i));
-    };
-    const auto [first, last] = products.equal_range(model.feature[i]);
-    if (first == last || !own_name.empty()) append_feature(own_name);
-    for (auto product = first; product != last; ++product) {
-      if (product->second.name != own_name) append_feature(product->second.name);
-    }
+    append_lines(model.feature[i] + 1, &model.weight[i * outputs], info.features[i].name,
+                 effects.has_effect(i) ? effects.row(i).data() : nullptr,
+                 effects.find_number_column(i));
   }
   if (!model.recipe) return out;
   // Crosses and curves need the mean and the deviation of a number, even if it has no weight.
@@ -247,10 +236,8 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
 std::size_t count_unnamed_features(const LinearModel& model) {
   if (!model.recipe) return 0;
   const std::uint32_t first_hashed = FeatureLayout(*model.recipe).first_hashed;
-  const auto products = list_products(*model.recipe, model.feature);
-  return static_cast<std::size_t>(std::ranges::count_if(model.feature, [&](std::uint32_t feature) {
-    return feature >= first_hashed && !products.contains(feature);
-  }));
+  return static_cast<std::size_t>(model.feature.end() -
+                                  std::ranges::lower_bound(model.feature, first_hashed));
 }
 
 std::vector<FeatureImportance> rank_features(const LinearModel& model, const FeatureInfo& info,

@@ -67,9 +67,9 @@ class CategoricalEncoder final : public ColumnEncoder {
     const std::span<const std::string_view> texts = input.texts();
     const std::span<FeatureEntry> listed = block.add_lane(setup_.features.listed);
     const std::size_t misses = look_up(texts, listed);
-    const std::span<CrossFactor> factors =
-        setup_.is_crossed ? block.add_factors(setup_.index) : std::span<CrossFactor>();
-    if (misses == 0 && factors.empty() && is_novel_.empty()) return;
+    const std::span<CrossValue> crossed =
+        setup_.is_crossed ? block.add_cross_values(setup_.index) : std::span<CrossValue>();
+    if (misses == 0 && crossed.empty() && is_novel_.empty()) return;
     std::span<FeatureEntry> hashed;
     for (std::size_t row = 0; row < texts.size(); ++row) {
       std::string_view key = texts[row];
@@ -81,13 +81,13 @@ class CategoricalEncoder final : public ColumnEncoder {
       if (listed[row].value != 0.0F) {
         const std::uint32_t index = listed[row].feature - setup_.features.listed;
         if (!is_novel_.empty() && is_novel_[index]) input.count(&UnexpectedValues::novel, row);
-        if (!factors.empty()) factors[row] = {1.0F, column_.categories[index]};
+        if (!crossed.empty()) crossed[row] = {static_cast<double>(index), 1.0F};
       } else if (is_training(input.use()) || !column_.has_all_categories) {
         if (hashed.empty()) hashed = block.add_hashed_lane();
         hashed[row] = {hash_key(key, row, input, names), 1.0F};
-        if (!factors.empty()) factors[row] = {1.0F, block.keep(key)};
+        if (!crossed.empty()) crossed[row] = {.multiplier = 1.0F, .unlisted = block.keep(key)};
       } else if (setup_.weighted_features) {
-        // It has no factor, because its crosses could only meet the weights of other features.
+        // It is not crossed, because its products could only meet the weights of other features.
         input.count(&UnexpectedValues::novel, row);
       }
     }

@@ -144,6 +144,10 @@ std::string Column::format_number(double number) const {
   return call_if_present<std::string>(reading, HOGWILD_IF_PRESENT(kind.format_number(number)));
 }
 
+std::string Column::format_exactly(double number) const {
+  return call_if_present<std::string>(reading, HOGWILD_IF_PRESENT(kind.format_exactly(number)));
+}
+
 std::string Column::format_example() const {
   return call_if_present<std::string>(reading, HOGWILD_IF_PRESENT(kind.format_example()));
 }

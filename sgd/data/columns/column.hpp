@@ -115,7 +115,7 @@ struct Column {
   [[nodiscard]] std::optional<FeatureRole> find_hashed_role() const;
   /// Sets the names and roles of the column's unhashed features, which start at `first`.
   void describe_features(const ColumnFeatures& first, std::span<FeatureDescription> features) const;
-  /// Returns the values of CrossFactor::category that the column is known to give, besides "".
+  /// Returns the name of each category or calendar value; see CrossValue::position.
   [[nodiscard]] std::vector<std::string> list_levels() const;
   /// Returns the lines that a weight table needs besides the weights, to reproduce the scores.
   [[nodiscard]] std::vector<ScoreLine> list_score_lines(const ColumnFeatures& first) const;
@@ -127,6 +127,8 @@ struct Column {
   [[nodiscard]] std::string format_invalid(std::string_view text) const;
   /// Formats a result of parse() for a message, with about the precision of a float.
   [[nodiscard]] std::string format_number(double number) const;
+  /// Formats a result of parse() for the name of a feature: with all digits, or to the second.
+  [[nodiscard]] std::string format_exactly(double number) const;
   /// Returns a valid value for a sample request, or "" if a number or any text will do.
   [[nodiscard]] std::string format_example() const;
   /// Returns a word such as "higher" for a change of a column with a scale(), or else "".

@@ -1,5 +1,7 @@
 #include "sgd/data/columns/column_input.hpp"
 
+#include <cmath>
+
 #include "sgd/data/values/parse_values.hpp"
 
 namespace hogwild::sgd {
@@ -44,6 +46,12 @@ void ColumnInput::measure(std::span<const double> numbers, std::uint64_t calenda
   NumberStats stats = NumberStats::measure(numbers);
   stats.calendar = calendar;
   stats_.numbers[index_].merge(stats);
+}
+
+void ColumnInput::collect(std::span<const double> numbers, std::vector<double>& collected) const {
+  for (std::size_t row = 0; row < numbers.size(); ++row) {
+    if (!std::isnan(numbers[row]) && is_trained(row)) collected.push_back(numbers[row]);
+  }
 }
 
 void ColumnInput::describe_first(std::size_t row, Occurrences& occurrences) const {

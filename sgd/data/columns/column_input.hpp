@@ -83,6 +83,8 @@ class ColumnInput {
 
   /// Adds the trained rows of `numbers`, which has one element per row, to the statistics.
   void measure(std::span<const double> numbers, std::uint64_t calendar = 0);
+  /// Appends the trained rows of `numbers` to `collected`, unless they are missing.
+  void collect(std::span<const double> numbers, std::vector<double>& collected) const;
   /// Counts a hashed category in `row`.
   void count_unlisted(std::size_t row) { stats_.unlisted[index_] += is_trained(row) ? 1U : 0U; }
   /// Counts the value of `row` in `occurrences`.

@@ -32,6 +32,7 @@ struct ColumnTraits {
   std::string_view name;  ///< In options, model files and messages.
   Presence presence = Presence::kAlways;
   bool can_cross = false;        ///< True if it may be one of the two columns of a cross.
+  bool is_quantity = false;      ///< True if it may get a curve, or a level for each number.
   bool has_numbers = false;      ///< True if its values show the decimal separator of a file.
   bool lists_values = false;     ///< True if the recipe has its values, which shards thus share.
   bool is_weight = false;        ///< True if it multiplies the weight of a row.
@@ -129,9 +130,10 @@ struct EncoderSetup {
   std::uint32_t first_hashed;  ///< The feature of hash bucket 0.
   unsigned hash_bits;
   unsigned ngrams;
+  bool has_char_ngrams;
   char decimal_separator;  ///< That of the training data, in which categories are spelled.
-  bool is_crossed;         ///< If true, the encoder calls FeatureBlock::add_factors().
-  bool has_splines;        ///< If true, ColumnEncoder::observe() collects numbers.
+  bool is_crossed;         ///< If true, the encoder calls FeatureBlock::add_cross_values().
+  bool collects_numbers;   ///< If true, ColumnEncoder::observe() collects numbers.
   const TermWeights& term_weights;
   /// In prediction, the ascending features of the model that have a weight, and those that occurred
   /// in training without getting one. If they are set, novel categories are reported.

@@ -1,6 +1,9 @@
 #include "sgd/data/columns/column_sample.hpp"
 
 #include <algorithm>
+#include <array>
+#include <bit>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <cmath>
 #include <tuple>
 
@@ -32,7 +35,8 @@ std::vector<CategoryCount> choose_categories(const CategoryCounter& counter) {
 
 /// Sorts `values`, and joins equal ones.
 void join_equal_values(ValueSketch& values) {
-  std::ranges::sort(values, {}, &WeightedValue::value);
+  if (!std::ranges::is_sorted(values, {}, &WeightedValue::value))
+    std::ranges::sort(values, {}, &WeightedValue::value);
   ValueSketch distinct;
   for (const WeightedValue each : values) {
     if (distinct.empty() || distinct.back().value != each.value) distinct.push_back({each.value});
@@ -40,6 +44,54 @@ void join_equal_values(ValueSketch& values) {
   }
   values = std::move(distinct);
 }
+
+/// Returns the distinct numbers of `chunks` in ascending order, each with its rows.
+ValueSketch count_numbers(std::span<const ColumnValues* const> chunks) {
+  // Most columns repeat their numbers, so counting them first leaves little to sort.
+  boost::unordered_flat_map<std::uint64_t, double> rows;
+  for (const ColumnValues* chunk : chunks) {
+    for (const double number : chunk->numbers) ++rows[std::bit_cast<std::uint64_t>(number + 0.0)];
+  }
+  ValueSketch values;
+  for (const auto& [bits, count] : rows) values.push_back({std::bit_cast<double>(bits), count});
+  join_equal_values(values);
+  return values;
+}
+
+/// Joins neighbours among the ascending `values` until at most kMaxBins remain. A frequent value
+/// stays alone, and leaves the other entries to the rest.
+ValueSketch make_histogram(const ValueSketch& values) {
+  if (values.size() <= kMaxBins) return values;
+  constexpr double kGrowth = 1.25;
+  const double share = measure_moments(values).weight() / kMaxBins;
+  double limit = 0.0;
+  for (const WeightedValue each : values) limit += std::min(each.weight, share) / kMaxBins;
+  for (limit = std::max(limit, 1.0);; limit *= kGrowth) {
+    ValueSketch joined;
+    for (const WeightedValue each : values) {
+      if (joined.empty() || std::max(joined.back().weight, each.weight) >= limit)
+        joined.push_back({each.value});
+      joined.back().weight += each.weight;
+    }
+    if (joined.size() <= kMaxBins) return joined;
+  }
+}
+
+/// Returns the kMaxCategories most frequent of the ascending `values`, in the same order.
+ValueSketch choose_frequent_values(const ValueSketch& values) {
+  if (values.size() <= kMaxCategories) return values;
+  ValueSketch chosen = values;
+  const auto rank = [](WeightedValue each) { return std::pair(-each.weight, each.value); };
+  std::ranges::nth_element(chosen, chosen.begin() + kMaxCategories, {}, rank);
+  const auto end = rank(chosen[kMaxCategories]);
+  chosen = values;
+  std::erase_if(chosen, [&](WeightedValue each) { return rank(each) >= end; });
+  return chosen;
+}
+
+/// The members of a ColumnSample that hold numbers.
+constexpr std::array kSketches{&ColumnSample::quantiles, &ColumnSample::histogram,
+                               &ColumnSample::frequent_values};
 
 bool is_row_count(double rows) { return rows >= 0.0 && rows < 0x1p60; }
 
@@ -94,32 +146,41 @@ ValueSketch choose_quantiles(ValueSketch values) {
   return quantiles;
 }
 
-ColumnSample ColumnSample::from_values(std::span<const ColumnValues* const> chunks) {
-  ValueSketch numbers;
+ColumnSample ColumnSample::from_values(std::span<const ColumnValues* const> chunks,
+                                       NumberUses uses) {
   CategoryCounter categories;
   for (const ColumnValues* chunk : chunks) {
-    for (const double number : chunk->numbers) numbers.push_back({number, 1.0});
     for (const auto& [key, rows] : chunk->categories.counts()) categories.add(key, rows);
   }
-  return {choose_quantiles(std::move(numbers)), choose_categories(categories)};
+  ColumnSample sample{.categories = choose_categories(categories)};
+  const ValueSketch numbers = count_numbers(chunks);
+  if (uses.has_knots) sample.quantiles = choose_quantiles(numbers);
+  if (uses.has_bins) sample.histogram = make_histogram(numbers);
+  if (uses.has_values) sample.frequent_values = choose_frequent_values(numbers);
+  return sample;
 }
 
 ColumnSample ColumnSample::merge(std::span<const ColumnSample* const> parts) {
   ColumnSample all;
   CategoryCounter categories;
   for (const ColumnSample* part : parts) {
-    all.quantiles.insert(all.quantiles.end(), part->quantiles.begin(), part->quantiles.end());
+    for (const auto sketch : kSketches)
+      std::ranges::copy(part->*sketch, std::back_inserter(all.*sketch));
     for (const auto& [key, rows] : part->categories) categories.add(key, rows);
     all.terms += part->terms;
   }
-  join_equal_values(all.quantiles);
+  for (const auto sketch : kSketches) join_equal_values(all.*sketch);
+  all.histogram = make_histogram(all.histogram);
+  all.frequent_values = choose_frequent_values(all.frequent_values);
   if (all.quantiles.size() > kMaxKnots) all.quantiles = choose_quantiles(std::move(all.quantiles));
   all.categories = choose_categories(categories);
   return all;
 }
 
 void ColumnSample::scale(double factor) {
-  for (WeightedValue& quantile : quantiles) quantile.weight *= factor;
+  for (const auto sketch : kSketches) {
+    for (WeightedValue& each : this->*sketch) each.weight *= factor;
+  }
   for (CategoryCount& category : categories) category.rows *= factor;
 }
 
@@ -132,6 +193,8 @@ static void code(Codec& codec, CategoryCount& category) {
 
 void code(Codec& codec, ColumnSample& sample) {
   codec.array(sample.quantiles, kMaxKnots);
+  codec.array(sample.histogram, kMaxBins);
+  codec.array(sample.frequent_values, kMaxCategories);
   codec.list(sample.categories, kMaxCategories);
   codec.fixed(sample.terms);
   codec.check([&] {
@@ -139,7 +202,9 @@ void code(Codec& codec, ColumnSample& sample) {
       return std::isfinite(quantile.value) && quantile.weight > 0.0 &&
              is_row_count(quantile.weight);
     };
-    return is_row_count(sample.terms) && std::ranges::all_of(sample.quantiles, is_valid);
+    return is_row_count(sample.terms) && std::ranges::all_of(kSketches, [&](auto sketch) {
+             return std::ranges::all_of(sample.*sketch, is_valid);
+           });
   });
 }
 

@@ -16,6 +16,18 @@ class Codec;
 /// A fitted recipe lists at most this many values of one categorical column.
 inline constexpr std::size_t kMaxCategories = 10'000;
 
+/// A column can be cut into at most this many bins.
+inline constexpr unsigned kMaxBins = 256;
+
+/// Says for which parameters the numbers of a column are sampled. Shards reveal no others.
+struct NumberUses {
+  bool has_knots = false;   ///< For ColumnSample::quantiles.
+  bool has_bins = false;    ///< For ColumnSample::histogram.
+  bool has_values = false;  ///< For ColumnSample::frequent_values.
+
+  [[nodiscard]] bool has_any() const { return has_knots || has_bins || has_values; }
+};
+
 /// A category, with the number of rows that have it.
 struct CategoryCount {
   std::string key{};  ///< See to_key().
@@ -53,12 +65,16 @@ struct ColumnSample {
   ValueSketch quantiles{};
   std::vector<CategoryCount> categories{};  ///< Up to kMaxCategories, by ascending key.
   double terms = 0.0;                       ///< The sum of the distinct terms of each text.
+  /// Up to kMaxBins ascending numbers, each with the rows from it to the next.
+  ValueSketch histogram{};
+  ValueSketch frequent_values{};  ///< Up to kMaxCategories ascending numbers, with their rows.
 
-  /// Returns the quantiles and the categories of the `chunks` of one column.
-  [[nodiscard]] static ColumnSample from_values(std::span<const ColumnValues* const> chunks);
+  /// Returns the statistics of the `chunks` of one column, except for its terms.
+  [[nodiscard]] static ColumnSample from_values(std::span<const ColumnValues* const> chunks,
+                                                NumberUses uses);
   /// Returns the statistics of all `parts` together.
   [[nodiscard]] static ColumnSample merge(std::span<const ColumnSample* const> parts);
-  /// Lets each row of the sample stand for `factor` rows, in the quantiles and the categories.
+  /// Lets each row of the sample stand for `factor` rows, except in the terms.
   void scale(double factor);
 };
 

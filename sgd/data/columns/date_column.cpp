@@ -43,7 +43,18 @@ class DateEncoder final : public ColumnEncoder {
       : column_(column), setup_(setup), expected_(column.describe_expectation(setup.name)) {}
 
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& /*names*/) const override {
+    convert(input, block, input.make_numbers());
+  }
+
+  void observe(ColumnInput& input, FeatureBlock& block, ColumnValues& values) const override {
     const std::span<double> days = input.make_numbers();
+    convert(input, block, days);
+    if (setup_.collects_numbers) input.collect(days, values.numbers);
+  }
+
+ private:
+  /// Fills `days` from `input`, and adds their features to `block`.
+  void convert(ColumnInput& input, FeatureBlock& block, std::span<double> days) const {
     if (!convert_typed(input.values(), days)) parse(input, days);
     std::array<std::span<FeatureEntry>, kCalendarParts.size()> lanes;
     for (std::span<FeatureEntry>& lane : lanes) lane = block.add_lane(setup_.features.calendar);
@@ -60,10 +71,9 @@ class DateEncoder final : public ColumnEncoder {
     if (input.use() > TableUse::kTrain && column_.scale.range) clamp(days, lanes, input);
     column_.scale.encode(days, setup_, expected_, input, block);
     if (!setup_.is_crossed) return;
-    for (const std::span<const FeatureEntry> lane : lanes) add_factors(lane, block);
+    for (const std::span<const FeatureEntry> lane : lanes) add_cross_values(lane, block);
   }
 
- private:
   /// Fills `days` from `values` if all are times of the column's type. Otherwise returns false.
   bool convert_typed(const ValueArray& values, std::span<double> days) const {
     if (values.type < ValueArray::Type::kDates) return false;
@@ -129,11 +139,11 @@ class DateEncoder final : public ColumnEncoder {
     }
   }
 
-  void add_factors(std::span<const FeatureEntry> lane, FeatureBlock& block) const {
-    const std::span<CrossFactor> factors = block.add_factors(setup_.index);
+  void add_cross_values(std::span<const FeatureEntry> lane, FeatureBlock& block) const {
+    const std::span<CrossValue> crossed = block.add_cross_values(setup_.index);
     for (std::size_t row = 0; row < lane.size(); ++row) {
       if (lane[row].value == 0.0F) continue;
-      factors[row] = {1.0F, format_calendar_value(lane[row].feature - setup_.features.calendar)};
+      crossed[row] = {static_cast<double>(lane[row].feature - setup_.features.calendar), 1.0F};
     }
   }
 
@@ -210,11 +220,10 @@ void DateColumn::describe_features(const std::string& name, const ColumnFeatures
   }
 }
 
-std::vector<std::string> DateColumn::list_levels() const {
+std::vector<std::string> DateColumn::list_levels() {
   std::vector<std::string> levels;
-  for (unsigned value = 0; value < kCalendarValues; ++value) {
-    if (!has_bit(calendar_baseline, value)) levels.push_back(format_calendar_value(value));
-  }
+  for (unsigned value = 0; value < kCalendarValues; ++value)
+    levels.push_back(format_calendar_value(value));
   return levels;
 }
 
@@ -277,6 +286,13 @@ std::string DateColumn::describe_novel(const std::string& name, const ColumnStat
 
 std::string DateColumn::format_number(double days) {
   return std::abs(days) < kMaxDays ? format_date(std::round(days)) : fmt::format("{:.7g}", days);
+}
+
+std::string DateColumn::format_exactly(double days) const {
+  if (!(std::abs(days) < kMaxDays)) return sgd::format_number(days);
+  const std::string text = format_date(days);
+  if (!is_time_of_day) return text;
+  return text.contains(' ') ? text.substr(text.find(' ') + 1) : "00:00:00";
 }
 
 std::string DateColumn::format_example() const {

@@ -48,13 +48,14 @@ struct DateColumn {
   [[nodiscard]] static FeatureCounts count_features() { return {.calendar = kCalendarValues}; }
   static void describe_features(const std::string& name, const ColumnFeatures& first,
                                 std::span<FeatureDescription> features);
-  [[nodiscard]] std::vector<std::string> list_levels() const;
+  [[nodiscard]] static std::vector<std::string> list_levels();
   [[nodiscard]] std::vector<ScoreLine> list_score_lines(const ColumnFeatures& first) const;
   [[nodiscard]] NumberScale::Expectation describe_expectation(const std::string& name) const;
   [[nodiscard]] std::vector<std::string> describe_invalid(const std::string& name,
                                                           const ColumnStats& stats) const;
   [[nodiscard]] std::string describe_novel(const std::string& name, const ColumnStats& stats) const;
   [[nodiscard]] static std::string format_number(double days);
+  [[nodiscard]] std::string format_exactly(double days) const;
   [[nodiscard]] std::string format_example() const;
   [[nodiscard]] static std::string_view name_direction(bool is_rising) {
     return is_rising ? "later" : "earlier";

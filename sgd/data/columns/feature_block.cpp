@@ -92,7 +92,7 @@ void FeatureBlock::start_batch(std::span<double> labels) {
   weights_.clear();
   exposures_.clear();
   groups_.clear();
-  lane_pool_.used = list_pool_.used = category_pool_.used = factor_pool_.used = 0;
+  lane_pool_.used = list_pool_.used = category_pool_.used = cross_pool_.used = 0;
   lanes_.clear();
   hashed_lanes_.clear();
   hashed_lists_.clear();
@@ -124,18 +124,18 @@ EntryLists& FeatureBlock::add_hashed_lists() {
   return lists;
 }
 
-std::span<CrossFactor> FeatureBlock::add_factors(std::size_t column) {
-  auto& [owner, factors] = factor_pool_.add();
+std::span<CrossValue> FeatureBlock::add_cross_values(std::size_t column) {
+  auto& [owner, crossed] = cross_pool_.add();
   owner = column;
-  factors.assign(labels_.size(), {});
-  return factors;
+  crossed.assign(labels_.size(), {});
+  return crossed;
 }
 
-std::vector<std::span<const CrossFactor>> FeatureBlock::list_factors(std::size_t column) const {
-  std::vector<std::span<const CrossFactor>> lanes;
-  for (std::size_t i = 0; i < factor_pool_.used; ++i) {
-    const auto& [owner, factors] = factor_pool_.elements[i];
-    if (owner == column) lanes.emplace_back(factors);
+std::vector<std::span<const CrossValue>> FeatureBlock::list_cross_values(std::size_t column) const {
+  std::vector<std::span<const CrossValue>> lanes;
+  for (std::size_t i = 0; i < cross_pool_.used; ++i) {
+    const auto& [owner, crossed] = cross_pool_.elements[i];
+    if (owner == column) lanes.emplace_back(crossed);
   }
   return lanes;
 }

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <deque>
 #include <initializer_list>
+#include <limits>
 #include <span>
 #include <string>
 #include <string_view>
@@ -20,10 +21,14 @@ struct FeatureEntry {
   float value = 0.0F;
 };
 
-/// The value of one column in one row, as a factor of a cross.
-struct CrossFactor {
-  float number = 0.0F;  ///< Standardized; 0 if missing; 1 for a category.
-  std::string_view category{};
+/// The value of one column in one row, for the crosses of that column. A column has one lane of
+/// these, and a date has another for each of kCalendarParts.
+struct CrossValue {
+  /// The number in the unit of the column, or an index of Column::list_levels(). It is NaN if the
+  /// value is missing or not listed.
+  double position = std::numeric_limits<double>::quiet_NaN();
+  float multiplier = 0.0F;      ///< The standardized number; 1 for a category; 0 for no feature.
+  std::string_view unlisted{};  ///< A category that has no position.
 };
 
 /// Any number of entries for each row, in one array.
@@ -99,13 +104,14 @@ class FeatureBlock {
   /// Adds empty lists for hash buckets. Each row must get its list, with ascending buckets.
   [[nodiscard]] EntryLists& add_hashed_lists();
   /// Adds a lane with which the column `column` takes part in crosses.
-  [[nodiscard]] std::span<CrossFactor> add_factors(std::size_t column);
-  /// Returns a copy of `category` for a CrossFactor.
+  [[nodiscard]] std::span<CrossValue> add_cross_values(std::size_t column);
+  /// Returns a copy of `category` for a CrossValue.
   [[nodiscard]] std::string_view keep(std::string_view category) {
     return category_pool_.add() = category;
   }
-  /// Returns the lanes that add_factors() has added for `column`.
-  [[nodiscard]] std::vector<std::span<const CrossFactor>> list_factors(std::size_t column) const;
+  /// Returns the lanes that add_cross_values() has added for `column`.
+  [[nodiscard]] std::vector<std::span<const CrossValue>> list_cross_values(
+      std::size_t column) const;
 
   [[nodiscard]] std::span<double> labels() { return labels_; }
   /// Returns the weight of each row, or nothing if no column has called scale_weights().
@@ -153,8 +159,8 @@ class FeatureBlock {
   Pool<std::vector<FeatureEntry>> lane_pool_;
   Pool<EntryLists> list_pool_;
   Pool<std::string> category_pool_;
-  Pool<std::pair<std::size_t, std::vector<CrossFactor>>> factor_pool_;  ///< With their columns.
-  std::vector<std::pair<std::uint32_t, const FeatureEntry*>> lanes_;    ///< With their orders.
+  Pool<std::pair<std::size_t, std::vector<CrossValue>>> cross_pool_;  ///< With their columns.
+  std::vector<std::pair<std::uint32_t, const FeatureEntry*>> lanes_;  ///< With their orders.
   std::vector<const FeatureEntry*> hashed_lanes_;
   std::vector<const EntryLists*> hashed_lists_;
   std::vector<FeatureEntry> hashed_;  ///< The current row.

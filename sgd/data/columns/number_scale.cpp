@@ -91,8 +91,9 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
     irregular += is_regular ? 0U : 1U;
   }
   if (setup.is_crossed) {
-    const std::span<CrossFactor> factors = block.add_factors(setup.index);
-    for (std::size_t row = 0; row < numbers.size(); ++row) factors[row].number = values[row].value;
+    const std::span<CrossValue> crossed = block.add_cross_values(setup.index);
+    for (std::size_t row = 0; row < numbers.size(); ++row)
+      crossed[row] = {numbers[row], values[row].value};
   }
   if (irregular == 0) return;
   const std::span<FeatureEntry> missing = block.add_lane(setup.features.missing);

@@ -32,10 +32,7 @@ class NumericEncoder final : public ColumnEncoder {
 
   void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
     const std::span<const double> numbers = read(input);
-    for (std::size_t row = 0; setup_.has_splines && row < numbers.size(); ++row) {
-      if (!std::isnan(numbers[row]) && input.is_trained(row))
-        values.numbers.push_back(numbers[row]);
-    }
+    if (setup_.collects_numbers) input.collect(numbers, values.numbers);
   }
 
  private:
@@ -183,5 +180,7 @@ std::string NumericColumn::format_number(double number) const {
   return fmt::format("{:.6g}",
                      std::abs(number) < kRoundingError * std::abs(scale.mean) ? 0.0 : number);
 }
+
+std::string NumericColumn::format_exactly(double number) { return sgd::format_number(number); }
 
 }  // namespace hogwild::sgd

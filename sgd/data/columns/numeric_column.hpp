@@ -15,7 +15,8 @@ namespace hogwild::sgd {
 /// also has evaluate_spline_basis() of the value, or of the mean if the value is missing.
 /// Column describes the members.
 struct NumericColumn {
-  static constexpr ColumnTraits kTraits{.name = "numeric", .can_cross = true, .has_numbers = true};
+  static constexpr ColumnTraits kTraits{
+      .name = "numeric", .can_cross = true, .is_quantity = true, .has_numbers = true};
 
   NumberScale scale{};
   std::string unit{};           ///< A suffix that numbers may have; see find_unit().
@@ -46,6 +47,7 @@ struct NumericColumn {
                                                           const ColumnStats& stats) const;
   [[nodiscard]] std::string describe_novel(const std::string& name, const ColumnStats& stats) const;
   [[nodiscard]] std::string format_number(double number) const;
+  [[nodiscard]] static std::string format_exactly(double number);
   [[nodiscard]] std::string format_example() const { return is_duration ? "PT90S" : ""; }
   [[nodiscard]] static std::string_view name_direction(bool is_rising) {
     return is_rising ? "higher" : "lower";

@@ -17,6 +17,31 @@ constexpr std::uint32_t kMinCommonFrequency = 5;
 /// texts.
 constexpr double kMinSquaredNormShare = 0.5;
 
+/// Splits the texts of one column into terms, and hashes them. Thread safety: not thread-safe.
+class TermHasher {
+ public:
+  explicit TermHasher(const EncoderSetup& setup) : setup_(setup) {}
+
+  /// Calls visit(bucket, parts...) for each term of `text`. The parts make up its name.
+  void for_each(std::string_view text, const auto& visit) {
+    const unsigned bits = setup_.hash_bits;
+    words_.for_each(text, [&, bits, seed = seed_](std::string_view word) {
+      visit(hash_to_bucket(word, bits, seed), word);
+    });
+    if (!setup_.has_char_ngrams) return;
+    pieces_.for_each(text, [&, bits, seed = seed_ + 1](std::string_view piece) {
+      visit(hash_to_bucket(piece, bits, seed), "[", piece, "]");
+    });
+  }
+
+ private:
+  const EncoderSetup& setup_;
+  /// Separates the hashes of this column from those of the others. It is 0 without a name.
+  const std::uint32_t seed_ = murmur3(setup_.name);
+  Tokenizer words_{setup_.ngrams};
+  CharacterTokenizer pieces_;
+};
+
 class TextEncoder final : public ColumnEncoder {
  public:
   TextEncoder(const TextColumn& column, const EncoderSetup& setup)
@@ -24,18 +49,17 @@ class TextEncoder final : public ColumnEncoder {
 
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
     EntryLists& lists = block.add_hashed_lists();
-    Tokenizer tokenizer(setup_.ngrams);
+    TermHasher hasher(setup_);
     EntrySorter sorter(setup_.hash_bits);
     std::vector<FeatureEntry> terms;
     const std::string_view colon = setup_.name.empty() ? "" : ":";
-    const auto add_term = [&, bits = setup_.hash_bits, seed = seed_](std::string_view term) {
-      const std::uint32_t bucket = hash_to_bucket(term, bits, seed);
+    const auto add_term = [&](std::uint32_t bucket, auto... name) {
       terms.push_back({bucket, 1.0F});
-      if (names.needs_name(bucket)) names.add(bucket, setup_.index, {setup_.name, colon, term});
+      if (names.needs_name(bucket)) names.add(bucket, setup_.index, {setup_.name, colon, name...});
     };
     for (const std::string_view text : input.texts()) {
       terms.clear();
-      tokenizer.for_each(text, add_term);
+      hasher.for_each(text, add_term);
       sorter.sort_and_sum(terms);
       setup_.term_weights.weigh(terms, min_norm_);
       lists.entries.insert(lists.entries.end(), terms.begin(), terms.end());
@@ -44,13 +68,13 @@ class TextEncoder final : public ColumnEncoder {
   }
 
   void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
-    Tokenizer tokenizer(setup_.ngrams);
-    const auto add_term = [&, bits = setup_.hash_bits, seed = seed_](std::string_view term) {
-      values.terms.push_back(hash_to_bucket(term, bits, seed));
+    TermHasher hasher(setup_);
+    const auto add_term = [&](std::uint32_t bucket, auto... /*name*/) {
+      values.terms.push_back(bucket);
     };
     const std::span<const std::string_view> texts = input.texts();
     for (std::size_t row = 0; row < texts.size(); ++row) {
-      if (input.is_trained(row)) tokenizer.for_each(texts[row], add_term);
+      if (input.is_trained(row)) hasher.for_each(texts[row], add_term);
       values.term_ends.push_back(static_cast<std::uint32_t>(values.terms.size()));
     }
   }
@@ -58,8 +82,6 @@ class TextEncoder final : public ColumnEncoder {
  private:
   const EncoderSetup setup_;
   const float min_norm_;
-  /// Separates the hashes of this column from those of the others. It is 0 without a name.
-  const std::uint32_t seed_ = murmur3(setup_.name);
 };
 
 }  // namespace

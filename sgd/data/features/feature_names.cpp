@@ -23,9 +23,9 @@ std::string_view truncate_name(std::string_view name) {
 
 }  // namespace
 
-std::vector<FeatureDescription> list_unhashed_features(const Recipe& recipe) {
+std::vector<FeatureDescription> list_column_features(const Recipe& recipe) {
   const FeatureLayout layout(recipe);
-  std::vector<FeatureDescription> features(layout.first_hashed);
+  std::vector<FeatureDescription> features(layout.first_cell);
   for (std::uint32_t i = 0; i < recipe.columns.size(); ++i) {
     const Column& column = recipe.columns[i];
     const ColumnFeatures& first = layout.columns[i];
@@ -46,22 +46,30 @@ std::vector<FeatureDescription> list_unhashed_features(const Recipe& recipe) {
 std::vector<FeatureDescription> describe_features(const Recipe& recipe,
                                                   std::span<const std::uint32_t> features,
                                                   const HashedNames& names) {
-  const std::vector<FeatureDescription> unhashed = list_unhashed_features(recipe);
+  const FeatureLayout layout(recipe);
+  std::vector<CrossEncoder> crosses;
+  for (std::size_t i = 0; i < recipe.crosses.size(); ++i)
+    crosses.emplace_back(recipe.crosses[i], recipe.columns, layout.crosses[i], recipe.hash_bits);
+  const std::vector<FeatureDescription> of_columns = list_column_features(recipe);
   const std::size_t buckets = names.features.empty() ? 0 : std::size_t{1} << recipe.hash_bits;
   constexpr std::uint32_t kAbsent = ~std::uint32_t{0};
   std::vector<std::uint32_t> positions(buckets, kAbsent);
   std::vector<FeatureDescription> described(features.size());
   for (std::uint32_t i = 0; i < features.size(); ++i) {
-    if (features[i] < unhashed.size()) {
-      described[i] = unhashed[features[i]];
-    } else if (features[i] - unhashed.size() < buckets) {
-      positions[features[i] - unhashed.size()] = i;
+    if (features[i] < layout.first_cell) {
+      described[i] = of_columns[features[i]];
+    } else if (features[i] < layout.first_hashed) {
+      const auto next =
+          std::ranges::upper_bound(layout.crosses, features[i], {}, &CrossFeatures::first);
+      described[i] = crosses.begin()[next - layout.crosses.begin() - 1].describe(features[i]);
+    } else if (features[i] - layout.first_hashed < buckets) {
+      positions[features[i] - layout.first_hashed] = i;
     }
   }
   std::string_view rest = names.joined;
   for (std::size_t i = 0; i < names.features.size(); ++i) {
     const std::string_view name = take_until(rest, '\0');
-    const std::size_t bucket = names.features[i] - unhashed.size();
+    const std::size_t bucket = names.features[i] - layout.first_hashed;
     const std::uint32_t term = names.terms[i];
     if (bucket >= buckets || positions[bucket] == kAbsent || term >= recipe.term_count()) continue;
     described[positions[bucket]] = {

@@ -12,8 +12,8 @@
 
 namespace hogwild::sgd {
 
-/// Describes the features below FeatureLayout::first_hashed, in order.
-[[nodiscard]] std::vector<FeatureDescription> list_unhashed_features(const Recipe& recipe);
+/// Describes the features below FeatureLayout::first_cell, in order.
+[[nodiscard]] std::vector<FeatureDescription> list_column_features(const Recipe& recipe);
 
 /// Describes each of `features`, which may have any order. A hashed feature has a name and a term
 /// if it is among `names`, which may come from an untrusted source.

@@ -17,7 +17,10 @@ struct ConversionOptions {
   bool is_regression = false;    ///< For kFit: if true, a label that is not a number is an error.
   /// If true, the rows get no features. ConvertedChunk::values has what a recipe is fitted on.
   bool is_sample = false;
-  bool has_splines = false;  ///< For a sample: if true, ColumnValues::numbers is filled in.
+  /// For a sample, empty or parallel to Recipe::columns. It selects ColumnValues::numbers.
+  std::vector<NumberUses> number_uses{};
+  /// If true, the rows get no features, and ConvertedChunk::positions is filled in.
+  bool lists_positions = false;
   /// For kPredict, the ascending features of the model. If they are given, categories that are
   /// neither among them nor in Recipe::unweighted_features are recorded as novel.
   std::optional<std::span<const std::uint32_t>> model_features{};

@@ -27,10 +27,11 @@
 
 #include "sgd/base/codec.hpp"
 #include "sgd/base/error.hpp"
-#include "sgd/data/columns/column.hpp"
+#include "sgd/data/crosses/cross.hpp"
 #include "sgd/data/dataset/holdout.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/csv_reader.hpp"
+#include "sgd/learn/losses/loss.hpp"
 
 namespace hogwild::sgd {
 
@@ -71,7 +72,7 @@ struct CsvOptions {
 /// The user's settings for fitting a Recipe. Whatever they leave open is inferred from the data.
 struct RecipeOptions {
   InputFormat format = InputFormat::kText;
-  unsigned hash_bits = 18;  ///< Words and crosses are hashed into 2^hash_bits features.
+  unsigned hash_bits = 18;  ///< Words are hashed into 2^hash_bits features.
   unsigned ngrams = 1;      ///< The maximum number of consecutive words in a term.
   CsvOptions csv{};
   std::string label_column{};  ///< Tables only. If empty, the column "label", if it exists.
@@ -80,9 +81,13 @@ struct RecipeOptions {
   bool has_intercept = true;                   ///< If false, numbers are not centred.
   std::vector<std::string> classes{};     ///< All class names, sorted; if empty, they are inferred.
   std::vector<DeclaredColumn> columns{};  ///< Overrides inferred kinds.
-  std::vector<std::string> crosses{};     ///< Pairs of columns, as `A:B`.
+  std::vector<std::string> crosses{};     ///< See Cross::parse().
   bool has_splines = false;               ///< If true, numeric columns get knots.
   std::optional<Holdout> holdout{};       ///< The test rows, whose words must stay unknown.
+  bool has_char_ngrams = false;           ///< See CharacterTokenizer.
+  bool has_auto_features = false;         ///< If true, search_crosses() adds to `crosses`.
+  std::optional<Loss> loss{};             ///< For that search, if the user has given it.
+  bool may_omit_curves = false;  ///< True if only `has_auto_features` has set `has_splines`.
 
   /// Returns the statement about the column `name`, or null.
   [[nodiscard]] const DeclaredColumn* find_declaration(std::string_view name) const;
@@ -91,16 +96,18 @@ struct RecipeOptions {
 /// A fitted description of how a table or text is converted into rows.
 ///
 /// Its *terms* are the columns, each of which gives the features of its kind (see Column), and the
-/// crosses, which give the products of the features of two columns. Words, crosses and categories
-/// that are not listed are hashed. Everything else has features of its own; see FeatureLayout.
+/// crosses. Words, categories that are not listed, and their crosses are hashed. Everything else
+/// has features of its own; see FeatureLayout.
 ///
 /// Unnamed columns of a table are ignored. Numeric labels are used as they are. Class names are
 /// sorted and numbered from 1.
 struct Recipe {
   InputFormat format = InputFormat::kText;
-  unsigned hash_bits = 18;   ///< 1 to 24.
-  unsigned ngrams = 1;       ///< 1 to 5; the maximum number of words in a term.
-  bool has_splines = false;  ///< True if numeric columns get knots where their values allow it.
+  unsigned hash_bits = 18;       ///< 1 to 24.
+  unsigned ngrams = 1;           ///< 1 to 5; the maximum number of words in a term.
+  bool has_splines = false;      ///< True if numeric columns get knots where their values allow it.
+  bool has_char_ngrams = false;  ///< True if texts also give the terms of a CharacterTokenizer.
+  bool has_auto_features = false;  ///< True if a search has completed the crosses.
   // The syntax of the training data, which decides if that of a later file is ambiguous.
   char delimiter = ',';
   char decimal_separator = '.';
@@ -115,7 +122,7 @@ struct Recipe {
   std::vector<std::string> missing_labels{};
   /// All columns except the label. Lines of text have one TextColumn without a name.
   std::vector<Column> columns{};
-  std::vector<std::pair<std::size_t, std::size_t>> crosses{};  ///< Pairs of indices of `columns`.
+  std::vector<Cross> crosses{};
 
   std::uint64_t document_count = 0;  ///< The number of sampled training rows.
   DocumentFrequencies document_frequency{};
@@ -131,9 +138,7 @@ struct Recipe {
   /// Returns the name of a column, or `A*B` for a cross; see FeatureDescription::term.
   [[nodiscard]] std::string term_name(std::size_t term) const;
   /// Returns the role of the hashed features of `term`, or nullopt if it has none.
-  [[nodiscard]] std::optional<FeatureRole> find_hashed_role(std::size_t term) const {
-    return term < columns.size() ? columns[term].find_hashed_role() : FeatureRole::kProduct;
-  }
+  [[nodiscard]] std::optional<FeatureRole> find_hashed_role(std::size_t term) const;
 
   friend bool operator==(const Recipe&, const Recipe&) = default;
 };
@@ -144,11 +149,14 @@ using SharedRecipe = std::shared_ptr<const Recipe>;
 /// Assigns the zero-based features of a recipe. With k columns that have a NumberScale, the first k
 /// features are their values, and the next k their indicators of a missing value. The calendar
 /// indicators follow, and then the listed categories and the basis functions of curves, each in the
-/// order of their columns. The 2^hash_bits hashed features come last.
+/// order of their columns. Next are the cells of the crosses, and last the 2^hash_bits hashed
+/// features.
 struct FeatureLayout {
   explicit FeatureLayout(const Recipe& recipe);
 
   std::vector<ColumnFeatures> columns;  ///< Parallel to Recipe::columns.
+  std::vector<CrossFeatures> crosses;   ///< Parallel to Recipe::crosses.
+  std::uint32_t first_cell = 0;         ///< The first feature after those of the columns.
   std::uint32_t first_hashed = 0;       ///< The feature of hash bucket 0.
 };
 

@@ -22,11 +22,6 @@
 namespace hogwild::sgd {
 namespace {
 
-void archive_cross(Archive& archive, std::pair<std::size_t, std::size_t>& cross) {
-  archive.field("first", cross.first);
-  archive.field("second", cross.second);
-}
-
 void archive_table(Archive& archive, Recipe& recipe) {
   archive.field("delimiter", recipe.delimiter);
   archive.check(recipe.delimiter > 0 && (recipe.delimiter & 0x80) == 0 &&
@@ -39,6 +34,7 @@ void archive_table(Archive& archive, Recipe& recipe) {
   archive.field("label_unit", recipe.label_unit);
 
   archive.field("has_splines", recipe.has_splines);
+  archive.field("has_auto_features", recipe.has_auto_features);
 
   std::vector<Column>& columns = recipe.columns;
   archive.field("columns", columns, archive_column);
@@ -52,12 +48,7 @@ void archive_table(Archive& archive, Recipe& recipe) {
   archive.field("label_position", recipe.label_position);
   archive.check(recipe.label_position <= columns.size());
 
-  archive.field("crosses", recipe.crosses, archive_cross);
-  const auto can_cross = [&](std::size_t i) {
-    return i < columns.size() && columns[i].traits().can_cross;
-  };
-  for (const auto& [first, second] : recipe.crosses)
-    archive.check(can_cross(first) && can_cross(second));
+  archive_crosses(archive, recipe.crosses, columns);
 }
 
 void archive_terms(Archive& archive, Recipe& recipe) {
@@ -65,6 +56,7 @@ void archive_terms(Archive& archive, Recipe& recipe) {
   archive.check(recipe.hash_bits >= 1 && recipe.hash_bits <= 24);
   archive.field("ngrams", recipe.ngrams);
   archive.check(recipe.ngrams >= 1 && recipe.ngrams <= 5);
+  archive.field("has_char_ngrams", recipe.has_char_ngrams);
   archive.field("document_count", recipe.document_count);
   archive.check(recipe.document_count > 0);
 
@@ -138,6 +130,13 @@ FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size
          [](const Column& column) { return column.count_features().calendar; });
   assign(&ColumnFeatures::listed,
          [](const Column& column) { return column.count_features().listed; });
+  first_cell = first_hashed;
+  for (const Cross& cross : recipe.crosses) {
+    crosses.push_back({.term = static_cast<std::uint32_t>(columns.size() + crosses.size()),
+                       .first = first_hashed,
+                       .count = cross.count_listed_cells(recipe.columns)});
+    first_hashed += crosses.back().count;
+  }
 }
 
 bool Recipe::has_column(bool ColumnTraits::*trait) const {
@@ -146,8 +145,13 @@ bool Recipe::has_column(bool ColumnTraits::*trait) const {
 
 std::string Recipe::term_name(std::size_t term) const {
   if (term < columns.size()) return columns[term].name;
-  const auto [first, second] = crosses[term - columns.size()];
-  return columns[first].name + '*' + columns[second].name;
+  return crosses[term - columns.size()].format(columns, '*');
+}
+
+std::optional<FeatureRole> Recipe::find_hashed_role(std::size_t term) const {
+  if (term < columns.size()) return columns[term].find_hashed_role();
+  if (!crosses[term - columns.size()].has_hashed_features(columns)) return std::nullopt;
+  return FeatureRole::kProduct;
 }
 
 bool Recipe::is_plain_matrix() const {
@@ -211,7 +215,7 @@ std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> feature
                                               const Recipe& from, const Recipe& to) {
   const FeatureLayout before(from);
   const FeatureLayout after(to);
-  std::vector<std::uint32_t> unhashed(before.first_hashed);
+  std::vector<std::uint32_t> unhashed(before.first_cell);
   for (std::size_t i = 0; i < std::min(from.columns.size(), to.columns.size()); ++i) {
     const auto move = [&](std::uint32_t ColumnFeatures::*first, std::uint32_t count) {
       std::iota(unhashed.begin() + before.columns[i].*first,
@@ -224,7 +228,7 @@ std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> feature
     move(&ColumnFeatures::listed, from.columns[i].count_features().listed);
   }
   for (std::uint32_t& id : features)
-    id = id < before.first_hashed ? unhashed[id] : id - before.first_hashed + after.first_hashed;
+    id = id < before.first_cell ? unhashed[id] : id - before.first_cell + after.first_cell;
   return features;
 }
 

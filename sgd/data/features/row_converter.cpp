@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "sgd/data/features/cross.hpp"
-
 namespace hogwild::sgd {
 namespace {
 
@@ -33,7 +31,7 @@ class RowConverter::Conversion {
     if (auto bound = bind_columns(); !bound) return std::unexpected(bound.error());
     const bool has_labels = is_text() ? file_.has_labeled_lines : fields_[0] != kNoField;
     LabelReader labels(recipe_, converter_.classes_, options_, has_labels, out_.stats);
-    if (!options_.is_sample) block_.reserve(usual_entries);
+    if (!options_.is_sample && !options_.lists_positions) block_.reserve(usual_entries);
     out_.rows.name = file_.name;
     out_.rows.lines_before = first_line - 1;
     next_line_ = first_line;
@@ -121,9 +119,20 @@ class RowConverter::Conversion {
       rows.exposure.insert(rows.exposure.end(), block_.exposures().begin(),
                            block_.exposures().end());
     if (options_.is_sample) return;
-    for (std::size_t i = 0; i < recipe_.crosses.size(); ++i)
-      encode_cross(recipe_, i, block_, names_);
+    if (options_.lists_positions) return append_positions();
+    for (const CrossEncoder& encoder : converter_.cross_encoders_) encoder.encode(block_, names_);
     block_.finish_batch();
+  }
+
+  void append_positions() {
+    out_.positions.resize(recipe_.columns.size());
+    for (const std::size_t column : columns_) {
+      const auto lanes = block_.list_cross_values(column);
+      out_.positions[column].resize(lanes.size());
+      for (std::size_t i = 0; i < lanes.size(); ++i)
+        std::ranges::transform(lanes[i], std::back_inserter(out_.positions[column][i]),
+                               &CrossValue::position);
+    }
   }
 
   void convert_column() {
@@ -163,8 +172,13 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
       options_(options),
       layout_(recipe),
       term_weights_(make_term_weights(recipe, options)) {
-  std::vector<bool> is_crossed(recipe.columns.size());
-  for (const auto& [first, second] : recipe.crosses) is_crossed[first] = is_crossed[second] = true;
+  std::vector<bool> is_crossed(recipe.columns.size(), options.lists_positions);
+  for (std::size_t i = 0; i < recipe.crosses.size() && !options.is_sample; ++i) {
+    const Cross& cross = recipe.crosses[i];
+    for (const Factor& factor : cross.factors) is_crossed[factor.column] = true;
+    cross_encoders_.emplace_back(cross, recipe.columns, layout_.crosses[i], recipe.hash_bits);
+  }
+  options_.number_uses.resize(recipe.columns.size());
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
     encoders_.push_back(
         recipe.columns[i].make_encoder({.name = recipe.columns[i].name,
@@ -173,9 +187,10 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
                                         .first_hashed = layout_.first_hashed,
                                         .hash_bits = recipe.hash_bits,
                                         .ngrams = recipe.ngrams,
+                                        .has_char_ngrams = recipe.has_char_ngrams,
                                         .decimal_separator = recipe.decimal_separator,
                                         .is_crossed = is_crossed[i],
-                                        .has_splines = options.has_splines,
+                                        .collects_numbers = options_.number_uses[i].has_any(),
                                         .term_weights = term_weights_,
                                         .weighted_features = options.model_features,
                                         .unweighted_features = recipe.unweighted_features}));

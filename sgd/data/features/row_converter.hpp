@@ -20,6 +20,8 @@ struct ConvertedChunk {
   TableStats stats{};
   NameVotes names{};
   std::vector<ColumnValues> values{};  ///< For a sample, parallel to Recipe::columns.
+  /// For each column, its lanes with the CrossValue::position of each row.
+  std::vector<std::vector<std::vector<double>>> positions{};
 };
 
 /// Applies a Recipe to batches of records. Create it once per recipe: it precomputes tables.
@@ -53,6 +55,7 @@ class RowConverter {
   FeatureLayout layout_;
   TermWeights term_weights_;
   std::vector<std::unique_ptr<ColumnEncoder>> encoders_;  ///< Per column; null if it is not read.
+  std::vector<CrossEncoder> cross_encoders_;
   ClassIndices classes_;
 };
 

@@ -11,6 +11,8 @@
 
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/table_notes.hpp"
+#include "sgd/data/fitting/given_crosses.hpp"
+#include "sgd/data/search/cross_search.hpp"
 #include "sgd/data/training/standardization.hpp"
 
 namespace hogwild::sgd {
@@ -76,21 +78,6 @@ ColumnProfile add_misfits(ColumnProfile sampled, const ColumnStats& stats, char 
   return sampled;
 }
 
-/// Returns the indices of the two columns that `cross` names as `A:B`, if it does.
-std::optional<std::pair<std::size_t, std::size_t>> find_cross(
-    const std::string& cross, const std::vector<std::string>& names) {
-  const auto find = [&](std::string_view name) {
-    return static_cast<std::size_t>(std::ranges::find(names, name) - names.begin());
-  };
-  // A name may itself contain a colon.
-  for (std::size_t colon = cross.find(':'); colon != cross.npos;
-       colon = cross.find(':', colon + 1)) {
-    const std::pair pair{find(cross.substr(0, colon)), find(cross.substr(colon + 1))};
-    if (std::max(pair.first, pair.second) < names.size()) return pair;
-  }
-  return std::nullopt;
-}
-
 /// Returns `recipe` with the ranges and the irregular values of `stats`, which covers all rows if
 /// `is_complete`.
 Recipe add_observations(Recipe recipe, const TableStats& stats, bool is_complete) {
@@ -110,7 +97,7 @@ ConversionOptions RecipeFitter::conversion_options() const {
   return {.use = TableUse::kFit,
           .skips_unlabeled = options_.needs_labels,
           .is_regression = profile_.is_regression,
-          .has_splines = options_.has_splines && !is_shard_};
+          .number_uses = is_shard_ ? std::vector<NumberUses>() : list_number_uses(recipe_)};
 }
 
 Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
@@ -131,7 +118,7 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
     const bool has_new_rows =
         *has_new_labels && (std::ranges::any_of(recipe_.classes, is_missing) ||
                             profile_.is_regression != was_regression);
-    if (!is_first || (!*has_new_kinds && !has_new_rows)) break;
+    if (!*has_new_kinds && (!is_first || !has_new_rows)) break;
   }
   if (auto scaled = update_scales(/*is_first=*/true); !scaled)
     return std::unexpected(scaled.error());
@@ -162,7 +149,9 @@ Result<void> RecipeFitter::decide_columns() {
   recipe_ = {.format = options_.format,
              .hash_bits = options_.hash_bits,
              .ngrams = options_.ngrams,
-             .has_splines = options_.has_splines,
+             .has_splines = options_.has_splines && options_.format == InputFormat::kCsv,
+             .has_char_ngrams = options_.has_char_ngrams,
+             .has_auto_features = options_.has_auto_features,
              .delimiter = profile_.delimiter,
              .decimal_separator = profile_.decimal_separator,
              .has_header = profile_.has_header,
@@ -171,9 +160,15 @@ Result<void> RecipeFitter::decide_columns() {
              .label_unit = profile_.is_regression ? profile_.label_unit : ""};
   if (options_.format == InputFormat::kText) {
     recipe_.columns = {{.reading = TextColumn()}};
-    if (options_.crosses.empty() && !options_.has_splines) return {};
+    if (options_.crosses.empty() && (!options_.has_splines || options_.may_omit_curves)) return {};
     return file_error(name_, fmt::format("{} needs the columns of a table, but this is plain text",
                                          options_.crosses.empty() ? "--splines" : "--cross"));
+  }
+  if (is_shard_ && options_.has_auto_features) {
+    return file_error(
+        name_,
+        "--auto-features needs a sample of all rows, which --shard keeps private; run hogwild "
+        "train --auto-features on one shard, and give all nodes the options that it prints");
   }
   recipe_.quoting = options_.csv.quoting;
   decisions_.clear();
@@ -183,7 +178,7 @@ Result<void> RecipeFitter::decide_columns() {
     if (!fitted) return file_error(name_, fitted.error());
     recipe_.columns.push_back(decisions_.emplace_back(std::move(*fitted)).column);
   }
-  return {};
+  return find_crosses();
 }
 
 // Adds to the profiles what stats_ has found. Returns true if that has changed a decision.
@@ -214,29 +209,66 @@ Result<bool> RecipeFitter::revise_columns() {
     recipe_.columns[index] = decisions_[index].column;
     has_changed = true;
   }
-  if (auto found = find_crosses(); !found) return std::unexpected(found.error());
+  Result<void> valid = has_changed ? find_crosses() : Result<void>();
+  if (valid) valid = validate_crosses();
+  if (!valid) return std::unexpected(valid.error());
   return has_changed;
 }
 
+// ── The crosses ──
+
 Result<void> RecipeFitter::find_crosses() {
-  recipe_.crosses.clear();
-  for (const std::string& cross : options_.crosses) {
-    const auto pair = find_cross(cross, profile_.names);
-    if (!pair) {
-      return file_error(name_, fmt::format("--cross {}: expected A:B, where A and B are among {}",
-                                           cross, format_name_list(profile_.names)));
-    }
-    if (is_shard_) continue;
-    for (const Column* column : {&recipe_.columns[pair->first], &recipe_.columns[pair->second]}) {
-      if (column->traits().can_cross) continue;
-      return file_error(name_, fmt::format(R"(--cross {}: the kind of column "{}" is {}; expected )"
-                                           "numeric, date or categorical, which --columns can set",
-                                           cross, column->name, column->traits().name));
-    }
-    if (std::ranges::count(recipe_.crosses, *pair) == 0) recipe_.crosses.push_back(*pair);
-  }
+  auto crosses = list_given_crosses(options_, recipe_.columns);
+  if (!crosses) return file_error(name_, crosses.error());
+  if (!is_shard_) recipe_.crosses = std::move(*crosses);
   return {};
 }
+
+Result<void> RecipeFitter::validate_crosses() const {
+  for (const Cross& cross : recipe_.crosses) {
+    if (const auto valid = cross.validate(recipe_.columns); !valid)
+      return file_error(name_, valid.error());
+  }
+  const std::uint64_t cells = count_listed_cells(recipe_.crosses, recipe_.columns);
+  if (cells <= kMaxRecipeCells) return {};
+  return file_error(
+      name_, fmt::format("--cross gives {} features; expected at most {}", cells, kMaxRecipeCells));
+}
+
+// Only a small model can tell needless curves from useful ones if they have more weights than there
+// are rows. Test: test_few_rows_of_many_numbers_get_no_curves.
+void RecipeFitter::omit_excess_curves() {
+  std::uint64_t weights = 0;
+  for (const Column& column : recipe_.columns)
+    weights += column.traits().is_quantity ? column.count_features().listed : 0;
+  if (!is_sample_complete_ || weights <= std::max(kMaxSmallModelParameters, recipe_.document_count))
+    return;
+  recipe_.has_splines = false;
+  for (std::size_t i = 0; i < samples_.size(); ++i) {
+    samples_[i].quantiles.clear();
+    recipe_.columns[i].fit(samples_[i], recipe_.document_count);
+  }
+}
+
+Result<void> RecipeFitter::choose_crosses(const TableSample& sample, TableReader& reader,
+                                          std::size_t segments, unsigned threads) {
+  if (!options_.has_auto_features || !recipe_.has_column(&ColumnTraits::can_cross)) return {};
+  if (options_.may_omit_curves) omit_excess_curves();
+  const auto rows = draw_search_sample({sample, reader, segments}, recipe_, conversion_options(),
+                                       options_.holdout, threads);
+  if (!rows) return std::unexpected(rows.error());
+  searched_prefix_ = rows->prefix_rows;
+  // A mere conversion has not had to decide on the task.
+  const bool has_targets =
+      profile_.is_regression ||
+      (!options_.needs_labels && recipe_.classes.empty() && has_numbers_to_predict());
+  const Loss loss = has_targets ? options_.loss.value_or(Loss::kSquared) : Loss::kLogistic;
+  std::ranges::move(search_crosses(*rows, recipe_, std::exchange(samples_, {}), loss, threads),
+                    std::back_inserter(recipe_.crosses));
+  return {};
+}
+
+// ── The parameters of the columns ──
 
 // A column that tolerates invalid values must still have some valid ones.
 Result<void> RecipeFitter::validate_numbers() const {
@@ -252,11 +284,10 @@ Result<void> RecipeFitter::validate_numbers() const {
   return {};
 }
 
-// ── The parameters of the columns ──
-
 // The categories, the knots and the document frequencies stay those of the sample,
 // so that nodes that read only some of the rows get the same features as a process that reads all.
 Result<void> RecipeFitter::observe_sample(const TableSample& sample, unsigned threads) {
+  if (auto found = find_crosses(); !found) return found;  // Drops those of an earlier search.
   auto summary = summarize_sample(sample, recipe_, conversion_options(), options_.holdout, threads);
   if (!summary) return std::unexpected(summary.error());
   add_misfit_categories(recipe_, *summary);
@@ -281,6 +312,10 @@ void RecipeFitter::fit_parameters(const SampleSummary& summary) {
   recipe_.document_frequency = summary.frequencies;
   for (std::size_t i = 0; i < recipe_.columns.size(); ++i)
     recipe_.columns[i].fit(summary.columns[i], recipe_.document_count);
+  for (Cross& cross : recipe_.crosses) {
+    for (Factor& factor : cross.factors) factor.fit(summary.columns[factor.column]);
+  }
+  if (options_.has_auto_features) samples_ = summary.columns;
 }
 
 // Sets the scales of all columns if `is_first`, or if one of them is far off. Returns true if it
@@ -452,7 +487,7 @@ Result<RecipeFitter> RecipeFitter::adopt(const TableEvidence& all) const {
   for (std::size_t i = 0; i < names.size(); ++i)
     common.profile_.columns[i].copy_examples(profile_.columns[find_column(names[i])]);
   if (auto decided = common.decide_columns(); !decided) return std::unexpected(decided.error());
-  if (auto found = common.find_crosses(); !found) return std::unexpected(found.error());
+  if (auto valid = common.validate_crosses(); !valid) return std::unexpected(valid.error());
   common.stats_ = {.rows = all.profile.rows, .labels = all.profile.labels};
   if (auto labeled = common.update_labels(/*is_complete=*/true); !labeled)
     return std::unexpected(labeled.error());
@@ -533,7 +568,12 @@ std::vector<std::string> RecipeFitter::warnings() const {
   for (const FittedColumn& decision : decisions_) {
     if (!decision.note.empty()) notes.push_back(decision.note);
   }
-  if (options_.has_splines && !is_sample_spread_) {
+  if (searched_prefix_) {
+    notes.push_back(fmt::format(
+        "--auto-features has drawn only on the first {} rows; if the rows are sorted, {}",
+        *searched_prefix_,
+        is_sample_spread_ ? "give --test a file instead of a share" : "decompress the files"));
+  } else if (recipe_.has_splines && !is_sample_spread_) {
     notes.emplace_back(
         "the knots of --splines come from the first rows of compressed files; if the rows are "
         "sorted, decompress the files");

@@ -49,6 +49,11 @@ class RecipeFitter {
   /// fit(). Call it whenever confirm() has returned false, since kinds may have changed.
   [[nodiscard]] Result<void> observe_sample(const TableSample& sample, unsigned threads);
 
+  /// Adds the crosses of search_crosses() if the options ask for that. Call it after fit() and
+  /// after observe_sample(), with their `sample`. Fails like draw_search_sample().
+  [[nodiscard]] Result<void> choose_crosses(const TableSample& sample, TableReader& reader,
+                                            std::size_t segments, unsigned threads);
+
   /// Returns the recipe for use without confirm(), by nodes that each read only some of the rows.
   /// Unless the sample was complete, it tolerates invalid values, and keeps constant columns. Its
   /// ranges are those of the sample, so they must be widened.
@@ -79,6 +84,8 @@ class RecipeFitter {
   [[nodiscard]] Result<void> decide_columns();
   [[nodiscard]] Result<bool> revise_columns();
   [[nodiscard]] Result<void> find_crosses();
+  [[nodiscard]] Result<void> validate_crosses() const;
+  void omit_excess_curves();
   void add_misfit_categories(const Recipe& recipe, SampleSummary& summary) const;
   void fit_parameters(const SampleSummary& summary);
   [[nodiscard]] Result<bool> update_scales(bool is_first);
@@ -98,9 +105,12 @@ class RecipeFitter {
   std::map<std::string, std::vector<std::string>> misfits_;
   std::map<std::string, std::vector<Column>> replaced_;  ///< The earlier decisions, by column.
   Recipe recipe_;
-  TableStats stats_;  ///< The latest statistics: of the sample, or of all rows.
+  TableStats stats_;                   ///< The latest statistics: of the sample, or of all rows.
+  std::vector<ColumnSample> samples_;  ///< Those of fit_parameters(), if a search needs them.
   bool is_sample_complete_ = false;
   bool is_sample_spread_ = true;
+  /// The number of leading rows from which the search has drawn, unless they cover the input.
+  std::optional<std::uint64_t> searched_prefix_;
 };
 
 /// Checks that no column of `recipe` has so many invalid values in `stats` that its kind must be

@@ -83,6 +83,7 @@ Result<SampleSummary> summarize_sample(const TableSample& sample, const Recipe& 
                                        ConversionOptions options,
                                        const std::optional<Holdout>& holdout, unsigned threads) {
   options.is_sample = true;
+  options.number_uses.resize(recipe.columns.size());
   const RowConverter converter(recipe, options);
   SampleSummary summary{.is_complete = sample.is_complete};
   DocumentCounter counter(recipe.hash_bits);
@@ -120,7 +121,7 @@ Result<SampleSummary> summarize_sample(const TableSample& sample, const Recipe& 
   parallel_for(terms.size(), threads, [&](std::size_t i) {
     std::vector<const ColumnValues*> parts;
     for (const std::vector<ColumnValues>& chunk : chunks) parts.push_back(&chunk[i]);
-    summary.columns[i] = ColumnSample::from_values(parts);
+    summary.columns[i] = ColumnSample::from_values(parts, options.number_uses[i]);
     summary.columns[i].terms = terms[i];
   });
   return summary;

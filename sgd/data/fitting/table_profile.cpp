@@ -257,9 +257,10 @@ std::uint64_t hash_options(const RecipeOptions& options) {
                     std::to_underlying(column.date_order.value_or(DateOrder::kBySeparator)),
                     column.first_year.value_or(0), column.zone.value_or("")));
   }
-  return hash_chunk(fmt::format("{} {} {} {} {} {} {}", std::to_underlying(options.format),
+  return hash_chunk(fmt::format("{} {} {} {} {} {} {} {} {}", std::to_underlying(options.format),
                                 options.hash_bits, options.ngrams, options.has_splines, columns,
-                                options.crosses, options.classes));
+                                options.crosses, options.classes, options.has_char_ngrams,
+                                options.has_auto_features));
 }
 
 }  // namespace

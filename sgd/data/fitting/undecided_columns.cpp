@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sgd/data/fitting/fit_column.hpp"
+#include "sgd/data/fitting/given_crosses.hpp"
 #include "sgd/data/fitting/sample_summary.hpp"
 #include "sgd/data/fitting/table_profile.hpp"
 
@@ -60,7 +61,7 @@ Result<void> fit_taken_columns(const std::vector<std::size_t>& taken, const Tabl
   const ConversionOptions conversion{.use = TableUse::kFit,
                                      .skips_unlabeled = true,
                                      .is_regression = is_regression(options.label_kind),
-                                     .has_splines = recipe.has_splines};
+                                     .number_uses = list_number_uses(part)};
   const auto summary = summarize_sample(sample, part, conversion, options.holdout, threads);
   if (!summary) return std::unexpected(summary.error());
   for (std::size_t i = 0; i < taken.size(); ++i) {

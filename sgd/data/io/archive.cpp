@@ -18,7 +18,7 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr std::string_view kArchiveMagic = "hogwild model ";
-constexpr std::string_view kArchiveFirstLine = "hogwild model 6\n";
+constexpr std::string_view kArchiveFirstLine = "hogwild model 7\n";
 constexpr std::size_t kCrcBytes = 4;
 
 std::string compute_crc(std::string_view bytes) {

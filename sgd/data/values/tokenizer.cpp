@@ -156,4 +156,30 @@ void Tokenizer::split_into_pairs(std::string_view& text, char*& out) {
   paired_characters_.pop_back();
 }
 
+bool CharacterTokenizer::take_word(std::string_view& text) {
+  const auto starts_with_blank = [&] { return static_cast<unsigned char>(text.front()) <= ' '; };
+  while (!text.empty() && starts_with_blank()) text.remove_prefix(1);
+  if (text.empty()) return false;
+  word_.resize(std::max(word_.size(), 2 * text.size() + 2));  // Lower case may take more bytes.
+  char* out = word_.data();
+  starts_.assign(1, out);
+  *out++ = ' ';
+  while (!text.empty() && !starts_with_blank()) {
+    starts_.push_back(out);
+    if (!starts_with_non_ascii(text)) {
+      const char c = text.front();
+      *out++ = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+      text.remove_prefix(1);
+    } else if (!take_letter(text, out, /*is_first=*/false)) {
+      const std::size_t bytes = text.copy(out, decode_character(text).bytes);
+      out += bytes;
+      text.remove_prefix(bytes);
+    }
+  }
+  *out = ' ';
+  starts_.push_back(out);
+  starts_.push_back(out + 1);
+  return true;
+}
+
 }  // namespace hogwild::sgd

@@ -93,4 +93,33 @@ class Tokenizer {
   std::vector<std::string_view> paired_characters_;  ///< Views of the text.
 };
 
+/// Splits UTF-8 text into its pieces of three and four characters, in lower case.
+///
+/// Each run of characters between blanks gets a space at both ends, and keeps its punctuation, as
+/// with scikit-learn's `char_wb`. So "Free!" has " fr", "ree!" and others. Pieces relate words with
+/// the same stem or with a typo (Bojanowski et al. 2017). Thread safety: not thread-safe.
+class CharacterTokenizer {
+ public:
+  /// Calls visit(piece) for each piece of `text`. The piece is valid only during the call.
+  template <typename Visit>
+  void for_each(std::string_view text, Visit visit) {
+    while (take_word(text)) {
+      for (std::size_t length = kMinLength; length <= kMaxLength; ++length) {
+        for (std::size_t first = 0; first + length < starts_.size(); ++first)
+          visit(std::string_view(starts_[first], starts_[first + length]));
+      }
+    }
+  }
+
+ private:
+  static constexpr std::size_t kMinLength = 3;
+  static constexpr std::size_t kMaxLength = 4;
+
+  /// Moves the next run of `text` to `word_`. Returns false if there is none.
+  [[nodiscard]] bool take_word(std::string_view& text);
+
+  std::string word_;
+  std::vector<const char*> starts_;  ///< The start of each character of word_, and then the end.
+};
+
 }  // namespace hogwild::sgd

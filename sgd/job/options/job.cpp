@@ -81,11 +81,11 @@ const char* find_contradicting_option(const TableOptions& table, const SharedRec
   const bool is_last = table.label == "last" && recipe->label_position == recipe->columns.size();
   if (differs(table.label, recipe->label_column) && !is_last) return "--label";
   for (const std::string& cross : table.crosses) {
-    const auto is_it = [&](auto pair) {
-      return cross == recipe->columns[pair.first].name + ':' + recipe->columns[pair.second].name;
-    };
+    const auto is_it = [&](const Cross& each) { return each.format(recipe->columns) == cross; };
     if (std::ranges::none_of(recipe->crosses, is_it)) return "--cross";
   }
+  if (differs(table.has_auto_features, recipe->has_auto_features)) return "--auto-features";
+  if (differs(table.has_char_ngrams, recipe->has_char_ngrams)) return "--char-ngrams";
   if (differs(table.has_splines, recipe->has_splines)) return "--splines";
   if (differs(table.hash_bits, recipe->hash_bits)) return "--hash";
   if (differs(table.ngrams, recipe->ngrams)) return "--ngrams";

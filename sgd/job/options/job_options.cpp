@@ -16,9 +16,10 @@ void fall_back(Value& value, const Value& fallback) {
 void fall_back(TableOptions& table, const TableOptions& fallback) {
   [&](auto... members) { (fall_back(table.*members, fallback.*members), ...); }(
       &TableOptions::format, &TableOptions::label, &TableOptions::classes, &TableOptions::columns,
-      &TableOptions::crosses, &TableOptions::has_splines, &TableOptions::hash_bits,
-      &TableOptions::ngrams, &TableOptions::delimiter, &TableOptions::decimal_separator,
-      &TableOptions::quoting, &TableOptions::has_header, &TableOptions::recipe);
+      &TableOptions::crosses, &TableOptions::has_splines, &TableOptions::has_char_ngrams,
+      &TableOptions::has_auto_features, &TableOptions::hash_bits, &TableOptions::ngrams,
+      &TableOptions::delimiter, &TableOptions::decimal_separator, &TableOptions::quoting,
+      &TableOptions::has_header, &TableOptions::recipe);
 }
 
 /// Codes `value`, which must lie between `min` and `max` if it is set.
@@ -52,6 +53,8 @@ static void code(Codec& codec, TableOptions& table) {
   codec.list(table.columns, kMaxFeatures);
   codec.strings(table.crosses, kMaxFeatures, Codec::kAnySize);
   code_setting(codec, table.has_splines);
+  code_setting(codec, table.has_char_ngrams);
+  code_setting(codec, table.has_auto_features);
   code_within(codec, table.hash_bits, 1U, 24U);
   code_within(codec, table.ngrams, 1U, 5U);
   code_within(codec, table.delimiter, '\t', '~');
@@ -142,8 +145,9 @@ RunSettings resolve_settings(const JobOptions& given, std::uint64_t default_seed
 
 RecipeOptions resolve_recipe_options(const TableOptions& table) {
   const RecipeOptions defaults;
+  const bool is_automatic = table.has_auto_features.value_or(defaults.has_auto_features);
   return {.hash_bits = table.hash_bits.value_or(defaults.hash_bits),
-          .ngrams = table.ngrams.value_or(defaults.ngrams),
+          .ngrams = table.ngrams.value_or(is_automatic ? 2 : defaults.ngrams),
           .csv = {.delimiter = table.delimiter.value_or('\0'),
                   .quoting = table.quoting,
                   .decimal_separator = table.decimal_separator.value_or('\0'),
@@ -152,12 +156,16 @@ RecipeOptions resolve_recipe_options(const TableOptions& table) {
           .classes = table.classes,
           .columns = table.columns,
           .crosses = table.crosses,
-          .has_splines = table.has_splines.value_or(defaults.has_splines)};
+          .has_splines = table.has_splines.value_or(is_automatic),
+          .has_char_ngrams = table.has_char_ngrams.value_or(is_automatic),
+          .has_auto_features = is_automatic,
+          .may_omit_curves = is_automatic && !table.has_splines};
 }
 
 RecipeOptions resolve_recipe_options(const JobOptions& options) {
   RecipeOptions resolved = resolve_recipe_options(options.table);
   resolved.needs_labels = true;
+  resolved.loss = options.loss;
   resolved.label_kind = options.label_kind();
   resolved.has_intercept = *options.with_defaults().bias;
   return resolved;

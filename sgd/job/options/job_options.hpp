@@ -34,6 +34,8 @@ struct TableOptions {
   std::vector<DeclaredColumn> columns{};
   std::vector<std::string> crosses{};
   std::optional<bool> has_splines{};
+  std::optional<bool> has_char_ngrams{};
+  std::optional<bool> has_auto_features{};  ///< Changes the defaults of other options.
   std::optional<unsigned> hash_bits{};
   std::optional<unsigned> ngrams{};
   std::optional<char> delimiter{};

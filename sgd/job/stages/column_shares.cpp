@@ -9,7 +9,6 @@
 #include <numeric>
 #include <utility>
 
-#include "sgd/data/features/cross.hpp"
 #include "sgd/data/features/feature_names.hpp"
 
 namespace hogwild::sgd {
@@ -52,19 +51,8 @@ FeatureColumns find_feature_columns(const RunSpec& spec, const Recipe& recipe) {
   for (std::size_t i = 0; i < recipe.term_count(); ++i) found.names.push_back(recipe.term_name(i));
   const std::size_t unnamed = add_hashed_group(recipe, found.names);
   const std::vector<std::uint32_t>& ids = spec.constants.feature_ids;
-  std::multimap<std::uint32_t, FeatureDescription> products;
-  if (!recipe.crosses.empty()) {
-    std::vector<std::uint32_t> ascending = ids;
-    std::ranges::sort(ascending);
-    products = list_products(recipe, ascending);
-  }
-  const auto features = describe_features(recipe, ids, spec.feature_names);
-  for (std::size_t index = 0; index < ids.size(); ++index) {
-    std::optional<std::uint32_t> term = features[index].term;
-    if (!term && products.contains(ids[index]))
-      term = products.lower_bound(ids[index])->second.term;
-    found.column.push_back(term ? *term : unnamed);
-  }
+  for (const FeatureDescription& feature : describe_features(recipe, ids, spec.feature_names))
+    found.column.push_back(feature.term ? *feature.term : unnamed);
   return found;
 }
 

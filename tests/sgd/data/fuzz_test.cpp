@@ -328,7 +328,9 @@ BOOST_FIXTURE_TEST_CASE(mutated_csv_gives_valid_rows_or_a_well_formed_error, Tab
                           .needs_labels = random.one_in(2),
                           .label_kind = static_cast<LabelKind>(random.below(3)),
                           .has_intercept = random.one_in(2)};
-    if (random.one_in(4)) options.crosses = {"a:c", "a:d"};
+    if (random.one_in(4)) options.crosses = {"a:c", "a:d", "a@4:d@month", "a@values"};
+    if (random.one_in(3))
+      options.has_auto_features = options.has_splines = options.has_char_ngrams = true;
     if (random.one_in(4)) options.columns = {{"a", ColumnKind::kNumeric}, {"d", ColumnKind::kDate}};
     if (random.one_in(8)) {
       options.csv.has_header = false;
@@ -381,7 +383,10 @@ BOOST_FIXTURE_TEST_CASE(mutated_frame_files_give_valid_rows_or_an_error, Tables)
 }
 
 BOOST_FIXTURE_TEST_CASE(mutated_evidence_of_shards_is_rejected_or_gives_a_valid_recipe, Tables) {
-  const RecipeOptions options{.format = InputFormat::kCsv, .hash_bits = 4, .has_splines = true};
+  const RecipeOptions options{.format = InputFormat::kCsv,
+                              .hash_bits = 4,
+                              .crosses = {"a@4:c", "a@values"},
+                              .has_splines = true};
   const TableSample sample = valid(sample_table(TableInput(write_file("f", kValidTable)), {}));
   RecipeFitter own(options, "f", /*is_shard=*/true);
   BOOST_TEST_REQUIRE(own.fit(sample, 1).has_value());
@@ -440,7 +445,8 @@ BOOST_AUTO_TEST_CASE(segments_of_valid_csv_cover_each_record_once_or_fail) {
 }
 
 BOOST_FIXTURE_TEST_CASE(mutated_recipes_are_rejected_or_safe_to_use, Tables) {
-  Recipe original = fit_csv(kValidTable, {.hash_bits = 3, .crosses = {"a:c", "d:a"}}).recipe;
+  Recipe original =
+      fit_csv(kValidTable, {.hash_bits = 3, .crosses = {"a:c", "d:a", "d@2:a@values"}}).recipe;
   original.unweighted_features = {1, 50, UINT32_MAX};
   fuzz(3000, [&original](FuzzRandom& random) -> std::string {
     Recipe changed = original;

@@ -82,7 +82,7 @@ inline Result<ConvertedChunk> convert_text(const Recipe& recipe, std::string_vie
 /// Returns the feature of a category or a word of the CSV column `column`.
 inline std::uint32_t find_feature(const Recipe& recipe, std::string_view column,
                                   std::string_view value) {
-  const auto unhashed = list_unhashed_features(recipe);
+  const auto unhashed = list_column_features(recipe);
   const auto listed = std::ranges::find(unhashed, std::string(column) + '=' + std::string(value),
                                         &FeatureDescription::name);
   if (listed != unhashed.end()) return static_cast<std::uint32_t>(listed - unhashed.begin());
