@@ -86,9 +86,13 @@ LossExpansion restore_expansion(const LinearModel& model) {
   const std::size_t outputs = model.output_count();
   const auto rows = FeatureIndex::from_features(model.feature).to_indices(state.features);
   expansion.slopes.resize(expansion.spreads.size());
+  const std::vector<double>& penalty_scales = expansion.penalty_scales;
+  const auto groups = model.recipe ? find_penalty_groups(*model.recipe, state.features)
+                                   : std::vector<std::uint32_t>(rows.size());
   for (std::size_t j = 0; j < rows.size(); ++j) {
     if (rows[j] == FeatureIndex::kNoIndex) continue;
-    const double scale = state.scales[std::min(j, state.scales.size() - 1)];
+    const double scale = state.scales[std::min(j, state.scales.size() - 1)] *
+                         (groups[j] < penalty_scales.size() ? penalty_scales[groups[j]] : 1.0);
     const double penalty = model.settings->lambda / (scale * scale * expansion.unit);
     for (std::size_t c = 0; c < outputs; ++c) {
       expansion.slopes[(j + 1) * outputs + c] =
@@ -160,24 +164,10 @@ void guess_expansion(const RunSpec& spec, const Problem& problem, EarlierRows& e
   }
 }
 
-/// Returns Problem::scales for a run that keeps the automatic penalties of the initial model, or
-/// else none. A model need not store them, because each slope of `earlier` balances its penalty.
-std::vector<double> recover_scales(const RunSpec& spec, const Problem& problem,
-                                   const EarlierRows& earlier) {
-  const LinearModel& model = spec.initial->model;
-  if (problem.penalty_groups.empty() || plan_selection(spec) == L2Selection::kEvidence ||
-      problem.l1 > 0.0)
-    return {};
-  if (!spec.settings.is_lambda_automatic || !model.find_lambda() || model.settings->l1 > 0)
-    return {};
-  const double l2 =
-      std::ldexp(model.settings->lambda, 2 * spec.constants.scale_exponent) / problem.target.rate;
-  std::vector<double> scales(problem.size.parameters(), 1.0);
-  for (std::size_t i = problem.size.outputs; i < scales.size(); ++i) {
-    const double scale = std::sqrt(-l2 * earlier.origin.data()[i] / earlier.slopes.data()[i]);
-    if (std::isnormal(scale)) scales[i] = std::clamp(scale, kMinPenaltyScale, kMaxPenaltyScale);
-  }
-  return scales;
+/// Returns true if the run keeps the ratios between the automatic penalties of the initial model.
+bool keeps_penalty_scales(const RunSpec& spec) {
+  return spec.settings.is_lambda_automatic && spec.settings.l1 == 0.0 &&
+         plan_selection(spec) != L2Selection::kEvidence;
 }
 
 }  // namespace
@@ -321,7 +311,7 @@ void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& prob
   if (const LossExpansion* saved = find_expansion(spec)) {
     import_expansion(scale_loss(restore_expansion(spec.initial->model), 1.0 / rate), spec, unit,
                      earlier);
-    problem.scales = recover_scales(spec, problem, earlier);
+    if (keeps_penalty_scales(spec)) problem.scales = saved->penalty_scales;
     if (!traits(problem.loss).is_robust()) {
       problem.fixed_width = std::min(1.0, saved->width);
     } else if (!can_revise_width(spec)) {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <vector>
 
 #include "sgd/job/defaults.hpp"
@@ -58,21 +59,29 @@ L2Selection plan_selection(const RunSpec& spec) {
                                 .has_groups = spec.constants.has_groups});
 }
 
-std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec) {
-  if (!spec.recipe || !is_small_model(spec.layout().features(), spec.layout().outputs())) return {};
-  const FeatureLayout layout(*spec.recipe);
-  // The features of a group are adjacent, and the linear terms come first.
-  std::vector<std::uint32_t> starts{layout.first_hashed};
-  for (std::size_t i = 0; i < layout.columns.size(); ++i) {
-    const FeatureCounts counts = spec.recipe->columns[i].count_features();
-    if (counts.calendar > 0) starts.push_back(layout.columns[i].calendar);
-    if (counts.listed > 0) starts.push_back(layout.columns[i].listed);
+std::vector<std::uint32_t> find_penalty_groups(const Recipe& recipe,
+                                               std::span<const std::uint32_t> features) {
+  const FeatureLayout layout(recipe);
+  std::map<std::uint32_t, std::uint32_t> by_first_feature{{0, 0}};
+  by_first_feature[layout.first_hashed] = 1;
+  std::uint32_t group = 2;
+  for (std::size_t i = 0; i < layout.crosses.size(); ++i, ++group) {
+    if (layout.crosses[i].count > 0) by_first_feature[layout.crosses[i].first] = group;
   }
-  std::ranges::sort(starts);
+  for (std::size_t i = 0; i < layout.columns.size(); ++i, ++group) {
+    const FeatureCounts counts = recipe.columns[i].count_features();
+    if (counts.calendar > 0) by_first_feature[layout.columns[i].calendar] = group;
+    if (counts.listed > 0) by_first_feature[layout.columns[i].listed] = group;
+  }
   std::vector<std::uint32_t> groups;
-  for (const std::uint32_t id : spec.constants.feature_ids)
-    groups.push_back(
-        static_cast<std::uint32_t>(std::ranges::upper_bound(starts, id) - starts.begin()));
+  for (const std::uint32_t id : features)
+    groups.push_back(std::prev(by_first_feature.upper_bound(id))->second);
+  return groups;
+}
+
+std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec) {
+  if (!spec.recipe || spec.recipe->format == InputFormat::kText) return {};
+  std::vector<std::uint32_t> groups = find_penalty_groups(*spec.recipe, spec.constants.feature_ids);
   if (std::ranges::adjacent_find(groups, std::not_equal_to()) == groups.end()) return {};
   return groups;
 }
@@ -89,7 +98,10 @@ std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
   const std::uint64_t messages =
       spec.initial_members.size() > 1 ? (kMaxHeldAnswers + 4) * 2 * sizeof(float) : 0;
   const std::uint64_t earlier = spec.initial ? 4 * sizeof(double) + sizeof(int) : 0;  // EarlierRows
-  return estimate_solver_bytes(problem) + (messages + earlier) * size.parameters() +
+  // The penalties of a table's terms: their scales before and after a change, and the shares.
+  const std::uint64_t scales =
+      spec.recipe && spec.recipe->term_count() > 1 ? 4 * sizeof(double) : 0;
+  return estimate_solver_bytes(problem) + (messages + earlier + scales) * size.parameters() +
          estimate_learner_bytes(size.features, size.outputs, /*threads=*/1);
 }
 

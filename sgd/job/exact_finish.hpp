@@ -14,8 +14,12 @@ namespace hogwild::sgd {
 [[nodiscard]] ProblemSize measure_problem(const RunSpec& spec);
 /// Returns the problem that the finish of `spec` solves. `rule` is spec.rule().
 [[nodiscard]] Problem make_problem(const RunSpec& spec, const UpdateRule& rule);
-/// Returns Problem::penalty_groups. Each curve, each categorical column and the calendar of each
-/// date is a group. The linear terms together are another, and so are the hashed features.
+/// Returns the penalty group of each of the `features` of `recipe`. Group 0 has the linear terms,
+/// and group 1 the hashed features. Each cross is another, and then each column, with its curve,
+/// its categories or its calendar. So the numbers stay if an update takes up a column.
+[[nodiscard]] std::vector<std::uint32_t> find_penalty_groups(
+    const Recipe& recipe, std::span<const std::uint32_t> features);
+/// Returns Problem::penalty_groups.
 [[nodiscard]] std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec);
 
 /// The number of large answers from other members that a coordinator holds at a time.

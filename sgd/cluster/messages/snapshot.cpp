@@ -149,6 +149,7 @@ static void code(Codec& codec, LossExpansion& expansion, std::size_t parameters)
   for (auto* values : {&expansion.slopes, &expansion.spreads, &expansion.centres})
     codec.raw(*values, parameters);
   codec.array(expansion.head, Codec::kAnySize);
+  codec.array(expansion.penalty_scales, kMaxFeatures);
   codec.check([&] { return expansion.is_valid(parameters); });
 }
 

@@ -30,6 +30,22 @@ bool DiagonalPreconditioner::discard() {
   return true;
 }
 
+void DiagonalPreconditioner::rescale(const Eigen::VectorXd& factors) {
+  if (hessian_) hessian_->rescale(factors);
+  head_.reset();
+}
+
+Eigen::VectorXd DiagonalPreconditioner::estimate_effective_shares(const LossPoint& point,
+                                                                  double l2) {
+  prepare(point, l2);
+  const ProblemSize& size = problem_.size;
+  Eigen::VectorXd shares(size.features * size.outputs);
+  std::ranges::transform(hessian_->diagonal.span().subspan(size.outputs), shares.data(),
+                         [l2](double curvature) { return curvature / (curvature + l2); });
+  if (head_) std::ranges::copy(head_->measure_effective_shares(), shares.data());
+  return shares;
+}
+
 void DiagonalPreconditioner::restrict_to(const float* is_free, double damping) {
   is_free_ = is_free;
   damping_ = damping;

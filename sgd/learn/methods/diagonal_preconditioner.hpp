@@ -18,6 +18,9 @@ class DiagonalPreconditioner final : public Preconditioner {
 
   void prepare(const LossPoint& point, double l2) override;
   bool discard() override;
+  void rescale(const Eigen::VectorXd& factors) override;
+  [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint& point,
+                                                          double l2) override;
   void solve(std::span<float> vector) override;
   [[nodiscard]] double measure_inverse(std::span<const float> vector) override;
 

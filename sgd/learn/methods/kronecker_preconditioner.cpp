@@ -8,6 +8,7 @@
 
 #include "sgd/base/mix64.hpp"
 #include "sgd/learn/kernels/dense_products.hpp"
+#include "sgd/learn/methods/diagonal_preconditioner.hpp"
 #include "sgd/learn/passes/pass_layout.hpp"
 
 namespace hogwild::sgd {
@@ -160,6 +161,16 @@ void KroneckerPreconditioner::prepare(const LossPoint& point, double l2) {
   // long a step that the line search leaves nothing for the weights.
   curvatures_ = point.mean_curvatures.cwiseMax(1.0 / static_cast<double>(problem_.size.rows));
   l2_ = l2;
+}
+
+void KroneckerPreconditioner::rescale(const Eigen::VectorXd& /*factors*/) {
+  covariance_.reset();  // Other directions lead now.
+}
+
+// One curvature for all rows is too rough for this, because categories differ most in theirs.
+Eigen::VectorXd KroneckerPreconditioner::estimate_effective_shares(const LossPoint& point,
+                                                                   double l2) {
+  return DiagonalPreconditioner(problem_, loss_).estimate_effective_shares(point, l2);
 }
 
 // On centred columns, the intercepts are independent of the weights. So this converts the vector to

@@ -38,6 +38,9 @@ class KroneckerPreconditioner final : public Preconditioner {
       : problem_(problem), loss_(loss) {}
 
   void prepare(const LossPoint& point, double l2) override;
+  void rescale(const Eigen::VectorXd& factors) override;
+  [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint& point,
+                                                          double l2) override;
   void solve(std::span<float> vector) override;
   [[nodiscard]] double measure_inverse(std::span<const float> vector) override;
 

@@ -228,6 +228,23 @@ void Lbfgs::update(const LossPoint& before, const LossPoint& after, bool /*was_p
   pairs_.push_back({PassVector(std::move(step)), PassVector(std::move(change)), l2_});
 }
 
+// Only the loss is the same function as before, so the pairs lose their L2 term.
+void Lbfgs::rescale(const Eigen::VectorXd& factors) {
+  for (std::size_t pair = 0; pair < pairs_.size(); ++pair) {
+    Array<float> step = tiles().take_vector<float>();
+    Array<float> change = tiles().take_vector<float>();
+    tiles().for_each([&](ParameterTile tile) {
+      const auto factor = tile.of(factors.data()).cast<float>();
+      const float l2 = tile.has_weights() ? static_cast<float>(pairs_[pair].l2) : 0.0F;
+      tile.of(step.data()) = tile.of(s(pair)) / factor;
+      tile.of(change.data()) = (tile.of(y(pair)) - l2 * tile.of(s(pair))) * factor;
+    });
+    pairs_[pair] = {PassVector(std::move(step)), PassVector(std::move(change))};
+  }
+  known_products_ = 0;
+  preconditioner_->rescale(factors);
+}
+
 void Lbfgs::reset() {
   pairs_.clear();
   known_products_ = 0;

@@ -30,6 +30,13 @@ class Lbfgs : public SearchDirection {
   [[nodiscard]] bool predicts_minimum() const override { return false; }
   [[nodiscard]] CorrectionPairs pairs() const override { return pairs_; }
 
+  /// Converts to parameters that are divided by `factors`.
+  void rescale(const Eigen::VectorXd& factors);
+  /// Returns Preconditioner::estimate_effective_shares() for the present L2 strength.
+  [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint& point) {
+    return preconditioner_->estimate_effective_shares(point, l2_);
+  }
+
  protected:
   /// Writes a tile of the gradient to `gradient`, which has an element for each parameter.
   using LoadGradient = std::function<void(ParameterTile tile, float* gradient)>;

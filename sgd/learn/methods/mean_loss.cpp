@@ -36,6 +36,19 @@ Array<float> scale_to_floats(const PassVector& totals, double factor, const Para
   return means;
 }
 
+/// Returns operation(element, factor) for each element of `vector`, in its precision.
+PassVector apply_factors(const PassVector& vector, const Eigen::VectorXd& factors,
+                         const auto& operation, const ParameterTiles& tiles) {
+  return vector.visit([&]<class T>(std::span<const T> values) {
+    Array<T> result = tiles.take_vector<T>();
+    tiles.for_each([&](ParameterTile tile) {
+      for (std::size_t i = tile.first; i < tile.first + tile.size; ++i)
+        result[i] = static_cast<T>(operation(values[i], factors.data()[i]));
+    });
+    return PassVector(std::move(result));
+  });
+}
+
 /// Turns the row of the intercepts in `hessian` into centres, and corrects its diagonal. The many
 /// rare features together move the mean score, as the intercept does. A diagonal would miss that
 /// largest direction of the Hessian, unless the columns are centred.
@@ -57,6 +70,16 @@ void centre_tail(std::size_t outputs, const ParameterTiles& tiles, LossHessian& 
 
 }  // namespace
 
+void LossHessian::rescale(const Eigen::VectorXd& factors) {
+  const Eigen::VectorXd leading = factors.head(head.rows());
+  head = leading.asDiagonal() * head * leading.asDiagonal();
+  for (std::size_t i = 0; i < diagonal.size(); ++i) {
+    const auto factor = static_cast<float>(factors.data()[i]);
+    diagonal[i] *= factor * factor;
+    centres[i] *= factor;
+  }
+}
+
 Eigen::VectorXd to_eigen(const PassVector& vector) {
   Eigen::VectorXd result(vector.size());
   vector.visit([&](auto values) { std::ranges::copy(values, result.data()); });
@@ -65,21 +88,24 @@ Eigen::VectorXd to_eigen(const PassVector& vector) {
 
 PassVector MeanLoss::from_model(PassVector parameters) const {
   if (scales_.size() == 0) return parameters;
-  return to_pass_vector(to_eigen(parameters).cwiseQuotient(scales_));
+  return apply_factors(parameters, scales_, std::divides(), tiles_);
 }
 
 PassVector MeanLoss::to_model(PassVector parameters) const {
   if (scales_.size() == 0) return parameters;
-  return to_pass_vector(to_eigen(parameters).cwiseProduct(scales_));
+  return apply_factors(parameters, scales_, std::multiplies(), tiles_);
 }
 
 LossPoint MeanLoss::rescale(LossPoint point, const Eigen::VectorXd& factors) const {
-  point.parameters = to_pass_vector(to_eigen(point.parameters).cwiseQuotient(factors));
-  point.gradient = to_pass_vector(to_eigen(point.gradient).cwiseProduct(factors));
-  double sums[4] = {};
-  add_weight_sums(point.parameters.view<double>().data() + size_.outputs,
-                  point.gradient.view<double>().data() + size_.outputs,
-                  size_.features * size_.outputs, problem_.l1, sums);
+  point.parameters = apply_factors(point.parameters, factors, std::divides(), tiles_);
+  point.gradient = apply_factors(point.gradient, factors, std::multiplies(), tiles_);
+  const auto sums = point.parameters.visit([&]<class T>(std::span<const T> parameters) {
+    return tiles_.sum(4, [&](ParameterTile tile, double* tile_sums) {
+      if (!tile.has_weights()) return;
+      add_weight_sums(&parameters[tile.first], &point.gradient.view<T>()[tile.first], tile.size,
+                      problem_.l1, tile_sums);
+    });
+  });
   point.weights = {sums[0], sums[1], sums[2], sums[3]};
   return point;
 }
@@ -183,7 +209,7 @@ LossHessian MeanLoss::compute_hessian(const PassVector& parameters) {
   }
   if (earlier_) earlier_->mix_into(hessian, problem_);
   if (has_tail) centre_tail(outputs, tiles_, hessian);
-  if (scales_.size() > 0) hessian.head = scales_.asDiagonal() * hessian.head * scales_.asDiagonal();
+  if (scales_.size() > 0) hessian.rescale(scales_);
   return hessian;
 }
 
@@ -205,18 +231,29 @@ std::optional<double> MeanLoss::find_median_residual(const PassVector& parameter
 }
 
 ColumnMoments MeanLoss::measure_columns(const Eigen::MatrixXd& directions, bool is_second_sample) {
-  request_.directions =
-      to_pass_vector(directions.reshaped()).convert(request_.parameters.has_floats());
+  const auto outputs = static_cast<Eigen::Index>(size_.outputs);
+  const auto scale = [&](Eigen::Index feature) {
+    return scales_.size() > 0 ? scales_[(feature + 1) * outputs] : 1.0;
+  };
+  Eigen::MatrixXd scaled = directions;
+  for (Eigen::Index j = 0; j < scaled.cols(); ++j) scaled.col(j) *= scale(j);
+  request_.directions = to_pass_vector(scaled.reshaped()).convert(request_.parameters.has_floats());
   request_.is_second_sample = is_second_sample;
   const PassSums totals = run_pass(PassKind::kCovariance);
   request_.directions = {};
   const auto to_means = [&](const PassVector& sums, Eigen::Index count) -> Eigen::VectorXd {
     return invert_weight(totals.scalars.front()) * to_eigen(sums).tail(count);
   };
-  return {.values = to_means(totals.vectors[1], directions.cols()),
-          .squares = to_means(totals.vectors[2], directions.cols()),
-          .products = to_means(totals.vectors[0], directions.size())
-                          .reshaped(directions.rows(), directions.cols())};
+  ColumnMoments moments{.values = to_means(totals.vectors[1], directions.cols()),
+                        .squares = to_means(totals.vectors[2], directions.cols()),
+                        .products = to_means(totals.vectors[0], directions.size())
+                                        .reshaped(directions.rows(), directions.cols())};
+  for (Eigen::Index j = 0; j < directions.cols(); ++j) {
+    moments.values[j] *= scale(j);
+    moments.squares[j] *= scale(j) * scale(j);
+    moments.products.col(j) *= scale(j);
+  }
+  return moments;
 }
 
 Census MeanLoss::take_census() {

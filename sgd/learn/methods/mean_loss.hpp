@@ -44,6 +44,9 @@ struct LossHessian {
   /// (parameters), or empty if there is no tail. For a weight in the tail, it is the mean of its
   /// column, with the curvatures of its output as row weights. It is 0 for other parameters.
   Array<float> centres{};
+
+  /// Converts to parameters that are divided by `factors`, which are 1 for the intercepts.
+  void rescale(const Eigen::VectorXd& factors);
 };
 
 /// The weighted means of x, of its squares, and of directions·x·xᵀ, over a sample of the rows x.
@@ -100,7 +103,7 @@ class MeanLoss {
 
   /// Returns the scale of each parameter, or none if all are 1.
   [[nodiscard]] const Eigen::VectorXd& scales() const { return scales_; }
-  /// Replaces the scales. REQUIRES: the parameters are doubles, unless there are no scales.
+  /// Replaces the scales. REQUIRES: all weights of a feature have the same one.
   void set_scales(Eigen::VectorXd scales) { scales_ = std::move(scales); }
   /// Returns `point` for scales that are `factors` times as large as those it was evaluated with.
   [[nodiscard]] LossPoint rescale(LossPoint point, const Eigen::VectorXd& factors) const;

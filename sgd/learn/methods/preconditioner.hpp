@@ -17,6 +17,11 @@ class Preconditioner {
   /// Drops the measurements, so that prepare() repeats them, if they depend on the point.
   /// Returns true if it did.
   virtual bool discard() { return false; }
+  /// Converts to parameters that are divided by `factors`.
+  virtual void rescale(const Eigen::VectorXd& factors) = 0;
+  /// Estimates RegularizedHessian::measure_effective_shares() at `point`. May make a pass.
+  [[nodiscard]] virtual Eigen::VectorXd estimate_effective_shares(const LossPoint& point,
+                                                                  double l2) = 0;
 
   /// Replaces `vector` by M⁻¹·vector.
   virtual void solve(std::span<float> vector) = 0;

@@ -63,10 +63,10 @@ struct Problem {
   std::shared_ptr<const EarlierRows> earlier{};
   double new_share = 1.0;               ///< The share of the total weight that the other rows have.
   std::optional<double> fixed_width{};  ///< The width of the loss, unless the solver chooses it.
-  /// For each feature of a small model, the number of the group with which it shares a penalty, if
-  /// the solver chooses `l2`. Empty if one penalty serves all features.
+  /// For each feature, the number of the group with which it shares a penalty. Group 0 has the
+  /// linear terms. Empty if one penalty serves all features.
   std::vector<std::uint32_t> penalty_groups{};
-  std::vector<double> scales{};  ///< SolverState::scales, unless the solver chooses `l2`.
+  std::vector<double> scales{};  ///< The first SolverState::scales.
 };
 
 }  // namespace hogwild::sgd

@@ -21,7 +21,7 @@ bool LossExpansion::is_valid(std::size_t parameters) const {
 bool LossExpansion::is_valid_except_slopes(std::size_t parameters) const {
   return unit > 0 && width > 0 && std::isfinite(unit + width + loss + squared_slope) &&
          has_finite_values(spreads, parameters) && has_finite_values(centres, parameters) &&
-         head_size <= parameters &&
+         head_size <= parameters && std::ranges::all_of(penalty_scales, is_penalty_scale) &&
          has_finite_values(head, head_size * (std::size_t{head_size} + 1) / 2);
 }
 

@@ -8,6 +8,15 @@
 
 namespace hogwild::sgd {
 
+/// The range of the scale s by which a group of weights has the L2 strength λ/s².
+inline constexpr double kMinPenaltyScale = 1e-6;
+inline constexpr double kMaxPenaltyScale = 1e6;
+
+/// Returns true if `scale` lies between kMinPenaltyScale and kMaxPenaltyScale.
+[[nodiscard]] constexpr bool is_penalty_scale(double scale) {
+  return scale >= kMinPenaltyScale && scale <= kMaxPenaltyScale;
+}
+
 /// The second-order expansion of the mean loss of some rows around a model. It stands in for these
 /// rows when training continues. For a change d of the parameters, it is
 ///
@@ -25,6 +34,9 @@ struct LossExpansion {
   std::vector<float> centres{};
   std::uint32_t head_size = 0;  ///< The number of leading parameters that `head` covers.
   std::vector<double> head{};   ///< The lower triangle, row by row.
+  /// The scale of the penalty of each group of weights that the slopes balance, relative to the λ
+  /// of the model. Absent scales are 1.
+  std::vector<double> penalty_scales{};
 
   /// Returns true if all numbers are finite, and the sizes suit a model with so many `parameters`.
   [[nodiscard]] bool is_valid(std::size_t parameters) const;

@@ -76,11 +76,12 @@ double estimate_dispersion(const Problem& problem, const LossPoint& point, doubl
 /// The weights that share a penalty. The evidence is stationary if both sums are equal.
 struct PenaltyGroup {
   double scale = 1.0;
+  double min_scale = kMinPenaltyScale;
   double max_scale = kMaxPenaltyScale;
   double effective_weights = 0.0;
   double squares = 0.0;  ///< Of the weights, in units of the variance of their prior.
 
-  /// Takes a step of MacKay's iteration, and returns about how many nats it gains.
+  /// Takes a step of MacKay's iteration, clears the sums, and returns about how many nats it gains.
   ///
   /// The prior of ln(scale) is hyperbolic: standard normal near 0, so that chance moves it little,
   /// but with exponential tails, so that clear evidence can move it far.
@@ -90,10 +91,32 @@ struct PenaltyGroup {
     const double up = squares + kDamping + std::max(0.0, -pull);
     const double down = effective_weights + kDamping + std::max(0.0, pull);
     const double before = scale;
-    scale = std::clamp(scale * std::sqrt(up / down), kMinPenaltyScale, max_scale);
+    scale = std::clamp(scale * std::sqrt(up / down), min_scale, max_scale);
+    effective_weights = squares = 0.0;
     return (up - down) * std::log(scale / before);
   }
 };
+
+/// Returns the groups of `problem`, with their present `scales`.
+std::vector<PenaltyGroup> make_penalty_groups(const Problem& problem,
+                                              std::span<const double> scales) {
+  std::vector<PenaltyGroup> groups(std::ranges::max(problem.penalty_groups) + 1);
+  for (std::size_t i = 0; i < std::min(groups.size(), scales.size()); ++i)
+    groups[i].scale = scales[i];
+  return groups;
+}
+
+/// Takes a step for all `groups`, and records it in `estimate`. Returns false if it was the last.
+bool take_evidence_step(std::vector<PenaltyGroup>& groups, ScaleEstimate& estimate) {
+  constexpr double kMinGain = 0.02;
+  double gain = 0.0;
+  for (PenaltyGroup& group : groups) gain += group.update_scale();
+  if (!std::isfinite(gain)) return false;
+  estimate.scales.clear();
+  for (const PenaltyGroup& group : groups) estimate.scales.push_back(group.scale);
+  estimate.gain += gain;
+  return gain >= kMinGain;
+}
 
 }  // namespace
 
@@ -123,46 +146,102 @@ EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& poin
 
 ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
                             RegularizedHessian hessian, double l2, double observations,
-                            const Eigen::VectorXd& scales) {
+                            std::span<const double> scales) {
   constexpr int kMaxSteps = 30;
-  constexpr double kMinGain = 0.02;
   // The logistic and the Poisson loss flatten in a category without events. The quadratic model
   // misses that, and overshoots.
   constexpr double kMaxGrowth = 2;
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
-  const Eigen::Index weights = scales.size() - outputs;
+  const Eigen::VectorXd first = expand_scales(problem, scales);
+  const Eigen::Index weights = first.size() - outputs;
   const double precision = observations * l2 / estimate_dispersion(problem, point, l2);
-  ScaleEstimate estimate{scales};
+  std::vector<PenaltyGroup> groups = make_penalty_groups(problem, scales);
+  if (!is_regression(problem.loss) || traits(problem.loss).has_log_link()) {
+    for (PenaltyGroup& group : groups)
+      group.max_scale = std::min(kMaxPenaltyScale, kMaxGrowth * group.scale);
+  }
+  ScaleEstimate estimate{{scales.begin(), scales.end()}};
   for (int step = 0; step < kMaxSteps; ++step) {
-    const Eigen::VectorXd before = estimate.scales;
-    const Eigen::VectorXd change = before.cwiseQuotient(scales);
+    const Eigen::VectorXd before = expand_scales(problem, estimate.scales);
+    const Eigen::VectorXd change = before.cwiseQuotient(first);
     Eigen::VectorXd parameters = to_eigen(point.parameters).cwiseQuotient(change);
     Eigen::VectorXd gradient = to_eigen(point.gradient).cwiseProduct(change);
     gradient.tail(weights) += l2 * parameters.tail(weights);
     parameters -= hessian.solve(gradient);
 
     const Eigen::VectorXd shares = hessian.measure_effective_shares();
-    std::vector<PenaltyGroup> groups(std::ranges::max(problem.penalty_groups) + 1);
-    const auto find_group = [&](Eigen::Index parameter) -> PenaltyGroup& {
-      return groups[problem.penalty_groups.data()[parameter / outputs - 1]];
-    };
-    for (Eigen::Index i = outputs; i < scales.size(); ++i) {
-      PenaltyGroup& group = find_group(i);
-      group.scale = before[i];
-      if (!is_regression(problem.loss) || traits(problem.loss).has_log_link())
-        group.max_scale = std::min(kMaxPenaltyScale, kMaxGrowth * scales[i]);
-      group.effective_weights += shares[i - outputs];
-      group.squares += precision * parameters[i] * parameters[i];
+    for (Eigen::Index i = 0; i < weights; ++i) {
+      PenaltyGroup& group = groups[problem.penalty_groups.data()[i / outputs]];
+      group.effective_weights += shares[i];
+      group.squares += precision * parameters[outputs + i] * parameters[outputs + i];
     }
-    double gain = 0.0;
-    for (PenaltyGroup& group : groups) gain += group.update_scale();
-    if (!std::isfinite(gain)) break;
-    for (Eigen::Index i = outputs; i < scales.size(); ++i) estimate.scales[i] = find_group(i).scale;
-    estimate.gain += gain;
-    if (gain < kMinGain) break;
-    hessian.rescale(estimate.scales.cwiseQuotient(before));
+    if (!take_evidence_step(groups, estimate)) break;
+    hessian.rescale(expand_scales(problem, estimate.scales).cwiseQuotient(before));
   }
   return estimate;
+}
+
+// If its penalty grows by the factor r, a weight with the share γ shrinks by γ + r·(1 − γ), and so
+// does that share. So weights with about the same share can be summed before the iteration.
+ScaleEstimate revise_wide_scales(const Problem& problem, const LossPoint& point,
+                                 const Eigen::VectorXd& shares, double l2, double observations,
+                                 std::span<const double> scales) {
+  constexpr int kMaxSteps = 10;
+  constexpr double kMaxChange = 4;  // Weights are not independent, so a new minimum must follow.
+  // One outlier at the end of a curve or in a rare cell looks like strong evidence for a weak
+  // penalty, and validation rows seldom have another. The linear terms rest on all rows.
+  constexpr double kMaxLocalScale = 2;
+  constexpr std::size_t kBins = 32;
+  struct ShareBin {
+    double weights = 0.0;
+    double shares = 0.0;
+    double squares = 0.0;
+  };
+  std::vector<PenaltyGroup> groups = make_penalty_groups(problem, scales);
+  std::vector<ShareBin> bins(groups.size() * kBins);
+  const std::size_t outputs = problem.size.outputs;
+  for (std::size_t i = 0; const std::uint32_t group : problem.penalty_groups) {
+    for (const std::size_t end = i + outputs; i < end; ++i) {
+      const double share = shares.data()[i];
+      if (!(share > 0.0)) continue;
+      ShareBin& bin = bins[group * kBins + static_cast<std::size_t>(share * (kBins - 1))];
+      bin = {bin.weights + 1.0, bin.shares + share,
+             bin.squares + std::pow(point.parameters[outputs + i], 2)};
+    }
+  }
+  for (PenaltyGroup& group : groups) {
+    group.max_scale = std::min(&group == &groups[0] ? kMaxPenaltyScale : kMaxLocalScale,
+                               group.scale * kMaxChange);
+    group.min_scale = std::clamp(group.scale / kMaxChange, kMinPenaltyScale, group.max_scale);
+  }
+  const std::vector<PenaltyGroup> first = groups;
+  const double precision = observations * l2 / estimate_dispersion(problem, point, l2);
+  ScaleEstimate estimate{{scales.begin(), scales.end()}};
+  for (int step = 0; step < kMaxSteps; ++step) {
+    for (std::size_t i = 0; i < bins.size(); ++i) {
+      if (bins[i].weights == 0.0) continue;
+      PenaltyGroup& group = groups[i / kBins];
+      const double growth = std::pow(first[i / kBins].scale / group.scale, 2);
+      const double shrinkage = std::lerp(growth, 1.0, bins[i].shares / bins[i].weights);
+      group.effective_weights += bins[i].shares / shrinkage;
+      group.squares += precision * growth * bins[i].squares / (shrinkage * shrinkage);
+    }
+    if (!take_evidence_step(groups, estimate)) break;
+  }
+  return estimate;
+}
+
+double calibrate_observations(const Problem& problem, const LossPoint& point,
+                              const Eigen::VectorXd& shares, double l2) {
+  return shares.sum() * estimate_dispersion(problem, point, l2) / (l2 * point.weights.squared_norm);
+}
+
+Eigen::VectorXd expand_scales(const Problem& problem, std::span<const double> scales) {
+  Eigen::VectorXd expanded(problem.size.parameters());
+  double* next = std::fill_n(expanded.data(), problem.size.outputs, 1.0);
+  for (const std::uint32_t group : problem.penalty_groups)
+    next = std::fill_n(next, problem.size.outputs, group < scales.size() ? scales[group] : 1.0);
+  return expanded;
 }
 
 }  // namespace hogwild::sgd

@@ -8,6 +8,10 @@
 //
 // Each group of features then gets its own λ in the same way, as in mgcv (Wood and Fasiolo 2017).
 // A few weights say little about their λ, so a prior holds it near the common one.
+//
+// For a wider model, the evidence is only approximate, and regularizes well separated classes too
+// much. So there it sets the ratios between the groups, and validation rows set their common
+// factor.
 namespace hogwild::sgd {
 
 /// The result of maximize_evidence().
@@ -25,7 +29,7 @@ struct EvidenceEstimate {
 
 /// The result of revise_scales().
 struct ScaleEstimate {
-  Eigen::VectorXd scales{};
+  std::vector<double> scales{};
   double gain = 0.0;  ///< About how much the logarithm of their posterior has risen.
 };
 
@@ -33,6 +37,21 @@ struct ScaleEstimate {
 /// `l2`. The other arguments and the requirements are those of maximize_evidence(). Makes no pass.
 [[nodiscard]] ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
                                           RegularizedHessian hessian, double l2,
-                                          double observations, const Eigen::VectorXd& scales);
+                                          double observations, std::span<const double> scales);
+
+/// Works like revise_scales() for a model whose Hessian is too large. It takes the weights to be
+/// independent, with the effective `shares` of a Preconditioner.
+[[nodiscard]] ScaleEstimate revise_wide_scales(const Problem& problem, const LossPoint& point,
+                                               const Eigen::VectorXd& shares, double l2,
+                                               double observations, std::span<const double> scales);
+
+/// Returns the observations for which revise_wide_scales() would keep one common `l2`. With these,
+/// the evidence agrees with the validation rows that chose `l2`, and changes only the ratios.
+[[nodiscard]] double calibrate_observations(const Problem& problem, const LossPoint& point,
+                                            const Eigen::VectorXd& shares, double l2);
+
+/// Returns the scale of each parameter of `problem`, given the `scales` of its groups.
+/// REQUIRES: it has Problem::penalty_groups.
+[[nodiscard]] Eigen::VectorXd expand_scales(const Problem& problem, std::span<const double> scales);
 
 }  // namespace hogwild::sgd

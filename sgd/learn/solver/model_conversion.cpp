@@ -47,12 +47,12 @@ PassVector normalize(const Weights& model, const Problem& problem, const ArrayPo
 /// Returns the gradient of the loss for which `point` is exactly the minimum. The measured one has
 /// a remainder, which an incomplete Hessian would later turn into a wrong step.
 std::vector<float> balance_penalty(const LossPoint& point, const Problem& problem,
-                                   const SolverState& state) {
+                                   const SolverState& state, const Eigen::VectorXd& scales) {
   std::vector<float> slopes(problem.size.parameters());
   const double l1 = problem.l1;
   for (std::size_t i = problem.size.outputs; i < slopes.size(); ++i) {
     const double w = point.parameters[i];
-    const double scale = state.scales.empty() ? 1.0 : state.scales[i];
+    const double scale = scales.size() == 0 ? 1.0 : scales.data()[i];
     slopes[i] = static_cast<float>(w == 0.0 ? std::clamp(point.gradient[i], -l1, l1)
                                             : -state.l2 * w / scale - std::copysign(l1, w));
   }
@@ -80,22 +80,21 @@ Weights to_weights(const PassVector& parameters, const Problem& problem, double 
   return weights;
 }
 
-std::optional<LossExpansion> to_expansion(const LossPoint& point, const LossHessian& hessian,
-                                          const Problem& problem, const SolverState& state) {
+std::optional<LossExpansion> to_expansion(const LossPoint& point, LossHessian hessian,
+                                          const Problem& problem, const SolverState& state,
+                                          const Eigen::VectorXd& scales) {
   const std::size_t parameters = problem.size.parameters();
   LossExpansion expansion{.unit = problem.target.unit,
                           .width = state.function.width,
                           .loss = point.loss,
                           .squared_slope = point.mean_squared_gradient,
-                          .slopes = balance_penalty(point, problem, state),
+                          .slopes = balance_penalty(point, problem, state, scales),
                           .spreads = std::vector<float>(parameters),
                           .centres = std::vector<float>(parameters),
                           .head_size = static_cast<std::uint32_t>(hessian.head.rows())};
+  if (scales.size() > 0) hessian.rescale(scales.cwiseInverse());
   for (std::uint32_t a = 0; a < expansion.head_size; ++a) {
-    for (std::uint32_t b = 0; b <= a; ++b) {
-      const double scale = state.scales.empty() ? 1.0 : state.scales[a] * state.scales[b];
-      expansion.head.push_back(hessian.head(b, a) / scale);
-    }
+    for (std::uint32_t b = 0; b <= a; ++b) expansion.head.push_back(hessian.head(b, a));
   }
   for (std::size_t i = expansion.head_size; i < parameters; ++i) {
     expansion.spreads[i] = std::sqrt(hessian.diagonal[i]);

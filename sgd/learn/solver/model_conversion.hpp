@@ -20,10 +20,10 @@ namespace hogwild::sgd {
                                  double width);
 
 /// Returns the expansion around `point`, or nullopt if it overflows. `point` is the minimum for the
-/// penalties of `state`, and `hessian` is the Hessian there. Both have the scales of `state`.
-[[nodiscard]] std::optional<LossExpansion> to_expansion(const LossPoint& point,
-                                                        const LossHessian& hessian,
+/// penalties of `state`, and `hessian` is the Hessian there. Both have the `scales` of a MeanLoss.
+[[nodiscard]] std::optional<LossExpansion> to_expansion(const LossPoint& point, LossHessian hessian,
                                                         const Problem& problem,
-                                                        const SolverState& state);
+                                                        const SolverState& state,
+                                                        const Eigen::VectorXd& scales);
 
 }  // namespace hogwild::sgd

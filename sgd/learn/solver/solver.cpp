@@ -21,6 +21,9 @@ namespace {
 
 /// The most revisions of λ or of the width of a robust loss.
 constexpr int kMaxRevisions = 30;
+/// Other penalties for the groups of a wide model are worth a trial if they gain this share of its
+/// loss.
+constexpr double kMinRatioGainShare = 0.01;
 
 /// Thrown if the PassFunction cancels. It does not leave solve().
 struct PassCancelled {};
@@ -98,7 +101,8 @@ class Solver {
             ParameterTiles(problem.size, options.threads, options.pool), state_.passes),
         direction_(make_direction(problem, plan, loss_, state_.l2, std::move(first.pairs))),
         minimizer_(problem, plan, loss_, *direction_, state_.l2, state_.minimizer) {
-    loss_.set_scales(Eigen::VectorXd::Map(state_.scales.data(), std::ssize(state_.scales)));
+    if (!state_.scales.empty() && !problem.penalty_groups.empty())
+      loss_.set_scales(expand_scales(problem, state_.scales));
     minimizer_.move_to({.parameters = loss_.from_model(std::move(first.request.parameters))});
   }
 
@@ -119,7 +123,8 @@ class Solver {
     }
     solution.weights =
         to_weights(loss_.to_model(point().parameters), problem_, state_.function.width);
-    solution.lambda_ratio = compute_lambda_ratio();
+    solution.lambda_ratio =
+        (problem_.chooses_l2 ? state_.l2 / problem_.l2 : 1.0) * compute_mean_penalty_factor();
     solution.is_lambda_at_bound = state_.is_l2_at_bound;
     solution.passes = loss_.passes();
     return solution;
@@ -144,6 +149,15 @@ class Solver {
   void set_l2(double l2) { minimizer_.set_l2(state_.l2 = l2); }
   void set_function(const LossFunction& function) {
     loss_.set_function(state_.function = function);
+  }
+  /// Replaces SolverState::scales, and converts point() and the curvature that `method` knows.
+  void set_scales(std::vector<double> scales, auto& method) {
+    const Eigen::VectorXd expanded = expand_scales(problem_, scales);
+    loss_.set_scales(scales.empty() ? Eigen::VectorXd() : expanded);
+    const Eigen::VectorXd factors = expanded.cwiseQuotient(expand_scales(problem_, state_.scales));
+    state_.scales = std::move(scales);
+    method.rescale(factors);
+    minimizer_.move_to(loss_.rescale(point(), factors));
   }
   [[nodiscard]] LossPoint evaluate_zero_model() {
     return loss_.evaluate(make_zero_parameters(problem_, plan_));
@@ -184,6 +198,10 @@ class Solver {
         return;
       case SolverStage::kSearch:
         search_on_validation_rows();
+        state_.stage = SolverStage::kPenaltyRatios;
+        return;
+      case SolverStage::kPenaltyRatios:
+        search_penalty_ratios();
         return end_selection();
       case SolverStage::kWidth:
         // Validation rows have judged their width. A sharper hinge takes many passes, and predicts
@@ -244,16 +262,9 @@ class Solver {
     const double min_gain = std::max(1.0, plan_.min_evidence_gain * observations);
     if (!state_.scales.empty()) minimizer_.minimize(plan_.trial);  // An earlier solver has begun.
     for (int i = 0; i < kMaxRevisions; ++i) {
-      state_.scales.resize(problem_.size.parameters(), 1.0);
-      const Eigen::VectorXd before =
-          Eigen::VectorXd::Map(state_.scales.data(), std::ssize(state_.scales));
       const auto [scales, gain] = revise_scales(problem_, point(), newton()->hessian(point()),
-                                                state_.l2, observations, before);
-      state_.scales.assign(scales.begin(), scales.end());
-      loss_.set_scales(scales);
-      const Eigen::VectorXd factors = scales.cwiseQuotient(before);
-      newton()->rescale(factors);
-      minimizer_.move_to(loss_.rescale(point(), factors));
+                                                state_.l2, observations, state_.scales);
+      set_scales(scales, *newton());
       // Only the penalty divides an effect between dependent columns. That may gain too little for
       // minimize(), but a LossExpansion relies on it. One step settles it, and must not shape the
       // next.
@@ -264,15 +275,14 @@ class Solver {
     }
   }
 
-  /// Returns the ratio of the one λ that would give point() the same penalty as it has.
-  [[nodiscard]] double compute_lambda_ratio() const {
-    const double ratio = problem_.chooses_l2 ? state_.l2 / problem_.l2 : 1.0;
-    if (loss_.scales().size() == 0) return ratio;
+  /// Returns the one L2 strength that would give point() the same penalty as it has, over l2.
+  [[nodiscard]] double compute_mean_penalty_factor() const {
+    if (loss_.scales().size() == 0) return 1.0;
     const auto weights = static_cast<Eigen::Index>(problem_.size.features * problem_.size.outputs);
     const double mean_factor =
         to_eigen(point().parameters).tail(weights).squaredNorm() /
         to_eigen(loss_.to_model(point().parameters)).tail(weights).squaredNorm();
-    return std::isnormal(mean_factor) ? ratio * mean_factor : ratio;
+    return std::isnormal(mean_factor) ? mean_factor : 1.0;
   }
 
   // ── λ by validation rows ──
@@ -299,15 +309,15 @@ class Solver {
   }
 
   /// Returns the loss that stands for one nat. In a regression, it is the variance of the noise.
-  [[nodiscard]] double estimate_nat() const {
-    return is_regression(problem_.loss) ? 2.0 * find_best_validation_loss()
-                                        : problem_.mean_class_weight;
+  [[nodiscard]] double estimate_nat(double validation_loss) const {
+    return is_regression(problem_.loss) ? 2.0 * validation_loss : problem_.mean_class_weight;
   }
 
   /// By chance, one fitted number gains a median of a quarter nat on all validation rows together.
   [[nodiscard]] LambdaSearch review_trials() const {
     constexpr double kPerfectFit = 1e-10;
-    return {state_.trials, std::max(kPerfectFit, estimate_nat() / 4.0 / point().validation_rows)};
+    return {state_.trials, std::max(kPerfectFit, estimate_nat(find_best_validation_loss()) / 4.0 /
+                                                     point().validation_rows)};
   }
 
   void return_to_best_trial() {
@@ -389,6 +399,55 @@ class Solver {
     set_l2(to_l2(std::reduce(folds.begin(), folds.end()) / static_cast<double>(folds.size())));
   }
 
+  // ── The penalties of a wide model's groups ──
+
+  /// Returns the scales that the evidence proposes at point(), if they promise enough for a trial.
+  /// Sets `observations` unless it is set.
+  std::optional<std::vector<double>> propose_scales(Lbfgs& method,
+                                                    std::optional<double>& observations) {
+    const Eigen::VectorXd shares = method.estimate_effective_shares(point());
+    if (!observations) observations = calibrate_observations(problem_, point(), shares, state_.l2);
+    auto [scales, gain] =
+        revise_wide_scales(problem_, point(), shares, state_.l2, *observations, state_.scales);
+    const double loss = point().validation_loss;
+    const double nats = static_cast<double>(problem_.size.rows) * loss / estimate_nat(loss);
+    if (!(gain > kMinRatioGainShare * nats)) return std::nullopt;
+    return std::move(scales);
+  }
+
+  /// Gives each group its own penalty. The evidence of a wide model is rough, so each proposal must
+  /// also gain a nat on the validation rows. Test: test_useless_ids_do_not_harm_a_wide_table.
+  void search_penalty_ratios() {
+    constexpr std::uint64_t kMaxTrials = 6;
+    auto* const method = dynamic_cast<Lbfgs*>(direction_.get());
+    if (method == nullptr || problem_.penalty_groups.empty() || point().validation_rows == 0.0)
+      return;
+    // Most large tables end here, without a pass.
+    std::optional<AcceptedScales>& best = state_.accepted;
+    if (std::optional<double> rough;
+        !best && !minimizer_.state().descent && !propose_scales(*method, rough))
+      return;
+    Tolerance tolerance = plan_.trial;
+    tolerance.forces_step = true;
+    while (true) {
+      minimizer_.minimize(tolerance);
+      const double loss = point().validation_loss;
+      if (best && !(loss < best->validation_loss - estimate_nat(loss) / point().validation_rows)) {
+        set_scales(best->scales, *method);
+        break;
+      }
+      if (best &&
+          (best->trials >= kMaxTrials || loss > (1.0 - kMinRatioGainShare) * best->validation_loss))
+        break;
+      std::optional<double> observations = best ? std::optional(best->observations) : std::nullopt;
+      auto scales = propose_scales(*method, observations);
+      if (!scales) break;
+      best = {state_.scales, loss, *observations, best ? best->trials + 1 : 1};
+      set_scales(std::move(*scales), *method);
+    }
+    best.reset();
+  }
+
   // ── The width of the loss ──
 
   void set_width(double width) {
@@ -447,9 +506,15 @@ class Solver {
     direction_->reset();  // Its memory serves the pass and the result.
     // Later rows move the margins by far more than the width of a sharp corner.
     if (!minimizer_.is_smooth()) loss_.set_function({problem_.loss, 1.0});
-    const LossHessian hessian = loss_.compute_hessian(point().parameters);
+    LossHessian hessian = loss_.compute_hessian(point().parameters);
     pool_.release();
-    return to_expansion(point(), hessian, problem_, state_);
+    auto expansion = to_expansion(point(), std::move(hessian), problem_, state_, loss_.scales());
+    if (!expansion) return std::nullopt;
+    const double factor = std::sqrt(compute_mean_penalty_factor());
+    for (const double scale : state_.scales)
+      expansion->penalty_scales.push_back(
+          std::clamp(factor * scale, kMinPenaltyScale, kMaxPenaltyScale));
+    return expansion;
   }
 
   // Fixed after construction.

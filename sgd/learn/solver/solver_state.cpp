@@ -25,14 +25,22 @@ static void code(Codec& codec, MinimizerState& state) {
   codec.fixed(state.descent->least_gain);
 }
 
+static void code(Codec& codec, AcceptedScales& accepted) {
+  codec.array(accepted.scales, kMaxFeatures);
+  codec.fixed(accepted.validation_loss, accepted.observations);
+  codec.counter(accepted.trials);
+  codec.check([&] { return std::ranges::all_of(accepted.scales, is_penalty_scale); });
+}
+
 void code(Codec& codec, SolverPass& pass) {
   SolverState& state = pass.state;
   codec.bounded(state.stage, SolverStage::kLastSteps);
   codec.counter(state.passes);
   code(codec, state.function);
   codec.fixed(state.l2);
-  codec.array(state.scales, kMaxSmallModelParameters);
-  codec.flags(state.is_l2_at_bound);
+  codec.array(state.scales, kMaxFeatures);
+  codec.flags(state.is_l2_at_bound, state.accepted);
+  if (state.accepted) code(codec, *state.accepted);
   codec.list(state.trials, LambdaSearch::kMaxTrials);
   codec.array(state.folds, kMaxFolds);
   codec.check([&] {
@@ -50,7 +58,8 @@ static bool has_valid_stage(const SolverState& state, const Problem& problem,
   if (state.stage >= SolverStage::kWidth) return has_own_loss && !validates;
   if (state.stage >= SolverStage::kSearchSetup)
     return selection == L2Selection::kValidation && has_own_loss && validates &&
-           state.folds.size() <= state.function.fold;
+           (state.stage == SolverStage::kPenaltyRatios ||
+            state.folds.size() <= state.function.fold);
   if (state.stage == SolverStage::kRevision)
     return selection == L2Selection::kNewRows && has_own_loss && !validates;
   return selection == L2Selection::kEvidence && !validates;
@@ -61,14 +70,10 @@ bool is_valid(const SolverPass& pass, const Problem& problem) {
   const SolverState& state = pass.state;
   const bool is_l2_valid =
       problem.chooses_l2 ? state.l2 > 0.0 && std::isfinite(state.l2) : state.l2 == problem.l2;
-  const bool are_scales_valid =
-      (state.scales.empty() || state.scales.size() == problem.size.parameters()) &&
-      std::ranges::all_of(state.scales, [](double scale) {
-        return scale >= kMinPenaltyScale && scale <= kMaxPenaltyScale;
-      });
   return is_valid(pass.request, problem) && is_valid(state.function, problem) &&
          pass.request.parameters.has_floats() == plan.has_floats() &&
-         has_valid_stage(state, problem, plan.selection) && is_l2_valid && are_scales_valid;
+         has_valid_stage(state, problem, plan.selection) && is_l2_valid &&
+         std::ranges::all_of(state.scales, is_penalty_scale);
 }
 
 }  // namespace hogwild::sgd

@@ -7,6 +7,7 @@
 
 #include "sgd/learn/methods/correction_pair.hpp"
 #include "sgd/learn/passes/pass_request.hpp"
+#include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/solver/lambda_search.hpp"
 
 namespace hogwild::sgd {
@@ -18,11 +19,12 @@ enum class SolverStage : std::uint8_t {
   kCommonPenalty,   ///< One L2 strength for all weights.
   kGroupPenalties,  ///< One for each of the Problem::penalty_groups.
   // For L2Selection::kValidation.
-  kSearchSetup,  ///< The validation rows, and the width at which all trials are compared.
-  kSearch,       ///< The trials.
-  // For all problems.
-  kWidth,      ///< The width of a robust loss, or that of the corners of a hinge.
-  kLastSteps,  ///< The minimum of the final objective.
+  kSearchSetup,    ///< The validation rows, and the width at which all trials are compared.
+  kSearch,         ///< The trials.
+  kPenaltyRatios,  ///< The ratios between the Problem::penalty_groups of a wide model.
+                   // For all problems.
+  kWidth,          ///< The width of a robust loss, or that of the corners of a hinge.
+  kLastSteps,      ///< The minimum of the final objective.
 };
 
 /// The course of one call of Minimizer::minimize(), by which that call decides when to end.
@@ -42,9 +44,13 @@ struct MinimizerState {
   bool was_misled = false;
 };
 
-/// The range of SolverState::scales.
-inline constexpr double kMinPenaltyScale = 1e-6;
-inline constexpr double kMaxPenaltyScale = 1e6;
+/// The best SolverState::scales so far in SolverStage::kPenaltyRatios.
+struct AcceptedScales {
+  std::vector<double> scales{};
+  double validation_loss = 0.0;
+  double observations = 0.0;  ///< The result of calibrate_observations() before the first trial.
+  std::uint64_t trials = 0;
+};
 
 /// Holds what solve() has decided so far.
 struct SolverState {
@@ -52,8 +58,9 @@ struct SolverState {
   std::uint64_t passes = 0;  ///< The passes so far, including the requested one.
   LossFunction function{};   ///< The function that is being minimized.
   double l2 = 0.0;           ///< The present value of Problem::l2.
-  /// Gives parameter i of a small model the penalty l2/scales[i]². Empty if all scales are 1.
+  /// Gives group i of Problem::penalty_groups the penalty l2/scales[i]². Absent scales are 1.
   std::vector<double> scales{};
+  std::optional<AcceptedScales> accepted{};  ///< Set while `scales` are on trial.
   bool is_l2_at_bound = false;
   std::vector<LambdaTrial> trials{};  ///< Those on the present fold.
   std::vector<double> folds{};        ///< The best step on each earlier fold that had any rows.

@@ -1,4 +1,4 @@
-"""Each curve and each categorical column of a small model gets its own automatic penalty."""
+"""Each curve, each categorical column and each cross gets its own automatic penalty."""
 
 import csv
 import json
@@ -6,7 +6,7 @@ import json
 import numpy as np
 import pytest
 
-from support import hogwild
+from support import hogwild, trained
 
 
 def write_table(swarm, name, **columns):
@@ -76,3 +76,27 @@ def test_divided_rows_get_the_penalties_of_one_machine(swarm):
     for node in nodes:
         node.assert_ends()
     assert read_weights(nodes[0].out / "model.bin", "colour") == pytest.approx(expected, abs=0.005)
+
+
+def write_sales(swarm, name, rows):
+    """Writes a table in which only the product matters. Two columns of ids take its model far over 512 weights."""
+    rng = np.random.default_rng(rows)
+    ids = {column: rng.integers(count, size=rows) for column, count in [("product", 300), ("user", 1500), ("ad", 800)]}
+    label = np.random.default_rng(0).normal(0, 3, 300)[ids["product"]] + rng.normal(size=rows)
+    return write_table(swarm, name, **{column: [f"x{i}" for i in each] for column, each in ids.items()}, label=label)
+
+
+@pytest.mark.parametrize("loss", ["squared", "huber"])
+def test_useless_ids_do_not_harm_a_wide_table(swarm, loss):
+    rows, test = write_sales(swarm, "rows.csv", 6000), write_sales(swarm, "test.csv", 5000)
+    model = swarm.directory / "m.bin"
+
+    def measure(*options):
+        return trained(*options, "--test", test, "--loss", loss)["result"]["measures"]["rmse"]
+
+    limit = 1.02 * measure(rows, "--columns", "user=ignored,ad=ignored")
+    assert measure(rows, "--model", model) < limit
+    for count in 10, 3000:
+        assert measure(write_sales(swarm, "next.csv", count), "--init", model) < limit
+    nodes = swarm.start_together(*[["--split", "--train", rows, "--test", test, "--loss", loss]] * 2)
+    assert swarm.assert_same_result(nodes, accuracy=None)["result"]["measures"]["rmse"] < limit

@@ -232,7 +232,7 @@ BOOST_AUTO_TEST_CASE(a_pass_that_does_not_fit_the_problem_is_invalid) {
   BOOST_TEST(!is_valid_after([](auto& r, auto&) { r.kind = PassKind::kCovariance; }));
   BOOST_TEST(!is_valid_after([](auto& r, auto&) { ++r.hessian.head_columns; }));
   BOOST_TEST(!is_valid_after([](auto&, auto& s) { s.l2 *= 2; }));
-  BOOST_TEST(!is_valid_after([](auto&, auto& s) { s.scales = {1.0}; }));
+  BOOST_TEST(!is_valid_after([](auto&, auto& s) { s.scales = {0.0}; }));
   BOOST_TEST(!is_valid_after([](auto&, auto& s) { s.function.loss = Loss::kLogistic; }));
   BOOST_TEST(!is_valid_after([](auto&, auto& s) { s.stage = SolverStage::kCommonPenalty; }));
   BOOST_TEST(!is_valid_after([](auto&, auto& s) { s.stage = SolverStage::kSearch; }));

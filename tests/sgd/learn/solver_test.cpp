@@ -57,6 +57,10 @@ std::unique_ptr<SearchDirection> make_direction(LocalProblem& local) {
 /// A preconditioner that does nothing.
 struct Identity final : Preconditioner {
   void prepare(const LossPoint& /*point*/, double /*l2*/) override {}
+  void rescale(const Eigen::VectorXd& /*factors*/) override {}
+  Eigen::VectorXd estimate_effective_shares(const LossPoint& /*point*/, double /*l2*/) override {
+    return {};
+  }
   void solve(std::span<float> /*vector*/) override {}
   double measure_inverse(std::span<const float> vector) override {
     return Eigen::VectorXf::Map(vector.data(), std::ssize(vector)).cast<double>().squaredNorm();
@@ -480,6 +484,34 @@ BOOST_AUTO_TEST_CASE(the_penalties_of_groups_survive_a_resume_from_any_request) 
     BOOST_TEST(resumed.has_converged);
     for (std::size_t j = 0; j < whole.weights.w.size(); ++j)
       BOOST_TEST(std::abs(resumed.weights.w[j] - whole.weights.w[j]) < 0.005);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(the_ratios_of_wide_groups_survive_a_resume_from_each_of_their_requests,
+                     *expensive()) {
+  constexpr std::size_t kUseful = 4;
+  LocalProblem local(make_dense_rows(random_matrix(1'000, 520), Task::kRegression),
+                     make_rule(Loss::kSquared, 1e-2));
+  local.problem.chooses_l2 = true;
+  const Solution common = local.solve_from_zero();
+  local.problem.penalty_groups.resize(kUseful, 0);
+  local.problem.penalty_groups.resize(520, 1);
+  const auto measure_noise = [](const Solution& solution) {
+    const std::vector<double>& w = solution.weights.w;
+    return std::inner_product(w.begin() + kUseful, w.end(), w.begin() + kUseful, 0.0);
+  };
+  const Solution whole = local.solve_from_zero();
+  BOOST_TEST(measure_noise(whole) < measure_noise(common) / 10);
+  for (std::uint64_t passes = whole.passes - 1;; --passes) {
+    local.max_passes = passes;
+    local.solve_from_zero();
+    const SolverPass last = decode<SolverPass>(local.last_pass).value();
+    BOOST_TEST_REQUIRE(is_valid(last, local.problem));
+    if (last.state.stage < SolverStage::kPenaltyRatios) break;
+    local.max_passes = 2 * whole.passes;
+    const Solution resumed = local.solve_from_zero(&last);
+    BOOST_TEST(resumed.has_converged);
+    BOOST_TEST(measure_noise(resumed) < measure_noise(common) / 10);
   }
 }
 
