@@ -67,9 +67,11 @@ class LinearModel(BaseEstimator):
     random_state: int | np.random.RandomState | None = None
     verbose: int = 0
     column_kinds: Mapping[Any, str] | None = None
-    crosses: Sequence[tuple[Any, Any]] | None = None
+    auto_features: bool = False
+    crosses: Sequence[tuple[Any, ...]] | None = None
     splines: bool = False
     ngrams: int = 1
+    char_ngrams: bool = False
     hash_bits: int = 18
     penalty: str | None = "l2"
     alpha: float | str = "auto"
@@ -175,6 +177,12 @@ class LinearModel(BaseEstimator):
         """The values of each categorical column that have weights of their own."""
         check_is_fitted(self)
         return self._model.recipe.categories if self._model.recipe else {}
+
+    @property
+    def crosses_(self) -> list[tuple[str, ...]]:
+        """The crosses of the model, including those that `auto_features` chose, as `crosses` takes them."""
+        check_is_fitted(self)
+        return self._model.recipe.crosses if self._model.recipe else []
 
     @property
     def label_name_(self) -> str | None:

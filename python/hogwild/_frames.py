@@ -122,7 +122,7 @@ def array_to_arrow(X: Any, names: Sequence[str]) -> Any:
     if sparse.issparse(X) and X.shape[0] * X.shape[1] > _MAX_DENSIFIED_VALUES:
         raise ValueError(
             f"a sparse X of the shape {X.shape} is too large for a model with missing values or curves; "
-            "fill the values in, and leave splines=False"
+            "fill the values in, and leave splines=False and auto_features=False"
         )
     values = X.toarray() if sparse.issparse(X) else np.asarray(X, dtype=None if hasattr(X, "dtype") else object)
     if values.ndim != 2 or values.shape[1] != len(names):

@@ -10,7 +10,9 @@ from types import FrameType
 
 # The counterparts of the program's options.
 _PARAMETERS = {
+    "auto-features": "auto_features=True",
     "bias": "fit_intercept",
+    "char-ngrams": "char_ngrams",
     "class-weight": "class_weight",
     "columns": "column_kinds",
     "cross": "crosses",

@@ -64,8 +64,8 @@ class Model:
         Names of the labels 1, 2, … of a model without a recipe. Empty if the labels are numbers.
     array_columns : int
         Width of the training data if it was a dense array, and otherwise 0.
-    is_small_table : bool
-        Whether the model has a recipe and a full Hessian, so that its columns may differ in their penalties.
+    has_term_penalties : bool
+        Whether the columns and crosses of a table differ in their penalties, or may do so after an update.
     """
 
     def __init__(self, content: bytes) -> None:
@@ -86,7 +86,9 @@ class Model:
         self.class_names = tuple(map(unquote, fields["class_names"]))
         self.array_columns = fields["array_columns"]
         expansion = self.recipe and fields["state"] and fields["state"]["expansion"]
-        self.is_small_table = bool(expansion) and expansion["head_size"] == len(expansion["spreads"])
+        self.has_term_penalties = bool(expansion) and (
+            expansion["head_size"] == len(expansion["spreads"]) or len(expansion["penalty_scales"]) > 0
+        )
 
     def __reduce__(self):
         return Model, (self.content,)

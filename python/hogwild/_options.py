@@ -12,6 +12,7 @@ from sklearn.utils import check_random_state
 from ._classes import ClassEncoding
 from ._frames import escape_commas, to_name
 from ._model import Model
+from ._recipe import Recipe
 
 # The maximum number of epochs that the program chooses by itself.
 _MAX_AUTO_EPOCHS = 1000
@@ -40,6 +41,10 @@ def _are_class_weights(value: Any) -> bool:
     return isinstance(value, Mapping) and all(_is_number(weight, 0, 1e6) for weight in value.values())
 
 
+def _is_cross(value: Any) -> bool:
+    return _is_list(value) and (len(value) == 2 or (len(value) == 1 and "@" in str(value[0])))
+
+
 def _are_column_kinds(value: Any) -> bool:
     return isinstance(value, Mapping) and all(
         kind in _COLUMN_KINDS or str(kind).startswith(("date:", "date@")) for kind in value.values()
@@ -53,6 +58,8 @@ def _list_choices(choices: Any) -> str:
 # The test of each parameter, and a description of its valid values. The limits are those of the program.
 _CONSTRAINTS = {
     "alpha": (lambda value: _is_number(value, 0, 1e6) or _is_word(value, "auto"), "'auto' or a number from 0 to 1e6"),
+    "auto_features": (lambda value: isinstance(value, bool | np.bool_), "True or False"),
+    "char_ngrams": (lambda value: isinstance(value, bool | np.bool_), "True or False"),
     "class_weight": (
         lambda value: value is None or _is_word(value, "balanced") or _are_class_weights(value),
         "None, 'balanced' or a dict of weights from 0 to 1e6",
@@ -62,7 +69,7 @@ _CONSTRAINTS = {
         f"None or a dict whose values are {_list_choices(_COLUMN_KINDS)}",
     ),
     "crosses": (
-        lambda value: value is None or (_is_list(value) and all(_is_list(pair) and len(pair) == 2 for pair in value)),
+        lambda value: value is None or (_is_list(value) and all(map(_is_cross, value))),
         "None or a list of pairs of columns",
     ),
     "fit_intercept": (lambda value: isinstance(value, bool | np.bool_), "True or False"),
@@ -120,7 +127,7 @@ def resolve_alpha(estimator: Any, initial_model: Model | None = None) -> float |
         return estimator.alpha
     if _resolve_l1_ratio(estimator) > 0:
         return _DEFAULT_L1_ALPHA
-    if initial_model is None or initial_model.is_small_table:  # one alpha would replace the penalties of its columns
+    if initial_model is None or initial_model.has_term_penalties:  # one alpha would replace them
         return None
     return initial_model.alpha or None
 
@@ -156,16 +163,34 @@ def resolve_column_kinds(estimator: Any) -> dict[str, str]:
     return {to_name(label): kind for label, kind in (estimator.column_kinds or {}).items()}
 
 
+def has_curves(estimator: Any) -> bool:
+    """Return True if numeric columns get curves, so that even a matrix must be read as a table."""
+    return bool(estimator.splines or estimator.auto_features)
+
+
 def changes_columns(estimator: Any) -> bool:
     """Return True if a column of numbers may give other features than its values."""
-    return bool(estimator.column_kinds or estimator.crosses or estimator.splines)
+    return bool(estimator.column_kinds or estimator.crosses or has_curves(estimator))
 
 
 def make_recipe_options(estimator: Any) -> list[str]:
     """Return the flags for fitting a new recipe on a table."""
-    cross_options = ["--cross=" + escape_commas(":".join(map(to_name, pair))) for pair in estimator.crosses or ()]
-    spline_options = ["--splines"] if estimator.splines else []
-    return [f"--hash={estimator.hash_bits}", f"--ngrams={estimator.ngrams}", *cross_options, *spline_options]
+    names = "auto_features", "splines", "char_ngrams"
+    options = [f"--{name.replace('_', '-')}" for name in names if getattr(estimator, name)]
+    if estimator.ngrams > 1:  # otherwise auto_features decides
+        options.append(f"--ngrams={estimator.ngrams}")
+    return [*options, f"--hash={estimator.hash_bits}", *_make_cross_options(estimator.crosses or ())]
+
+
+def repeat_automatic_features(recipe: Recipe) -> list[str]:
+    """Return the flags that give the features which `auto_features` has chosen for `recipe`, without a search."""
+    options = [f"--hash={recipe.fields['hash_bits']}", f"--ngrams={recipe.fields['ngrams']}"]
+    curves = ["--splines"] if recipe.fields["has_splines"] else []
+    return [*options, *curves, "--char-ngrams", *_make_cross_options(recipe.crosses)]
+
+
+def _make_cross_options(crosses: Sequence[Sequence]) -> list[str]:
+    return ["--cross=" + escape_commas(":".join(map(to_name, cross))) for cross in crosses]
 
 
 def make_class_options(

@@ -95,6 +95,15 @@ class Recipe:
         listed = [column for column in self.fields["columns"] if "categories" in column]
         return {unquote(column["name"]): list(map(unquote, column["categories"])) for column in listed}
 
+    @property
+    def crosses(self) -> list[tuple[str, ...]]:
+        """The factors of each cross, such as ``("hour@24", "workday")``."""
+        return [tuple(map(self._format_factor, cross["factors"])) for cross in self.fields["crosses"]]
+
+    def _format_factor(self, factor: dict[str, Any]) -> str:
+        name = self.columns[factor["column"]].name
+        return name if factor["view"] == "whole" else f"{name}@{factor.get('max_bins', factor['view'])}"
+
     def with_class_names(self, names: Iterable[str]) -> "Recipe":
         """Return a copy in which the labels 1, 2, … have the ascending `names`, or are numbers if there are none."""
         return Recipe(self.fields | {"classes": [escape(name) for name in names]})

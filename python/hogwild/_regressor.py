@@ -61,14 +61,21 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         "date:dmy:1930" also sets the order and the earliest two-digit year.
         "date@Europe/Rome" sets the time zone. With ``loss="poisson"``, "exposure" is the time or size that a count
         covers.
+    auto_features : bool, default=False
+        Whether to learn curves, pieces and pairs of words, and the crosses that help on a sample of the rows. The
+        model is usually more accurate, but takes longer, and can be worse on rows from a later time.
     crosses : list of pairs of columns, default=None
         Pairs of numeric, date or categorical columns of a table whose products are added as features.
+        "age@8" cuts a column into 8 bins, and "zip@values" gives each number a weight; either may also stand alone in
+        its tuple. "day@hour", "day@weekday" and "day@month" are parts of a date.
     splines : bool, default=False
         Whether to learn a piecewise-linear curve for each numeric column, instead of a straight line.
     ngrams : int, default=1
         Maximum number of consecutive words in a feature of a text column, from 1 to 5.
+    char_ngrams : bool, default=False
+        Whether pieces of 3 and 4 characters are features of a text column too.
     hash_bits : int, default=18
-        Words and crosses are hashed into ``2**hash_bits`` features, from 1 to 24. More bits give fewer collisions.
+        Words are hashed into ``2**hash_bits`` features, from 1 to 24. More bits give fewer collisions.
 
     Attributes
     ----------
@@ -81,6 +88,8 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         Name of each weight, such as ``age``, ``city=Paris`` or ``review:good``. See `get_weights`.
     categories_ : dict of lists
         Values of each categorical column that have weights of their own.
+    crosses_ : list of tuples of str
+        Crosses of the model, including those that `auto_features` chose, as `crosses` takes them.
     label_name_ : str or None
         Name of the predicted column of a table.
     intercept_ : ndarray of shape (1,)

@@ -18,7 +18,7 @@ from sklearn.utils import assert_all_finite, check_array, column_or_1d
 from . import _frames
 from ._data import Rows
 from ._messages import warn
-from ._options import changes_columns
+from ._options import changes_columns, has_curves
 from ._recipe import Recipe
 
 try:
@@ -157,7 +157,8 @@ def validate_weights(sample_weight: ArrayLike | None, n_samples: int) -> np.ndar
 
 def validate_column_parameters(estimator: Any, names: Sequence[str]) -> None:
     """Raise ValueError if `column_kinds` or `crosses` has a column that is not among `names`."""
-    crossed = [label for pair in estimator.crosses or () for label in pair]
+    factors = [label for cross in estimator.crosses or () for label in cross]
+    crossed = [label for label in factors if _frames.to_name(label).rsplit("@", 1)[0] not in names]
     for parameter, labels in ("column_kinds", estimator.column_kinds or ()), ("crosses", crossed):
         if unknown := [label for label in labels if _frames.to_name(label) not in names]:
             raise ValueError(f"{parameter} names {unknown[0]!r}, which is not a column of X")
@@ -175,7 +176,7 @@ def _validate_new_matrix(estimator: Any, X: Features) -> Any:
         if getattr(getattr(X, "dtype", None), "kind", "f") not in "OUS":
             raise
         raise ValueError(f"{error}; for categories or text, pass X as a DataFrame") from None
-    if estimator.splines or _frames.has_missing_values(X):
+    if has_curves(estimator) or _frames.has_missing_values(X):
         return _frames.array_to_arrow(X, _frames.name_positions(X.shape[1]))
     return X
 

@@ -92,10 +92,12 @@ class _HogwildParams(HasFeaturesCol, HasLabelCol, HasPredictionCol, HasWeightCol
     solver = _declare("solver", "auto for SGD and then exact passes, or sgd for SGD alone")
     max_iter = _declare("max_iter", "number of epochs of SGD")
     column_kinds = _declare("column_kinds", "kinds of columns that override their types")
+    auto_features = _declare("auto_features", "whether to find curves, crosses and pieces of words")
     crosses = _declare("crosses", "pairs of columns whose products are features")
     splines = _declare("splines", "whether to learn a curve for each numeric column")
     ngrams = _declare("ngrams", "maximum number of words in a feature of a text")
-    hash_bits = _declare("hash_bits", "words and crosses are hashed into 2^hash_bits features")
+    char_ngrams = _declare("char_ngrams", "whether pieces of 3 and 4 characters are features of a text")
+    hash_bits = _declare("hash_bits", "words are hashed into 2^hash_bits features")
     n_jobs = _declare("n_jobs", "threads of each task; None means spark.task.cpus")
     random_state = _declare("random_state", "seed of the shuffling")
     timeout = _declare("timeout", "seconds to wait for a lost task or for free slots")
@@ -370,7 +372,8 @@ class SparkHogwildClassifier(_HogwildEstimator, _ClassifierParams):
     **params
         ``loss``, ``penalty``, ``alpha``, ``l1_ratio``, ``class_weight``, ``fit_intercept``, ``solver``, ``max_iter``,
         ``column_kinds``, ``crosses``, ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout``,
-        ``splines``, ``threshold`` and ``verbose``, as for :class:`hogwild.HogwildClassifier`.
+        ``auto_features``, ``splines``, ``char_ngrams``, ``threshold`` and ``verbose``, as for
+        :class:`hogwild.HogwildClassifier`.
 
     Examples
     --------
@@ -392,8 +395,8 @@ class SparkHogwildRegressor(_HogwildEstimator, _RegressorParams):
         Column of the numbers to predict.
     **params
         ``loss``, ``penalty``, ``alpha``, ``l1_ratio``, ``fit_intercept``, ``solver``, ``max_iter``, ``column_kinds``,
-        ``crosses``, ``splines``, ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout`` and
-        ``verbose``, as for :class:`hogwild.HogwildRegressor`.
+        ``crosses``, ``splines``, ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout``,
+        ``auto_features``, ``char_ngrams`` and ``verbose``, as for :class:`hogwild.HogwildRegressor`.
 
     Examples
     --------

@@ -45,7 +45,7 @@ def make_task_settings(estimator: Any, shard_count: int, has_missing_values: boo
         is_regressor(estimator),
         estimator.n_jobs,
         bool(estimator.verbose),
-        as_table=has_missing_values or bool(estimator.splines),
+        as_table=has_missing_values or _options.has_curves(estimator),
     )
 
 

@@ -11,10 +11,11 @@ from sklearn.base import is_regressor
 
 from .. import _options, _validation
 from .._classes import ClassEncoding, find_classes
-from .._data import Rows
+from .._data import Rows, open_rows
+from .._messages import collect_warnings
 from .._model import Model
-from .._training import find_hashed_names
-from .summary import ShardSummary
+from .._training import find_hashed_names, train
+from .summary import ShardSummary, pool_samples
 
 # The driver reports a missing shard first, because it knows the reason.
 _NODE_TIMEOUT_MARGIN_S = 5
@@ -48,6 +49,14 @@ class Plan:
     n_features: int
 
 
+def _choose_features(estimator: Any, sample: Rows, options: list[str]) -> list[str]:
+    """Return the flags for the features that `auto_features` chooses on `sample`. No shard could do that alone."""
+    # Only the recipe of this fit is used, so its training is as short as possible.
+    options = [*_options.make_learning_options(estimator, None, epochs=1, solver="sgd"), *options]
+    with open_rows([sample], None, _options.resolve_column_kinds(estimator)) as data, collect_warnings():
+        return _options.repeat_automatic_features(train(data, options).model.recipe)
+
+
 def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) -> Plan:
     """Plan the fit of `estimator` on shards that all have rows. Raise ValueError if they cannot be trained on."""
     if not summaries:
@@ -70,7 +79,12 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
     kinds = _options.resolve_column_kinds(estimator)
     if summaries[0].sample is not None:
         _validation.validate_column_parameters(estimator, summaries[0].sample.table.column_names)
-        options += _options.make_recipe_options(estimator)
+        recipe_options = _options.make_recipe_options(estimator)
+        if estimator.auto_features:
+            table, y, weights = pool_samples(summaries)
+            rows = Rows(table, encoding.encode(y) if encoding else y, weights, label_name)
+            recipe_options = _choose_features(estimator, rows, [*label_options, *recipe_options])
+        options += recipe_options
     elif estimator.column_kinds or estimator.crosses:
         raise ValueError("column_kinds and crosses need a table as X, not an array or a column of vectors")
 
@@ -87,5 +101,5 @@ def name_features(model: Model, plan: Plan, summaries: list[ShardSummary]) -> di
     if model.recipe is None:
         return {}
     samples = (summary.sample for summary in summaries)
-    parts = (Rows(table, plan.encoding.encode(y) if plan.encoding else y) for table, y in samples)
+    parts = (Rows(table, plan.encoding.encode(y) if plan.encoding else y) for table, y, _ in samples)
     return find_hashed_names(parts, model)

@@ -60,16 +60,19 @@ def validate_partitions(
 
 
 class Sample(NamedTuple):
-    """Some rows of a table, with their targets."""
+    """Some rows of a table, with their targets and sample weights."""
 
     table: Any
     y: np.ndarray
+    weights: np.ndarray
 
     def take(self, indices: np.ndarray) -> "Sample":
         """Return a copy of the rows at `indices`, which shares no memory with the table."""
         table = self.table.take(indices)
         columns = [_simplify_column(column) for column in table.columns]
-        return Sample(_frames.import_pyarrow().table(columns, table.column_names), self.y[indices])
+        return Sample(
+            _frames.import_pyarrow().table(columns, table.column_names), self.y[indices], self.weights[indices]
+        )
 
 
 def _simplify_column(column: Any) -> Any:
@@ -92,8 +95,8 @@ def _concatenate_tables(tables: Iterable[Any]) -> Any:
 
 def _concatenate_samples(samples: list[Sample]) -> Sample:
     """Return the rows of all `samples`. Raise TypeError if the types of their columns contradict each other."""
-    tables, targets = zip(*samples)
-    return Sample(_concatenate_tables(tables), np.concatenate(targets))
+    tables, targets, weights = zip(*samples)
+    return Sample(_concatenate_tables(tables), np.concatenate(targets), np.concatenate(weights))
 
 
 class _Sampler:
@@ -133,7 +136,7 @@ class ShardSummary:
     class_totals : Counter
         Total weight of each class.
     sample : Sample or None
-        Random rows of a table, in random order, from which hashed features get their names.
+        Random rows of a table, in random order, from which crosses are chosen, and hashed features get their names.
     """
 
     n_rows: int = 0
@@ -141,6 +144,13 @@ class ShardSummary:
     classes: list[np.ndarray] = field(default_factory=list)
     class_totals: Counter = field(default_factory=Counter)
     sample: Sample | None = None
+
+
+def pool_samples(summaries: list[ShardSummary]) -> Sample:
+    """Return a uniform sample of the rows of all shards, each of which has a sample."""
+    share = min(len(summary.sample.y) / summary.n_rows for summary in summaries)
+    parts = [summary.sample.take(np.arange(max(1, round(share * summary.n_rows)))) for summary in summaries]
+    return _concatenate_samples(parts)
 
 
 def summarize_shard(
@@ -158,7 +168,7 @@ def summarize_shard(
             summary.classes.append(classes)
             summary.class_totals.update(dict(zip(classes.tolist(), np.bincount(indices, rows.weights).tolist())))
         if rows.is_table:
-            sampler.add(Sample(rows.X, y))
+            sampler.add(Sample(rows.X, y, np.ones(len(y)) if rows.weights is None else rows.weights))
     if sample := sampler.sample:
         fitting_rows = len(sample.y) * _SAMPLE_BYTES // (shard_count * max(1, sample.table.nbytes))
         summary.sample = sample.take(np.arange(min(len(sample.y), max(_MIN_SHARD_SAMPLE_ROWS, fitting_rows))))

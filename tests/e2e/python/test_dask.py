@@ -139,6 +139,17 @@ def test_categories_outside_the_sample_are_listed_and_curves_are_learnt(nodes, d
 
 
 @engines
+def test_automatic_features_find_a_pair_that_no_partition_shows(nodes, distribute):
+    rows = np.arange(6000)
+    frame = pd.DataFrame({"hour": rows % 24, "shop": np.where(rows < 1000, "north", "south")})
+    signal = 9 * (frame["hour"] == np.where(rows < 1000, 8, 15))
+    table = distribute(*cut(frame.assign(y=signal + np.sin(rows)), 1000, 3000))
+    model = HogwildRegressor(auto_features=True).fit(table.drop(columns="y"), table["y"])
+    assert model.crosses_ == [("hour@24", "shop")]
+    np.testing.assert_allclose(model.predict(frame), signal, atol=0.2)
+
+
+@engines
 def test_sorted_skewed_and_empty_partitions_and_a_class_in_one_of_them(nodes, distribute):
     def classify(score):
         return pd.cut(score, [-np.inf, 0, 4, np.inf], labels=["low", "middle", "top"]).astype(str)

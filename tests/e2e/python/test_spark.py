@@ -205,6 +205,14 @@ def test_transform_takes_a_stream(spark, calls, tmp_path):
     assert spark.table("scored").where("prediction = label").count() == 6000
 
 
+def test_automatic_features_find_a_pair_that_no_partition_shows(api, nodes, distribute):
+    frame = X.dropna(subset=["age", "member"])
+    frame = frame.assign(status=(frame["age"] > frame["age"].median()) ^ frame["member"] ^ (frame.index % 10 == 0))
+    model = fit(api, distribute(frame[frame["member"]], frame[~frame["member"]]), auto_features=True).to_sklearn()
+    assert [factor.partition("@")[0] for factor in model.crosses_[0]] == ["age", "member"]
+    assert model.score(frame[list(X)], frame["status"]) > 0.87
+
+
 def test_invalid_input_raises_plain_errors(api, nodes, table):
     with pytest.raises(ValueError, match="y has missing values.*on the worker "):
         fit(api, table.replace("stays", None, "status"))

@@ -1,0 +1,24 @@
+"""The parameter `auto_features`, and the crosses that it reports."""
+
+import pytest
+from customers import np, pd
+
+from hogwild import HogwildRegressor
+
+RANDOM = np.random.default_rng(1)
+X = pd.DataFrame({"a": RANDOM.integers(4, size=3000), "b": RANDOM.integers(4, size=3000)})
+X["zip"] = RANDOM.integers(50, size=3000)
+Y = 4 * (X["a"] == X["b"]) + np.sin(X["zip"] ** 2) + RANDOM.normal(size=3000)
+
+
+def test_the_chosen_crosses_can_be_passed_again_and_survive_an_update():
+    model = HogwildRegressor(auto_features=True, random_state=1).fit(X, Y)
+    assert model.crosses_ == [("a@4", "b@4"), ("zip@values",)]
+    again = HogwildRegressor(splines=True, crosses=model.crosses_, random_state=1).fit(X, Y)
+    assert again.predict(X) == pytest.approx(model.predict(X))
+    assert model.partial_fit(X[:20], Y[:20]).crosses_ == again.crosses_
+
+
+def test_an_array_gets_crosses_too():
+    model = HogwildRegressor(auto_features=True).fit(X.to_numpy(), Y)
+    assert (model.predict(X.to_numpy()) - Y).std() < 1.05
