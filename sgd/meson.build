@@ -29,7 +29,7 @@ sgd_rows_sources = files(
   'data/training/standardization.cpp', 'data/training/training_rows.cpp', 'data/training/encoding.cpp',
   'data/training/column_summary.cpp', 'data/training/value_sketch.cpp',
   'job/export_model.cpp', 'job/summarize_rows.cpp', 'job/summary_constants.cpp',
-  'model/predictor.cpp',
+  'model/contributions.cpp', 'model/predictor.cpp',
   'replica/delta.cpp', 'replica/delta_log.cpp', 'replica/replica.cpp', 'replica/seq_window.cpp',
   'sampling/block_counts.cpp')
 

@@ -82,14 +82,16 @@ int report_metrics(const Options& options, const sgd::Predictor& predictor,
   if (is_page && metrics.rows == 0)
     return report_error("predict", "--report: no row has a label, which the page needs; use .json",
                         kBadData);
-  const boost::json::object fields = {{"version", report.version},
-                                      {"model", options.model.string()},
-                                      {"data", options.data},
-                                      {"rows", stats.rows},
-                                      {"labelled_rows", metrics.rows},
-                                      {"accuracy", http::to_json(report.result.test_accuracy)},
-                                      {"unknown_labels", stats.unknown_labels},
-                                      {"measures", http::to_json(report.result.measures)}};
+  boost::json::object fields = {{"version", report.version},
+                                {"model", options.model.string()},
+                                {"data", options.data},
+                                {"rows", stats.rows},
+                                {"labelled_rows", metrics.rows},
+                                {"accuracy", http::to_json(report.result.test_accuracy)},
+                                {"unknown_labels", stats.unknown_labels},
+                                {"measures", http::to_json(report.result.measures)}};
+  if (options.contributions)
+    fields["contributions"] = http::to_json(predictor.contribution_names());
   const auto written = file->commit(is_page ? render_report(options.report, report)
                                             : http::format_json_value(fields) + "\n");
   return written ? kDone : report_error("predict", written.error(), kFailed);
@@ -129,6 +131,7 @@ sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const Lo
                 .fitting = {.csv = sgd::resolve_recipe_options(options.learn.job.table).csv},
                 .use = sgd::TableUse::kPredict,
                 .keeps_records = table.has_value(),
+                .keeps_terms = options.contributions,
                 .model_features = model.feature});
   if (!source) return std::unexpected(source.error());
 
@@ -213,6 +216,16 @@ int run_predict(const Options& options) {
     if (sgd::has_shifted_probabilities(*model))
       report_data_warning(options.model.string() + ": " + sgd::kShiftedProbabilitiesWarning);
   }
+  if (options.contributions) {
+    if (const auto valid = sgd::validate_contribution_support(*model); !valid)
+      return report_error("predict", options.model.string() + ": " + valid.error(), kBadData);
+    if (!source.format) {
+      return report_error("predict",
+                          "--contributions: expected a table or text, but " + source.name() +
+                              " is read as numeric rows; pass the original file, or add --from",
+                          kBadData);
+    }
+  }
   const auto report = OutputFile::open_optional(options.report);
   if (!report) return report_error("predict", report.error(), kFailed);
   // predict_source() checks numeric rows as they are read.
@@ -230,7 +243,8 @@ int run_predict(const Options& options) {
     return report_error(
         "predict", "--binary-scores: expected an --output such as scores.bin, or a pipe", kUsage);
   if (find_table_format(options.output) && !table &&
-      !writes_single_column(predictor, select_prediction_format(options)))
+      (options.contributions ||
+       !writes_single_column(predictor, select_prediction_format(options))))
     return report_error("predict", "--output: only the predictions for CSV form a table; use .txt",
                         kUsage);
   const auto output = OutputFile::open(options.output, OutputFile::CompressionMode::kByExtension);

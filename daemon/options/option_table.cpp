@@ -334,9 +334,13 @@ constexpr OptionSpec kOptions[] = {
     {"probabilities", {}, kPredictCommand, {}, "off",
      "Also print LABEL:PROBABILITY for each class. The model needs the logistic loss.",
      member_target<&Options::probabilities>()},
+    {"contributions", {}, kPredictCommand, {}, "off",
+     "Also print each column's part of the score. With the parts of the crosses and the intercept, "
+     "they add up to it. The model must be trained on a table or on text.",
+     member_target<&Options::contributions>()},
     {"binary-scores", {}, kPredictCommand, {}, "off",
      "Write only the scores, as binary doubles. They are little-endian, and have no header. There is "
-     "one per row, or one per class for a multiclass model.",
+     "one per row, or one per class for a multiclass model. Any --contributions follow in each row.",
      member_target<&Options::binary_scores>()},
     {"threshold", "P", kLearning | kPredictCommand | kExportCommand, {}, "the model's, or 0.5",
      "Predict the positive class above probability P. Lower P to find more of that class, or "

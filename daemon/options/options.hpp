@@ -199,6 +199,7 @@ struct Options : NodeOptions {
   bool binary_scores = false;    ///< True if `predict` writes only the scores, as doubles.
   bool scores = false;           ///< True if `predict` also prints the scores.
   bool probabilities = false;    ///< True to print the probability of each class.
+  bool contributions = false;    ///< True to print each term's part of the scores.
   bool keeps_state = false;      ///< True if `export` keeps the training state.
   OutputFormat format = OutputFormat::kText;
   // status, members, stop, leave, watch

@@ -84,7 +84,8 @@ class JsonTable final : public sgd::BatchReader {
     if (!recipe_.label_column.empty()) field_of_key_.emplace(recipe_.label_column, sgd::kNoField);
   }
 
-  std::expected<JsonInput, std::string> convert(std::span<const JsonRow> rows) && {
+  std::expected<JsonInput, std::string> convert(std::span<const JsonRow> rows,
+                                                bool keeps_terms) && {
     if (rows.size() * keys_.size() > kMaxJsonFields) {
       return std::unexpected(
           fmt::format("expected {} rows at most, since the model has {} columns; got {}",
@@ -99,7 +100,7 @@ class JsonTable final : public sgd::BatchReader {
     auto warnings = audit_.finish("the keys " + format_keys(keys_));
     if (!warnings) return std::unexpected(std::move(warnings.error()));
     warn_of_absent_columns(*warnings);
-    auto converted = converter_.convert(*this);
+    auto converted = converter_.convert(*this, keeps_terms);
     if (!converted) return row_error(converted.error().line - 1, converted.error().reason);
     for (const auto describe : {sgd::describe_invalid_values, sgd::describe_novel_values})
       std::ranges::move(describe(recipe_, converted->stats), std::back_inserter(*warnings));
@@ -232,8 +233,9 @@ std::expected<void, std::string> append_svmlight_row(const JsonRow& row,
 }  // namespace
 
 std::expected<JsonInput, std::string> convert_json_records(std::span<const JsonRow> rows,
-                                                           const sgd::RowConverter& converter) {
-  return JsonTable(converter).convert(rows);
+                                                           const sgd::RowConverter& converter,
+                                                           bool keeps_terms) {
+  return JsonTable(converter).convert(rows, keeps_terms);
 }
 
 std::expected<JsonInput, std::string> convert_json_features(std::span<const JsonRow> rows,

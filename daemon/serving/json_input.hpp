@@ -31,9 +31,10 @@ struct JsonInput {
 ///
 /// A row is an object keyed by column name; for text it may also be a string. Null and an absent
 /// key are an empty field. Unknown keys are ignored. Returns a message if a value is invalid, or if
-/// there are keys and the model knows none of them.
+/// there are keys and the model knows none of them. `keeps_terms` is that of
+/// RowConverter::convert().
 [[nodiscard]] std::expected<JsonInput, std::string> convert_json_records(
-    std::span<const JsonRow> rows, const sgd::RowConverter& converter);
+    std::span<const JsonRow> rows, const sgd::RowConverter& converter, bool keeps_terms = false);
 
 /// Converts `rows` for a model that was trained on numeric features with the schema `trained`.
 ///

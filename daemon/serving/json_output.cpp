@@ -19,9 +19,11 @@ constexpr std::size_t kMaxJsonResponseBytes = 16U << 20U;
 /// Writes the predictions of one model as JSON objects.
 class PredictionWriter {
  public:
-  PredictionWriter(const sgd::LinearModel& model, std::span<const std::string> class_names)
-      : model_(model), has_names_(!class_names.empty()) {
-    for (const float label : model.labels) names_.push_back(sgd::format_label(label, class_names));
+  PredictionWriter(const sgd::Predictor& predictor, std::span<const std::string> class_names)
+      : model_(predictor.model()),
+        terms_(predictor.contribution_names()),
+        has_names_(!class_names.empty()) {
+    for (const float label : model_.labels) names_.push_back(sgd::format_label(label, class_names));
   }
 
   void append(const sgd::RowPrediction& row, std::string& out) const {
@@ -36,6 +38,7 @@ class PredictionWriter {
     http::append_json(out, score);
     if (row.scores.size() > 1) append_by_class(R"(,"scores":)", row.scores, out);
     append_by_class(R"(,"probabilities":)", row.probabilities, out);
+    if (!row.contributions.empty()) append_contributions(row.contributions, out);
     out += '}';
   }
 
@@ -66,7 +69,21 @@ class PredictionWriter {
     out += values.empty() ? "null" : "}";
   }
 
+  void append_contributions(std::span<const double> contributions, std::string& out) const {
+    std::vector<double> by_class(model_.output_count());
+    out += R"(,"contributions":{)";
+    for (std::size_t i = 0; i < terms_.size(); ++i) {
+      for (std::size_t c = 0; c < by_class.size(); ++c)
+        by_class[c] = contributions[c * terms_.size() + i];
+      http::append_key(out, terms_[i]);
+      by_class.size() > 1 ? append_by_class("", by_class, out)
+                          : http::append_json(out, by_class[0]);
+    }
+    out += '}';
+  }
+
   const sgd::LinearModel& model_;
+  std::span<const std::string> terms_;
   bool has_names_;
   std::vector<std::string> names_;  ///< Parallel to LinearModel::labels.
 };
@@ -76,7 +93,7 @@ class PredictionWriter {
 std::expected<std::string, std::string> predict_as_json(const JsonInput& input,
                                                         const sgd::Predictor& predictor,
                                                         std::span<const std::string> class_names) {
-  const PredictionWriter writer(predictor.model(), class_names);
+  const PredictionWriter writer(predictor, class_names);
   std::string out = R"({"predictions":[)";
   std::size_t written = 0;
   predictor.for_each_prediction(input.rows, [&](const sgd::RowPrediction& row) {

@@ -44,13 +44,14 @@ std::vector<http::InputColumn> list_input_columns(const sgd::Recipe& recipe) {
 
 /// Parses `body` with `converter`, or as svmlight if there is none.
 sgd::Result<sgd::Dataset> parse_request_rows(sgd::TextBuffer body,
-                                             const std::optional<sgd::RowConverter>& converter) {
+                                             const std::optional<sgd::RowConverter>& converter,
+                                             bool keeps_terms) {
   if (!converter) return sgd::parse_svmlight_lines(body, "body");
   const sgd::Recipe& recipe = converter->recipe();
   auto chunk =
       sgd::make_table_chunk("body", std::move(body), {.format = recipe.format, .recipe = &recipe});
   if (!chunk) return std::unexpected(chunk.error());
-  auto converted = converter->convert(*chunk);
+  auto converted = converter->convert(*chunk, /*names=*/nullptr, keeps_terms);
   if (!converted) return std::unexpected(converted.error());
   converted->rows.records = std::make_shared<const sgd::TableChunk>(std::move(*chunk));
   return std::move(converted->rows);
@@ -116,14 +117,17 @@ http::PredictResult ServedModel::predict(const http::PredictionQuery& query) con
       return api_error(ApiError::kInvalid, valid.error());
     }
   }
+  if (query.with_contributions) {
+    if (auto valid = sgd::validate_contribution_support(model_); !valid)
+      return api_error(ApiError::kInvalid, valid.error());
+  }
   if (query.rows.starts_with("--") && query.rows.contains("\r\nContent-Disposition: form-data")) {
     return api_error(
         ApiError::kInvalid,
         "the body is a multipart form, as curl -F sends it; use curl --data-binary @FILE");
   }
   try {
-    Answer answer =
-        query.from == RowFormat::kJson ? predict_json(query.rows) : predict_lines(query);
+    Answer answer = query.from == RowFormat::kJson ? predict_json(query) : predict_lines(query);
     if (!answer) return api_error(ApiError::kInvalid, answer.error());
     return std::move(*answer);
   } catch (const std::bad_alloc&) {  // One request must not end the process.
@@ -144,13 +148,13 @@ http::ExportResult ServedModel::weight_table() const {
   }
 }
 
-ServedModel::Answer ServedModel::predict_json(const std::string& body) const {
-  const auto rows = parse_json_rows(body);
+ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query) const {
+  const auto rows = parse_json_rows(query.rows);
   if (!rows) return std::unexpected(rows.error());
-  if (const auto valid = validate_row_count(rows->size()); !valid) {
+  if (const auto valid = validate_row_count(rows->size(), query); !valid) {
     return std::unexpected(valid.error());
   }
-  auto input = model_.recipe ? convert_json_records(*rows, *converter_)
+  auto input = model_.recipe ? convert_json_records(*rows, *converter_, query.with_contributions)
                              : convert_json_features(*rows, model_.input());
   if (!input) return std::unexpected(input.error());
   if (sgd::has_shifted_probabilities(model_))
@@ -170,11 +174,12 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
     return std::unexpected(valid.error() + suggest_request(query.rows));
   if (const auto valid = sgd::validate_text_prefix(query.rows); !valid)
     return std::unexpected("body: " + valid.error());
-  const auto input = parse_request_rows(sgd::TextBuffer::copy_of(query.rows), converter_);
+  const auto input = parse_request_rows(sgd::TextBuffer::copy_of(query.rows), converter_,
+                                        query.with_contributions);
   if (!input) return std::unexpected(input.error().message() + suggest_request(query.rows));
   if (input->row_count() == 0)
     return std::unexpected("body: no rows to predict" + suggest_request(query.rows));
-  if (const auto valid = validate_row_count(input->row_count()); !valid) {
+  if (const auto valid = validate_row_count(input->row_count(), query); !valid) {
     return std::unexpected(valid.error());
   }
   using enum sgd::PredictionFormat;
@@ -185,8 +190,10 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
   return std::move(*lines);
 }
 
-std::expected<void, std::string> ServedModel::validate_row_count(std::size_t rows) const {
-  const std::size_t scores_per_row = model_.output_count();
+std::expected<void, std::string> ServedModel::validate_row_count(
+    std::size_t rows, const http::PredictionQuery& query) const {
+  const std::size_t parts = query.with_contributions ? predictor_.contribution_names().size() : 0;
+  const std::size_t scores_per_row = model_.output_count() * (1 + parts);
   if (rows * scores_per_row <= kMaxScoresPerRequest) return {};
   return std::unexpected(fmt::format("expected {} rows at most, since each has {} scores; got {}",
                                      kMaxScoresPerRequest / scores_per_row, scores_per_row, rows));

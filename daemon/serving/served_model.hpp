@@ -54,9 +54,10 @@ class ServedModel {
  private:
   using Answer = std::expected<std::string, std::string>;
 
-  [[nodiscard]] Answer predict_json(const std::string& body) const;
+  [[nodiscard]] Answer predict_json(const http::PredictionQuery& query) const;
   [[nodiscard]] Answer predict_lines(const http::PredictionQuery& query) const;
-  [[nodiscard]] std::expected<void, std::string> validate_row_count(std::size_t rows) const;
+  [[nodiscard]] std::expected<void, std::string> validate_row_count(
+      std::size_t rows, const http::PredictionQuery& query) const;
   [[nodiscard]] std::span<const std::string> class_names() const;
 
   const sgd::LinearModel model_;

@@ -51,6 +51,7 @@ struct PredictionQuery {
   std::string rows;  ///< The request body: the rows to predict, not yet parsed.
   RowFormat from = RowFormat::kSvmlight;
   bool with_probabilities = false;  ///< True to return class probabilities instead of scores.
+  bool with_contributions = false;  ///< True to add each term's part of the scores.
 };
 
 /// The result of a Backend call: a value, or the error to send to the client.

@@ -62,7 +62,10 @@ constexpr std::string_view kDocumentTemplate = R"({
               "scores": {"type": "object", "additionalProperties": {"type": ["number", "null"]},
                 "description": "The score of each class, if the model has more than one score."},
               "probabilities": {"type": ["object", "null"], "additionalProperties": {"type": ["number", "null"]},
-                "description": "The probability of each class; null if the model has no probabilities."}
+                "description": "The probability of each class; null if the model has no probabilities."},
+              "contributions": {"type": "object", "additionalProperties": {
+                  "type": ["number", "null", "object"], "additionalProperties": {"type": ["number", "null"]}},
+                "description": "With ?contributions, the part of the score of each term and of the intercept. With several scores, each part is keyed by class."}
             }
           }},
           "warnings": {"type": "array", "minItems": 1, "items": {"type": "string"},
@@ -83,6 +86,8 @@ constexpr std::string_view kDocumentTemplate = R"({
 /// The schemas of the query parameters, by name.
 constexpr std::string_view kParameterSchemas = R"({
   "address": {"type": "string", "description": "HOST:PORT, with IPv6 addresses in brackets."},
+  "contributions": {"enum": ["", "1", "true"],
+    "description": "Adds each term's part of the scores. Returns 400 unless the model was trained on a table or on text."},
   "format": {"enum": ["json", "text"],
     "description": "The response format. It overrides the Accept header."},
   "from": {"enum": ["json", "csv", "text", "svmlight"],

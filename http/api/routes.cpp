@@ -219,10 +219,12 @@ std::optional<RowFormat> select_row_format(const ApiCall& call) {
 HandlerResult post_predict(const ApiCall& call) {
   const auto probabilities = call.get_flag("probabilities");
   if (!probabilities) return make_parameter_error("probabilities", "given without a value");
+  const auto contributions = call.get_flag("contributions");
+  if (!contributions) return make_parameter_error("contributions", "given without a value");
   const auto from = select_row_format(call);
   if (!from) return make_parameter_error("from", "json, csv, text or svmlight");
   if (call.backend.model_tag().empty()) return make_error_response(503, kNoModelMessage);
-  PredictionQuery query{call.request.body(), *from, *probabilities};
+  PredictionQuery query{call.request.body(), *from, *probabilities, *contributions};
   return [&backend = call.backend, query = std::move(query)](ResponseCallback respond) mutable {
     const std::string_view type = query.from == RowFormat::kJson  ? kJsonType
                                   : query.from == RowFormat::kCsv ? kCsvType
@@ -328,7 +330,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/v1/config", "all settings", {"format"}, get<&Backend::config>, "Config"},
     {"GET", "/v1/openapi.json", "this API as an OpenAPI document", {}, get_openapi, kJsonType, kShared},
     {"POST", "/v1/predict", "predict rows of JSON, CSV, text or svmlight",
-     {"from", "probabilities"}, post_predict, "Predictions", kShared},
+     {"from", "probabilities", "contributions"}, post_predict, "Predictions", kShared},
     {"POST", "/v1/stop", "end the run; ?reason=", {"reason"}, post_stop},
     {"POST", "/v1/leave", "leave the cluster and exit", {}, post_leave},
     {"POST", "/v1/join", "join a cluster; ?address=HOST:PORT", {"address"}, post_join},

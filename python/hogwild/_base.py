@@ -18,13 +18,13 @@ from sklearn.exceptions import ConvergenceWarning
 from sklearn.utils.validation import check_is_fitted
 
 from . import _options, _validation
-from ._cluster.dispatch import reject_distributed
+from ._cluster.dispatch import is_dask, reject_distributed
 from ._data import Rows, open_rows
 from ._frames import make_unique_name, name_positions
 from ._messages import warn
 from ._model import Model
 from ._model_files import export_feature_names, load_model, read_feature_names, save_model
-from ._prediction import score_matrix, score_table
+from ._prediction import score_matrix, score_table, split_table_scores
 from ._training import TrainingResult, train
 from ._validation import Features
 
@@ -237,6 +237,43 @@ class LinearModel(BaseEstimator):
         matrix = rows.X[:, : coef.shape[1]] if rows.X.shape[1] > coef.shape[1] else rows.X
         scores = score_matrix(matrix, coef) + self.intercept_
         return np.exp(scores) if self._model.link == "log" else scores
+
+    def predict_contributions(self, X: Features) -> dict[str, np.ndarray]:
+        """Split the score of each sample into the parts of the columns, the crosses and the intercept.
+
+        The parts add up to the result of `decision_function` for a classifier, and of `predict` for a regressor. With
+        the Poisson loss, they add up to its logarithm.
+
+        Parameters
+        ----------
+        X : {array-like, table} of shape (n_samples, n_features)
+            Samples to explain.
+
+        Returns
+        -------
+        contributions : dict of str to ndarray of shape (n_samples,) or (n_samples, n_classes)
+            Part of each column and each cross, then ``"exposure"`` if the model has one, and ``"intercept"``.
+            With one score per sample, ``pandas.DataFrame(contributions)`` shows them as a table.
+
+        Raises
+        ------
+        TypeError
+            If X is a Dask collection.
+        ValueError
+            If X has no rows, or if the model was fitted on a plain matrix. Each column of a matrix contributes its
+            value times its `coef_`.
+        """
+        model = self._get_model()
+        if is_dask(X):
+            raise TypeError("predict_contributions needs an X in memory; pass X.compute(), or one partition at a time")
+        if model.recipe is None:
+            raise ValueError("the model was fitted on a matrix, whose columns contribute their values times coef_")
+        table = _validation.validate_features(self, X)
+        if len(table) == 0:
+            raise ValueError("X has no rows; expected at least one to explain")
+        parts = split_table_scores(model, table, _options.resolve_threads(self))
+        ordered = {name: self._order_outputs(part) for name, part in parts.items()}
+        return {name: part.ravel() if part.shape[1] == 1 else part for name, part in ordered.items()}
 
     def _order_outputs(self, scores: np.ndarray) -> np.ndarray:
         """Rearrange `scores`, which have a column per output of the model, to match the rows of `coef_`."""

@@ -1,5 +1,8 @@
 """Scores a matrix with NumPy, and a table with ``hogwild predict``, because only the program builds features."""
 
+import json
+from collections.abc import Sequence
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -38,15 +41,38 @@ def score_table(model: Model, table: Any, threads: int = 1) -> np.ndarray:
     """
     if len(table) == 0:
         return np.zeros((0, model.weights.shape[1]))
+    return _reshape_rows(_run_predict(model, table, threads), len(table), model.weights.shape[1])
+
+
+def split_table_scores(model: Model, table: Any, threads: int = 1) -> dict[str, np.ndarray]:
+    """Return the contributions to the scores of `score_table` by name, each with shape (n_samples, n_outputs)."""
+    with create_memory_file() as report:
+        options = ["--contributions", f"--report={get_path(report)}"]
+        numbers = _run_predict(model, table, threads, options, [report.fileno()])
+        names = json.loads(Path(get_path(report)).read_bytes())["contributions"]
+    n_outputs = model.weights.shape[1]
+    rows = _reshape_rows(numbers, len(table), n_outputs * (1 + len(names)))
+    contributions = rows[:, n_outputs:].reshape(len(table), n_outputs, len(names))
+    return {name: contributions[:, :, i] for i, name in enumerate(names)}
+
+
+def _run_predict(
+    model: Model, table: Any, threads: int, options: Sequence[str] = (), fds: Sequence[int] = ()
+) -> np.ndarray:
+    """Return the numbers that ``hogwild predict --binary-scores`` writes. Further `options` may refer to `fds`."""
     with (
         create_memory_file(model.content) as model_file,
         create_memory_file() as output,
         open_rows([Rows(table)], model.recipe) as data,
     ):
         command = ["predict", f"--model={get_path(model_file)}", f"--output={get_path(output)}", "--binary-scores"]
-        command += [f"--threads={threads}", f"--data={data.path}", *data.options]
-        run_program(command, [model_file.fileno(), output.fileno(), *data.fds])
-        scores = np.fromfile(get_path(output), "<f8").reshape(-1, model.weights.shape[1])
-    if len(scores) != len(table):
-        raise RuntimeError(f"the program returned {len(scores)} predictions for {len(table)} rows")
-    return scores
+        command += [f"--threads={threads}", f"--data={data.path}", *data.options, *options]
+        run_program(command, [model_file.fileno(), output.fileno(), *data.fds, *fds])
+        return np.fromfile(get_path(output), "<f8")
+
+
+def _reshape_rows(numbers: np.ndarray, n_rows: int, width: int) -> np.ndarray:
+    rows = numbers.reshape(-1, width)
+    if len(rows) != n_rows:
+        raise RuntimeError(f"the program returned {len(rows)} predictions for {n_rows} rows")
+    return rows

@@ -119,7 +119,7 @@ class TableSource final : public Source {
   Result<void> convert_chunk(TableChunk chunk, const TextSegment& origin, const BatchSink& sink,
                              OrderedTicket& ticket, TableStats& stats) {
     if (chunk.file->names.empty()) return {};  // The file has only blank lines.
-    auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr);
+    auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr, options_.keeps_terms);
     if (!converted) return std::unexpected(locate_error(origin, converted.error()));
     converted->rows.first_byte = origin.first;
     if (options_.use == TableUse::kPredict)

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
@@ -24,12 +25,13 @@ char choose_output_delimiter(TableFormat format, const TableFile& input) {
 /// Thread safety: join() may be called concurrently.
 class TableJoiner {
  public:
-  /// Creates a joiner whose output has the columns and the syntax of `first`, as `table`.
-  TableJoiner(const Predictor& predictor, PredictionFormat format,
-              std::shared_ptr<const TableFile> first, TableFormat table)
+  /// Creates a joiner whose output has the columns and the syntax of the batch `first`, as `table`.
+  TableJoiner(const Predictor& predictor, PredictionFormat format, const Dataset& first,
+              TableFormat table)
       : predictor_(predictor),
         format_(format),
-        first_(std::move(first)),
+        first_(first.records->file),
+        has_contributions_(first.term_entries != nullptr),
         delimiter_(choose_output_delimiter(table, *first_)) {}
 
   /// Returns the header line, or nothing if the input has none.
@@ -37,8 +39,9 @@ class TableJoiner {
     if (!first_->has_header) return {};
     std::vector<std::string> names = first_->names;
     std::ranges::copy(first_->header, names.begin());  // Repeated names stay as they were.
-    const auto add = [&names](std::string name) {
-      while (std::ranges::count(names, name) > 0) name += '_';  // avoids duplicate names
+    std::set<std::string> taken(names.begin(), names.end());
+    const auto add = [&](std::string name) {
+      while (!taken.insert(name).second) name += '_';
       names.push_back(std::move(name));
     };
     add("predicted_" + (recipe.label_column.empty() ? "label" : recipe.label_column));
@@ -49,6 +52,10 @@ class TableJoiner {
       for (std::size_t i = 0; i < (has_scores ? model.output_count() : model.labels.size()); ++i) {
         add((has_scores ? "score_" : "probability_") + predictor_.label_name(i));
       }
+    }
+    if (has_contributions_) {
+      for (const std::string& key : predictor_.list_contribution_keys('_'))
+        add("contribution_" + key);
     }
     std::string line;
     for (const std::string& name : names) append(name, line);
@@ -84,6 +91,7 @@ class TableJoiner {
       const bool has_scores = format_ == PredictionFormat::kScores || row.labels.empty();
       for (const double number : has_scores ? row.scores : row.probabilities)
         append(format_score(number), out);
+      for (const double number : row.contributions) append(format_score(number), out);
       out.back() = '\n';
     });
   }
@@ -106,6 +114,7 @@ class TableJoiner {
   const Predictor& predictor_;
   PredictionFormat format_;
   std::shared_ptr<const TableFile> first_;
+  bool has_contributions_;
   char delimiter_;
   bool fits_float_ = predictor_.model().find_label_offset() == 0.0;
 };
@@ -116,7 +125,7 @@ Result<std::string> predict_batch(const Dataset& batch, const Predictor& predict
                                   PredictionFormat format) {
   std::optional<TableJoiner> joiner;
   if (can_predict_table(predictor.model()))
-    joiner.emplace(predictor, format, batch.records->file, TableFormat::kCsv);
+    joiner.emplace(predictor, format, batch, TableFormat::kCsv);
   std::string lines = joiner ? joiner->format_header(*predictor.model().recipe) : "";
   const auto stats =
       joiner ? joiner->join(batch, lines) : predictor.predict_lines(batch, format, lines);
@@ -141,8 +150,7 @@ Result<PredictionStats> predict_source(Source& source, const std::string& name,
     if (!valid) return file_error(name, valid.error());
     // Files are read one at a time, so the earliest batch is from the first file with columns.
     std::call_once(has_joiner, [&] {
-      if (options.table)
-        joiner.emplace(predictor, options.format, batch.records->file, *options.table);
+      if (options.table) joiner.emplace(predictor, options.format, batch, *options.table);
     });
     std::string lines;
     auto stats =

@@ -22,7 +22,7 @@ enum class TableFormat : std::uint8_t { kCsv, kTsv };
 /// The settings of predict_source().
 struct PredictionOptions {
   /// If set, the output is the input table with more columns: `predicted_` plus the name of the
-  /// label column, and then any scores or probabilities. It has the decimal
+  /// label column, and then any scores, probabilities and contributions. It has the decimal
   /// separator of the first input file.
   /// REQUIRES: can_predict_table(); the source is a table that keeps its records.
   std::optional<TableFormat> table{};

@@ -8,6 +8,7 @@
 //   Predictor           scores a batch of rows, and writes one line per row. If the
 //                       rows have labels, it also returns PredictionStats.
 //   predict_source()    streams the rows of any Source through a Predictor.
+//   ScoreSplitter       splits the score of a row into the contributions of the terms.
 //   FeatureImportance   describes the features and columns that affect predictions most.
 //
 // sgd/job/export_model.hpp converts the Weights of a run to a LinearModel. `hogwild predict` gets
@@ -24,6 +25,7 @@
 #include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/training/feature_index.hpp"
 #include "sgd/learn/metrics/metric_sums.hpp"
+#include "sgd/model/contributions.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::sgd {
@@ -40,7 +42,7 @@ struct PredictionStats {
 };
 
 /// Selects what a Predictor writes for each row: the label alone, or also scores or probabilities.
-/// kBinaryScores has only RowPrediction::scores, as little-endian doubles.
+/// kBinaryScores has only RowPrediction::scores and any contributions, as little-endian doubles.
 enum class PredictionFormat : std::uint8_t { kLabels, kScores, kProbabilities, kBinaryScores };
 
 /// Checks that `model` can predict probabilities, which needs the logistic loss.
@@ -58,6 +60,8 @@ struct RowPrediction {
   std::span<const std::uint32_t> labels;
   std::span<const double> scores;         ///< One per output; for regression, the prediction.
   std::span<const double> probabilities;  ///< One per label; empty unless requested and known.
+  /// The result of ScoreSplitter::split(); empty unless the rows have Dataset::term_entries.
+  std::span<const double> contributions;
 };
 
 /// Applies a LinearModel to rows, and can write one line of text per row.
@@ -70,6 +74,7 @@ struct RowPrediction {
 ///
 /// kProbabilities appends LABEL:PROBABILITY for every label, also with two classes. The pairs are
 /// in the model's label order. The lines of a multilabel model are valid svmlight text.
+/// Any contributions follow as TERM:NUMBER, or with several outputs as LABEL:TERM:NUMBER.
 ///
 /// Unknown features are ignored. A row counts as correct if its set of labels equals the predicted
 /// set, so a row with an unknown label is always wrong.
@@ -82,6 +87,7 @@ class Predictor {
   /// Creates a predictor for `model`, which must outlive it. The labels 1, 2, … are written as
   /// `names`, if these are given.
   explicit Predictor(const LinearModel& model, std::span<const std::string> names = {});
+  Predictor(const Predictor&) = delete;  // The splitter refers to a member.
 
   /// Predicts `rows` on the calling thread, and compares the results with their labels. Fails if
   /// the rows do not fit the model, or if a weight or a count is invalid. Takes O(nonzeros·outputs)
@@ -99,6 +105,13 @@ class Predictor {
   [[nodiscard]] const std::string& label_name(std::size_t index) const {
     return label_names_[index];
   }
+  /// Returns the names of the contributions to each score.
+  [[nodiscard]] const std::vector<std::string>& contribution_names() const {
+    return splitter_.names();
+  }
+  /// Returns a name for each of RowPrediction::contributions. If there are several outputs, it
+  /// starts with the label and `separator`.
+  [[nodiscard]] std::vector<std::string> list_contribution_keys(char separator) const;
 
  private:
   class ChunkPredictor;
@@ -107,6 +120,7 @@ class Predictor {
   FeatureIndex index_;                    ///< Maps a feature to its position in model_.feature.
   std::vector<std::string> label_names_;  ///< The text of each label of the model.
   LabelEncoding ascending_;               ///< The model's labels in ascending order.
+  ScoreSplitter splitter_{model_, index_};
 };
 
 }  // namespace hogwild::sgd

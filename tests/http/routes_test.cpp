@@ -168,9 +168,10 @@ BOOST_AUTO_TEST_CASE(invalid_arguments_are_400_and_have_no_effect) {
             {"{\"reason\":\"f\xfcr\"}", R"({"why":"x"})", "reason=x", "[]", "{",
              R"({"reason":"a\nb"})", R"({"reason":[]})",
              R"({"reason":")" + std::string(201, 'x') + "\"}", std::string(1000, '[')});
-  check_all(400, "POST /v1/",
-            {"leave?now", "leave\n\n{\"now\":true}", "join", "join?address=host",
-             "join?address=host:0", "predict?from=xml", "predict?probabilities=maybe"});
+  check_all(
+      400, "POST /v1/",
+      {"leave?now", "leave\n\n{\"now\":true}", "join", "join?address=host", "join?address=host:0",
+       "predict?from=xml", "predict?probabilities=maybe", "predict?contributions=maybe"});
   check_all(400, "PUT /v1/log-level",
             {"", "?level=4", "\n\n{\"level\":1.5}", "\n\n{\"level\":null}"});
   check_all(400, "DELETE /v1/members/1f", {"?force", "\n\n{\"force\":1}"});

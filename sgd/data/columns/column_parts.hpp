@@ -42,6 +42,8 @@ struct ColumnTraits {
 
   /// Returns true if rows to predict need the column.
   [[nodiscard]] constexpr bool is_input() const { return presence == Presence::kAlways; }
+  /// Returns true if the column gives features, and is thus a term of the model.
+  [[nodiscard]] constexpr bool has_features() const { return is_input() && !is_weight; }
 };
 
 /// The numbers of unhashed features that a column has, besides the two of a NumberScale.

@@ -96,6 +96,7 @@ void FeatureBlock::start_batch(std::span<double> labels) {
   lanes_.clear();
   hashed_lanes_.clear();
   hashed_lists_.clear();
+  copied_ = {};
 }
 
 std::span<FeatureEntry> FeatureBlock::allocate_lane() {
@@ -197,6 +198,22 @@ void FeatureBlock::finish_batch() {
     if (end > starts_.back()) feature_count_ = std::max(feature_count_, features[end - 1] + 1);
     starts_.push_back(end);
   }
+}
+
+void FeatureBlock::copy_new_entries(EntryLists& lists) {
+  const auto append = [&lists](std::uint32_t offset, FeatureEntry entry) {
+    if (entry.value != 0.0F) lists.entries.push_back({offset + entry.feature, entry.value});
+  };
+  for (std::size_t row = 0; row < labels_.size(); ++row) {
+    for (const auto& [order, lane] : std::span(lanes_).subspan(copied_.lanes)) append(0, lane[row]);
+    for (const FeatureEntry* lane : std::span(hashed_lanes_).subspan(copied_.hashed_lanes))
+      append(first_hashed_, lane[row]);
+    for (const EntryLists* hashed : std::span(hashed_lists_).subspan(copied_.hashed_lists)) {
+      for (const FeatureEntry entry : hashed->row(row)) append(first_hashed_, entry);
+    }
+    lists.ends.push_back(static_cast<std::uint32_t>(lists.entries.size()));
+  }
+  copied_ = {lanes_.size(), hashed_lanes_.size(), hashed_lists_.size()};
 }
 
 RowMatrix FeatureBlock::take_rows() && {

@@ -95,6 +95,9 @@ class FeatureBlock {
   void start_batch(std::span<double> labels);
   /// Appends the rows of the batch to those that take_rows() returns.
   void finish_batch();
+  /// Appends one list per row of the batch to `lists`, with the features that were added since the
+  /// previous call or start_batch(), in any order.
+  void copy_new_entries(EntryLists& lists);
 
   /// Adds a lane for unhashed features. In each row, the features must ascend with the `order` of
   /// their lanes, and with the time of this call if the orders are equal.
@@ -146,6 +149,13 @@ class FeatureBlock {
     }
   };
 
+  /// The sizes of `lanes_`, `hashed_lanes_` and `hashed_lists_`.
+  struct LaneCounts {
+    std::size_t lanes = 0;
+    std::size_t hashed_lanes = 0;
+    std::size_t hashed_lists = 0;
+  };
+
   [[nodiscard]] std::span<FeatureEntry> allocate_lane();
   [[nodiscard]] std::span<const FeatureEntry> collect_hashed(std::size_t row);
 
@@ -163,6 +173,7 @@ class FeatureBlock {
   std::vector<std::pair<std::uint32_t, const FeatureEntry*>> lanes_;  ///< With their orders.
   std::vector<const FeatureEntry*> hashed_lanes_;
   std::vector<const EntryLists*> hashed_lists_;
+  LaneCounts copied_;                 ///< At the last call of copy_new_entries().
   std::vector<FeatureEntry> hashed_;  ///< The current row.
   // All batches so far. The two arrays have room beyond starts_.back().
   std::vector<std::uint64_t> starts_{0};

@@ -41,6 +41,7 @@ struct ExtraLabel {
   friend bool operator==(const ExtraLabel&, const ExtraLabel&) = default;
 };
 
+struct EntryLists;
 struct TableChunk;
 
 /// Labeled rows in the order of their source, with the source's feature ids and labels.
@@ -65,6 +66,8 @@ struct Dataset {
   /// Empty, or for each row a number that it shares with the rows that belong with it. Test rows
   /// and validation rows consist of whole groups.
   std::vector<std::uint32_t> group{};
+  /// For each term of a recipe, the features that it gave to each row. Null unless requested.
+  std::shared_ptr<const std::vector<EntryLists>> term_entries{};
 
   [[nodiscard]] std::size_t row_count() const { return rows.row_count(); }
   /// Returns true if some row has a weight other than 1.

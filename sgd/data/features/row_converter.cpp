@@ -21,10 +21,13 @@ TermWeights make_term_weights(const Recipe& recipe, const ConversionOptions& opt
 /// Converts the records of one BatchReader on one thread.
 class RowConverter::Conversion {
  public:
-  Conversion(const RowConverter& converter, BatchReader& reader, const FeatureNames* names)
+  Conversion(const RowConverter& converter, BatchReader& reader, const FeatureNames* names,
+             bool keeps_terms)
       : converter_(converter),
         reader_(reader),
-        names_(names != nullptr ? names->collect_in(out_.names) : NameProposals()) {}
+        names_(names != nullptr ? names->collect_in(out_.names) : NameProposals()),
+        term_entries_(keeps_terms ? std::make_shared<std::vector<EntryLists>>(recipe_.term_count())
+                                  : nullptr) {}
 
   /// `first_line` is where the records start. `usual_entries` estimates their nonzeros.
   Result<ConvertedChunk> run(std::uint64_t first_line, std::size_t usual_entries) && {
@@ -41,6 +44,7 @@ class RowConverter::Conversion {
     out_.stats.rows = out_.rows.label.size();
     out_.rows.feature_count = block_.feature_count();
     out_.rows.rows = std::move(block_).take_rows();
+    out_.rows.term_entries = std::move(term_entries_);
     return std::move(out_);
   }
 
@@ -120,7 +124,10 @@ class RowConverter::Conversion {
                            block_.exposures().end());
     if (options_.is_sample) return;
     if (options_.lists_positions) return append_positions();
-    for (const CrossEncoder& encoder : converter_.cross_encoders_) encoder.encode(block_, names_);
+    for (std::size_t i = 0; i < recipe_.crosses.size(); ++i) {
+      converter_.cross_encoders_[i].encode(block_, names_);
+      finish_term(recipe_.columns.size() + i);
+    }
     block_.finish_batch();
   }
 
@@ -143,6 +150,11 @@ class RowConverter::Conversion {
     const ColumnEncoder& encoder = *converter_.encoders_[index];
     options_.is_sample ? encoder.observe(input_, block_, out_.values[index])
                        : encoder.encode(input_, block_, names_);
+    finish_term(index);
+  }
+
+  void finish_term(std::size_t term) {
+    if (term_entries_) block_.copy_new_entries((*term_entries_)[term]);
   }
 
   // Fixed after construction.
@@ -157,6 +169,7 @@ class RowConverter::Conversion {
   // All batches so far.
   ConvertedChunk out_;
   NameProposals names_;
+  std::shared_ptr<std::vector<EntryLists>> term_entries_;  ///< Null unless requested.
   FeatureBlock block_{converter_.layout_.first_hashed, recipe_.hash_bits};
   std::uint64_t next_line_ = 1;
   // The current batch.
@@ -198,16 +211,16 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
   for (std::size_t i = 0; i < recipe.classes.size(); ++i) classes_.emplace(recipe.classes[i], i);
 }
 
-Result<ConvertedChunk> RowConverter::convert(const TableChunk& chunk,
-                                             const FeatureNames* names) const {
+Result<ConvertedChunk> RowConverter::convert(const TableChunk& chunk, const FeatureNames* names,
+                                             bool keeps_terms) const {
   constexpr std::size_t kUsualBytesPerEntry = 4;
   const auto reader = make_batch_reader(chunk);
-  return Conversion(*this, *reader, names)
+  return Conversion(*this, *reader, names, keeps_terms)
       .run(chunk.first_line, chunk.text.size() / kUsualBytesPerEntry);
 }
 
-Result<ConvertedChunk> RowConverter::convert(BatchReader& reader) const {
-  return Conversion(*this, reader, nullptr).run(1, 0);
+Result<ConvertedChunk> RowConverter::convert(BatchReader& reader, bool keeps_terms) const {
+  return Conversion(*this, reader, nullptr, keeps_terms).run(1, 0);
 }
 
 std::set<std::string> RowConverter::list_needed_columns() const {

@@ -36,12 +36,14 @@ class RowConverter {
   RowConverter(const RowConverter&) = delete;  // The encoders refer to a member.
 
   /// Converts all records of `chunk`. If `names` is not null, also proposes names for the hashed
-  /// features that it has not decided. Takes O(bytes) time.
+  /// features that it has not decided. With `keeps_terms`, also fills in Dataset::term_entries.
+  /// Takes O(bytes) time.
   /// Errors: a malformed chunk; a missing column; an invalid number, date, weight or label.
   [[nodiscard]] Result<ConvertedChunk> convert(const TableChunk& chunk,
-                                               const FeatureNames* names = nullptr) const;
+                                               const FeatureNames* names = nullptr,
+                                               bool keeps_terms = false) const;
   /// Converts all records of `reader` in the same way. The first is on line 1.
-  [[nodiscard]] Result<ConvertedChunk> convert(BatchReader& reader) const;
+  [[nodiscard]] Result<ConvertedChunk> convert(BatchReader& reader, bool keeps_terms = false) const;
 
   [[nodiscard]] const Recipe& recipe() const { return recipe_; }
   /// Returns the names of the columns that the conversion reads, including the label.
