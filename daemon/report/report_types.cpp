@@ -100,22 +100,6 @@ void add_times(std::span<const sgd::HistoryPoint> history, http::ResultInfo& res
   result.exact_seconds = *result.elapsed_seconds - *result.sgd_seconds;
 }
 
-std::vector<ReportedCurve> list_curves(const sgd::LinearModel& model, const sgd::Recipe& recipe) {
-  const std::size_t outputs = model.output_count();
-  std::vector<ReportedCurve> curves;
-  for (const auto& [name, unit, knots, scores] : sgd::compute_curves(model, recipe)) {
-    for (std::size_t c = 0; c < outputs; ++c) {
-      ReportedCurve& curve = curves.emplace_back();
-      curve.column = name;
-      curve.unit = unit;
-      if (!model.is_regression()) curve.label = sgd::format_label(model.labels[c], recipe.classes);
-      for (std::size_t k = 0; k < knots.size(); ++k)
-        curve.points.push_back({knots[k], scores[k * outputs + c]});
-    }
-  }
-  return curves;
-}
-
 }  // namespace
 
 DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& info,
@@ -129,8 +113,15 @@ DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& i
   if (!recipe) return names;
   names.classes = recipe->classes;
   names.label = recipe->label_column;
-  names.curves = list_curves(model, *recipe);
   return names;
+}
+
+void explain_terms(const sgd::LinearModel& model, const sgd::FeatureInfo& info,
+                   std::span<const sgd::ColumnShare> shares, DataNames& names) {
+  if (!model.recipe) return;
+  names.charts = sgd::compute_term_charts(model, info, shares);
+  for (const auto& [name, label, effect] : sgd::rank_words(model, info))
+    names.words.push_back({name, label, effect});
 }
 
 json::object settings_to_json(const sgd::RunSettings& settings) {

@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/report/chart_json.hpp"
 #include "daemon/report/metrics_report.hpp"
 #include "http/api/text_views.hpp"
 #include "http/api/timeline.hpp"
@@ -90,15 +91,6 @@ struct ChartPoint {
 };
 BOOST_DESCRIBE_STRUCT(ChartPoint, (), (x, y))
 
-/// The amount that one column adds to one score of a model with --splines, at each knot.
-struct ReportedCurve {
-  std::string column;
-  std::string unit;
-  std::string label;  ///< The class that the score favours. Empty for a regression.
-  std::vector<ChartPoint> points;
-};
-BOOST_DESCRIBE_STRUCT(ReportedCurve, (), (column, unit, label, points))
-
 /// The part of a report that quotes the user's data. This is the `data` object of report.json.
 struct DataNames {
   std::string train{};  ///< The value of --train. Empty if the rows came from a peer.
@@ -108,17 +100,22 @@ struct DataNames {
   std::string test{};   ///< The value of --test, or the data of `hogwild predict`.
   std::string model{};  ///< The model file of `hogwild predict`.
   std::vector<ChartPoint> predictions{};  ///< Some true (x) and predicted values of a regression.
-  std::vector<ReportedCurve> curves{};
+  std::vector<sgd::TermChart> charts{};
+  std::vector<http::FeatureEffect> words{};  ///< The most important words of the texts.
   std::optional<std::string> leak_warning{};
 };
 BOOST_DESCRIBE_STRUCT(DataNames, (),
-                      (train, classes, effects, label, test, model, predictions, curves,
+                      (train, classes, effects, label, test, model, predictions, charts, words,
                        leak_warning))
 
-/// Returns all that DataNames has on `model` and its test `metrics`, without the names of files.
+/// Returns the parts of DataNames on `model` and its test `metrics`, without the names of files
+/// and the results of explain_terms().
 [[nodiscard]] DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& info,
                                       std::span<const sgd::ColumnShare> shares,
                                       const sgd::Metrics& metrics);
+/// Adds the charts and the words of `model` to `names`. Only report files show them.
+void explain_terms(const sgd::LinearModel& model, const sgd::FeatureInfo& info,
+                   std::span<const sgd::ColumnShare> shares, DataNames& names);
 
 /// Identifies the node that wrote a report. This is the `node` object of report.json.
 struct ReportingNode {

@@ -1,5 +1,5 @@
 // Draws charts with Chart.js: the axes, the colours, the legend, and the markers of events.
-// throughput_chart.js, quality_charts.js and model_charts.js decide what they show.
+// throughput_chart.js, quality_charts.js, model_charts.js and term_charts.js decide what they show.
 "use strict";
 
 /// False if the program was built without Chart.js. A table then replaces the charts.
@@ -38,28 +38,37 @@ function drawMarkers({ctx, chartArea, scales, width}, markers) {
   ctx.restore();
 }
 
+/// Returns the next number from `step` upwards that is 1, 2 or 5 times a power of ten.
+function roundStepUp(step) {
+  const power = 10 ** Math.floor(Math.log10(step));
+  return power * [1, 2, 5, 10].find((factor) => factor * power >= step);
+}
+
+/// Returns the options of an axis whose ticks are at `listValues(min, max)`.
+const placeTicks = (listValues) => ({
+  afterBuildTicks(axis) {
+    axis.ticks = listValues(axis.min, axis.max).map((value) => ({value}));
+  },
+});
+
 /// Returns the options of a time axis whose ticks are round numbers of one unit.
 function makeTimeAxis(endSeconds) {
   const kMaxSteps = 6;
   const unit = chooseTimeUnit(endSeconds);
-  const smallestStep = endSeconds / unit.seconds / kMaxSteps;
-  const power = 10 ** Math.floor(Math.log10(smallestStep));
-  const step = unit.seconds * power * [1, 2, 5, 10].find((factor) => factor * power >= smallestStep);
+  const step = unit.seconds * roundStepUp(endSeconds / unit.seconds / kMaxSteps);
   return {
     min: 0,
     max: endSeconds,
-    afterBuildTicks(axis) {
-      axis.ticks = Array.from({length: Math.floor(endSeconds / step) + 1}, (_, index) => ({value: index * step}));
-    },
+    ...placeTicks(() => Array.from({length: Math.floor(endSeconds / step) + 1}, (_, index) => index * step)),
     ticks: {color: getColour("soft"), maxRotation: 0, callback: (seconds) => `${formatNumber(seconds / unit.seconds)} ${unit.name}`},
   };
 }
 
-function makeNumberAxis({name, ...options}) {
+function makeNumberAxis({name, formatTick = formatAxisNumber, maxTicks = 7, ...options}) {
   return {
     ...options,
     title: {display: Boolean(name), text: name, color: getColour("soft")},
-    ticks: {color: getColour("soft"), maxRotation: 0, maxTicksLimit: 7, includeBounds: false, callback: (value) => formatAxisNumber(value)},
+    ticks: {color: getColour("soft"), maxRotation: 0, maxTicksLimit: maxTicks, includeBounds: false, callback: (value) => formatTick(value)},
   };
 }
 
@@ -73,7 +82,7 @@ function makeChartOptions({endSeconds, xAxis, yAxis, isScatter, formatTick, form
       x: {
         type: "linear",
         ...(xAxis ? makeNumberAxis(xAxis) : makeTimeAxis(endSeconds)),
-        grid: {drawOnChartArea: false, color: getColour("line"), borderColor: getColour("line")},
+        grid: {drawOnChartArea: false, offset: false, color: getColour("line"), borderColor: getColour("line")},
       },
       y: {
         ...yAxis,
@@ -87,7 +96,7 @@ function makeChartOptions({endSeconds, xAxis, yAxis, isScatter, formatTick, form
         filter: ({dataset, raw}) => dataset.label && isKnown(raw.y),
         itemSort: (a, b) => b.datasetIndex - a.datasetIndex,
         callbacks: {
-          title: ([first]) => first && joinFacts([(xAxis ? formatNumber : formatDuration)(first.raw.x), first.raw.note]),
+          title: ([first]) => first && joinFacts([first.raw.name ?? (xAxis ? formatNumber : formatDuration)(first.raw.x), first.raw.note]),
           label: ({dataset, raw}) => `${dataset.label}: ${formatValue(raw.y)}`,
           footer: (items) => formatFooter?.(items.map(({raw}) => raw.y)),
         },
@@ -109,9 +118,10 @@ function createChart(figure, options) {
 ///   title         the heading
 ///   series        a list of {label, colour, points: [{x, y}]} with further Chart.js dataset options.
 ///                 All series have the same x values, unless `isScatter`. A series without a label is not
-///                 in the legend or the tooltip, and `opacity` fades one, as two hex digits.
+///                 in the legend or the tooltip, and `opacity` fades one, as two hex digits. A point's
+///                 `name` replaces its x in the tooltip.
 ///   endSeconds    the end of the time axis, above 0
-///   xAxis         replaces the time axis: a `name`, and Chart.js options
+///   xAxis         replaces the time axis: a `name`, an optional `formatTick` and `maxTicks`, and Chart.js options
 ///   markers       a list of {x, label, colour}
 ///   yAxis         Chart.js options for the y axis
 ///   formatTick    formats a value for the y axis
@@ -121,6 +131,14 @@ function drawChart(figure, description) {
   const isUnchanged = JSON.stringify(description) === JSON.stringify(chartDescriptions.get(figure));
   chartDescriptions.set(figure, description);
   if (!isUnchanged) paintChart(figure, description);
+}
+
+/// Empties `parent`, and releases the charts in it.
+function removeCharts(parent) {
+  for (const figure of parent.querySelectorAll("figure")) {
+    if (chartDescriptions.delete(figure)) Chart.getChart(figure.querySelector("canvas")).destroy();
+  }
+  parent.replaceChildren();
 }
 
 function paintChart(figure, description) {

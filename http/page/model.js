@@ -1,4 +1,4 @@
-// Describes a trained model: its most important features, and its test results by class.
+// Describes a trained model: its most important columns and words, and its test results by class.
 "use strict";
 
 function describeEffectGroup(label, isRegression) {
@@ -7,9 +7,11 @@ function describeEffectGroup(label, isRegression) {
   return `Predicts “${label}”`;
 }
 
-/// Shows the most important columns and features. `effects` is as in GET /v1/report.
-function renderEffects(effects, isRegression) {
-  const largestWeight = Math.max(...effects.filter(({label}) => label !== "").map(({effect}) => effect));
+/// Shows the most important columns and words. `data` is that of report.json, if there is one.
+function renderEffects(data, isRegression) {
+  const words = data?.words ?? [];
+  const effects = [...(data?.effects ?? []).filter(({label}) => label === ""), ...words];
+  const largestWeight = Math.max(...words.map(({effect}) => effect));
   const toBar = ({name, label, effect}) => (label === "" ? {name, value: formatPercent(effect, 0), share: effect}
                                                         : {name, value: formatNumber(effect, 3), share: effect / largestWeight});
   const labels = [...new Set(effects.map(({label}) => label))];
@@ -17,7 +19,7 @@ function renderEffects(effects, isRegression) {
     element("h3", {}, describeEffectGroup(label, isRegression)),
     createBars(effects.filter((each) => each.label === label).map(toBar), `node-${index % kNodeColours}`)));
   setContent($("effects"), groups.length > 0 && [
-    element("h2", {}, "What matters most ", element("span", {class: "soft"}, "a feature's effect is its weight times the spread of its values, and holds with the other columns and words fixed")),
+    element("h2", {}, "What matters most ", words.length > 0 && element("span", {class: "soft"}, "a word's effect is its weight times the spread of its values, and holds with the other columns and words fixed")),
     element("div", {class: "groups"}, groups),
   ]);
 }

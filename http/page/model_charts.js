@@ -1,4 +1,4 @@
-// The charts of report.html that describe the final model: its test results, and its curves.
+// The charts of report.html that show the test results of the final model.
 "use strict";
 
 const formatShare = (value) => `${formatNumber(100 * value, 3)} %`;
@@ -52,27 +52,4 @@ function drawPredictionChart(points, label, rows) {
     xAxis: {name: `true ${label}`},
     isScatter: true,
   });
-}
-
-/// Draws one chart per column of a model with --splines. `curves` is that of DataNames.
-function drawCurves(curves, label) {
-  const kMaxCharts = 60;
-  if (curves.length === 0) return;
-  const charts = element("div", {class: "groups"});
-  const target = curves[0].label === "" ? `the predicted ${label}` : "the score of a class";
-  setContent($("curves"), element("h2", {}, "Curves ", element("span", {class: "soft"}, `what each column adds to ${target}, with the other columns fixed`)), charts);
-  // With one scale for all charts, a column that matters little has a flat curve.
-  const values = curves.flatMap(({points}) => points.map(({y}) => y)).sort((a, b) => a - b);
-  const getHeight = ({points}) => Math.max(...points.map(({y}) => y)) - Math.min(...points.map(({y}) => y));
-  const columns = [...new Set([...curves].sort((a, b) => getHeight(b) - getHeight(a)).map(({column}) => column))];
-  if (columns.length > kMaxCharts) charts.after(element("p", {class: "soft"}, "The flatter curves are only in the table of weights."));
-  for (const column of columns.slice(0, kMaxCharts)) {
-    const lines = curves.filter((curve) => curve.column === column);
-    addChart(charts, {}, {
-      title: column,
-      series: lines.map((line, index) => ({label: line.label || label, colour: `node-${index % kNodeColours}`, borderWidth: 2, pointRadius: 1.5, points: line.points})),
-      xAxis: {name: lines[0].unit},
-      yAxis: {suggestedMin: values[0], suggestedMax: values.at(-1)},
-    });
-  }
 }

@@ -9,7 +9,8 @@
 //   throughput_chart.js  rows per second, stacked by node
 //   quality_charts.js    the loss and the accuracy
 //   summary.js           the key figures and the warnings; it calls the three files above
-//   model.js             the most important features, and the results by class
+//   model.js             the most important columns and words, and the results by class
+//   term_charts.js       the contribution of each term of the model
 //   details.js           the tables under "Details"
 //
 // These belong only to the page:
@@ -31,7 +32,8 @@
 const kPollIntervalMs = 1000;
 
 /// The latest responses, by the name of their route. `nowMs` is the node's clock, as Unix time.
-const latest = {status: null, members: null, history: [], timeline: null, model: null, report: null, nowMs: 0};
+/// `finalReport` is the content of report.json, once the run has ended.
+const latest = {status: null, members: null, history: [], timeline: null, model: null, report: null, finalReport: null, nowMs: 0};
 let loadedStage = "";  // The run id and the node state for which the slowly changing responses were loaded.
 let lastResponseMs = 0;  // The time of the last successful poll.
 let failedPolls = 0;  // The number of failed polls since then.
@@ -55,7 +57,11 @@ async function fetchLatest() {
   const [status, members, timeline] = await Promise.all(["v1/status", "v1/members", "v1/training/timeline"].map(fetchJson));
   const stage = `${status.node.id} ${status.run.id} ${status.node.state}`;
   const known = stage === loadedStage ? latest.history : [];
-  if (stage !== loadedStage) [latest.model, latest.report] = await Promise.all(["v1/model", "v1/report"].map(fetchJson));
+  if (stage !== loadedStage) {
+    [latest.model, latest.report] = await Promise.all(["v1/model", "v1/report"].map(fetchJson));
+    const hasReport = status.node.state === "finished" && latest.report.files.some(({name}) => name === "report.json");
+    latest.finalReport = hasReport ? await fetchJson("v1/report/report.json") : null;
+  }
   const {points} = await fetchJson(`v1/training/history${known.length > 0 ? `?since=${known.at(-1).updates}` : ""}`);
   Object.assign(latest, {status, members, timeline, history: known.concat(points)});
   loadedStage = stage;

@@ -78,20 +78,22 @@ function makeResultTiles({measures, test_accuracy: accuracy}, quoteClass) {
 }
 
 /// Shows how well the final model predicts, and what it has learnt.
-function renderModel({result, settings}, run, {classes = [], effects = [], predictions = [], curves = [], label}) {
+function renderModel(report, run) {
+  const {result, settings, data} = report;
+  const {classes = [], predictions = [], label} = data ?? {};
   const {measures} = result;
   const quoteClass = (value) => `“${getClassName(value, classes)}”`;
   if (measures) renderTiles($("results"), makeResultTiles(result, quoteClass));
   else if (!run.nodes) renderTiles($("results"), makeQualityTiles(run));
   renderClasses(measures ?? {}, classes);
-  renderEffects(effects, isRegressionRun(run));
+  renderEffects(data, isRegressionRun(run));
+  renderTermCharts(report);
   if (!canDrawCharts) return;
   if (measures?.thresholds) {
     drawThresholdChart(measures, quoteClass, measures.calibration ? settings.threshold ?? 0.5 : 0);
   }
   if (measures?.calibration) drawCalibrationChart(measures, quoteClass(measures.positive));
   if (predictions.length > 0) drawPredictionChart(predictions, label || "value", measures.rows);
-  drawCurves(curves, label || "value");
 }
 
 function renderReportHeader(report, names) {
@@ -148,7 +150,7 @@ function renderReport(report, files) {
   addReportDetails(report);
   if (!run.nodes) $("accuracy").before($("charts"));  // On one machine, the course of training matters little.
   renderSummary(run);
-  renderModel(report, run, names ?? {});
+  renderModel(report, run);
   renderReportedNodes(report);
   renderReportedFiles(files.map(({name}) => name).filter((name) => name !== "report.html"), report.links);
   setContent($("privacy"), names ? "This file may quote names and values from your data. The copy that --upload sends does not."

@@ -81,7 +81,7 @@ function toRun({cluster, run, training, result}, history, timeline, nowMs) {
 }
 
 /// Shows the page of a node. The argument is `latest` of page.js.
-function renderNode({status, members, history, timeline, model, report, nowMs}) {
+function renderNode({status, members, history, timeline, model, report, finalReport, nowMs}) {
   const {node, cluster, run, training} = status;
   const hasRun = run.id !== null;
   const summary = toRun(status, history, timeline, nowMs);
@@ -103,7 +103,8 @@ function renderNode({status, members, history, timeline, model, report, nowMs}) 
   renderProblems(findProblems(status, members, timeline));
   renderMembers(members.members, timeline);
   renderPredictForm(model);
-  renderEffects(report.effects, isRegressionRun(summary));
+  renderEffects(finalReport?.data, isRegressionRun(summary));
+  renderTermCharts(finalReport);
 }
 
 // ---- hogwild serve

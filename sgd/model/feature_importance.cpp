@@ -30,13 +30,6 @@ std::string to_display_name(std::string_view name) {
   return text;
 }
 
-/// Returns `name`, cut off with an ellipsis if it would not fit on a line of a terminal.
-std::string shorten_name(std::string_view name) {
-  constexpr int kMaxCharacters = 100;
-  const std::string start = fmt::format("{:.{}}", name, kMaxCharacters);
-  return start.size() < name.size() ? start + "…" : start;
-}
-
 /// Returns the name of label index `label`. Regression has the two labels "more" and "less".
 std::string output_name(const LinearModel& model, std::size_t label, const FeatureInfo& info) {
   if (model.is_regression()) return label == 0 ? "more" : "less";
@@ -143,22 +136,43 @@ std::vector<double> compute_scores(const LinearModel& model, const ScoreLine& li
   return scores;
 }
 
-}  // namespace
-
-std::vector<Curve> compute_curves(const LinearModel& model, const Recipe& recipe) {
-  const FeatureLayout layout(recipe);
-  std::vector<Curve> curves;
-  for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
-    const Column& column = recipe.columns[i];
-    const auto* const numbers = std::get_if<NumericColumn>(&column.reading);
-    if (numbers == nullptr || numbers->knots.empty()) continue;
-    Curve& curve = curves.emplace_back(
-        Curve{column.name, numbers->is_duration ? "seconds" : numbers->unit, numbers->knots});
-    for (const ScoreLine& line : column.list_score_lines(layout.columns[i]))
-      std::ranges::copy(compute_scores(model, line), std::back_inserter(curve.scores));
+/// Returns the features with the largest effects on each label, only of `role` if that is set.
+std::vector<FeatureImportance> list_largest_effects(const LinearModel& model,
+                                                    const FeatureInfo& info,
+                                                    std::optional<FeatureRole> role) {
+  const std::size_t outputs = model.output_count();
+  const std::size_t labels = model.is_regression() ? 2 : model.labels.size();
+  const std::size_t per_label =
+      std::clamp(kMaxListedFeatures / labels, kMinFeaturesPerLabel, kMaxFeaturesPerLabel);
+  const EffectMatrix all(model, info);
+  std::vector<FeatureImportance> effects;
+  for (std::size_t label = 0; label < labels && effects.size() < kMaxListedFeatures; ++label) {
+    // With a single output, negative effects favour the second label.
+    const double sign = label < outputs ? 1.0 : -1.0;
+    const auto signed_effect = [&](std::size_t i) {
+      return sign * all.row(i).data()[label < outputs ? label : 0];
+    };
+    std::vector<std::pair<double, std::size_t>> found;
+    for (std::size_t i = 0; i < info.features.size(); ++i) {
+      if (role && info.features[i].role != role) continue;
+      // A low number can speak for a class. With a single output, the other list says so already.
+      const bool counts_both_ways = outputs > 1 && all.find_number_column(i) != nullptr;
+      const double effect = counts_both_ways ? std::abs(signed_effect(i)) : signed_effect(i);
+      if (effect > 0.0 && !info.features[i].name.empty()) found.emplace_back(-effect, i);
+    }
+    const std::size_t count = std::min(per_label, found.size());
+    std::partial_sort(found.begin(), found.begin() + static_cast<std::ptrdiff_t>(count),
+                      found.end());
+    for (const auto& [effect, i] : std::span(found).first(count)) {
+      effects.push_back({.name = all.name(i, signed_effect(i) > 0.0),
+                         .label = output_name(model, label, info),
+                         .effect = -effect});
+    }
   }
-  return curves;
+  return effects;
 }
+
+}  // namespace
 
 FeatureInfo make_feature_info(const LinearModel& model, const HashedNames& names) {
   if (!model.recipe) return {.classes = model.class_names};
@@ -242,39 +256,23 @@ std::size_t count_unnamed_features(const LinearModel& model) {
 
 std::vector<FeatureImportance> rank_features(const LinearModel& model, const FeatureInfo& info,
                                              std::span<const ColumnShare> shares) {
-  const std::size_t outputs = model.output_count();
-  const std::size_t labels = model.is_regression() ? 2 : model.labels.size();
-  const std::size_t per_label =
-      std::clamp(kMaxListedFeatures / labels, kMinFeaturesPerLabel, kMaxFeaturesPerLabel);
-  const EffectMatrix all(model, info);
   std::vector<FeatureImportance> effects;
-  for (const auto& [name, share] : shares)
-    effects.push_back({.name = to_display_name(name), .effect = share});
-  std::size_t listed = 0;
-  for (std::size_t label = 0; label < labels && listed < kMaxListedFeatures; ++label) {
-    // With a single output, negative effects favour the second label.
-    const double sign = label < outputs ? 1.0 : -1.0;
-    const auto signed_effect = [&](std::size_t i) {
-      return sign * all.row(i).data()[label < outputs ? label : 0];
-    };
-    std::vector<std::pair<double, std::size_t>> found;
-    for (std::size_t i = 0; i < info.features.size(); ++i) {
-      // A low number can speak for a class. With a single output, the other list says so already.
-      const bool counts_both_ways = outputs > 1 && all.find_number_column(i) != nullptr;
-      const double effect = counts_both_ways ? std::abs(signed_effect(i)) : signed_effect(i);
-      if (effect > 0.0 && !info.features[i].name.empty()) found.emplace_back(-effect, i);
-    }
-    const std::size_t count = std::min(per_label, found.size());
-    std::partial_sort(found.begin(), found.begin() + static_cast<std::ptrdiff_t>(count),
-                      found.end());
-    for (const auto& [effect, i] : std::span(found).first(count)) {
-      effects.push_back({.name = all.name(i, signed_effect(i) > 0.0),
-                         .label = output_name(model, label, info),
-                         .effect = -effect});
-    }
-    listed += count;
-  }
+  for (const ColumnShare& column : shares)
+    effects.push_back({.name = to_display_name(column.name), .effect = column.share});
+  std::ranges::move(list_largest_effects(model, info, std::nullopt), std::back_inserter(effects));
   return effects;
+}
+
+std::vector<FeatureImportance> rank_words(const LinearModel& model, const FeatureInfo& info) {
+  if (std::ranges::count(info.features, FeatureRole::kWord, &FeatureDescription::role) == 0)
+    return {};
+  return list_largest_effects(model, info, FeatureRole::kWord);
+}
+
+std::string shorten_name(std::string_view name) {
+  constexpr int kMaxCharacters = 100;
+  const std::string start = fmt::format("{:.{}}", name, kMaxCharacters);
+  return start.size() < name.size() ? start + "…" : start;
 }
 
 std::string format_feature_importance(std::span<const FeatureImportance> effects,

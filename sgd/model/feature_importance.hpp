@@ -2,6 +2,7 @@
 
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "sgd/data/dataset/source.hpp"
@@ -10,18 +11,6 @@
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::sgd {
-
-/// The contribution of a numeric column with knots to the scores. It is linear between the knots.
-struct Curve {
-  std::string column{};
-  std::string unit{};
-  std::vector<double> knots{};  ///< In the unit of the column.
-  std::vector<double>
-      scores{};  ///< Row-major, of shape [knots, outputs]. Includes the linear term.
-};
-
-/// Returns the curves of `model`, whose recipe is `recipe`, in the order of the columns.
-[[nodiscard]] std::vector<Curve> compute_curves(const LinearModel& model, const Recipe& recipe);
 
 /// The names and scales of a model's features, which are needed to explain its weights. The first
 /// three vectors are parallel to LinearModel::feature.
@@ -74,6 +63,11 @@ struct FeatureImportance {
 /// no feature names.
 [[nodiscard]] std::vector<FeatureImportance> rank_features(
     const LinearModel& model, const FeatureInfo& info, std::span<const ColumnShare> shares = {});
+/// Returns the words of texts with the largest effects on each label, as rank_features() does.
+[[nodiscard]] std::vector<FeatureImportance> rank_words(const LinearModel& model,
+                                                        const FeatureInfo& info);
+/// Returns `name`, cut off with an ellipsis if it would not fit on a line of a terminal.
+[[nodiscard]] std::string shorten_name(std::string_view name);
 /// Formats the result of rank_features() as a human-readable table, or returns "" if it is empty.
 [[nodiscard]] std::string format_feature_importance(std::span<const FeatureImportance> effects,
                                                     bool is_regression = false);

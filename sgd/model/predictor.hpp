@@ -9,6 +9,7 @@
 //                       rows have labels, it also returns PredictionStats.
 //   predict_source()    streams the rows of any Source through a Predictor.
 //   ScoreSplitter       splits the score of a row into the contributions of the terms.
+//   TermChart           shows the contribution of a term for all of its values.
 //   FeatureImportance   describes the features and columns that affect predictions most.
 //
 // sgd/job/export_model.hpp converts the Weights of a run to a LinearModel. `hogwild predict` gets

@@ -119,6 +119,7 @@ static void code(Codec& codec, MetricSums& sums, const LabelEncoding& encoding) 
 static void code(Codec& codec, ColumnShare& column) {
   codec.array(column.name, Codec::kAnySize);
   codec.fixed(column.share);
+  codec.array(column.terms, Codec::kAnySize);
 }
 
 static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {

@@ -147,6 +147,21 @@ class CategoricalEncoder final : public ColumnEncoder {
   std::vector<bool> is_novel_;  ///< Per listed category; empty unless they are checked.
 };
 
+/// Returns the axis `name` with one level for each of `categories`. If they are a few numbers, such
+/// as hours, they are steps.
+ChartAxis make_category_axis(const std::string& name, std::span<const std::string> categories) {
+  // More numbers than this are probably ids, whose order means nothing.
+  constexpr std::size_t kMaxSteps = 100;
+  const auto parse = [](const std::string& text) { return parse_formatted_number(text, '.'); };
+  const auto is_step = [&](const std::string& text) { return text.empty() || parse(text); };
+  const bool is_ordered =
+      categories.size() <= kMaxSteps && std::ranges::all_of(categories, is_step);
+  ChartAxis axis{name, is_ordered ? AxisKind::kSteps : AxisKind::kCategories};
+  for (const std::string& category : categories)
+    axis.levels.push_back({category, is_ordered ? parse(category) : std::nullopt});
+  return axis;
+}
+
 }  // namespace
 
 std::unique_ptr<ColumnEncoder> CategoricalColumn::make_encoder(const EncoderSetup& setup) const {
@@ -168,6 +183,16 @@ void CategoricalColumn::describe_features(const std::string& name, const ColumnF
                                           std::span<FeatureDescription> features) const {
   for (std::size_t i = 0; i < categories.size(); ++i)
     features[first.listed + i] = {name + '=' + categories[i], FeatureRole::kCategory};
+}
+
+std::vector<ChartPlan> CategoricalColumn::plan_charts(const std::string& name,
+                                                      const ColumnFeatures& first) const {
+  const auto list_parts = [first](std::size_t i, std::size_t /*j*/) {
+    return ChartPlan::Parts{{first.listed + static_cast<std::uint32_t>(i), 1.0}};
+  };
+  std::vector<ChartPlan> plans{{.list_parts = list_parts}};
+  plans[0].axes.push_back(make_category_axis(name, categories));
+  return plans;
 }
 
 std::string CategoricalColumn::describe_novel(const std::string& name, const ColumnStats& stats) {

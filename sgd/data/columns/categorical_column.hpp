@@ -39,6 +39,8 @@ struct CategoricalColumn {
   void describe_features(const std::string& name, const ColumnFeatures& first,
                          std::span<FeatureDescription> features) const;
   [[nodiscard]] std::vector<std::string> list_levels() const { return categories; }
+  [[nodiscard]] std::vector<ChartPlan> plan_charts(const std::string& name,
+                                                   const ColumnFeatures& first) const;
   [[nodiscard]] static std::string describe_novel(const std::string& name,
                                                   const ColumnStats& stats);
   [[nodiscard]] std::string format_example() const;

@@ -125,6 +125,11 @@ std::vector<ScoreLine> Column::list_score_lines(const ColumnFeatures& first) con
                                                  HOGWILD_IF_PRESENT(kind.list_score_lines(first)));
 }
 
+std::vector<ChartPlan> Column::plan_charts(const ColumnFeatures& first) const {
+  return call_if_present<std::vector<ChartPlan>>(reading,
+                                                 HOGWILD_IF_PRESENT(kind.plan_charts(name, first)));
+}
+
 std::vector<std::string> Column::describe_invalid(const ColumnStats& stats) const {
   return call_if_present<std::vector<std::string>>(
       reading, HOGWILD_IF_PRESENT(kind.describe_invalid(name, stats)));

@@ -1,7 +1,7 @@
 #pragma once
 
 // sgd/data/columns/ has one class for each kind of column. The class owns the column's parameters,
-// its features, their names, its messages and its part of the model file.
+// its features, their names, its charts, its messages and its part of the model file.
 //
 //   ValueArray -> ColumnInput -> ColumnEncoder -> FeatureBlock -> sparse rows
 //                 also takes     one per column   lanes of
@@ -119,6 +119,9 @@ struct Column {
   [[nodiscard]] std::vector<std::string> list_levels() const;
   /// Returns the lines that a weight table needs besides the weights, to reproduce the scores.
   [[nodiscard]] std::vector<ScoreLine> list_score_lines(const ColumnFeatures& first) const;
+  /// Returns the charts whose sum is the column's contribution, one for each of its lanes of
+  /// CrossValue and in their order. They refer to this column.
+  [[nodiscard]] std::vector<ChartPlan> plan_charts(const ColumnFeatures& first) const;
   /// Returns one line for the user for each sort of value in `stats` that did not parse.
   [[nodiscard]] std::vector<std::string> describe_invalid(const ColumnStats& stats) const;
   /// Returns a line on the novel values in `stats`. REQUIRES: there are some.

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -89,6 +90,41 @@ struct ScoreLine {
 
   std::string suffix{};  ///< Follows the name of the column.
   std::vector<Part> parts{};
+};
+
+/// Says how the levels of an axis relate to each other.
+enum class AxisKind : std::uint8_t {
+  kCategories,  ///< They have no order.
+  kSteps,       ///< They have an order, like weekdays or bins.
+  kNumbers,     ///< They are points of a line.
+  kDates,       ///< They are points of a line, in days since 1970.
+  kTimes,       ///< They are points of a line, in days since midnight.
+};
+
+/// One value on an axis. The default is the missing value.
+struct ChartLevel {
+  std::string name{};
+  std::optional<double> position{};  ///< Orders the levels. Unset for categories.
+};
+
+/// The values of a column at which a chart shows the scores.
+struct ChartAxis {
+  std::string name{};  ///< The column, or a part of it such as `date@hour`.
+  AxisKind kind = AxisKind::kCategories;
+  std::string unit{};
+  std::vector<ChartLevel> levels{};
+  std::uint64_t omitted = 0;  ///< The number of further levels for which the chart has no room.
+};
+
+/// Describes a chart as a grid of cells, each of which is a weighted sum of features.
+/// compute_term_charts() applies the weights of a model to it.
+struct ChartPlan {
+  using Parts = std::vector<ScoreLine::Part>;
+
+  std::vector<ChartAxis> axes{};  ///< One or two.
+  /// Returns the features of a row that has level `i` of the first axis and level `j` of the
+  /// second. With one axis, `j` is 0. The cell's indicator or standardized number comes first.
+  std::function<Parts(std::size_t i, std::size_t j)> list_parts{};
 };
 
 /// The numbers or dates that some training rows have in one column. For a categorical column, it

@@ -37,6 +37,34 @@ void archive_zone(Archive& archive, TimeZone& zone) {
   for (const double offset : zone.offsets) archive.check(std::abs(offset) <= kDaySeconds);
 }
 
+ChartPlan plan_trend_chart(const DateColumn& column, const std::string& name,
+                           const ColumnFeatures& first) {
+  ChartAxis axis{name, column.is_time_of_day ? AxisKind::kTimes : AxisKind::kDates};
+  const auto [min, max] = column.scale.find_chart_range();
+  for (const double days : {min, max}) axis.levels.push_back({column.format_exactly(days), days});
+  axis.levels.emplace_back();
+  const auto list_parts = [&column, first, levels = axis.levels](std::size_t i, std::size_t /*j*/) {
+    return ChartPlan::Parts{column.scale.make_part(first, levels[i].position)};
+  };
+  return {{axis}, list_parts};
+}
+
+/// Returns the chart of the values of kCalendarParts[part] that the training dates may have had.
+ChartPlan plan_calendar_chart(const DateColumn& column, const std::string& name,
+                              const ColumnFeatures& first, std::size_t part) {
+  constexpr std::array kPartNames{"hour", "weekday", "month"};
+  ChartAxis axis{name + '@' + kPartNames[part], AxisKind::kSteps};
+  std::vector<ChartPlan::Parts> cells;
+  for (unsigned i = 0; i < kCalendarParts[part].count; ++i) {
+    const unsigned value = kCalendarParts[part].first + i;
+    if (column.scale.range && !has_bit(column.calendar, value)) continue;
+    axis.levels.push_back({part == 0 ? std::to_string(i) : format_calendar_value(value), i});
+    cells.push_back(
+        {{first.calendar + value, has_bit(column.calendar_baseline, value) ? 0.0 : 1.0}});
+  }
+  return {{axis}, [cells](std::size_t i, std::size_t /*j*/) { return cells[i]; }};
+}
+
 class DateEncoder final : public ColumnEncoder {
  public:
   DateEncoder(const DateColumn& column, const EncoderSetup& setup)
@@ -243,6 +271,14 @@ std::vector<ScoreLine> DateColumn::list_score_lines(const ColumnFeatures& first)
     }
   }
   return lines;
+}
+
+std::vector<ChartPlan> DateColumn::plan_charts(const std::string& name,
+                                               const ColumnFeatures& first) const {
+  std::vector<ChartPlan> plans{plan_trend_chart(*this, name, first)};
+  for (std::size_t part = 0; part < kCalendarParts.size(); ++part)
+    plans.push_back(plan_calendar_chart(*this, name, first, part));
+  return plans;
 }
 
 NumberScale::Expectation DateColumn::describe_expectation(const std::string& name) const {

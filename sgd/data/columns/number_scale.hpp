@@ -28,6 +28,16 @@ struct NumberScale {
   /// Returns the number that divides each value. A constant column may vary in further training.
   [[nodiscard]] double divisor() const { return deviation > 0.0 ? deviation : 1.0; }
   [[nodiscard]] double standardize(double number) const { return (number - mean) / divisor(); }
+  /// Returns the feature of `number`, or of a missing value, in a column that starts at `first`.
+  [[nodiscard]] ScoreLine::Part make_part(const ColumnFeatures& first,
+                                          std::optional<double> number) const {
+    return number ? ScoreLine::Part{first.value, standardize(*number)}
+                  : ScoreLine::Part{first.missing, 1.0};
+  }
+  /// Returns the values that a chart spans: the range, or else two deviations around the mean.
+  [[nodiscard]] NumberRange find_chart_range() const {
+    return range.value_or(NumberRange{mean - 2.0 * deviation, mean + 2.0 * deviation});
+  }
 
   /// Returns true if `numbers`, less `centre`, are so much larger than expected that a float might
   /// not hold them well.

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <set>
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/spline.hpp"
@@ -16,6 +17,17 @@ namespace {
 /// would change the model.
 double choose_centre(const NumberStats& numbers, bool has_intercept) {
   return !has_intercept || 2 * numbers.zeros > numbers.count ? 0.0 : numbers.mean;
+}
+
+/// Returns the features that `column` gives to `number`, or to a missing value.
+ChartPlan::Parts list_number_parts(const NumericColumn& column, const ColumnFeatures& first,
+                                   std::optional<double> number) {
+  ChartPlan::Parts parts{column.scale.make_part(first, number)};
+  if (column.knots.empty()) return parts;
+  for (const auto [index, value] :
+       evaluate_spline_basis(column.knots, number.value_or(column.scale.mean)))
+    parts.push_back({first.listed + index, value});
+  return parts;
 }
 
 class NumericEncoder final : public ColumnEncoder {
@@ -145,13 +157,23 @@ void NumericColumn::describe_features(const std::string& name, const ColumnFeatu
 // Each knot gets the height of the curve there, including the linear term.
 std::vector<ScoreLine> NumericColumn::list_score_lines(const ColumnFeatures& first) const {
   std::vector<ScoreLine> lines;
-  for (const double knot : knots) {
-    ScoreLine& line = lines.emplace_back('@' + sgd::format_number(knot));
-    line.parts.push_back({first.value, scale.standardize(knot)});
-    for (const auto [index, value] : evaluate_spline_basis(knots, knot))
-      line.parts.push_back({first.listed + index, value});
-  }
+  for (const double knot : knots)
+    lines.push_back({'@' + sgd::format_number(knot), list_number_parts(*this, first, knot)});
   return lines;
+}
+
+std::vector<ChartPlan> NumericColumn::plan_charts(const std::string& name,
+                                                  const ColumnFeatures& first) const {
+  const auto [min, max] = scale.find_chart_range();
+  std::set<double> corners{min, max};
+  corners.insert(knots.begin(), knots.end());
+  ChartAxis axis{name, AxisKind::kNumbers, is_duration ? "seconds" : unit};
+  for (const double number : corners) axis.levels.push_back({format_number(number), number});
+  axis.levels.emplace_back();
+  const auto list_parts = [this, first, levels = axis.levels](std::size_t i, std::size_t /*j*/) {
+    return list_number_parts(*this, first, levels[i].position);
+  };
+  return {{{axis}, list_parts}};
 }
 
 NumberScale::Expectation NumericColumn::describe_expectation(const std::string& name) const {

@@ -42,6 +42,8 @@ struct NumericColumn {
   void describe_features(const std::string& name, const ColumnFeatures& first,
                          std::span<FeatureDescription> features) const;
   [[nodiscard]] std::vector<ScoreLine> list_score_lines(const ColumnFeatures& first) const;
+  [[nodiscard]] std::vector<ChartPlan> plan_charts(const std::string& name,
+                                                   const ColumnFeatures& first) const;
   [[nodiscard]] NumberScale::Expectation describe_expectation(const std::string& name) const;
   [[nodiscard]] std::vector<std::string> describe_invalid(const std::string& name,
                                                           const ColumnStats& stats) const;

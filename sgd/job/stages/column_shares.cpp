@@ -176,6 +176,7 @@ class Redundancy {
 };
 
 std::vector<ColumnShare> rank_columns(std::span<const std::string> names,
+                                      std::span<const std::optional<std::uint32_t>> terms,
                                       const Eigen::MatrixXd& covariance) {
   constexpr double kMinListedShare = 0.005;
   if (!covariance.allFinite() || covariance.sum() <= 0.0) return {};
@@ -186,6 +187,10 @@ std::vector<ColumnShare> rank_columns(std::span<const std::string> names,
     std::vector<std::string> members;
     for (const Eigen::Index i : group) members.push_back(names[static_cast<std::size_t>(i)]);
     shares.push_back({format_group_name(members), redundancy.compute_loss(group)});
+    for (const Eigen::Index i : group) {
+      if (const auto term = terms[static_cast<std::size_t>(i)])
+        shares.back().terms.push_back(*term);
+    }
     total += shares.back().share;
   }
   for (ColumnShare& column : shares) column.share /= total;
@@ -220,8 +225,11 @@ ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& wei
   for (const auto& [square, i] : largest) {
     position[i] = static_cast<std::uint32_t>(names_.size());
     names_.push_back(columns.names[i]);
+    terms_.push_back(i < recipe->term_count() ? std::optional(static_cast<std::uint32_t>(i))
+                                              : std::nullopt);
   }
   names_.emplace_back("(the other features)");
+  terms_.emplace_back();
   for (const std::size_t i : columns.column) column_.push_back(position[i]);
   constexpr std::uint64_t kCheapProducts = 20'000'000;  // a few milliseconds
   const auto cheap_rows = std::clamp<std::uint64_t>(
@@ -282,7 +290,7 @@ std::vector<ColumnShare> ColumnContributions::compute_shares(
   const MatrixView sums(total.sums.data(), columns, std::ssize(total.sums) / columns);
   Eigen::MatrixXd scatter = products.selfadjointView<Eigen::Upper>();
   scatter -= sums.lazyProduct(sums.transpose()) / total.weight;
-  return rank_columns(names_, scatter / total.weight);
+  return rank_columns(names_, terms_, scatter / total.weight);
 }
 
 }  // namespace hogwild::sgd

@@ -14,6 +14,7 @@
 // The covariances are a sum over all partitions, because one node's rows may be unlike the rest.
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -40,7 +41,8 @@ class ColumnContributions {
 
  private:
   const Weights& weights_;
-  std::vector<std::string> names_;     ///< The measured columns. The last stands for all others.
+  std::vector<std::string> names_;  ///< The measured columns. The last stands for all others.
+  std::vector<std::optional<std::uint32_t>> terms_;  ///< For each of names_, its term if it is one.
   std::vector<std::uint32_t> column_;  ///< For each feature index, an index of names_.
   std::uint64_t stride_ = 0;           ///< The number of rows for which one sampled row stands.
 };

@@ -28,6 +28,7 @@ struct EvaluationRequest {
 struct ColumnShare {
   std::string name{};
   double share = 0.0;
+  std::vector<std::uint32_t> terms{};  ///< The terms of the recipe that `name` stands for.
 };
 /// The maximum size of EvaluationReport::column_shares.
 inline constexpr std::size_t kMaxColumnShares = 10;

@@ -130,9 +130,13 @@ def test_a_server_documents_exactly_its_own_routes(swarm):
         elif path != "/v1/predict":
             assert check_response(server, doc, doc["paths"][path]["get"], url) == 200
     operation = doc["paths"]["/v1/predict"]["post"]
-    for body, status in [('[{"island": "Dream", "x": 1}]', 200), ("[1]", 400)]:
+    for query, body, status in [
+        ("", '[{"island": "Dream", "x": 1}]', 200),
+        ("?contributions", '{"sex": "male"}', 200),
+        ("", "[1]", 400),
+    ]:
         actual = check_response(
-            server, doc, operation, "/v1/predict", "POST", body, {"Content-Type": "application/json"}
+            server, doc, operation, "/v1/predict" + query, "POST", body, {"Content-Type": "application/json"}
         )
         assert actual == status
 

@@ -3,6 +3,7 @@
 import http.server
 import importlib.resources
 import json
+import math
 import os
 import pathlib
 import re
@@ -237,7 +238,7 @@ def test_a_model_file_alone_gives_a_report_with_curves_and_a_form_with_categorie
     report = open_tab(browser, file.as_uri(), new_context(browser, 360, 740))
     assert "always predicting the mean: 80" in report.text("#rmse-tile")
     assert len(report.curves("#predictions")["predicted body_mass_g"]) == 342
-    assert "flipper_length_mm" in report.page.locator("#curves figure h2").all_inner_texts()
+    assert "flipper_length_mm" in report.page.locator("#terms figure h2").all_inner_texts()
     report.open_details()
     assert report.evaluate("document.documentElement.scrollWidth") == 360, "the report scrolls horizontally"
     save_screenshots(report, "predict-report")
@@ -251,6 +252,41 @@ def test_a_model_file_alone_gives_a_report_with_curves_and_a_form_with_categorie
     page.predict({})
     mass = server.predict([row])["predictions"][0]["label"]
     page.wait_for_text("#prediction .figure", f"{mass:,.6g}")
+
+
+def test_the_charts_of_a_poisson_model_show_factors(swarm, browser):
+    rows = [f"{i % 31},s{i % 3},{round(100 * 2 ** (i % 31 / 30) * 3 ** (i % 3))}\n" for i in range(930)]
+    table, file = swarm.write("visits.csv", ["celsius,shop,visits\n", *rows]), swarm.directory / "visits.html"
+    hogwild("train", table, "--label", "visits", "--loss", "poisson", "--report", file)
+    report = open_tab(browser, file.as_uri())
+    assert "multiplies the predicted visits" in report.text("#terms h2")
+    shops = dict(re.findall(r"(s\d)\s+×(\S+)", report.text("#terms figure")))
+    assert float(shops["s2"]) / float(shops["s0"]) == pytest.approx(9, rel=0.01)
+    cold, warm = report.curves("#terms")["celsius"]
+    assert math.exp(warm - cold) == pytest.approx(2, rel=0.01)
+    ticks = report.evaluate(
+        "Chart.getChart(document.querySelector('#terms canvas')).scales.y.ticks.map((tick) => [tick.label, tick.value])"
+    )
+    assert [float(label.removeprefix("×")) for label, _ in ticks] == pytest.approx([math.exp(y) for _, y in ticks])
+    assert_no_errors_or_external_requests(report, file.as_uri())
+
+
+def test_the_page_draws_pairs_for_the_chosen_class(swarm, browser):
+    options = ["--train", REPOSITORY / "docs/examples/penguins.csv", "--label", "species", "--lambda", 0.01]
+    node = swarm.start("node-1", *options, "--cross", "island:sex,body_mass_g@8:island", "--on-finish", "serve")
+    url = f"http://{node.http}/"
+    page = open_tab(browser, url, new_context(browser, 360, 740))
+    page.wait_for_text("#terms", "the odds of “Adelie”")
+    before = page.curves("#terms")
+    page.page.locator("#terms select").select_option("Gentoo")
+    page.evaluate("refresh()")
+    assert "the odds of “Gentoo”" in page.text("#terms h2")
+    assert page.curves("#terms") != before
+    assert "island: Dream" in page.text("#terms")
+    assert "Dream" in page.text("#terms .heat-map")
+    assert page.evaluate("document.documentElement.scrollWidth") == 360, "the page scrolls horizontally"
+    save_screenshots(page, "terms")
+    assert_no_errors_or_external_requests(page, url)
 
 
 def test_the_form_of_a_node_takes_an_svmlight_row(swarm, browser):
@@ -271,7 +307,10 @@ def test_the_report_of_train_shows_names_as_text_and_needs_no_other_file(swarm, 
     assert re.fullmatch(r"Trained on 240 rows of .*pets.csv, and tested on 60 others .*", report.text("#sources"))
     assert re.search(r"100.00 %\s+always predicting “.*”: \d\d", report.text("#accuracy-tile"))
     assert re.search(rf"(?m)^{re.escape(HOSTILE)}\s+[1-9]\d\s+0$", report.text(".matrix tbody"))
-    assert "higher <b>mass" in report.text("#effects")
+    assert "note:purrs" in report.text("#effects")
+    assert "higher <b>mass" not in report.text("#effects")
+    assert report.text("#terms figure h2") == "<b>mass"
+    assert "multiplies the odds of" in report.text("#terms")
     assert report.curves("#thresholds")["recall"][0] == 1
     assert report.page.is_visible("#calibration canvas")
     assert "rows/s" not in report.text("main")
@@ -290,7 +329,7 @@ def test_an_uploaded_report_numbers_the_classes_and_links_only_to_web_addresses(
         hogwild("report", node.out, "--upload", target.url)
         report = open_tab(browser, swarm.write("uploaded.html", target.stored["report.html"]).as_uri())
     assert report.page.locator(".matrix tbody th").all_inner_texts() == ["1", "2"]
-    assert report.text("#effects") == ""
+    assert report.text("#effects") == report.text("#terms") == ""
     assert f"{target.url}/link/val_stats.csv" in report.page.inner_html("#files")
     assert "javascript:" not in report.page.inner_html("#files")
     assert report.errors == []

@@ -144,8 +144,8 @@ def test_a_curve_is_drawn_in_the_units_of_its_column_and_the_label(swarm):
         return age, x, abs(age - 40) + 2 * x + gauss(0, 0.1)
 
     names = explain(swarm, generate_table("age,x,label", make_row), "--splines")
-    points = next(curve["points"] for curve in names["curves"] if curve["column"] == "age")
-    offsets = [point["y"] - abs(point["x"] - 40) for point in points]
+    (axis,), (series,) = names["charts"][0]["axes"], names["charts"][0]["series"]
+    offsets = [score - abs(level["position"] - 40) for level, score in zip(axis["levels"], series["scores"])]
     assert max(offsets) - min(offsets) < 1
     assert get_effects(names) == pytest.approx({"age": 0.9, "x": 0.1}, abs=0.02)
 
