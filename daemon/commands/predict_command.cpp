@@ -242,7 +242,7 @@ int run_predict(const Options& options) {
   const sgd::Predictor predictor(*model, classes);
   if (options.binary_scores && (find_table_format(options.output) || is_terminal(options.output)))
     return report_error(
-        "predict", "--binary-scores: expected an --output such as scores.bin, or a pipe", kUsage);
+        "predict", "--binary-scores: expected an --output such as scores.out, or a pipe", kUsage);
   if (find_table_format(options.output) && !table &&
       (options.contributions ||
        !writes_single_column(predictor, select_prediction_format(options))))
