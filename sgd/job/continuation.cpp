@@ -164,10 +164,19 @@ void guess_expansion(const RunSpec& spec, const Problem& problem, EarlierRows& e
   }
 }
 
-/// Returns true if the run keeps the ratios between the automatic penalties of the initial model.
-bool keeps_penalty_scales(const RunSpec& spec) {
-  return spec.settings.is_lambda_automatic && spec.settings.l1 == 0.0 &&
-         plan_selection(spec) != L2Selection::kEvidence;
+/// Returns Problem::scales for a run whose initial model has these `scales`.
+///
+/// A wide model gains features with each update, and cannot test whether a useless term has begun
+/// to matter, as the calendar does after its first days. So the verdict of the earlier rows counts
+/// only for their share. Test: test_daily_tables_are_as_good_as_all_at_once.
+std::vector<double> inherit_penalty_scales(std::vector<double> scales, const RunSpec& spec) {
+  if (!spec.settings.is_lambda_automatic || spec.settings.l1 > 0.0 ||
+      plan_selection(spec) == L2Selection::kEvidence)
+    return {};
+  if (is_small_model(spec.layout().features(), spec.layout().outputs())) return scales;
+  for (double& scale : scales)
+    scale = std::max(scale, std::pow(scale, 1.0 - compute_new_share(spec)));
+  return scales;
 }
 
 }  // namespace
@@ -311,7 +320,7 @@ void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& prob
   if (const LossExpansion* saved = find_expansion(spec)) {
     import_expansion(scale_loss(restore_expansion(spec.initial->model), 1.0 / rate), spec, unit,
                      earlier);
-    if (keeps_penalty_scales(spec)) problem.scales = saved->penalty_scales;
+    problem.scales = inherit_penalty_scales(saved->penalty_scales, spec);
     if (!traits(problem.loss).is_robust()) {
       problem.fixed_width = std::min(1.0, saved->width);
     } else if (!can_revise_width(spec)) {

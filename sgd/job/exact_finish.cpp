@@ -12,6 +12,8 @@
 namespace hogwild::sgd {
 namespace {
 
+constexpr std::uint32_t kFirstCrossGroup = 2;
+
 /// Returns the mean of the class weights over all rows and outputs.
 double mean_class_weight(const RunSpec& spec) {
   const std::vector<ClassWeight> weights = spec.class_weights();
@@ -64,7 +66,7 @@ std::vector<std::uint32_t> find_penalty_groups(const Recipe& recipe,
   const FeatureLayout layout(recipe);
   std::map<std::uint32_t, std::uint32_t> by_first_feature{{0, 0}};
   by_first_feature[layout.first_hashed] = 1;
-  std::uint32_t group = 2;
+  std::uint32_t group = kFirstCrossGroup;
   for (std::size_t i = 0; i < layout.crosses.size(); ++i, ++group) {
     if (layout.crosses[i].count > 0) by_first_feature[layout.crosses[i].first] = group;
   }
@@ -84,6 +86,20 @@ std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec) {
   std::vector<std::uint32_t> groups = find_penalty_groups(*spec.recipe, spec.constants.feature_ids);
   if (std::ranges::adjacent_find(groups, std::not_equal_to()) == groups.end()) return {};
   return groups;
+}
+
+// The cells of a cross can also express the effect of one of its columns. With equal penalties they
+// take 1/(n + 1) of it, if the other column has n levels, and a row in an unseen cell loses that
+// part. Validation rows do not notice, whereas the exact evidence does.
+// Test: test_a_cross_leaves_the_effect_of_a_column_to_that_column.
+std::vector<double> choose_first_scales(const RunSpec& spec) {
+  constexpr double kCrossScale = 0.5;
+  if (!spec.recipe || spec.recipe->crosses.empty() ||
+      plan_selection(spec) != L2Selection::kValidation)
+    return {};
+  std::vector<double> scales(kFirstCrossGroup, 1.0);
+  scales.resize(kFirstCrossGroup + spec.recipe->crosses.size(), kCrossScale);
+  return scales;
 }
 
 std::uint64_t estimate_finish_bytes(const RunSpec& spec) {

@@ -21,6 +21,8 @@ namespace hogwild::sgd {
     const Recipe& recipe, std::span<const std::uint32_t> features);
 /// Returns Problem::penalty_groups.
 [[nodiscard]] std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec);
+/// Returns Problem::scales for a run without an initial model.
+[[nodiscard]] std::vector<double> choose_first_scales(const RunSpec& spec);
 
 /// The number of large answers from other members that a coordinator holds at a time.
 inline constexpr std::size_t kMaxHeldAnswers = 3;

@@ -70,6 +70,7 @@ class Conclusion {
     };
     Problem problem = make_problem(spec_, rule_);
     problem.penalty_groups = list_penalty_groups(spec_);
+    problem.scales = choose_first_scales(spec_);
     Weights start = compute_sgd_weights();
     if (spec_.initial) add_earlier_rows(spec_, start, problem);
     Solution solution =

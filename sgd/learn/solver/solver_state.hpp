@@ -22,9 +22,10 @@ enum class SolverStage : std::uint8_t {
   kSearchSetup,    ///< The validation rows, and the width at which all trials are compared.
   kSearch,         ///< The trials.
   kPenaltyRatios,  ///< The ratios between the Problem::penalty_groups of a wide model.
-                   // For all problems.
-  kWidth,          ///< The width of a robust loss, or that of the corners of a hinge.
-  kLastSteps,      ///< The minimum of the final objective.
+
+  // For all problems.
+  kWidth,      ///< The width of a robust loss, or that of the corners of a hinge.
+  kLastSteps,  ///< The minimum of the final objective.
 };
 
 /// The course of one call of Minimizer::minimize(), by which that call decides when to end.
