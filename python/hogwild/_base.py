@@ -70,7 +70,7 @@ class LinearModel(BaseEstimator):
     auto_features: bool = False
     crosses: Sequence[tuple[Any, ...]] | None = None
     splines: bool = False
-    ngrams: int = 1
+    ngrams: int | None = None
     char_ngrams: bool = False
     hash_bits: int = 18
     penalty: str | None = "l2"

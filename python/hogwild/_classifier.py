@@ -91,8 +91,9 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         its tuple. "day@hour", "day@weekday" and "day@month" are parts of a date.
     splines : bool, default=False
         Whether to learn a piecewise-linear curve for each numeric column, instead of a straight line.
-    ngrams : int, default=1
+    ngrams : int, default=None
         Maximum number of consecutive words in a feature of a text column, from 1 to 5.
+        None means 1, or 2 with `auto_features`.
     char_ngrams : bool, default=False
         Whether pieces of 3 and 4 characters are features of a text column too.
     hash_bits : int, default=18
@@ -112,7 +113,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
     categories_ : dict of lists
         Values of each categorical column that have weights of their own.
     crosses_ : list of tuples of str
-        Crosses of the model, including those that `auto_features` chose, as `crosses` takes them.
+        Crosses of the model, including those that `auto_features` chose, as `crosses` takes them for a table.
     label_name_ : str or None
         Name of the predicted column of a table.
     intercept_ : ndarray of shape (1,) or (n_classes,)

@@ -79,7 +79,7 @@ _CONSTRAINTS = {
     "l1_ratio": (lambda value: _is_number(value, 0, 1), "a number from 0 to 1"),
     "max_iter": (lambda value: value is None or _is_number(value, 1e-6, 1e6), "None or a positive number up to 1e6"),
     "n_jobs": (lambda value: isinstance(value, Integral | None) and value != 0, "None or an integer other than 0"),
-    "ngrams": (lambda value: _is_number(value, 1, 5, Integral), "an integer from 1 to 5"),
+    "ngrams": (lambda value: value is None or _is_number(value, 1, 5, Integral), "None or an integer from 1 to 5"),
     "penalty": (lambda value: value in _PENALTIES, _list_choices(_PENALTIES)),
     "random_state": (
         lambda value: isinstance(value, np.random.RandomState | None) or _is_number(value, 0, 2**32 - 1, Integral),
@@ -177,7 +177,7 @@ def make_recipe_options(estimator: Any) -> list[str]:
     """Return the flags for fitting a new recipe on a table."""
     names = "auto_features", "splines", "char_ngrams"
     options = [f"--{name.replace('_', '-')}" for name in names if getattr(estimator, name)]
-    if estimator.ngrams > 1:  # otherwise auto_features decides
+    if estimator.ngrams is not None:
         options.append(f"--ngrams={estimator.ngrams}")
     return [*options, f"--hash={estimator.hash_bits}", *_make_cross_options(estimator.crosses or ())]
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "sgd/base/decimal.hpp"
 #include "sgd/base/text_buffer.hpp"
 #include "sgd/data/io/archive.hpp"
 #include "sgd/data/values/tokenizer.hpp"
@@ -73,7 +74,7 @@ std::uint32_t Cross::count_listed_cells(std::span<const Column> columns) const {
 
 bool Cross::has_hashed_features(std::span<const Column> columns) const {
   return count_listed_cells(columns) == 0 || std::ranges::any_of(factors, [&](const Factor& each) {
-           return columns[each.column].find_hashed_role().has_value();
+           return each.view == FactorView::kValues || columns[each.column].find_hashed_role();
          });
 }
 
@@ -121,8 +122,10 @@ std::vector<std::vector<CrossEncoder::Level>> CrossEncoder::read_lanes(const Sid
   const auto read = [&](const CrossValue& value, std::size_t lane) -> Level {
     if (side.has_slope && lane == 0) return {0, value.multiplier};
     const std::uint32_t index = factor.find_level(value.position);
-    if (index == Factor::kNoLevel)
-      return {index, factor.view == FactorView::kWhole ? value.multiplier : 0.0F, value.unlisted};
+    if (index == Factor::kNoLevel) {
+      if (factor.view != FactorView::kValues) return {index, value.multiplier, value.unlisted};
+      return {index, 1.0F, block.keep(format_number(value.position))};
+    }
     const std::uint32_t level = index + (side.has_slope ? 1U : 0U);
     return {level, 1.0F, side.names[level]};
   };

@@ -27,7 +27,8 @@ namespace hogwild::sgd {
 /// each member is Recipe::columns.
 ///
 /// Cell i·n + j has level i of the first factor and level j of the n levels of the second. Each
-/// cell is a feature of its own. Products with a category that the recipe does not list are hashed.
+/// cell is a feature of its own. Products with a category or a value that the recipe does not list
+/// are hashed.
 struct Cross {
   /// A cross with more cells hashes all of them.
   static constexpr std::uint32_t kMaxListedCells = 1U << 18U;

@@ -14,8 +14,7 @@ namespace {
 
 bool is_integral(double number) { return number == std::floor(number); }
 
-/// Returns a short decimal that separates `low` from the larger `high`. It equals `high` only for
-/// integers, because a fraction may come back rounded to a float, and must stay in its bin.
+/// Returns a short decimal that separates `low` from the larger `high`. Integers get an integer.
 double choose_edge(double low, double high) {
   constexpr int kMaxExactExponent = 22;  // Larger powers of ten are not doubles.
   const double middle = std::midpoint(low, high);
@@ -60,6 +59,14 @@ std::uint32_t find_point(std::span<const double> points, double number) {
     if (std::abs(points[i] - number) <= tolerance) return i;
   }
   return Factor::kNoLevel;
+}
+
+/// Returns the bin of `number`. A fraction that is an edge, rounded to a float, counts as that
+/// edge.
+std::uint32_t find_bin(std::span<const double> edges, double number) {
+  const std::uint32_t bin = count_points_up_to(edges, number);
+  const double next = bin < edges.size() ? edges[bin] : kMissingNumber;
+  return number == static_cast<float>(next) && !is_integral(number) ? bin + 1 : bin;
 }
 
 std::vector<std::string> name_bins(std::span<const double> edges, const Column& source) {
@@ -150,8 +157,7 @@ std::size_t Factor::find_lane() const {
 std::uint32_t Factor::find_level(double position) const {
   const bool is_absent = std::isnan(position);
   const auto count = static_cast<std::uint32_t>(points.size());
-  if (view == FactorView::kBins)
-    return is_absent ? count + 1 : count_points_up_to(points, position);
+  if (view == FactorView::kBins) return is_absent ? count + 1 : find_bin(points, position);
   if (view == FactorView::kValues) return is_absent ? count : find_point(points, position);
   if (is_absent) return kNoLevel;
   const auto index = static_cast<std::uint32_t>(position);

@@ -573,10 +573,12 @@ std::vector<std::string> RecipeFitter::warnings() const {
         "--auto-features has drawn only on the first {} rows; if the rows are sorted, {}",
         *searched_prefix_,
         is_sample_spread_ ? "give --test a file instead of a share" : "decompress the files"));
-  } else if (recipe_.has_splines && !is_sample_spread_) {
-    notes.emplace_back(
-        "the knots of --splines come from the first rows of compressed files; if the rows are "
-        "sorted, decompress the files");
+  } else if (!is_sample_spread_ &&
+             std::ranges::any_of(list_number_uses(recipe_), &NumberUses::has_any)) {
+    notes.push_back(
+        fmt::format("the {} come from the first rows of compressed files; if the rows are sorted, "
+                    "decompress the files",
+                    recipe_.has_splines ? "knots of --splines" : "bins of --cross"));
   }
   add_label_notes(recipe_, stats_, profile_.is_regression, notes);
   return notes;

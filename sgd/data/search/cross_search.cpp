@@ -248,6 +248,9 @@ class CrossSearch {
     Cross& cross = chosen_.emplace_back();
     for (const SampledFactor* each : candidate.factors) cross.factors.push_back(each->factor);
     taken_.insert(candidate.list_axes());
+    // Bins of a code mean nothing, so the next round pairs its values too.
+    if (cross.factors.size() == 1 && cross.factors[0].view == FactorView::kValues)
+      axes_.push_back(candidate);
     model_.add_cells(candidate.make_cells());
     model_.fit_last_term();
     estimator_ = {model_, sample_};

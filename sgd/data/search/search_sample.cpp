@@ -146,7 +146,10 @@ class RowReservoir {
     mix_into_hashes(sample_.labels, hashes);
     const std::size_t distinct = count_keys(hashes).size();
     if (10 * distinct <= 11 * inputs) {
-      if (has_room_for_more_than(inputs)) units_ = std::move(hashes);
+      // A rule also gives equal labels. Its inputs are very frequent, or fill most combinations.
+      constexpr std::size_t kMaxCopies = 12;
+      if (hashes.size() <= kMaxCopies * inputs && has_room_for_more_than(inputs))
+        units_ = std::move(hashes);
       return;
     }
     const auto is_count = [](double weight) { return weight == std::floor(weight); };
