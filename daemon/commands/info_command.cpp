@@ -66,7 +66,8 @@ std::vector<std::string> list_recipe_options(const sgd::Recipe& recipe) {
   for (const sgd::Column& column : recipe.columns) {
     const sgd::ColumnTraits& traits = column.traits();
     if (traits.presence == sgd::ColumnTraits::Presence::kWhileFitting)
-      options.push_back(fmt::format("--columns {}={}", column.name, traits.name));
+      options.push_back("--columns " +
+                        http::shell_quote(fmt::format("{}={}", column.name, traits.name)));
   }
   return options;
 }
@@ -95,7 +96,8 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
   summary.push_back({"trained", describe_training(model)});
   if (const auto options = list_recipe_options(model.recipe ? *model.recipe : sgd::Recipe());
       !options.empty())
-    summary.push_back({"options", list_first_names(options)});
+    summary.push_back(
+        {"options", '\t' + http::to_printable(fmt::to_string(fmt::join(options, " ")))});
   summary.push_back({"weights", fmt::format("{} nonzero; digest {}", model.nonzero_weights(),
                                             *interface.digest)});
   summary.push_back({"state", model.has_training_state()

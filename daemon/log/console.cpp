@@ -52,8 +52,10 @@ std::string wrap_text(std::string_view text, std::size_t columns, std::size_t in
   while (!text.empty()) {
     std::string_view line = http::take_until(text, '\n');
     for (std::size_t column = 0; !line.empty();) {
-      const std::size_t gap = std::min(line.find_first_not_of(' '), line.size());
-      const std::string_view word = line.substr(gap, line.find(' ', gap) - gap);
+      const std::size_t gap = std::min(line.find_first_not_of(" \t"), line.size());
+      const std::size_t end =
+          line.substr(0, gap).contains('\t') ? line.size() : line.find_first_of(" \t", gap);
+      const std::string_view word = line.substr(gap, end - gap);
       line.remove_prefix(gap + word.size());
       const std::size_t width = count_columns(word);
       if (column > indent && column + gap + width > columns) {

@@ -17,7 +17,8 @@ namespace hogwild::daemon {
 
 /// Breaks the lines of `text` at spaces so that they fit into `columns`, and indents each
 /// continuation by `indent`. Never breaks a word, such as a path. Every line of the result ends
-/// with a newline.
+/// with a newline. A tab counts as a space after which the rest of its line is one word, as options
+/// to paste must be.
 [[nodiscard]] std::string wrap_text(std::string_view text, std::size_t columns, std::size_t indent);
 
 /// Prints `text` and ends its last line. Wraps it with wrap_text() if `stream` is a terminal, so do

@@ -46,7 +46,7 @@ std::vector<std::string> list_feature_options(const sgd::Recipe& recipe) {
 std::string describe_chosen_features(const sgd::Recipe& recipe) {
   const std::vector<std::string> options = list_feature_options(recipe);
   if (options.empty()) return "chosen features: none";
-  return fmt::format("chosen features: {}", fmt::join(options, " "));
+  return fmt::format("chosen features:\t{}", fmt::join(options, " "));
 }
 
 }  // namespace hogwild::daemon

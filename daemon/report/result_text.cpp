@@ -237,7 +237,8 @@ http::SummaryRow describe_link(const std::string& name, const std::string& link)
 
 void print_summary(std::FILE* stream, const http::Summary& summary) {
   for (const http::SummaryRow& row : summary) {
-    const std::string line = fmt::format("{:{}} {}", row.label, kSummaryLabelColumns - 1, row.text);
+    const std::string line = fmt::format("{:{}}{}{}", row.label, kSummaryLabelColumns - 1,
+                                         row.text.starts_with('\t') ? "" : " ", row.text);
     (&row == &summary.front() ? print_highlighted : print_prose)(stream, line,
                                                                  kSummaryLabelColumns);
   }

@@ -10,7 +10,8 @@ from typing import NamedTuple
 import numpy as np
 import pytest
 
-from support import hogwild
+from support import HOGWILD, hogwild
+from support.terminal import Terminal
 
 pd = pytest.importorskip("pandas")
 
@@ -84,7 +85,7 @@ def test_every_loss_finds_the_pair(swarm, loss, classes):
 
 def test_the_parts_of_one_date_are_paired(swarm):
     times = pd.date_range("2025-01-01", periods=4000, freq="h")
-    label = 5 * (times.hour == np.where(times.weekday < 5, 8, 12)) + make_noise(4000)["label"]
+    label = 5 * (times.hour == np.where(times.day_of_week < 5, 8, 12)) + make_noise(4000)["label"]
     assert fit(swarm, pd.DataFrame({"at": times, "label": label}), AUTO).crosses == ["at@hour:at@weekday"]
 
 
@@ -100,6 +101,12 @@ def test_a_pair_without_noise_is_found_although_all_its_rows_repeat(swarm):
     table = make_noise()[["code", "kind"]]
     table["label"] = (table["code"] < 30) ^ (table["kind"] < "s")
     assert [re.sub(r"@\d+", "", cross) for cross in fit(swarm, table, AUTO).crosses] == ["code:kind"]
+
+
+def test_a_tariff_is_found_beside_a_redundant_column(swarm):
+    product, region = np.random.default_rng(1).integers(6, size=(2, 3000))
+    table = pd.DataFrame({"size": product % 3, "product": product, "region": region})
+    assert fit(swarm, table.assign(label=np.sin(product * region)), AUTO, "--loss", "squared").crosses
 
 
 def test_a_table_of_frequencies_gets_its_pair(swarm):
@@ -196,6 +203,25 @@ def test_values_that_training_lacked_fall_back_on_their_neighbours_or_their_colu
     assert 120 < unknown < 320
 
 
+def test_a_cross_leaves_the_effect_of_a_column_to_that_column(swarm):
+    rng, model = np.random.default_rng(1), swarm.directory / "m.bin"
+    shop, is_card = rng.integers(300, size=12_000), rng.integers(2, size=12_000)
+    effect = rng.normal(0, 10, 300)[shop]
+    table = pd.DataFrame({"shop": [f"s{i}" for i in shop], "paid": np.where(is_card, "card", "cash")})
+    table["label"] = effect + rng.normal(size=(300, 2))[shop, is_card] + rng.normal(size=12_000)
+    fit(swarm, table, "--cross", "shop:paid", "--model", model)
+    assert np.polyfit(effect, predict(swarm, model, table.assign(paid="voucher")), 1)[0] > 0.85
+
+
+def test_an_update_learns_new_codes(swarm):
+    first, model = make_noise(), swarm.directory / "m.bin"
+    second = first.assign(code=first["code"] + 60)
+    for table in first, second:
+        table["label"] += 3 * np.sin(table["code"] ** 2)
+    fit(swarm, first, "--cross", "code@values", "--model", model)
+    assert fit(swarm, second, "--init", model, "--test", "20%").measures["rmse"] < 1.1
+
+
 @pytest.mark.parametrize(
     ("cross", "message"),
     [
@@ -257,6 +283,14 @@ def test_shards_refuse_the_search_but_agree_on_bins(swarm):
     fit(swarm, rides, *options, "--model", swarm.directory / "m.bin")
     expected = predict(swarm, swarm.directory / "m.bin", rides)
     assert predict(swarm, nodes[0].out / "model.bin", rides) == pytest.approx(expected, abs=2)
+
+
+def test_a_narrow_terminal_does_not_break_the_options(swarm):
+    model = swarm.directory / "m.bin"
+    for command in ("train", write(swarm, make_rides()), AUTO, "--model", model), ("info", model):
+        with Terminal([HOGWILD, *command], columns=30) as terminal:
+            assert terminal.end() == 0
+            assert f"--splines --cross {RUSH_HOURS}" in terminal.read()
 
 
 def test_only_a_default_run_names_the_option(swarm):
