@@ -1,4 +1,4 @@
-"""The README's picture of a run, with one death and one join.
+"""The README's pictures: a run with one death and one join, or the first charts of the tutorial's model.
 
 The nodes are slowed down with --rate, as in `hogwild demo`, so that they share a small machine evenly. Takes about
 40 seconds. Needs Chromium, and `pip install playwright`.
@@ -10,7 +10,7 @@ import time
 
 from playwright.sync_api import sync_playwright
 
-from bench.harness import REPOSITORY, Node, RunError, Swarm, make_parser, make_row_file, scratch_directory
+from bench.harness import REPOSITORY, Node, RunError, Swarm, make_parser, make_row_file, run, scratch_directory
 
 DATA = {"train": "synth:rcv1?n=300000&part=train", "test": "synth:rcv1?n=20000&part=test"}
 PACE = ["--threads", 1, "--rate", 2_500, "--cluster", "demo"]
@@ -61,14 +61,31 @@ def run_and_capture(hogwild, browser, directory):
         return capture_page(browser, first.http)
 
 
+def capture_terms(hogwild, browser, directory):
+    """Returns the first row of charts in the tutorial's report, as a PNG."""
+    report = directory / "bikes.html"
+    options = "--label=rentals", "--test=20%", "--auto-features", "--seed=1"
+    run([hogwild, "train", REPOSITORY / "docs/examples/bikes.csv", *options, "--report", report])
+    page = browser.new_page(viewport={"width": WIDTH_PIXELS, "height": 2000}, device_scale_factor=PIXEL_RATIO)
+    page.goto(report.as_uri())
+    pair = page.locator("figure", has_text="hour@24 × workday")
+    row, chart = pair.locator("..").bounding_box(), pair.bounding_box()
+    return page.screenshot(clip=row | {"height": chart["height"]})
+
+
+PICTURES = {"run": run_and_capture, "terms": capture_terms}
+
+
 def main():
     parser = make_parser(__doc__)
     parser.add_argument("--chromium", default=shutil.which("chromium"), help="default: chromium, or Playwright's own")
-    parser.add_argument("--output", type=pathlib.Path, default=REPOSITORY / "docs/images/run.png")
+    parser.add_argument("--output", type=pathlib.Path, help="default: docs/images/PICTURE.png")
+    parser.add_argument("picture", nargs="?", choices=PICTURES, default="run")
     arguments = parser.parse_args()
     with sync_playwright() as playwright, scratch_directory() as directory:
         browser = playwright.chromium.launch(executable_path=arguments.chromium, args=["--disable-lcd-text"])
-        png = run_and_capture(arguments.hogwild, browser, directory)
-    arguments.output.parent.mkdir(parents=True, exist_ok=True)
-    arguments.output.write_bytes(png)
-    print(f"{arguments.output}: {arguments.output.stat().st_size // 1000} kB")
+        png = PICTURES[arguments.picture](arguments.hogwild, browser, directory)
+    output = arguments.output or REPOSITORY / f"docs/images/{arguments.picture}.png"
+    output.parent.mkdir(parents=True, exist_ok=True)
+    output.write_bytes(png)
+    print(f"{output}: {output.stat().st_size // 1000} kB")
