@@ -33,7 +33,7 @@ namespace {
 /// file `output`.
 std::expected<void, std::string> validate_svmlight_weights(const sgd::Batches& batches,
                                                            const std::string& output) {
-  const bool has_weights = std::ranges::any_of(batches, &sgd::Dataset::has_weights);
+  const bool has_weights = std::ranges::any_of(batches, &sgd::RowBatch::has_weights);
   if (has_weights || sgd::RowSelection(batches).has_groups()) {
     return std::unexpected(fmt::format(
         "the rows have {}, which svmlight text cannot hold; convert them to a row file (.hwd)",
@@ -57,7 +57,7 @@ struct RowFacts {
   std::uint64_t empty = 0;
   std::uint64_t max_row_nonzeros = 0;
 
-  void add(const sgd::Dataset& batch, const sgd::OrderedTicket& turn) {
+  void add(const sgd::RowBatch& batch, const sgd::OrderedTicket& turn) {
     const std::vector<std::uint64_t> hashes = sgd::hash_rows(batch);
     if (!turn.wait()) return;
     fingerprint.add(hashes);
@@ -79,7 +79,7 @@ sgd::Result<RowFacts> count_rows(sgd::Source& source, const std::string& name, u
     RowFacts facts;
     const auto is_confirmed =
         sgd::stream_rows(source, name, {threads, display.progress()},
-                         [&](const sgd::Dataset& batch, const sgd::OrderedTicket& turn) {
+                         [&](const sgd::RowBatch& batch, const sgd::OrderedTicket& turn) {
                            facts.add(batch, turn);
                            return sgd::Result<void>();
                          });

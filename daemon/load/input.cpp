@@ -109,7 +109,7 @@ class GuardedSource final : public sgd::Source {
         if (auto same = check_probes([this] { return accept_copies(); }); !same)
           return blame_storage(same, input_.was_present);
       }
-      const auto deliver = [&, first = delivered](sgd::Dataset batch,
+      const auto deliver = [&, first = delivered](sgd::RowBatch batch,
                                                   const sgd::OrderedTicket& ticket) {
         if (ticket.position() < first) return sgd::Result<void>();
         sgd::Result<void> taken = sink(std::move(batch), ticket);

@@ -157,7 +157,7 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint
     if (!summary) return summary;
     all = all ? sgd::combine_summaries(std::array{&*all, &*summary}) : std::move(*summary);
     for (std::size_t next = 0; const std::uint32_t index : added) {
-      for (sgd::Dataset& batch : kept_[index].batches) batch = std::move(batches[next++]);
+      for (sgd::RowBatch& batch : kept_[index].batches) batch = std::move(batches[next++]);
       if (!*has_room) kept_.erase(index);
     }
   }

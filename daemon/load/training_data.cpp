@@ -55,7 +55,7 @@ sgd::Result<void> validate_known_labels(const sgd::Batches& batches,
   if (encoding.output_count() == 1) return {};
   std::optional<sgd::SampledRow> first;
   bool is_known = false;
-  for (const sgd::Dataset& batch : batches) {
+  for (const sgd::RowBatch& batch : batches) {
     for (std::size_t row = 0; row < batch.row_count() && !is_known; ++row) {
       batch.for_each_label(row, [&](double label) {
         is_known |=
@@ -527,7 +527,7 @@ DataResult<void> RowLoader::encode_test_rows(const sgd::RunSpec& spec) {
     return valid;
   if (const auto valid = validate_known_labels(*batches, spec.constants.labels); !valid)
     return bad_data(valid.error());
-  for (const sgd::Dataset& batch : *batches) {
+  for (const sgd::RowBatch& batch : *batches) {
     if (const auto valid = sgd::validate_targets(batch, sgd::traits(spec.settings.loss).targets);
         !valid)
       return bad_data(valid.error());

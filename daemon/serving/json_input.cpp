@@ -254,12 +254,11 @@ std::expected<JsonInput, std::string> convert_json_features(std::span<const Json
   if (auto note = sgd::describe_input_assumption(trained, {.array_columns = widest})) {
     warnings->push_back(std::move(*note));
   }
-  auto dataset = sgd::parse_svmlight_lines(sgd::TextBuffer::copy_of(lines), "body");
-  if (!dataset) return row_error(dataset.error().line - 1, dataset.error().reason);
-  if (auto valid = sgd::validate_input(trained, sgd::InputSchema::from_rows({&*dataset, 1}));
-      !valid)
+  auto batch = sgd::parse_svmlight_lines(sgd::TextBuffer::copy_of(lines), "body");
+  if (!batch) return row_error(batch.error().line - 1, batch.error().reason);
+  if (auto valid = sgd::validate_input(trained, sgd::InputSchema::from_rows({&*batch, 1})); !valid)
     return std::unexpected(valid.error());
-  return JsonInput{std::move(*dataset), std::move(*warnings)};
+  return JsonInput{std::move(*batch), std::move(*warnings)};
 }
 
 }  // namespace hogwild::daemon

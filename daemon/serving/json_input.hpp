@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "daemon/serving/json_rows.hpp"
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/data/features/input_schema.hpp"
 #include "sgd/data/features/row_converter.hpp"
 
@@ -22,7 +22,7 @@ inline constexpr std::string_view kTextKey = "text";
 
 /// The features of the rows of a JSON request, in the same order.
 struct JsonInput {
-  sgd::Dataset rows{};
+  sgd::RowBatch rows{};
   /// Sentences about ignored keys, absent columns, and values that are unlike the training data.
   std::vector<std::string> warnings{};
 };

@@ -43,9 +43,9 @@ std::vector<http::InputColumn> list_input_columns(const sgd::Recipe& recipe) {
 }
 
 /// Parses `body` with `converter`, or as svmlight if there is none.
-sgd::Result<sgd::Dataset> parse_request_rows(sgd::TextBuffer body,
-                                             const std::optional<sgd::RowConverter>& converter,
-                                             bool keeps_terms) {
+sgd::Result<sgd::RowBatch> parse_request_rows(sgd::TextBuffer body,
+                                              const std::optional<sgd::RowConverter>& converter,
+                                              bool keeps_terms) {
   if (!converter) return sgd::parse_svmlight_lines(body, "body");
   const sgd::Recipe& recipe = converter->recipe();
   auto chunk =

@@ -24,7 +24,7 @@
 #include <vector>
 
 #include "sgd/base/error.hpp"
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/formats/npy_file.hpp"
 #include "sgd/data/table_source.hpp"

@@ -27,8 +27,8 @@ struct SourceOptions {
   SharedRecipe recipe{};            ///< If null, a recipe is fitted on a sample of the input.
   RecipeOptions fitting{};          ///< With a given recipe, only `csv` and `needs_labels` apply.
   TableUse use = TableUse::kTrain;  ///< The purpose of the rows. Never kFit.
-  bool keeps_records = false;       ///< If true, Dataset::records has the unused columns too.
-  bool keeps_terms = false;         ///< If true, Dataset::term_entries is filled in.
+  bool keeps_records = false;       ///< If true, RowBatch::records has the unused columns too.
+  bool keeps_terms = false;         ///< If true, RowBatch::term_entries is filled in.
   bool finds_names = false;         ///< If true, SourceFindings::names is filled in.
   unsigned threads = 1;             ///< For fitting.
   TempFileFactory create_file{};  ///< Stores a large pipe, which fitting must read more than once.

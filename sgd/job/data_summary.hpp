@@ -71,7 +71,7 @@ struct DataSummary {
   std::vector<ColumnRange> ranges{};       ///< For a table; they widen those of the recipe.
   /// The answer of a shard that fits its recipe with the others; see table_evidence.hpp.
   std::shared_ptr<const TableEvidence> evidence{};
-  /// The smallest values of Dataset::group, held out or not: all, or kMinGroups of them.
+  /// The smallest values of RowBatch::group, held out or not: all, or kMinGroups of them.
   std::vector<std::uint32_t> groups{};
 
   [[nodiscard]] std::uint64_t rows() const { return columns.rows; }

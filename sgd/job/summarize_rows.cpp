@@ -27,14 +27,14 @@ Result<std::optional<std::vector<ClassCount>>> count_classes(const RowSelection&
     if (are_numbers || classes.size() > kMaxOutputs || std::abs(label) > kMaxClassLabel)
       unfit = label;
   };
-  for (const Dataset& batch : rows.batches()) {
+  for (const RowBatch& batch : rows.batches()) {
     for (std::size_t row = 0; row < batch.label.size(); ++row) {
       batch.for_each_label(row, declare);
       if (unfit && may_be_targets) return std::nullopt;
       if (unfit) return batch.row_error(row, describe_unfit_class(static_cast<float>(*unfit)));
     }
   }
-  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t /*number*/) {
+  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
     batch.for_each_label(row, [&](double label) {
       ClassCount& count = classes[label + 0.0];
       ++count.rows;
@@ -54,10 +54,10 @@ ValueSketch sketch_targets(const RowSelection& rows, std::span<const ClassCount>
                            LabelKind kind) {
   constexpr std::size_t kMaxBufferedTargets = std::size_t{1} << 16U;
   ValueSketch targets;
-  if (!classes.empty() && std::ranges::none_of(rows.batches(), &Dataset::has_weights)) {
+  if (!classes.empty() && std::ranges::none_of(rows.batches(), &RowBatch::has_weights)) {
     for (const ClassCount& count : classes) targets.push_back({count.label, count.weight});
   } else {
-    rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t /*number*/) {
+    rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
       const double weight = batch.row_weight(row);
       if (weight > 0.0)
         targets.push_back({batch.label[row], kind == LabelKind::kCounts ? weight : 1.0});
@@ -74,11 +74,11 @@ ValueSketch sketch_targets(const RowSelection& rows, std::span<const ClassCount>
 }
 
 Result<LabelSummary> summarize_labels(const RowSelection& rows, LabelKind kind) {
-  const auto has_several = [](const Dataset& batch) { return !batch.extra_labels.empty(); };
+  const auto has_several = [](const RowBatch& batch) { return !batch.extra_labels.empty(); };
   LabelSummary labels{.may_be_classes = kind == LabelKind::kClasses || kind == LabelKind::kGuess};
   labels.is_multilabel = labels.may_be_classes && std::ranges::any_of(rows.batches(), has_several);
   labels.may_be_targets = kind != LabelKind::kClasses && !labels.is_multilabel;
-  for (const Dataset& batch : rows.batches()) {
+  for (const RowBatch& batch : rows.batches()) {
     Result<void> valid = validate_weights(batch);
     if (valid) valid = validate_targets(batch, kind);
     if (valid && !labels.is_multilabel)
@@ -106,7 +106,7 @@ Result<DataSummary> summarize_rows(const RowSelection& rows, LabelKind kind, uns
       .labels = std::move(*labels),
       .array_columns = rows.batches().empty() ? 0 : rows.batches().front().array_columns};
   if (!rows.has_groups()) return summary;
-  for (const Dataset& batch : rows.batches()) {
+  for (const RowBatch& batch : rows.batches()) {
     if (batch.group.size() < batch.row_count()) return file_error(batch.name, kMixedGroupsMessage);
     for (const std::uint32_t group : batch.group) summary.add_group(group);
   }

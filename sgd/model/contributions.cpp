@@ -33,7 +33,7 @@ ScoreSplitter::ScoreSplitter(const LinearModel& model, const FeatureIndex& index
   add_name("intercept");
 }
 
-void ScoreSplitter::split(const Dataset& rows, std::size_t row,
+void ScoreSplitter::split(const RowBatch& rows, std::size_t row,
                           std::vector<double>& contributions) const {
   const std::size_t outputs = model_.output_count();
   const std::size_t count = names_.size();

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/data/training/feature_index.hpp"
 #include "sgd/model/model_file.hpp"
 
@@ -19,7 +19,7 @@ namespace hogwild::sgd {
 /// features, then the logarithm of the exposure if the recipe has one, and last the intercept.
 ///
 /// A hash bucket may be shared by several terms, so a row's features do not tell their terms. The
-/// contributions therefore come from Dataset::term_entries.
+/// contributions therefore come from RowBatch::term_entries.
 /// Thread safety: all methods are const, and may be called concurrently.
 class ScoreSplitter {
  public:
@@ -29,8 +29,8 @@ class ScoreSplitter {
   /// Returns the distinct names of the contributions, or none if the model has no recipe.
   [[nodiscard]] const std::vector<std::string>& names() const { return names_; }
   /// Sets `contributions` to those of `row`, row-major with the shape [outputs, names].
-  /// REQUIRES: `rows` have the Dataset::term_entries of the model's recipe.
-  void split(const Dataset& rows, std::size_t row, std::vector<double>& contributions) const;
+  /// REQUIRES: `rows` have the RowBatch::term_entries of the model's recipe.
+  void split(const RowBatch& rows, std::size_t row, std::vector<double>& contributions) const;
 
  private:
   const LinearModel& model_;

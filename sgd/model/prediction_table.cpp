@@ -26,7 +26,7 @@ char choose_output_delimiter(TableFormat format, const TableFile& input) {
 class TableJoiner {
  public:
   /// Creates a joiner whose output has the columns and the syntax of the batch `first`, as `table`.
-  TableJoiner(const Predictor& predictor, PredictionFormat format, const Dataset& first,
+  TableJoiner(const Predictor& predictor, PredictionFormat format, const RowBatch& first,
               TableFormat table)
       : predictor_(predictor),
         format_(format),
@@ -64,7 +64,7 @@ class TableJoiner {
   }
 
   /// Appends the records of `batch` to `out`, each extended by its prediction.
-  [[nodiscard]] Result<PredictionStats> join(const Dataset& batch, std::string& out) const {
+  [[nodiscard]] Result<PredictionStats> join(const RowBatch& batch, std::string& out) const {
     const TableChunk& chunk = *batch.records;
     // Later files may have their columns in another order.
     std::vector<std::size_t> fields;
@@ -121,7 +121,7 @@ class TableJoiner {
 
 }  // namespace
 
-Result<std::string> predict_batch(const Dataset& batch, const Predictor& predictor,
+Result<std::string> predict_batch(const RowBatch& batch, const Predictor& predictor,
                                   PredictionFormat format) {
   std::optional<TableJoiner> joiner;
   if (can_predict_table(predictor.model()))
@@ -144,7 +144,7 @@ Result<PredictionStats> predict_source(Source& source, const std::string& name,
   bool has_header = false;
   PredictionStats sum;
   InputSchema given;
-  const auto predict = [&](Dataset batch, const OrderedTicket& turn) -> Result<void> {
+  const auto predict = [&](RowBatch batch, const OrderedTicket& turn) -> Result<void> {
     const auto valid = validate_input(trained, InputSchema::from_rows({&batch, 1}),
                                       recipe || options.is_converted);
     if (!valid) return file_error(name, valid.error());

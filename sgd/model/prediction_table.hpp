@@ -44,8 +44,8 @@ struct PredictionOptions {
                                                      const ByteSink& write);
 
 /// Returns the output of predict_source() for an input of one `batch`, as CSV if
-/// can_predict_table(). REQUIRES: the batch then has its Dataset::records.
-[[nodiscard]] Result<std::string> predict_batch(const Dataset& batch, const Predictor& predictor,
+/// can_predict_table(). REQUIRES: the batch then has its RowBatch::records.
+[[nodiscard]] Result<std::string> predict_batch(const RowBatch& batch, const Predictor& predictor,
                                                 PredictionFormat format);
 
 }  // namespace hogwild::sgd

@@ -23,7 +23,7 @@
 #include <string>
 #include <vector>
 
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/data/training/feature_index.hpp"
 #include "sgd/learn/metrics/metric_sums.hpp"
 #include "sgd/model/contributions.hpp"
@@ -61,7 +61,7 @@ struct RowPrediction {
   std::span<const std::uint32_t> labels;
   std::span<const double> scores;         ///< One per output; for regression, the prediction.
   std::span<const double> probabilities;  ///< One per label; empty unless requested and known.
-  /// The result of ScoreSplitter::split(); empty unless the rows have Dataset::term_entries.
+  /// The result of ScoreSplitter::split(); empty unless the rows have RowBatch::term_entries.
   std::span<const double> contributions;
 };
 
@@ -93,13 +93,13 @@ class Predictor {
   /// Predicts `rows` on the calling thread, and compares the results with their labels. Fails if
   /// the rows do not fit the model, or if a weight or a count is invalid. Takes O(nonzeros·outputs)
   /// time. REQUIRES: validate_probability_support() succeeds if `format` is kProbabilities.
-  [[nodiscard]] Result<PredictionStats> predict(const Dataset& rows, PredictionFormat format,
+  [[nodiscard]] Result<PredictionStats> predict(const RowBatch& rows, PredictionFormat format,
                                                 const Visitor& visit) const;
   /// Appends a line for each result of predict() to `lines`.
-  [[nodiscard]] Result<PredictionStats> predict_lines(const Dataset& rows, PredictionFormat format,
+  [[nodiscard]] Result<PredictionStats> predict_lines(const RowBatch& rows, PredictionFormat format,
                                                       std::string& lines) const;
   /// Predicts `rows`, with probabilities if the model has them. Ignores labels and weights.
-  void for_each_prediction(const Dataset& rows, const Visitor& visit) const;
+  void for_each_prediction(const RowBatch& rows, const Visitor& visit) const;
 
   [[nodiscard]] const LinearModel& model() const { return model_; }
   /// Returns the text that is written for model().labels[index].

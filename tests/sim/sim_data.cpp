@@ -52,10 +52,10 @@ float generate_row(const SimFile& file, std::uint64_t row, std::span<std::uint32
 }
 
 /// Returns `count` rows of `file`, from row `first` on.
-sgd::Dataset read_rows(const SimFile& file, std::uint64_t first, std::uint64_t count) {
+sgd::RowBatch read_rows(const SimFile& file, std::uint64_t first, std::uint64_t count) {
   const std::size_t width =
       file.task == SimTask::kOneFeaturePerRow ? 1 : std::min(16U, file.features / 2);
-  sgd::Dataset data{.rows = sgd::RowMatrix(count, count * width), .feature_count = file.features};
+  sgd::RowBatch data{.rows = sgd::RowMatrix(count, count * width), .feature_count = file.features};
   std::ranges::fill(data.rows.all_values(), SimFile::kValue);
   for (std::uint64_t row = 0; row < count; ++row) {
     data.rows.starts()[row + 1] = (row + 1) * width;
@@ -71,7 +71,7 @@ sgd::RowSpan locate_segment(const SimFiles& files, std::uint64_t index) {
   return {first_row(index), first_row(index + 1)};
 }
 
-sgd::DataSummary summarize_batches(const SimFile& file, std::span<const sgd::Dataset> batches,
+sgd::DataSummary summarize_batches(const SimFile& file, std::span<const sgd::RowBatch> batches,
                                    double share) {
   const auto kind =
       is_regression(file.task) ? sgd::LabelKind::kRegression : sgd::LabelKind::kClasses;
@@ -84,7 +84,7 @@ const sgd::DataSummary& summarize_file(const SimFile& file) {
   static std::map<SimFile, sgd::DataSummary> cache;
   const auto [entry, is_new] = cache.try_emplace(file);
   if (is_new) {
-    const sgd::Dataset rows = read_rows(file, 0, file.rows);
+    const sgd::RowBatch rows = read_rows(file, 0, file.rows);
     entry->second = summarize_batches(file, {&rows, 1}, /*share=*/1);
     entry->second.fingerprint = sgd::compute_fingerprint({&rows, 1}, 1);
   }

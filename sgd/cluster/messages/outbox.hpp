@@ -7,7 +7,7 @@
 #include "sgd/base/ids.hpp"
 #include "sgd/cluster/messages/events.hpp"
 #include "sgd/cluster/messages/exchange.hpp"
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/replica/delta.hpp"
 
 namespace hogwild::sgd {

@@ -7,7 +7,7 @@
 namespace hogwild::sgd {
 
 /// A column that says which rows belong together, such as those of one patient. It has no features,
-/// and gives each training row its Dataset::group. With several such columns, each combination of
+/// and gives each training row its RowBatch::group. With several such columns, each combination of
 /// their values is a group. Column describes the members.
 struct GroupColumn {
   static constexpr ColumnTraits kTraits{

@@ -20,7 +20,7 @@ namespace {
 Result<RowLabels> encode_targets(const RowSelection& rows, const LabelEncoding& encoding) {
   std::vector<float> targets(rows.row_count());
   Result<void> status;
-  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t number) {
+  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
     const auto label = targets[number] = static_cast<float>(batch.label[row] - encoding.offset);
     if (encoding.is_regression()) return;
     // Branch-free, because the classes come in unpredictable order.
@@ -39,7 +39,7 @@ Result<RowLabels> encode_targets(const RowSelection& rows, const LabelEncoding& 
 Result<RowLabels> encode_outputs(const RowSelection& rows, const LabelEncoding& encoding) {
   std::set<float> unknown;
   Result<void> status;
-  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t /*number*/) {
+  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
     batch.for_each_label(row, [&](double exact) {
       const auto label = static_cast<float>(exact);
       if (!status || encoding.find_output(label) != LabelEncoding::kNoOutput) return;
@@ -54,7 +54,7 @@ Result<RowLabels> encode_outputs(const RowSelection& rows, const LabelEncoding& 
   std::vector<std::uint64_t> start(rows.row_count() + 1);
   std::vector<std::uint32_t> positive;
   positive.reserve(rows.row_count());
-  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t number) {
+  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
     batch.for_each_label(row, [&](double exact) {
       const auto label = static_cast<float>(exact);
       const std::uint32_t output = encoding.find_output(label);
@@ -219,41 +219,41 @@ double choose_label_offset(double min, double max) {
   return std::abs(middle) > kMaxOffsetInRanges * (max - min) ? middle : 0.0;
 }
 
-Result<void> validate_weights(const Dataset& dataset) {
-  for (std::uint64_t row = 0; const float weight : dataset.weight) {
+Result<void> validate_weights(const RowBatch& batch) {
+  for (std::uint64_t row = 0; const float weight : batch.weight) {
     if (weight < 0.0F || !std::isfinite(weight)) {
-      return dataset.row_error(row, "the row has the weight " + format_number(weight) +
-                                        "; expected a finite, non-negative number");
+      return batch.row_error(row, "the row has the weight " + format_number(weight) +
+                                      "; expected a finite, non-negative number");
     }
     ++row;
   }
   return {};
 }
 
-Result<void> validate_targets(const Dataset& dataset, LabelKind kind) {
+Result<void> validate_targets(const RowBatch& batch, LabelKind kind) {
   if (kind != LabelKind::kCounts) return {};
-  for (std::size_t row = 0; row < dataset.label.size(); ++row) {
-    if (dataset.label[row] < 0.0)
-      return dataset.row_error(
+  for (std::size_t row = 0; row < batch.label.size(); ++row) {
+    if (batch.label[row] < 0.0)
+      return batch.row_error(
           row, fmt::format("found the count {}; expected 0 or more for --loss poisson",
-                           dataset.label[row]));
+                           batch.label[row]));
   }
   return {};
 }
 
-Result<void> validate_single_labels(const Dataset& dataset, const std::string& expected) {
+Result<void> validate_single_labels(const RowBatch& batch, const std::string& expected) {
   const auto unlabeled =
-      std::ranges::find_if(dataset.label, [](double label) { return std::isnan(label); });
-  const auto row = static_cast<std::uint64_t>(unlabeled - dataset.label.begin());
-  if (!dataset.extra_labels.empty() && dataset.extra_labels.front().row < row) {
-    const auto [extra_row, second] = dataset.extra_labels.front();
-    return dataset.row_error(extra_row,
-                             fmt::format("several labels ({},{}); expected {}",
-                                         format_label(static_cast<float>(dataset.label[extra_row])),
-                                         format_label(second), expected));
+      std::ranges::find_if(batch.label, [](double label) { return std::isnan(label); });
+  const auto row = static_cast<std::uint64_t>(unlabeled - batch.label.begin());
+  if (!batch.extra_labels.empty() && batch.extra_labels.front().row < row) {
+    const auto [extra_row, second] = batch.extra_labels.front();
+    return batch.row_error(extra_row,
+                           fmt::format("several labels ({},{}); expected {}",
+                                       format_label(static_cast<float>(batch.label[extra_row])),
+                                       format_label(second), expected));
   }
-  if (unlabeled != dataset.label.end()) {
-    auto failure = dataset.row_error(row, "no label; expected " + expected);
+  if (unlabeled != batch.label.end()) {
+    auto failure = batch.row_error(row, "no label; expected " + expected);
     failure.error().cause = DataError::Cause::kMissingLabel;
     return failure;
   }
@@ -266,7 +266,7 @@ Result<RowLabels> encode_labels(const RowSelection& rows, const LabelEncoding& e
                                    ? "one of the two classes of the training data"
                                    : "exactly one class, as in the training data";
   bool has_weights = false;
-  for (const Dataset& batch : rows.batches()) {
+  for (const RowBatch& batch : rows.batches()) {
     Result<void> valid = validate_weights(batch);
     if (valid && !encoding.is_multilabel) valid = validate_single_labels(batch, expected);
     if (!valid) return std::unexpected(valid.error());
@@ -276,14 +276,14 @@ Result<RowLabels> encode_labels(const RowSelection& rows, const LabelEncoding& e
                                              : encode_outputs(rows, encoding);
   if (labels && rows.has_groups()) {
     std::vector<std::uint32_t> groups(rows.row_count());
-    rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t number) {
+    rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
       groups[number] = batch.row_group(row).value_or(0);
     });
     labels->set_groups(std::move(groups));
   }
   if (!labels || !has_weights) return labels;
   std::vector<float> weights(rows.row_count());
-  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t number) {
+  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
     weights[number] = batch.row_weight(row);
   });
   labels->set_weights(weights);

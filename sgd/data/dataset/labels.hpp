@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "sgd/base/error.hpp"
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/data/dataset/row_selection.hpp"
 
 namespace hogwild::sgd {
@@ -125,7 +125,7 @@ class RowLabels {
   void set_weights(std::span<const float> weights);
   /// Returns the sample weight of each row, or an empty span if all rows have equal weight.
   [[nodiscard]] std::span<const float> weights() const { return weight_; }
-  /// Sets Dataset::group for each row.
+  /// Sets RowBatch::group for each row.
   void set_groups(std::vector<std::uint32_t> groups) { group_ = std::move(groups); }
   /// Returns the group of each row, or an empty span if the rows have none.
   [[nodiscard]] std::span<const std::uint32_t> groups() const { return group_; }
@@ -163,15 +163,15 @@ class RowLabels {
   double mean_squared_weight_ = 1.0;
 };
 
-/// Returns an error for the first row of `dataset` whose weight is negative or not finite.
-[[nodiscard]] Result<void> validate_weights(const Dataset& dataset);
+/// Returns an error for the first row of `batch` whose weight is negative or not finite.
+[[nodiscard]] Result<void> validate_weights(const RowBatch& batch);
 
-/// Returns an error for the first row of `dataset` whose label is out of range for `kind`.
-[[nodiscard]] Result<void> validate_targets(const Dataset& dataset, LabelKind kind);
+/// Returns an error for the first row of `batch` whose label is out of range for `kind`.
+[[nodiscard]] Result<void> validate_targets(const RowBatch& batch, LabelKind kind);
 
-/// Returns an error for the first row of `dataset` that does not have exactly one label. `expected`
+/// Returns an error for the first row of `batch` that does not have exactly one label. `expected`
 /// describes that label.
-[[nodiscard]] Result<void> validate_single_labels(const Dataset& dataset,
+[[nodiscard]] Result<void> validate_single_labels(const RowBatch& batch,
                                                   const std::string& expected);
 
 /// Converts the labels and weights of `rows` to the form that the learner reads, in the same order.

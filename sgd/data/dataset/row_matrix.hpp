@@ -31,7 +31,7 @@ namespace hogwild::sgd {
 /// a matrix or multiplies whole blocks of rows needs to know the layout.
 ///
 /// Invariant, once filled: no feature occurs twice in a row, and in the sparse layout starts()
-/// ascends from 0 to entry_count(). In a Dataset, the features of a row ascend.
+/// ascends from 0 to entry_count(). In a RowBatch, the features of a row ascend.
 /// Thread safety: any thread may read, and several threads may fill different rows concurrently.
 class RowMatrix {
  public:
@@ -75,7 +75,7 @@ class RowMatrix {
     dense_nonzeros_ = nonzeros;
   }
 
-  /// Returns the 0-based features of `row`. In a Dataset, feature j is svmlight id j + 1.
+  /// Returns the 0-based features of `row`. In a RowBatch, feature j is svmlight id j + 1.
   /// REQUIRES: row < row_count().
   [[nodiscard]] std::span<const std::uint32_t> features(std::size_t row) const {
     if (is_dense()) return feature_.span();

@@ -4,11 +4,11 @@
 
 namespace hogwild::sgd {
 
-RowSelection::RowSelection(std::span<const Dataset> batches, std::optional<Holdout> holdout,
+RowSelection::RowSelection(std::span<const RowBatch> batches, std::optional<Holdout> holdout,
                            DataSplit split, std::uint64_t first_row)
     : batches_(batches) {
   HoldoutSelector selector(holdout.value_or(0.0), holdout ? first_row : 0);
-  for (const Dataset& batch : batches) {
+  for (const RowBatch& batch : batches) {
     std::uint64_t& end = first_number_.emplace_back(row_count());
     if (holdout) {
       std::vector<bool>& is_selected = is_selected_.emplace_back(batch.row_count());
@@ -26,7 +26,7 @@ RowSelection::RowSelection(std::span<const Dataset> batches, std::optional<Holdo
 }
 
 bool RowSelection::has_groups() const {
-  return std::ranges::any_of(batches_, [](const Dataset& batch) { return !batch.group.empty(); });
+  return std::ranges::any_of(batches_, [](const RowBatch& batch) { return !batch.group.empty(); });
 }
 
 std::expected<void, std::string> validate_holdout(std::uint64_t held_out, std::uint64_t rows,

@@ -5,8 +5,8 @@
 #include <span>
 #include <vector>
 
-#include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/dataset/holdout.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
 
 namespace hogwild::sgd {
 
@@ -16,13 +16,13 @@ class RowSelection {
  public:
   /// Selects the `split` of `batches`, which must outlive this object, and start at the row
   /// `first_row` of their data set. Without a `holdout`, all rows are training rows.
-  explicit RowSelection(std::span<const Dataset> batches, std::optional<Holdout> holdout = {},
+  explicit RowSelection(std::span<const RowBatch> batches, std::optional<Holdout> holdout = {},
                         DataSplit split = DataSplit::kTrain, std::uint64_t first_row = 0);
 
-  [[nodiscard]] std::span<const Dataset> batches() const { return batches_; }
+  [[nodiscard]] std::span<const RowBatch> batches() const { return batches_; }
   [[nodiscard]] std::uint64_t row_count() const { return first_number_.back(); }
   [[nodiscard]] std::uint64_t nonzero_count() const { return nonzeros_; }
-  /// Returns true if some batch has Dataset::group.
+  /// Returns true if some batch has RowBatch::group.
   [[nodiscard]] bool has_groups() const;
 
   /// Calls visit(batch, row, number) for each selected row of batches()[index].
@@ -40,7 +40,7 @@ class RowSelection {
   }
 
  private:
-  std::span<const Dataset> batches_;
+  std::span<const RowBatch> batches_;
   std::vector<std::vector<bool>> is_selected_;  ///< By batch and row; empty without a holdout.
   std::vector<std::uint64_t> first_number_{0};  ///< For each batch, and for the end.
   std::uint64_t nonzeros_ = 0;

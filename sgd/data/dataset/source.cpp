@@ -21,7 +21,7 @@ Result<std::vector<Batches>> read_segments(Source& source, std::span<const std::
         ((source.segment_bytes()[segments[i]] + 1) * options.threads + total_bytes) /
         (total_bytes + 1));
     return source.read(segments[i], own,
-                       [&](Dataset batch, const OrderedTicket& ticket) -> Result<void> {
+                       [&](RowBatch batch, const OrderedTicket& ticket) -> Result<void> {
                          if (options.is_cancelled && options.is_cancelled())
                            return file_error(batch.name, "reading was cancelled");
                          if (batch.row_count() == 0) return {};
@@ -73,7 +73,7 @@ Result<bool> stream_rows(Source& source, const std::string& name, const ReadOpti
   if (options.progress != nullptr)
     options.progress->total_bytes += std::reduce(sizes.begin(), sizes.end());
   std::atomic<bool> has_rows{false};
-  const auto take = [&](Dataset batch, const OrderedTicket& ticket) -> Result<void> {
+  const auto take = [&](RowBatch batch, const OrderedTicket& ticket) -> Result<void> {
     if (batch.row_count() == 0 && !batch.records) return {};
     has_rows = true;
     if (options.progress != nullptr) options.progress->rows += batch.row_count();

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "sgd/base/parallel.hpp"
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/data/dataset/row_store.hpp"
 
 namespace hogwild::sgd {
@@ -58,7 +58,7 @@ struct ReadOptions {
 
 /// A callback for the batches of one segment. Calls overlap until they wait for the ticket, and
 /// then go on in the order of the rows. An error ends the reading.
-using BatchSink = std::function<Result<void>(Dataset batch, const OrderedTicket& ticket)>;
+using BatchSink = std::function<Result<void>(RowBatch batch, const OrderedTicket& ticket)>;
 
 /// The rows of one input. Each format implements this interface, and open_source() chooses one.
 ///

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/data/features/recipe.hpp"
 
 namespace hogwild::sgd {
@@ -20,16 +20,16 @@ struct InputSchema {
   std::uint64_t nonzeros = 0;
 
   /// Adds the rows of `batch`, which are already numbers.
-  void add(const Dataset& batch) {
+  void add(const RowBatch& batch) {
     array_columns = batch.array_columns;
     feature_count = std::max(feature_count, batch.feature_count);
     rows += batch.row_count();
     nonzeros += batch.rows.nonzero_count();
   }
   /// Returns the schema of `batches`.
-  [[nodiscard]] static InputSchema from_rows(std::span<const Dataset> batches) {
+  [[nodiscard]] static InputSchema from_rows(std::span<const RowBatch> batches) {
     InputSchema schema;
-    for (const Dataset& batch : batches) schema.add(batch);
+    for (const RowBatch& batch : batches) schema.add(batch);
     return schema;
   }
 };

@@ -101,7 +101,7 @@ class RowConverter::Conversion {
   }
 
   void convert_batch(LabelReader& labels) {
-    Dataset& rows = out_.rows;
+    RowBatch& rows = out_.rows;
     const std::size_t first = rows.label.size();
     for (const std::uint32_t row : batch_.joined_rows) {
       Occurrences joined = reader_.locate(row, 0);

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "sgd/base/error.hpp"
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/data/features/batch_reader.hpp"
 #include "sgd/data/features/feature_names.hpp"
 #include "sgd/data/features/label_reader.hpp"
@@ -16,7 +16,7 @@ namespace hogwild::sgd {
 
 /// The rows of one TableChunk, and what was observed while converting it.
 struct ConvertedChunk {
-  Dataset rows{};
+  RowBatch rows{};
   TableStats stats{};
   NameVotes names{};
   std::vector<ColumnValues> values{};  ///< For a sample, parallel to Recipe::columns.
@@ -36,7 +36,7 @@ class RowConverter {
   RowConverter(const RowConverter&) = delete;  // The encoders refer to a member.
 
   /// Converts all records of `chunk`. If `names` is not null, also proposes names for the hashed
-  /// features that it has not decided. With `keeps_terms`, also fills in Dataset::term_entries.
+  /// features that it has not decided. With `keeps_terms`, also fills in RowBatch::term_entries.
   /// Takes O(bytes) time.
   /// Errors: a malformed chunk; a missing column; an invalid number, date, weight or label.
   [[nodiscard]] Result<ConvertedChunk> convert(const TableChunk& chunk,

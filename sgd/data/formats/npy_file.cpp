@@ -69,7 +69,7 @@ Result<void> read_matrix_header(NpyArray& matrix, std::uint64_t columns) {
 }
 
 /// Returns the error for the first value of `batch` that is not finite.
-std::unexpected<DataError> describe_invalid_value(const Dataset& batch) {
+std::unexpected<DataError> describe_invalid_value(const RowBatch& batch) {
   const std::span<const float> values = batch.rows.all_values();
   const auto found = std::ranges::find_if(values, [](float x) { return !std::isfinite(x); });
   const auto at = static_cast<std::uint64_t>(found - values.begin());
@@ -126,11 +126,11 @@ class NpySource final : public Source {
     const auto deliver = [&](Block&& block, OrderedTicket& ticket) -> Result<void> {
       if (!block.values) return std::unexpected(block.values.error());
       const std::size_t nonzeros = count_nonzeros(block.values->span());
-      Dataset batch{.name = matrix->name(),
-                    .rows = RowMatrix::dense(columns_, std::move(*block.values), nonzeros),
-                    .feature_count = columns_,
-                    .array_columns = columns_,
-                    .lines_before = segment.first_row + block.first};
+      RowBatch batch{.name = matrix->name(),
+                     .rows = RowMatrix::dense(columns_, std::move(*block.values), nonzeros),
+                     .feature_count = columns_,
+                     .array_columns = columns_,
+                     .lines_before = segment.first_row + block.first};
       if (!all_finite(batch.rows.all_values())) return describe_invalid_value(batch);
       batch.label.assign(batch.row_count(), kNoLabel);
       if (!labels->empty())

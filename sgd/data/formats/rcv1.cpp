@@ -93,7 +93,7 @@ Result<Topics> read_topics(const std::string& file) {
 }
 
 /// Parses `DID  ID:VALUE …` lines as svmlight text, so that the document id becomes the label.
-Result<Dataset> parse_vectors(const TextBuffer& text, const std::string& file) {
+Result<RowBatch> parse_vectors(const TextBuffer& text, const std::string& file) {
   auto rows = parse_svmlight_lines(text, file);
   std::string_view rest = text.view();
   for (std::uint64_t number = 1; !rest.empty() && (rows || number <= rows.error().line); ++number) {
@@ -107,7 +107,7 @@ Result<Dataset> parse_vectors(const TextBuffer& text, const std::string& file) {
 
 /// Replaces each row's document id by its topics. If `wanted` is not empty, the label is instead +1
 /// for documents with that topic and −1 for all others.
-Result<Dataset> assign_topics(Dataset rows, const Topics& topics, const std::string& wanted) {
+Result<RowBatch> assign_topics(RowBatch rows, const Topics& topics, const std::string& wanted) {
   const auto is_wanted = [&](const auto& each) { return topics.names[each.topic - 1] == wanted; };
   for (std::uint64_t row = 0; row < rows.row_count(); ++row) {
     const auto document = static_cast<std::uint32_t>(rows.label[row]);

@@ -56,7 +56,7 @@ Bytes join_arrays(std::uint64_t offset, const auto&... arrays) {
 
 /// Checks the features and labels of `row`, and raises the feature count of `batch` to cover them.
 std::expected<void, std::string> validate_stored_row(std::size_t row, bool must_ascend,
-                                                     Dataset& batch) {
+                                                     RowBatch& batch) {
   if (!all_finite(batch.rows.values(row))) return std::unexpected("a value is not finite");
   if (std::isinf(static_cast<float>(batch.label[row])))
     return std::unexpected("the label is infinite");
@@ -167,16 +167,16 @@ class RowFileSource final : public Source {
     return damaged(fmt::format("damaged between bytes {} and {}", offset + 1, end));
   }
 
-  Result<Dataset> read_block(const InputFile& file, const Block& block) const {
+  Result<RowBatch> read_block(const InputFile& file, const Block& block) const {
     const auto [rows, entries, extra_labels] = block.size;
     const std::uint32_t columns = header_.dense_columns;
-    Dataset batch{.name = path_,
-                  .label = std::vector<double>(rows),
-                  .weight = std::vector<float>(header_.has_weights != 0 ? rows : 0),
-                  .feature_count = columns,
-                  .array_columns = columns,
-                  .lines_before = block.first_row,
-                  .group = std::vector<std::uint32_t>(header_.has_groups != 0 ? rows : 0)};
+    RowBatch batch{.name = path_,
+                   .label = std::vector<double>(rows),
+                   .weight = std::vector<float>(header_.has_weights != 0 ? rows : 0),
+                   .feature_count = columns,
+                   .array_columns = columns,
+                   .lines_before = block.first_row,
+                   .group = std::vector<std::uint32_t>(header_.has_groups != 0 ? rows : 0)};
     std::vector<std::uint32_t> lengths(columns == 0 ? rows : 0);
     Array<std::uint32_t> features(columns == 0 ? entries : 0);
     Array<float> values(entries);
@@ -227,19 +227,19 @@ Result<std::unique_ptr<Source>> open_row_file(const std::string& path, bool is_d
   return source;
 }
 
-RowFileImage::RowFileImage(std::span<const Dataset> batches, const HashedNames& names)
-    : header_{.has_weights = std::ranges::any_of(batches, &Dataset::has_weights),
+RowFileImage::RowFileImage(std::span<const RowBatch> batches, const HashedNames& names)
+    : header_{.has_weights = std::ranges::any_of(batches, &RowBatch::has_weights),
               .has_groups = RowSelection(batches).has_groups(),
               .dense_columns = batches.front().array_columns} {
   std::vector<std::uint64_t> starts{0};
   std::uint64_t entries = 0;
-  for (const Dataset& batch : batches) {
+  for (const RowBatch& batch : batches) {
     starts.push_back(starts.back() + batch.row_count());
     entries += batch.rows.entry_count();
   }
   get_row_ = [batches, starts](std::uint64_t number, std::vector<double>& labels) {
     const auto start = std::ranges::upper_bound(starts, number) - 1;
-    const Dataset& batch = batches.begin()[start - starts.begin()];
+    const RowBatch& batch = batches.begin()[start - starts.begin()];
     const std::size_t row = number - *start;
     batch.for_each_label(row, [&](double label) { labels.push_back(label); });
     return Row{batch.rows.features(row), batch.rows.values(row), batch.row_weight(row),

@@ -57,7 +57,7 @@ class RowFileImage {
  public:
   /// Creates the file of `batches`, which must outlive it. REQUIRES: none is empty, and there is
   /// one.
-  RowFileImage(std::span<const Dataset> batches, const HashedNames& names);
+  RowFileImage(std::span<const RowBatch> batches, const HashedNames& names);
   /// Creates the file of the encoded `rows`, whose classes are those of `labels`. Regression
   /// targets lack their offset. REQUIRES: the rows are not lazy.
   RowFileImage(TrainingRows rows, LabelEncoding labels, std::uint64_t encoded_id);

@@ -62,7 +62,7 @@ class SvmlightParser {
         value_(feature_.size()),
         rows_{.name = name} {}
 
-  Result<Dataset> run() && {
+  Result<RowBatch> run() && {
     for (const char* at = text_.data(); at < end_;) {
       at = read_line(skip_blanks(at));
       if (at == nullptr) return std::unexpected(std::move(error_));
@@ -265,7 +265,7 @@ class SvmlightParser {
   Array<std::uint32_t> feature_;
   Array<float> value_;
   std::vector<std::uint64_t> starts_{0};
-  Dataset rows_;
+  RowBatch rows_;
   DataError error_;
   // Scratch space, reused between rows.
   std::vector<std::uint64_t> keys_;
@@ -281,33 +281,33 @@ void append_label(double label, std::string& out) {
   append_number(label, out, kFormat);
 }
 
-void append_line(const Dataset& dataset, std::size_t row, std::string& out) {
+void append_line(const RowBatch& batch, std::size_t row, std::string& out) {
   constexpr auto kFormat = std::chars_format::general;
-  const bool has_label = !std::isnan(dataset.label[row]);
-  if (has_label) append_label(dataset.label[row], out);
-  for (const ExtraLabel& extra : dataset.find_extra_labels(row)) {
+  const bool has_label = !std::isnan(batch.label[row]);
+  if (has_label) append_label(batch.label[row], out);
+  for (const ExtraLabel& extra : batch.find_extra_labels(row)) {
     append_number(extra.label, out += ',', kFormat);
   }
-  dataset.rows.for_each_nonzero(row, [&](std::uint32_t feature, float value) {
+  batch.rows.for_each_nonzero(row, [&](std::uint32_t feature, float value) {
     append_number(feature + 1, out += ' ');
     append_number(value, out += ':', kFormat);
   });
-  const bool is_blank = !has_label && dataset.rows.nonzero_count(row) == 0;
+  const bool is_blank = !has_label && batch.rows.nonzero_count(row) == 0;
   out += is_blank ? " 1:0\n" : "\n";  // a blank line would be skipped
 }
 
 }  // namespace
 
-Result<Dataset> parse_svmlight_lines(const TextBuffer& text, const std::string& name) {
+Result<RowBatch> parse_svmlight_lines(const TextBuffer& text, const std::string& name) {
   return SvmlightParser(text.view(), name).run();
 }
 
-WriteResult write_svmlight(std::span<const Dataset> batches, unsigned threads,
+WriteResult write_svmlight(std::span<const RowBatch> batches, unsigned threads,
                            const ByteSink& write) {
   const bool has_signs = std::ranges::any_of(
-      batches, [](const Dataset& batch) { return std::ranges::count(batch.label, -1.0) > 0; });
+      batches, [](const RowBatch& batch) { return std::ranges::count(batch.label, -1.0) > 0; });
   const auto write_batch = [&](std::size_t index, std::size_t /*last*/, OrderedTicket& ticket) {
-    const Dataset& batch = batches[index];
+    const RowBatch& batch = batches[index];
     std::string text;
     for (std::size_t row = 0; row < batch.row_count(); ++row) {
       if (has_signs && batch.label[row] == 1.0) text += '+';

@@ -16,7 +16,7 @@
 
 #include "sgd/base/error.hpp"
 #include "sgd/base/text_buffer.hpp"
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
 
 namespace hogwild::sgd {
 
@@ -24,10 +24,10 @@ namespace hogwild::sgd {
 inline constexpr const char* kWeightHint =
     "; if that is LABEL:WEIGHT, put the weights into DATA.weight";
 
-/// Parses whole lines of svmlight/LIBSVM text into a Dataset, which may have no rows.
+/// Parses whole lines of svmlight/LIBSVM text into a RowBatch, which may have no rows.
 ///
 ///   line    = [labels] [qid:N] {id:value} [# comment]
-///   labels  = number {"," number}          see Dataset::extra_labels
+///   labels  = number {"," number}          see RowBatch::extra_labels
 ///   id      = 1 … 2³¹ − 1, in any order, but unique within a line; qid is ignored
 ///   number  = [+|-] digits [. digits] [e[+|-]digits], and ".5", "1."
 ///
@@ -37,14 +37,15 @@ inline constexpr const char* kWeightHint =
 ///
 /// The features of each row are sorted. An error names the first
 /// invalid line, counted from the start of `text`, and uses `name` as the file name.
-[[nodiscard]] Result<Dataset> parse_svmlight_lines(const TextBuffer& text, const std::string& name);
+[[nodiscard]] Result<RowBatch> parse_svmlight_lines(const TextBuffer& text,
+                                                    const std::string& name);
 
 /// Writes `batches` as svmlight text, whose labels and entries parse back bit for bit.
 ///
 /// Each line is `label id:value id:value …`, with ascending ids and the shortest exact form of each
 /// value. The label 1 is written as +1 if the label -1 occurs. A row with neither a label nor a
 /// feature would be a blank line, so it gets the entry 1:0. Row weights are not written.
-[[nodiscard]] WriteResult write_svmlight(std::span<const Dataset> batches, unsigned threads,
+[[nodiscard]] WriteResult write_svmlight(std::span<const RowBatch> batches, unsigned threads,
                                          const ByteSink& write);
 
 }  // namespace hogwild::sgd

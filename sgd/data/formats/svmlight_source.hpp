@@ -11,7 +11,7 @@
 namespace hogwild::sgd {
 
 /// A callback that parses a chunk of whole lines into rows. It must be safe to call concurrently.
-using ChunkParser = std::function<Result<Dataset>(const TextBuffer&, const std::string& name)>;
+using ChunkParser = std::function<Result<RowBatch>(const TextBuffer&, const std::string& name)>;
 
 /// Returns the source of the svmlight `files`; see list_text_segments() for `is_divided`. The rows
 /// of FILE get the weights in FILE.weight, if that exists.

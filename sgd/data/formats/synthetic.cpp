@@ -334,7 +334,7 @@ Result<void> SyntheticSource::read(std::size_t /*segment*/, const ReadOptions& o
     for (std::size_t row = first; row < last; ++row) {
       terms += documents.emplace_back(begin_document(seed_, stream, row)).terms;
     }
-    Dataset batch{
+    RowBatch batch{
         .name = "synth:rcv1", .rows = RowMatrix(documents.size(), terms), .lines_before = first};
     FeatureSet seen;
     Array<float> weight(kTerms);

@@ -43,7 +43,7 @@ class RowReservoir {
 
   /// Takes the next rows of the stream.
   void add(const ConvertedChunk& chunk) {
-    const Dataset& rows = chunk.rows;
+    const RowBatch& rows = chunk.rows;
     std::vector<std::size_t> chosen;
     for (std::size_t row = 0; row < rows.label.size(); ++row) {
       if (seen_ == max_seen_) {

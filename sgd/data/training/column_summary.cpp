@@ -327,12 +327,12 @@ ValueSketch ColumnSummary::describe(std::uint32_t index) const {
 
 std::vector<SampledRow> sample_rows(const RowSelection& rows, std::uint64_t count) {
   std::uint64_t candidates = 0;
-  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t /*number*/) {
+  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
     candidates += batch.row_weight(row) > 0.0F ? 1U : 0U;
   });
   const std::uint64_t max_key = candidates <= count ? UINT64_MAX : UINT64_MAX / candidates * count;
   std::vector<SampledRow> sample;
-  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t number) {
+  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
     if (row_key(number) <= max_key && batch.row_weight(row) > 0.0F) sample.push_back({&batch, row});
   });
   return sample;
@@ -345,7 +345,7 @@ ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads, doub
   if (summary.rows == 0) return summary;
   double weight = 0.0;
   double squares = 0.0;
-  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t /*number*/) {
+  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
     weight += batch.row_weight(row);
     squares += double{batch.row_weight(row)} * batch.row_weight(row);
   });

@@ -74,7 +74,7 @@ struct ColumnSummary {
 
 /// One row of a batch.
 struct SampledRow {
-  const Dataset* batch;
+  const RowBatch* batch;
   std::size_t row;
 };
 

@@ -160,7 +160,7 @@ class MatrixWriter {
     std::vector<Position> positions = claim(index, next_);
     std::uint64_t unknown = 0;
     std::uint64_t nonzeros = 0;
-    selection_.for_each_row(index, [&](const Dataset&, std::size_t row, std::uint64_t number) {
+    selection_.for_each_row(index, [&](const RowBatch&, std::size_t row, std::uint64_t number) {
       Position& at = positions[find_bucket(number)];
       const std::span values = matrix_.all_values().subspan(at.entry, find_length(index, row));
       if (!has_long_rows_) populate_ahead(at.entry, values.size());
@@ -226,7 +226,7 @@ class MatrixWriter {
     if (columns_ > 0 || keeps_entries || selection_.row_count() == 0) return;
     const RowEncoder encoder(rows, encoding_, centred_);
     lengths_[index].resize(rows.row_count());
-    selection_.for_each_row(index, [&](const Dataset&, std::size_t row, std::uint64_t) {
+    selection_.for_each_row(index, [&](const RowBatch&, std::size_t row, std::uint64_t) {
       lengths_[index][row] = static_cast<std::uint32_t>(encoder.count_entries(row));
     });
   }
@@ -240,7 +240,7 @@ class MatrixWriter {
   /// Advances the `ends` of the buckets by the rows of the batch `index`. Returns their old values.
   std::vector<Position> claim(std::size_t index, std::span<Position> ends) {
     std::vector<Position> claims(spread_);
-    selection_.for_each_row(index, [&](const Dataset&, std::size_t row, std::uint64_t number) {
+    selection_.for_each_row(index, [&](const RowBatch&, std::size_t row, std::uint64_t number) {
       Position& size = claims[find_bucket(number)];
       size = size + Position{1, find_length(index, row)};
     });
@@ -357,7 +357,7 @@ Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding, RowSt
   if (!labels) return std::unexpected(labels.error());
   auto held_out_labels = encode_labels(held_out, encoding.labels);
   if (!held_out_labels) return std::unexpected(held_out_labels.error());
-  for (Dataset& batch : batches)
+  for (RowBatch& batch : batches)
     batch = {.name = std::move(batch.name), .rows = std::move(batch.rows)};
 
   MatrixWriter held_out_writer(held_out, encoding, store,

@@ -20,13 +20,13 @@ constexpr std::uint64_t kEntriesPerSlot = 32;
 std::vector<std::uint32_t> list_features(const RowSelection& rows, std::uint32_t id_count) {
   std::vector<std::uint32_t> ids;
   if (id_count / 32 > rows.nonzero_count()) {  // A list of all entries is smaller than a bitmap.
-    for (const Dataset& batch : rows.batches())
+    for (const RowBatch& batch : rows.batches())
       ids.insert(ids.end(), batch.rows.all_features().begin(), batch.rows.all_features().end());
     boost::sort::spreadsort::integer_sort(ids.begin(), ids.end());
     return {ids.begin(), std::unique(ids.begin(), ids.end())};
   }
   std::vector<std::uint64_t> words(id_count / 64 + 1);
-  for (const Dataset& batch : rows.batches()) {
+  for (const RowBatch& batch : rows.batches()) {
     for (const std::uint32_t id : batch.rows.all_features())
       words[id / 64] |= std::uint64_t{1} << (id % 64);
   }
@@ -46,7 +46,7 @@ void add_total(const FeatureTotal& part, FeatureTotal& total) {
 /// Adds the batch `index` of `rows` to `sums`. `slots` is parallel to the batch's all_features().
 void add_sparse_batch(const RowSelection& rows, std::size_t index,
                       std::span<const std::uint32_t> slots, FeatureTotals& sums) {
-  rows.for_each_row(index, [&](const Dataset& batch, std::size_t row, std::uint64_t number) {
+  rows.for_each_row(index, [&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
     FeatureTotal* const totals = sums.totals.data();
     const auto key = static_cast<std::uint32_t>(row_key(number) >> (64 - FeatureTotal::kKeyBits));
     const float factor = batch.row_weight(row) > 0.0F ? 1.0F : 0.0F;
@@ -71,7 +71,7 @@ void add_dense_batch(const RowSelection& rows, std::size_t index,
   std::vector<double> squares(slots.size());
   std::vector<float> extremes(slots.size());
   std::vector<float> unweighted(slots.size());  // The extremes of the rows of weight 0.
-  rows.for_each_row(index, [&](const Dataset& batch, std::size_t row, std::uint64_t /*number*/) {
+  rows.for_each_row(index, [&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
     const std::span<const float> values = batch.rows.values(row);
     const bool has_weight = batch.row_weight(row) > 0.0F;
     float* const extreme = has_weight ? extremes.data() : unweighted.data();
@@ -91,9 +91,9 @@ void add_dense_batch(const RowSelection& rows, std::size_t index,
 
 FeatureTotals sum_features(const RowSelection& rows, unsigned threads) {
   constexpr std::uint64_t kMaxTables = 64;
-  const std::span<const Dataset> batches = rows.batches();
+  const std::span<const RowBatch> batches = rows.batches();
   std::uint32_t id_count = 0;
-  for (const Dataset& batch : batches) id_count = std::max(id_count, batch.feature_count);
+  for (const RowBatch& batch : batches) id_count = std::max(id_count, batch.feature_count);
   // A table has a slot for each id, or if that is too large, for each feature that occurs.
   const std::uint64_t affordable_slots = rows.nonzero_count() / kEntriesPerSlot;
   const bool is_compact = id_count > affordable_slots;

@@ -146,7 +146,7 @@ BOOST_AUTO_TEST_CASE(value_sharing_a_prefix_with_the_previous_value_is_parsed_fu
     std::vector<std::string> others{value, value + "e1"};
     for (std::size_t at = 2; at < value.size(); ++at) others.emplace_back(value)[at] = '9';
     for (const std::string& other : others) {
-      const Dataset rows = parse_valid("1 1:" + value + " 2:" + other + " 3:" + value + "\n");
+      const RowBatch rows = parse_valid("1 1:" + value + " 2:" + other + " 3:" + value + "\n");
       BOOST_TEST((entries(rows, 0) ==
                   std::vector<std::pair<std::uint32_t, float>>{
                       {1, number}, {2, std::stof(other)}, {3, number}}),

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "sgd/data/data_source.hpp"
-#include "sgd/data/dataset/dataset.hpp"
 #include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/data/formats/row_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/formats/svmlight_source.hpp"
@@ -28,13 +28,15 @@
 
 namespace hogwild::sgd {
 
-inline Result<Dataset> parse(std::string_view text) {
+inline Result<RowBatch> parse(std::string_view text) {
   auto rows = parse_svmlight_lines(TextBuffer::copy_of(text), "train.svm");
   if (!rows || rows->row_count() > 0) return rows;
   return std::unexpected(empty_input_error("train.svm", "no rows; expected svmlight text"));
 }
 
-inline std::uint64_t fingerprint(const Dataset& rows) { return compute_fingerprint({&rows, 1}, 1); }
+inline std::uint64_t fingerprint(const RowBatch& rows) {
+  return compute_fingerprint({&rows, 1}, 1);
+}
 
 /// Returns the value of `result`, or throws its error.
 template <class T>
@@ -49,17 +51,17 @@ std::string error_message(const Result<T>& result) {
   return result ? "accepted" : result.error().message();
 }
 
-inline Dataset parse_valid(std::string_view text) { return valid(parse(text)); }
+inline RowBatch parse_valid(std::string_view text) { return valid(parse(text)); }
 
 inline TrainingSet make_training_set(std::string_view text, unsigned threads = 1) {
   return prepare_training(to_batches(parse_valid(text)), threads);
 }
 
 /// Returns the selected `rows` as one sparse batch. Its line numbers are valid for a single file.
-inline Dataset join_rows(const RowSelection& rows) {
-  Dataset all{.rows = RowMatrix(rows.row_count(), rows.nonzero_count())};
+inline RowBatch join_rows(const RowSelection& rows) {
+  RowBatch all{.rows = RowMatrix(rows.row_count(), rows.nonzero_count())};
   std::size_t entry = 0;
-  rows.for_each_row([&](const Dataset& batch, std::size_t row, std::uint64_t number) {
+  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
     batch.rows.for_each_nonzero(row, [&](std::uint32_t feature, float value) {
       all.rows.all_features()[entry] = feature;
       all.rows.all_values()[entry++] = value;
@@ -77,8 +79,8 @@ inline Dataset join_rows(const RowSelection& rows) {
   return all;
 }
 
-inline Result<Dataset> load(const std::string& source, unsigned threads = 2,
-                            LoadProgress* progress = nullptr) {
+inline Result<RowBatch> load(const std::string& source, unsigned threads = 2,
+                             LoadProgress* progress = nullptr) {
   const auto batches = read_batches(source, {threads, progress});
   if (!batches) return std::unexpected(batches.error());
   return join_rows(RowSelection(*batches));
@@ -93,13 +95,13 @@ inline std::vector<std::string> split_words(const std::string& text, char separa
 }
 
 /// Writes `bytes` to a file and loads it. Errors have the same file name as in parse().
-inline Result<Dataset> parse_file(const Files& files, std::string_view bytes, unsigned threads) {
+inline Result<RowBatch> parse_file(const Files& files, std::string_view bytes, unsigned threads) {
   auto rows = load(files.write_file("train.svm", bytes), threads);
   if (!rows) rows.error().file = "train.svm";
   return rows;
 }
 
-inline std::string write_all(const Dataset& dataset) {
+inline std::string write_all(const RowBatch& dataset) {
   std::string text;
   write_svmlight({&dataset, 1}, 2, make_string_sink(text)).value();
   return text;
@@ -138,7 +140,7 @@ inline std::string with_empty_rows(std::string text, std::string_view label) {
 }
 
 /// Returns true if the nonzeros, labels as floats, weights and fingerprints are bit-identical.
-inline bool equal_contents(const Dataset& a, const Dataset& b) {
+inline bool equal_contents(const RowBatch& a, const RowBatch& b) {
   const auto to_bits = [](double label) {
     return std::bit_cast<std::uint32_t>(static_cast<float>(label));
   };
@@ -149,14 +151,14 @@ inline bool equal_contents(const Dataset& a, const Dataset& b) {
          fingerprint(a) == fingerprint(b);
 }
 
-inline std::string to_row_file(std::span<const Dataset> batches, const HashedNames& names = {}) {
+inline std::string to_row_file(std::span<const RowBatch> batches, const HashedNames& names = {}) {
   std::string bytes;
   RowFileImage(batches, names).write(2, make_string_sink(bytes)).value();
   return bytes;
 }
 
 /// Returns the row file of a few `rows` without checksums, as a forger would write it.
-inline std::string to_unchecked_row_file(const Dataset& rows) {
+inline std::string to_unchecked_row_file(const RowBatch& rows) {
   std::string file = to_row_file({&rows, 1});
   file[offsetof(RowFileHeader, has_checksums)] = 0;
   for (const std::size_t at : {sizeof(RowFileHeader) + sizeof(RowBlockSize), file.size() - 8})
@@ -170,7 +172,7 @@ inline bool equal_sets(const TrainingSet& a, const TrainingSet& b) {
 }
 
 /// Returns the (1-based id, value) pairs of `row`.
-inline std::vector<std::pair<std::uint32_t, float>> entries(const Dataset& dataset,
+inline std::vector<std::pair<std::uint32_t, float>> entries(const RowBatch& dataset,
                                                             std::size_t row) {
   std::vector<std::pair<std::uint32_t, float>> pairs;
   for (std::size_t i = 0; i < dataset.rows.features(row).size(); ++i) {
@@ -183,14 +185,14 @@ inline LabelEncoding two_classes(float negative, float positive) { return {{nega
 
 /// Returns `count` synthetic training rows with seed 1. They are cached across tests, because
 /// building the topic model takes seconds under a sanitizer. Not thread-safe.
-inline const Dataset& synthetic_rows(std::uint64_t count) {
-  static std::map<std::uint64_t, Dataset> made;
+inline const RowBatch& synthetic_rows(std::uint64_t count) {
+  static std::map<std::uint64_t, RowBatch> made;
   const auto [at, is_new] = made.try_emplace(count);
   if (is_new) at->second = valid(load("synth:rcv1?n=" + std::to_string(count)));
   return at->second;
 }
 
-inline DataSummary summarize(const Dataset& rows, LabelKind kind = LabelKind::kClasses,
+inline DataSummary summarize(const RowBatch& rows, LabelKind kind = LabelKind::kClasses,
                              double share = 1) {
   DataSummary summary = valid(summarize_rows(RowSelection({&rows, 1}), kind, 1, share));
   summary.fingerprint = fingerprint(rows);
@@ -204,7 +206,7 @@ inline std::expected<RunConstants, std::string> merge_all(const std::vector<Data
   return merge_summaries(parts, settings);
 }
 
-inline Result<TrainingRows> encode_for_run(const Dataset& rows, const RunConstants& constants) {
+inline Result<TrainingRows> encode_for_run(const RowBatch& rows, const RunConstants& constants) {
   return encode_batches(to_batches(rows), make_encoding(constants));
 }
 

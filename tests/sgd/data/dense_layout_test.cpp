@@ -106,7 +106,7 @@ BOOST_AUTO_TEST_CASE(test_rows_get_the_indices_of_the_training_rows_in_their_own
     const TrainingSet reference = load_training(text, 2);
     for (const std::uint64_t percent : {10U, 60U}) {
       write(percent);
-      const Dataset source = valid(load(text, 2));
+      const RowBatch source = valid(load(text, 2));
       std::vector<std::map<std::uint32_t, float>> expected(kRows);
       for (std::size_t row = 0; row < kRows; ++row) {
         for (const auto& [id, value] : entries(source, row))

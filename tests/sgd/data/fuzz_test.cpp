@@ -64,7 +64,7 @@ std::string make_text(FuzzRandom& random) {
   return text;
 }
 
-bool equal_outcome(const Result<Dataset>& a, const Result<Dataset>& b) {
+bool equal_outcome(const Result<RowBatch>& a, const Result<RowBatch>& b) {
   if (!a || !b) return error_message(a) == error_message(b);
   const auto has_same_line = [&](std::size_t row) {
     return a->line_number(row) == b->line_number(row);
@@ -74,7 +74,7 @@ bool equal_outcome(const Result<Dataset>& a, const Result<Dataset>& b) {
 }
 
 /// Checks that `parsed` is a well-formed error or round-trips. Returns the violation, or "".
-std::string find_violation(const Result<Dataset>& parsed, const std::string& text) {
+std::string find_violation(const Result<RowBatch>& parsed, const std::string& text) {
   if (!parsed) {
     const DataError& error = parsed.error();
     const auto lines = static_cast<std::uint64_t>(std::count(text.begin(), text.end(), '\n'));
@@ -164,7 +164,7 @@ BOOST_AUTO_TEST_CASE(mutated_rcv1_files_are_parsed_or_rejected) {
 // ── Binary files ──
 
 /// Checks the invariants of accepted rows. Returns the violation, or "".
-std::string find_violation(const Dataset& dataset) {
+std::string find_violation(const RowBatch& dataset) {
   const auto is_finite = [](float value) { return std::isfinite(value); };
   for (std::size_t row = 0; row < dataset.row_count(); ++row) {
     const auto features = dataset.rows.features(row);

@@ -217,7 +217,7 @@ BOOST_AUTO_TEST_CASE(decompression_error_takes_precedence_over_a_parse_error) {
 
 BOOST_AUTO_TEST_CASE(plain_and_compressed_files_give_the_same_dataset, *expensive()) {
   const std::string text = write_all(synthetic_rows(4000));  // several chunks of the default size
-  const Dataset expected = parse_valid(text);
+  const RowBatch expected = parse_valid(text);
   for (const std::string& path :
        {write_file("plain.gz", text), write_file("a", gzip(text)), write_file("b", bzip2(text)),
         write_file("c", zstd(text)), write_file("d", xz(text))}) {

@@ -70,7 +70,7 @@ BOOST_AUTO_TEST_CASE(files_of_a_directory_or_glob_are_concatenated) {
   write_file("part-4", "+1 9:1\n");
   write_file("_SUCCESS", "");
   write_file(".hidden", "?");
-  const Dataset expected = parse_valid("+1 1:1\n-1 2:1\n-1 3:1\n+1 9:1\n");
+  const RowBatch expected = parse_valid("+1 1:1\n-1 2:1\n-1 3:1\n+1 9:1\n");
   for (const char* name : {".", "part-*"}) {
     const auto all = load(temp_path(name));
     BOOST_TEST_REQUIRE(all.has_value(), name);
@@ -201,7 +201,7 @@ BOOST_AUTO_TEST_CASE(first_thousand_synthetic_rows_of_each_split_match_the_publi
 
 BOOST_AUTO_TEST_CASE(synthetic_rows_depend_only_on_seed_and_index_and_round_trip_as_text,
                      *expensive()) {
-  const Dataset one = valid(load("synth:rcv1?n=5000&seed=7", 1));
+  const RowBatch one = valid(load("synth:rcv1?n=5000&seed=7", 1));
   BOOST_TEST(equal_contents(one, valid(load("synth:rcv1?n=5000&seed=7", 7))));
   const std::string text = write_all(one);
   BOOST_TEST(equal_contents(parse_valid(text), one));

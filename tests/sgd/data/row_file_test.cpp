@@ -104,7 +104,7 @@ BOOST_AUTO_TEST_CASE(a_file_that_is_cut_while_it_is_read_is_an_error) {
   const std::string bytes = to_row_file(to_batches(synthetic_rows(1000)));
   const std::string path = write_file("f.hwd", bytes);
   const auto done =
-      valid(open_row_file(path))->read(0, {}, [&](const Dataset&, const OrderedTicket&) {
+      valid(open_row_file(path))->read(0, {}, [&](const RowBatch&, const OrderedTicket&) {
         write_file("f.hwd", bytes.substr(0, 70));
         return Result<void>();
       });

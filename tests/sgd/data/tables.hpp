@@ -25,7 +25,7 @@ using Strings = std::vector<std::string>;
 /// The outcome of load_table().
 struct LoadedTable {
   Recipe recipe{};
-  Dataset dataset{};
+  RowBatch dataset{};
   Strings notes{};
   Strings names{};  ///< One per feature, up to the last feature of `dataset`.
   int passes = 0;
@@ -94,7 +94,7 @@ inline std::uint32_t find_feature(const Recipe& recipe, std::string_view column,
 using ExpectedRow = std::vector<std::pair<std::uint32_t, double>>;
 
 /// Checks that `row` has exactly the entries `expected`, which may be in any order.
-inline void check_entries(const Dataset& dataset, std::size_t row, ExpectedRow expected) {
+inline void check_entries(const RowBatch& dataset, std::size_t row, ExpectedRow expected) {
   BOOST_TEST_INFO_SCOPE("row " << row);
   std::ranges::sort(expected);
   BOOST_TEST_REQUIRE(row < dataset.row_count());

@@ -27,11 +27,11 @@ std::string rows(std::size_t first, std::size_t last) {
 }
 
 struct SplitData {
-  Dataset train;
-  Dataset test;
+  RowBatch train;
+  RowBatch test;
 };
 
-SplitData hold_out(const Dataset& dataset, Holdout holdout) {
+SplitData hold_out(const RowBatch& dataset, Holdout holdout) {
   return {join_rows(RowSelection({&dataset, 1}, holdout)),
           join_rows(RowSelection({&dataset, 1}, holdout, DataSplit::kTest))};
 }
@@ -39,13 +39,13 @@ SplitData hold_out(const Dataset& dataset, Holdout holdout) {
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(split_holds_out_the_fraction_and_preserves_order_labels_and_lines) {
-  const Dataset dataset = parse_valid(rows(1, 15'000));
+  const RowBatch dataset = parse_valid(rows(1, 15'000));
   const SplitData split = hold_out(dataset, 0.1);
   BOOST_TEST(split.test.row_count() == 1000U);
   std::vector<double> all;
   std::ranges::merge(split.train.label, split.test.label, std::back_inserter(all));
   BOOST_TEST((all == dataset.label));
-  for (const Dataset* side : {&split.train, &split.test}) {
+  for (const RowBatch* side : {&split.train, &split.test}) {
     std::string expected;
     for (std::size_t row = 0; row < side->row_count(); ++row) {
       expected += rows(side->line_number(row), side->line_number(row) + 1);
@@ -56,10 +56,10 @@ BOOST_AUTO_TEST_CASE(split_holds_out_the_fraction_and_preserves_order_labels_and
 }
 
 BOOST_AUTO_TEST_CASE(the_folds_hold_each_row_once) {
-  const Dataset dataset = parse_valid(rows(1, 15'000));
+  const RowBatch dataset = parse_valid(rows(1, 15'000));
   std::vector<double> all;
   for (unsigned index = 0; index < 7; ++index) {
-    const Dataset fold = hold_out(dataset, Fold{index, 7}).test;
+    const RowBatch fold = hold_out(dataset, Fold{index, 7}).test;
     BOOST_TEST((fold.row_count() == 1428U || fold.row_count() == 1429U));
     all.insert(all.end(), fold.label.begin(), fold.label.end());
   }
@@ -70,7 +70,7 @@ BOOST_AUTO_TEST_CASE(the_folds_hold_each_row_once) {
 BOOST_AUTO_TEST_CASE(any_number_of_equal_rows_is_split_exactly_up_to_rounding) {
   std::string text;
   for (int count = 1; count <= 100; ++count) {
-    const Dataset dataset = parse_valid(text += "1 1:1\n");
+    const RowBatch dataset = parse_valid(text += "1 1:1\n");
     for (const int percent : {1, 20, 33, 50, 90}) {
       const auto held_out = static_cast<int>(hold_out(dataset, percent / 100.0).test.row_count());
       BOOST_TEST(std::abs(100 * held_out - percent * count) < 100);
@@ -82,7 +82,7 @@ BOOST_AUTO_TEST_CASE(each_phase_of_periodic_rows_is_held_out_equally_often) {
   constexpr int kPeriods = 5000;
   std::string text;
   for (int i = 0; i < 10 * kPeriods; ++i) text += fmt::format("{} 1:1\n", i % 10);
-  const Dataset dataset = parse_valid(text);
+  const RowBatch dataset = parse_valid(text);
   for (const double fraction : {0.1, 0.3, 0.5, 0.8}) {
     const std::vector<double> labels = hold_out(dataset, fraction).test.label;
     for (int phase = 0; phase < 10; ++phase) {

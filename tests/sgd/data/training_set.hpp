@@ -23,7 +23,7 @@ struct TrainingSet {
 };
 
 /// Returns a copy of `rows` as the only batch.
-inline Batches to_batches(const Dataset& rows) {
+inline Batches to_batches(const RowBatch& rows) {
   Batches batches;
   batches.push_back({rows.name, RowStore().copy(rows.rows), rows.label, rows.extra_labels,
                      rows.weight, rows.feature_count, rows.array_columns, rows.skipped_lines});

@@ -20,7 +20,7 @@ namespace {
 
 /// A job on 100 rows, whose one feature equals the label. Its plan has an exact finish.
 struct SmallJob {
-  static Dataset read_rows() {
+  static RowBatch read_rows() {
     std::string text;
     for (int i = 0; i < 50; ++i) text += "1 1:1\n-1 1:-1\n";
     return parse_valid(text);

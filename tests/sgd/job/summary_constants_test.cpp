@@ -28,17 +28,17 @@ struct SourceRows {
   LabelKind kind = LabelKind::kClasses;
 
   /// Returns the rows [first, last) as they are read from a file.
-  [[nodiscard]] Dataset read(std::size_t first, std::size_t last) const {
+  [[nodiscard]] RowBatch read(std::size_t first, std::size_t last) const {
     std::string text;
     for (std::size_t row = first; row < last; ++row) text += lines[row] + "\n";
-    Dataset dataset = parse_valid(text);
+    RowBatch dataset = parse_valid(text);
     if (!weights.empty()) dataset.weight.assign(weights.data() + first, weights.data() + last);
     return dataset;
   }
   [[nodiscard]] RunConstants decide(std::size_t first = 0, std::size_t last = kTableRows) const {
     return merge_all({summarize(read(first, last), kind)}, {.bias = true}).value();
   }
-  [[nodiscard]] Dataset whole() const { return read(0, lines.size()); }
+  [[nodiscard]] RowBatch whole() const { return read(0, lines.size()); }
   /// Returns the constants of a run on three shards of very different sizes.
   [[nodiscard]] RunConstants merge(bool bias = true) const {
     std::vector<DataSummary> summaries;
@@ -82,7 +82,7 @@ std::vector<OutlierFeature> list_damped_features(const RunConstants& constants) 
 }
 
 /// Checks that `merged` scales and centres each feature as a run on `whole` does.
-void check_standardization(const RunConstants& merged, const Dataset& whole, bool bias) {
+void check_standardization(const RunConstants& merged, const RowBatch& whole, bool bias) {
   constexpr double kTolerance = 1e-3;
   const RunConstants expected = merge_all({summarize(whole)}, {.bias = bias}).value();
   BOOST_TEST_REQUIRE((expected.is_standardized() && merged.is_standardized()));
@@ -207,7 +207,7 @@ BOOST_AUTO_TEST_CASE(shards_of_skewed_targets_get_the_target_statistics_of_the_w
                           " 1:" + format_number(static_cast<float>(x)));
   }
   const TargetStats merged = table.merge().target_stats;
-  const Dataset all = table.whole();
+  const RowBatch all = table.whole();
   ValueSketch targets;
   for (const double target : all.label) targets.push_back({target, 1.0});
   const TargetStats whole = compute_target_stats(targets);
@@ -242,7 +242,7 @@ BOOST_AUTO_TEST_CASE(the_labels_of_all_shards_together_decide_the_task) {
   BOOST_TEST(encode_for_run(years.read(100, 101), years.merge()).value().target(0) == 1991.0F);
   // The last shard cannot see that these classes are numbered from 0.
   const SourceRows classes = make_table(0, 75);
-  const Dataset last = classes.read(2000, kTableRows);
+  const RowBatch last = classes.read(2000, kTableRows);
   BOOST_TEST_REQUIRE(classes.decide(2000).labels.is_regression());
   BOOST_CHECK(classes.merge().labels == classes.decide().labels);
   BOOST_TEST(encode_for_run(last, classes.merge()).value().labels().counts().at(74) == 40U);
@@ -263,7 +263,7 @@ BOOST_AUTO_TEST_CASE(segments_get_the_column_scales_of_the_whole_table) {
 
 BOOST_AUTO_TEST_CASE(a_class_that_occurs_only_in_held_out_rows_gets_an_output) {
   const SourceRows table = make_sorted_table();
-  Dataset rows = table.read(0, 200);
+  RowBatch rows = table.read(0, 200);
   const Fold fold{0, 2};
   rows.label[fold.contains(0) ? 0 : 1] = 3;
   const DataSummary summary = valid(summarize_rows(RowSelection({&rows, 1}, fold), table.kind, 1));

@@ -24,7 +24,7 @@ using LabelRule = std::function<std::vector<float>(std::size_t row, float x)>;
 /// The feature and the sample weight grow with the row number, so that the parts differ.
 MetricSums evaluate_part(const LabelEncoding& encoding, const LabelRule& find_labels,
                          std::size_t first, std::size_t last) {
-  Dataset metadata;
+  RowBatch metadata;
   std::vector<Entries> entries;
   for (std::size_t row = first; row < last; ++row) {
     const float x =

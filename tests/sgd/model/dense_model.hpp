@@ -35,7 +35,8 @@ struct Predictions {
 };
 
 /// Runs a Predictor on `rows`, and returns its output and statistics.
-inline Predictions predict(const LinearModel& model, PredictionFormat format, const Dataset& rows) {
+inline Predictions predict(const LinearModel& model, PredictionFormat format,
+                           const RowBatch& rows) {
   Predictions outcome;
   outcome.stats = Predictor(model).predict_lines(rows, format, outcome.lines);
   return outcome;

@@ -141,7 +141,7 @@ BOOST_FIXTURE_TEST_SUITE(liblinear, Liblinear,
                          *boost::unit_test::precondition(Liblinear::is_installed))
 
 BOOST_AUTO_TEST_CASE(predicts_the_same_with_our_models) {
-  const Dataset& dataset = synthetic_rows(500);
+  const RowBatch& dataset = synthetic_rows(500);
   write_file("rows", write_all(dataset));
   std::mt19937 random(47);
   for (const auto& classes : {std::vector<float>{1, -1}, {-3, 1, 2, 7, 100000}}) {

@@ -1,4 +1,4 @@
-#include "sgd/data/dataset/dataset.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
 
 #include <bit>
 #include <utility>
@@ -9,21 +9,21 @@
 
 namespace hogwild::sgd {
 
-void Dataset::skip_lines(std::size_t row, std::size_t count) {
+void RowBatch::skip_lines(std::size_t row, std::size_t count) {
   skipped_lines.insert(skipped_lines.end(), count, static_cast<std::uint32_t>(row));
 }
 
-std::uint64_t Dataset::line_number(std::size_t row) const {
+std::uint64_t RowBatch::line_number(std::size_t row) const {
   const auto skipped = std::ranges::upper_bound(skipped_lines, row) - skipped_lines.begin();
   return lines_before + static_cast<std::uint64_t>(skipped) + row + 1;
 }
 
-std::unexpected<DataError> Dataset::row_error(std::size_t row, std::string reason) const {
+std::unexpected<DataError> RowBatch::row_error(std::size_t row, std::string reason) const {
   return std::unexpected(
       locate_error({name, first_byte}, {name, line_number(row), 1, std::move(reason)}));
 }
 
-std::vector<std::uint64_t> hash_rows(const Dataset& batch) {
+std::vector<std::uint64_t> hash_rows(const RowBatch& batch) {
   const auto bits = [](float value) -> std::uint64_t {
     return std::bit_cast<std::uint32_t>(value);
   };
@@ -51,7 +51,7 @@ void Fingerprint::add(std::span<const std::uint64_t> hashes) {
 
 std::uint64_t Fingerprint::value() const { return sum_ + mix64(rows_); }
 
-std::uint64_t compute_fingerprint(std::span<const Dataset> batches, unsigned threads) {
+std::uint64_t compute_fingerprint(std::span<const RowBatch> batches, unsigned threads) {
   Fingerprint fingerprint;
   const auto add = [&](std::size_t index, std::size_t /*last*/, OrderedTicket& ticket) {
     const std::vector<std::uint64_t> hashes = hash_rows(batches[index]);

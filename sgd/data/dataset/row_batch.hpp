@@ -4,7 +4,7 @@
 // with the source's feature ids and label values.
 //
 //   Source        reads the segments of one format, and delivers their rows in batches
-//   Dataset       is one batch: a RowMatrix with labels, weights and line numbers
+//   RowBatch      is a RowMatrix with labels, weights and line numbers
 //   RowStore      keeps matrices in memory, or beyond a limit in a temporary file
 //   RowSelection  numbers the training rows or the held-out rows of some batches
 //
@@ -47,7 +47,7 @@ struct TableChunk;
 /// Labeled rows in the order of their source, with the source's feature ids and labels.
 ///
 /// It is move-only. encode_rows() converts it to the form that is used for training.
-struct Dataset {
+struct RowBatch {
   std::string name{};                      ///< the path, "-" or synth:…, for messages
   RowMatrix rows{};                        ///< feature j is svmlight id j + 1
   std::vector<double> label{};             ///< first label of each row, or kNoLabel
@@ -99,10 +99,10 @@ struct Dataset {
 };
 
 /// Consecutive batches of rows. All are sparse, or all are dense with the features 0, 1, 2, ….
-using Batches = std::vector<Dataset>;
+using Batches = std::vector<RowBatch>;
 
 /// Returns one hash per row, of its labels, its nonzeros, its weight and its group.
-[[nodiscard]] std::vector<std::uint64_t> hash_rows(const Dataset& batch);
+[[nodiscard]] std::vector<std::uint64_t> hash_rows(const RowBatch& batch);
 
 /// A hash of rows and their order. It depends neither on their format nor on their division into
 /// batches, and is not cryptographic.
@@ -118,6 +118,7 @@ class Fingerprint {
 };
 
 /// Returns the Fingerprint of `batches`. Takes about 1 ns per entry.
-[[nodiscard]] std::uint64_t compute_fingerprint(std::span<const Dataset> batches, unsigned threads);
+[[nodiscard]] std::uint64_t compute_fingerprint(std::span<const RowBatch> batches,
+                                                unsigned threads);
 
 }  // namespace hogwild::sgd
