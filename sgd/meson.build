@@ -44,7 +44,7 @@ sgd_learn_sources = files(
   'learn/rule/shared_sums.cpp', 'learn/rule/target_scale.cpp', 'learn/rule/validation_rows.cpp',
   'learn/rule/solution.cpp', 'learn/rule/weights.cpp',
   'learn/passes/block_summers.cpp', 'learn/passes/census.cpp', 'learn/passes/pass_vector.cpp',
-  'learn/methods/diagonal_preconditioner.cpp', 'learn/methods/earlier_rows.cpp',
+  'learn/methods/diagonal_preconditioner.cpp', 'learn/methods/laplace_prior.cpp',
   'learn/methods/kronecker_preconditioner.cpp', 'learn/methods/lasso.cpp', 'learn/methods/lbfgs.cpp',
   'learn/methods/mean_loss.cpp', 'learn/methods/newton.cpp', 'learn/methods/orthant_lbfgs.cpp',
   'learn/methods/parameter_tiles.cpp', 'learn/methods/regularized_hessian.cpp',

@@ -7,7 +7,7 @@
 
 #include "sgd/data/training/feature_totals.hpp"
 #include "sgd/job/exact_finish.hpp"
-#include "sgd/learn/methods/earlier_rows.hpp"
+#include "sgd/learn/methods/laplace_prior.hpp"
 #include "sgd/learn/passes/pass_layout.hpp"
 
 namespace hogwild::sgd {
@@ -104,16 +104,16 @@ LossExpansion restore_expansion(const LinearModel& model) {
 
 /// Converts the `saved` expansion of the initial model to the run, whose targets have this `unit`.
 void import_expansion(const LossExpansion& saved, const RunSpec& spec, double unit,
-                      EarlierRows& earlier) {
+                      LaplacePrior& prior) {
   const RunConstants& constants = spec.constants;
   const LinearModel& model = spec.initial->model;
   const std::size_t outputs = constants.labels.output_count();
   const auto indices = FeatureIndex::from_features(constants.feature_ids)
                            .to_indices(to_present_ids(model.state->features, model, spec.recipe));
   const double ratio = saved.unit / unit;
-  earlier.is_measured = true;
-  earlier.loss = ratio * ratio * saved.loss;
-  earlier.squared_slope = ratio * ratio * saved.squared_slope;
+  prior.is_measured = true;
+  prior.loss = ratio * ratio * saved.loss;
+  prior.squared_slope = ratio * ratio * saved.squared_slope;
   std::vector<double> scales(saved.head_size);
   for (std::size_t from = 0; from < saved.slopes.size(); ++from) {
     std::size_t to = from;
@@ -123,23 +123,23 @@ void import_expansion(const LossExpansion& saved, const RunSpec& spec, double un
       if (j == FeatureIndex::kNoIndex) continue;
       to = (j + 1) * outputs + from % outputs;
       scale = constants.total_scale(j);
-      earlier.slopes.data()[to] = ratio * scale * saved.slopes[from];
-      earlier.centres.data()[to] = scale * (saved.centres[from] - constants.subtracted_mean(j));
+      prior.slopes.data()[to] = ratio * scale * saved.slopes[from];
+      prior.centres.data()[to] = scale * (saved.centres[from] - constants.subtracted_mean(j));
     }
-    earlier.diagonal.data()[to] = std::pow(scale * saved.spreads[from], 2);
+    prior.diagonal.data()[to] = std::pow(scale * saved.spreads[from], 2);
     if (from >= saved.head_size) continue;
-    earlier.head_index[to] = static_cast<int>(from);
+    prior.head_index[to] = static_cast<int>(from);
     scales[from] = scale;
   }
-  earlier.head.resize(saved.head_size, saved.head_size);
+  prior.head.resize(saved.head_size, saved.head_size);
   for (std::uint32_t a = 0; a < saved.head_size; ++a) {
     for (std::uint32_t b = 0; b < saved.head_size; ++b)
-      earlier.head(b, a) = scales[a] * scales[b] * saved.head[packed_index(a, b)];
+      prior.head(b, a) = scales[a] * scales[b] * saved.head[packed_index(a, b)];
   }
 }
 
-/// Sets the slopes and a least curvature of `earlier`, for an initial model without an expansion.
-void guess_expansion(const RunSpec& spec, const Problem& problem, EarlierRows& earlier) {
+/// Sets the slopes and a least curvature of `prior`, for an initial model without an expansion.
+void guess_expansion(const RunSpec& spec, const Problem& problem, LaplacePrior& prior) {
   const ObjectiveSettings old = spec.initial->model.settings.value_or(
       ObjectiveSettings{spec.settings.lambda, spec.settings.l1});
   const double scale = std::ldexp(1.0, spec.constants.scale_exponent);
@@ -149,17 +149,17 @@ void guess_expansion(const RunSpec& spec, const Problem& problem, EarlierRows& e
   const double curvature =
       (is_regression(problem.loss) ? 1.0 : 0.25 / static_cast<double>(outputs)) * kAssumedRows /
       (kAssumedRows + static_cast<double>(problem.size.rows));
-  std::fill_n(earlier.diagonal.data(), outputs, curvature);
+  std::fill_n(prior.diagonal.data(), outputs, curvature);
   for (std::size_t i = outputs; i < problem.size.parameters(); ++i) {
-    const double w = earlier.origin.data()[i];
+    const double w = prior.origin.data()[i];
     if (w == 0.0) continue;
     // The earlier rows have held the weight against the penalty, even if no new row has its
     // feature.
     const double penalty = scale *
                            (scale * old.lambda + old.l1 / problem.target.unit / std::abs(w)) /
                            problem.target.rate;
-    earlier.slopes.data()[i] = -penalty * w;
-    earlier.diagonal.data()[i] =
+    prior.slopes.data()[i] = -penalty * w;
+    prior.diagonal.data()[i] =
         penalty + curvature * std::pow(spec.constants.preconditioner[i / outputs - 1], 2);
   }
 }
@@ -307,19 +307,19 @@ void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& prob
   const auto [centre, unit, rate] = problem.target;
   const Eigen::Index count = std::ssize(weights.w);
   const Eigen::VectorXd zeros = Eigen::VectorXd::Zero(std::ssize(weights.bias) + count);
-  EarlierRows earlier{
+  LaplacePrior prior{
       .rows = spec.constants.profile.rows - static_cast<double>(spec.constants.rows),
       .origin = zeros,
       .slopes = zeros,
       .diagonal = zeros,
       .centres = zeros,
-      .head_index = std::vector(problem.size.parameters(), EarlierRows::kNotInHead)};
+      .head_index = std::vector(problem.size.parameters(), LaplacePrior::kNotInHead)};
   for (std::uint32_t c = 0; c < weights.output_count(); ++c)
-    earlier.origin[c] = (weights.bias[c] - centre) / unit;
-  earlier.origin.tail(count) = Eigen::VectorXd::Map(weights.w.data(), count) / unit;
+    prior.origin[c] = (weights.bias[c] - centre) / unit;
+  prior.origin.tail(count) = Eigen::VectorXd::Map(weights.w.data(), count) / unit;
   if (const LossExpansion* saved = find_expansion(spec)) {
     import_expansion(scale_loss(restore_expansion(spec.initial->model), 1.0 / rate), spec, unit,
-                     earlier);
+                     prior);
     problem.scales = inherit_penalty_scales(saved->penalty_scales, spec);
     if (!traits(problem.loss).is_robust()) {
       problem.fixed_width = std::min(1.0, saved->width);
@@ -327,9 +327,9 @@ void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& prob
       problem.fixed_width = saved->width * saved->unit / unit;
     }
   } else {
-    guess_expansion(spec, problem, earlier);
+    guess_expansion(spec, problem, prior);
   }
-  problem.earlier = std::make_shared<const EarlierRows>(std::move(earlier));
+  problem.prior = std::make_shared<const LaplacePrior>(std::move(prior));
   problem.new_share = compute_new_share(spec);
 }
 

@@ -113,11 +113,11 @@ std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
   // own answer, and one that it decodes. An answer has up to two floats.
   const std::uint64_t messages =
       spec.initial_members.size() > 1 ? (kMaxHeldAnswers + 4) * 2 * sizeof(float) : 0;
-  const std::uint64_t earlier = spec.initial ? 4 * sizeof(double) + sizeof(int) : 0;  // EarlierRows
+  const std::uint64_t prior = spec.initial ? 4 * sizeof(double) + sizeof(int) : 0;  // LaplacePrior
   // The penalties of a table's terms: their scales before and after a change, and the shares.
   const std::uint64_t scales =
       spec.recipe && spec.recipe->term_count() > 1 ? 4 * sizeof(double) : 0;
-  return estimate_solver_bytes(problem) + (messages + earlier + scales) * size.parameters() +
+  return estimate_solver_bytes(problem) + (messages + prior + scales) * size.parameters() +
          estimate_learner_bytes(size.features, size.outputs, /*threads=*/1);
 }
 

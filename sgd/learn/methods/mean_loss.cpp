@@ -3,7 +3,7 @@
 #include <numeric>
 #include <utility>
 
-#include "sgd/learn/methods/earlier_rows.hpp"
+#include "sgd/learn/methods/laplace_prior.hpp"
 #include "sgd/learn/passes/pass_layout.hpp"
 
 namespace hogwild::sgd {
@@ -123,16 +123,16 @@ PassSums MeanLoss::run_pass(PassKind kind, const PassVector& parameters) {
 }
 
 void MeanLoss::include_earlier_rows() {
-  std::shared_ptr<const EarlierRows> earlier = problem_.earlier;
-  if (earlier && !earlier->is_measured) {
-    EarlierRows estimate = *earlier;
+  std::shared_ptr<const LaplacePrior> prior = problem_.prior;
+  if (prior && !prior->is_measured) {
+    LaplacePrior estimate = *prior;
     const PassVector origin =
         to_pass_vector(estimate.origin).convert(request_.parameters.has_floats());
     const LossPoint point = evaluate(origin);
     estimate.assume_similar_to(point, compute_hessian(origin));
-    earlier = std::make_shared<const EarlierRows>(std::move(estimate));
+    prior = std::make_shared<const LaplacePrior>(std::move(estimate));
   }
-  earlier_ = std::move(earlier);
+  prior_ = std::move(prior);
 }
 
 // Sets the gradient and the weight sums of `point`. Without earlier rows, that is a single sweep.
@@ -140,13 +140,13 @@ template <class T>
 void MeanLoss::set_gradient(std::span<const T> totals, double factor, LossPoint& point) const {
   const std::span<const T> parameters = point.parameters.view<T>();
   Array<T> gradient = tiles_.take_vector<T>();
-  if (earlier_) {
-    earlier_->compute_gradient(parameters, gradient.span(), problem_.new_share, point);
+  if (prior_) {
+    prior_->compute_gradient(parameters, gradient.span(), problem_.new_share, point);
     factor *= problem_.new_share;
   }
   const auto sums = tiles_.sum(4, [&](ParameterTile tile, double* tile_sums) {
     const auto new_part = static_cast<T>(factor) * tile.of(totals.data());
-    earlier_ ? tile.of(gradient.data()) += new_part : tile.of(gradient.data()) = new_part;
+    prior_ ? tile.of(gradient.data()) += new_part : tile.of(gradient.data()) = new_part;
     if (!tile.has_weights()) return;
     add_weight_sums(&parameters[tile.first], &gradient[tile.first], tile.size, problem_.l1,
                     tile_sums);
@@ -207,7 +207,7 @@ LossHessian MeanLoss::compute_hessian(const PassVector& parameters) {
         scale_to_floats(std::exchange(totals.vectors[0], {}), diagonal_factor, tiles_);
     hessian.diagonal = scale_to_floats(totals.vectors[1], diagonal_factor, tiles_);
   }
-  if (earlier_) earlier_->mix_into(hessian, problem_);
+  if (prior_) prior_->mix_into(hessian, problem_);
   if (has_tail) centre_tail(outputs, tiles_, hessian);
   if (scales_.size() > 0) hessian.rescale(scales_);
   return hessian;
@@ -262,7 +262,7 @@ Census MeanLoss::take_census() {
   // An exposure may have any unit, and so is no number of observations.
   if (traits(problem_.loss).has_exposures)
     census.effective_sample_size = std::min(census.effective_sample_size, rows);
-  if (earlier_) census.effective_sample_size *= 1.0 + earlier_->rows / rows;
+  if (prior_) census.effective_sample_size *= 1.0 + prior_->rows / rows;
   return census;
 }
 

@@ -87,7 +87,7 @@ class MeanLoss {
 
   [[nodiscard]] const LossFunction& function() const { return request_.function; }
   void set_function(const LossFunction& function) { request_.function = function; }
-  /// Adds Problem::earlier to all later results. Makes two passes if their curvature is unknown.
+  /// Adds Problem::prior to all later results. Makes two passes if its curvature is unknown.
   void include_earlier_rows();
 
   /// Returns the loss and its gradient at `parameters`.
@@ -130,7 +130,7 @@ class MeanLoss {
   // The present function.
   PassRequest request_;
   Eigen::VectorXd scales_;
-  std::shared_ptr<const EarlierRows> earlier_;
+  std::shared_ptr<const LaplacePrior> prior_;
   std::uint64_t passes_;
 };
 

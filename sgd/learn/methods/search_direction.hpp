@@ -8,7 +8,7 @@
 //   OrthantLbfgs   L-BFGS for an objective with an L1 term
 //
 // They know no loss and no row. MeanLoss gives them gradients and Hessians: it makes a PassRequest,
-// divides the total by the weight of the rows, and adds the EarlierRows of an --init model.
+// divides the total by the weight of the rows, and adds the LaplacePrior of an --init model.
 // The division into a direction and a line search (sgd/learn/solver/) follows Ceres.
 
 #include "sgd/learn/methods/correction_pair.hpp"

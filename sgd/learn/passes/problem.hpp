@@ -11,7 +11,7 @@
 
 namespace hogwild::sgd {
 
-struct EarlierRows;
+struct LaplacePrior;
 
 /// The size of a training problem, from which the cost of solving it is estimated.
 struct ProblemSize {
@@ -54,13 +54,13 @@ struct Problem {
   /// If true, `l2` is only the start of a search. REQUIRES: a positive `l2`, and no `l1`.
   bool chooses_l2 = false;
   double min_revised_l2 = 0.0;  ///< revise_l2() does not lower `l2` below this.
-  bool is_update = false;       ///< True if solve() gets `earlier` rows.
+  bool is_update = false;       ///< True if solve() gets a LaplacePrior.
   bool has_groups = false;      ///< True if the rows have groups, and so are not independent.
   /// The rows on which L2Selection::kValidation chooses `l2`, or null.
   std::shared_ptr<const ValidationRows> validation{};
   /// The rows that count in the mean loss although no pass reaches them, or null. Only solve()
   /// reads this and the remaining fields.
-  std::shared_ptr<const EarlierRows> earlier{};
+  std::shared_ptr<const LaplacePrior> prior{};
   double new_share = 1.0;               ///< The share of the total weight that the other rows have.
   std::optional<double> fixed_width{};  ///< The width of the loss, unless the solver chooses it.
   /// For each feature, the number of the group with which it shares a penalty. Group 0 has the

@@ -130,7 +130,7 @@ EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& poin
   // turn that error into a large gain.
   constexpr double kMaxFall = 64;
   const double min_ratio =
-      std::clamp(problem.earlier ? l2 / kMaxFall / hessian.trace() : 0.0, kMinRelativeL2, 1.0);
+      std::clamp(problem.prior ? l2 / kMaxFall / hessian.trace() : 0.0, kMinRelativeL2, 1.0);
   // The quadratic model of the logistic loss holds only nearby, so classes take one step of
   // MacKay's iteration, whose fixed point has observations·l2·‖w‖² = the number of effective
   // weights.

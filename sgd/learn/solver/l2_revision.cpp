@@ -4,7 +4,7 @@
 #include <cmath>
 #include <utility>
 
-#include "sgd/learn/methods/earlier_rows.hpp"
+#include "sgd/learn/methods/laplace_prior.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -55,7 +55,7 @@ double find_reach(const Problem& problem, double direction) {
 RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
   const auto evaluate = [&](double l2) {
     Eigen::VectorXd minimum =
-        problem.earlier->find_minimum(l2 / (1.0 - problem.new_share), loss.scales(), problem);
+        problem.prior->find_minimum(l2 / (1.0 - problem.new_share), loss.scales(), problem);
     return loss.evaluate(loss.from_model(to_pass_vector(std::move(minimum)).convert(has_floats)));
   };
   const LossPoint start = evaluate(problem.l2);

@@ -119,7 +119,7 @@ SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
   const bool computes_in_floats =
       std::min(last_gain, trial_gain) >= kMinGainOfFloats && !has_huge_losses;
   // The covariance of the new rows says nothing about the earlier ones.
-  const bool fits_kronecker = size.is_dense() && !problem.earlier;
+  const bool fits_kronecker = size.is_dense() && !problem.prior;
   return {.method = problem.l1 > 0.0 ? Method::kOrthantLbfgs
                     : fits_kronecker ? Method::kKroneckerLbfgs
                                      : Method::kDiagonalLbfgs,

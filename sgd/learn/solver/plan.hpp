@@ -26,7 +26,7 @@ enum class L2Selection : std::uint8_t {
   kGiven,
   kEvidence,    ///< See evidence.hpp. It needs Newton's method.
   kValidation,  ///< See lambda_search.hpp. It needs Problem::validation.
-  kNewRows,     ///< See l2_revision.hpp. It needs Problem::earlier.
+  kNewRows,     ///< See l2_revision.hpp. It needs Problem::prior.
 };
 
 /// Says when Minimizer::minimize() ends. Gains and gaps are fractions of the objective.
@@ -65,7 +65,7 @@ struct SolverPlan {
 };
 
 /// Returns the plan for `problem`. All nodes agree on it, except that only those which know
-/// Problem::earlier can tell the kinds of L-BFGS apart.
+/// Problem::prior can tell the kinds of L-BFGS apart.
 [[nodiscard]] SolverPlan plan_solver(const Problem& problem);
 
 /// Returns how the solver chooses the L2 strength for `problem`, if it has to.

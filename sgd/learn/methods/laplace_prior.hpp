@@ -10,7 +10,7 @@ namespace hogwild::sgd {
 /// Stands in for the rows that a model was trained on before: its LossExpansion, in the order and
 /// the units of the present Problem. That is exact for the squared loss of a small model.
 /// Source: the online Laplace approximation (Spiegelhalter and Lauritzen 1990).
-struct EarlierRows {
+struct LaplacePrior {
   static constexpr int kNotInHead = -1;
 
   double rows = 0.0;

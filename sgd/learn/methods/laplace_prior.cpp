@@ -1,4 +1,4 @@
-#include "sgd/learn/methods/earlier_rows.hpp"
+#include "sgd/learn/methods/laplace_prior.hpp"
 
 #include <Eigen/Cholesky>
 #include <algorithm>
@@ -6,7 +6,7 @@
 
 namespace hogwild::sgd {
 
-void EarlierRows::assume_similar_to(const LossPoint& point, const LossHessian& hessian) {
+void LaplacePrior::assume_similar_to(const LossPoint& point, const LossHessian& hessian) {
   loss = point.loss;
   squared_slope = point.mean_squared_gradient;
   head = hessian.head;
@@ -24,8 +24,8 @@ void EarlierRows::assume_similar_to(const LossPoint& point, const LossHessian& h
 
 // The symbols are those of LossExpansion. The pull is the product of its Hessian with z.
 template <class T>
-void EarlierRows::compute_gradient(std::span<const T> parameters, std::span<T> gradient,
-                                   double new_share, LossPoint& point) const {
+void LaplacePrior::compute_gradient(std::span<const T> parameters, std::span<T> gradient,
+                                    double new_share, LossPoint& point) const {
   const auto outputs = static_cast<std::size_t>(point.mean_curvatures.size());
   const auto change = [&](std::size_t i) { return parameters[i] - origin.data()[i]; };
   std::vector<double> shifts(outputs);
@@ -55,14 +55,14 @@ void EarlierRows::compute_gradient(std::span<const T> parameters, std::span<T> g
       std::lerp(std::max(0.0, squared_slope + 2.0 * rise), point.mean_squared_gradient, new_share);
 }
 
-template void EarlierRows::compute_gradient(std::span<const float>, std::span<float>, double,
-                                            LossPoint&) const;
-template void EarlierRows::compute_gradient(std::span<const double>, std::span<double>, double,
-                                            LossPoint&) const;
+template void LaplacePrior::compute_gradient(std::span<const float>, std::span<float>, double,
+                                             LossPoint&) const;
+template void LaplacePrior::compute_gradient(std::span<const double>, std::span<double>, double,
+                                             LossPoint&) const;
 
 // In terms of z, only the parameters of the head are coupled, so this is one step of Newton.
-Eigen::VectorXd EarlierRows::find_minimum(double l2, const Eigen::VectorXd& scales,
-                                          const Problem& problem) const {
+Eigen::VectorXd LaplacePrior::find_minimum(double l2, const Eigen::VectorXd& scales,
+                                           const Problem& problem) const {
   // The intercepts of a softmax may all move together, and the head may have unused rows.
   constexpr double kRelativeDamping = 1e-6;
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
@@ -96,7 +96,7 @@ Eigen::VectorXd EarlierRows::find_minimum(double l2, const Eigen::VectorXd& scal
   return origin + z;
 }
 
-void EarlierRows::mix_into(LossHessian& hessian, const Problem& problem) const {
+void LaplacePrior::mix_into(LossHessian& hessian, const Problem& problem) const {
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
   const auto centred = [&](Eigen::Index a, Eigen::Index b) {
     const int row = head_index.data()[a];
