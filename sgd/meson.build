@@ -98,7 +98,7 @@ sgd_control_sources = files(
   'job/stages/outcome.cpp', 'job/outlier_warning.cpp',
   'job/repeated_work.cpp', 'job/run_spec.cpp',
   'job/options/job.cpp', 'job/options/job_options.cpp', 'job/options/setting_values.cpp', 'job/options/settings.cpp',
-  'job/stages/advice.cpp', 'job/stages/conclusion.cpp', 'job/stages/divergence.cpp', 'job/stages/plan.cpp',
+  'job/stages/advice.cpp', 'job/stages/finalize.cpp', 'job/stages/divergence.cpp', 'job/stages/plan.cpp',
   'job/stages/leak_warning.cpp',
   'job/stages/reduction.cpp', 'job/stages/stepwise_evaluation.cpp', 'job/stages/stop_rule.cpp',
   'job/stages/update_check.cpp',

@@ -107,7 +107,7 @@ class LocalCluster {
       while (signal_ == 0 && is_any_running()) wait(seconds(1));
     }
     const int signal = stop_nodes();
-    return start_code == kDone ? conclude(signal) : start_code;
+    return start_code == kDone ? finalize(signal) : start_code;
   }
 
  private:
@@ -378,7 +378,7 @@ class LocalCluster {
   /// Prints a result that the watcher has missed. Returns the exit code of the most successful
   /// node, or 128 + `signal`. As for a single node, SIGTERM after the end of the run is not a
   /// failure.
-  int conclude(int signal) {
+  int finalize(int signal) {
     const std::optional<int> watched_code = watcher_.valid() ? watcher_.get() : std::nullopt;
     const auto best = std::ranges::min_element(nodes_, {}, [](const NodeProcess& node) {
       return std::pair(!node.facts->has_result, node.exit_code);

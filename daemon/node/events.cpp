@@ -12,7 +12,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/report/result_events.hpp"
 #include "sgd/job/stages/advice.hpp"
-#include "sgd/job/stages/conclusion.hpp"
+#include "sgd/job/stages/finalize.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -3,7 +3,7 @@
 #include <optional>
 #include <utility>
 
-#include "sgd/job/stages/conclusion.hpp"
+#include "sgd/job/stages/finalize.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -22,7 +22,7 @@ class Training {
     const bool has_no_model = (!trained_.state.sums || progress.updates == 0) && is_interrupted_();
     if (progress.has_overflowed || has_no_model) return std::unexpected(progress);
     trainer_.release();
-    report_failure_of(&Training::conclude);
+    report_failure_of(&Training::finalize);
     if (trained_.evaluation.is_out_of_time) stop_reason_ = StopReason::kMaxTime;
     if (is_interrupted_()) stop_reason_ = StopReason::kInterrupted;
     trained_.stop_reason = stop_reason_.value_or(StopReason::kEpochs);
@@ -60,7 +60,7 @@ class Training {
   }
 
   /// Runs the final evaluation, which includes the exact finish.
-  void conclude() {
+  void finalize() {
     const EvaluationRequest request{
         .is_final = true,
         .sums = trained_.state.sums,

@@ -6,7 +6,7 @@
 
 #include "sgd/cluster/member/local_member.hpp"
 #include "sgd/data/training/training_rows.hpp"
-#include "sgd/job/stages/conclusion.hpp"
+#include "sgd/job/stages/finalize.hpp"
 
 namespace hogwild::sim {
 

@@ -1,4 +1,4 @@
-// Tests the sums over all partitions with which a run concludes, and failures during them.
+// Tests the sums over all partitions with which a run finalizes, and failures during them.
 #include <boost/test/unit_test.hpp>
 #include <random>
 

@@ -26,7 +26,7 @@ namespace hogwild::sgd {
 struct CoordinatorRank {
   bool is_not_record_author = false;  ///< True if another member created the final record.
   /// True if the member cannot do the next task: a joiner cannot create a run, and a member without
-  /// training rows cannot conclude one.
+  /// training rows cannot finalize one.
   bool is_unable = false;
   bool lacks_memory = false;  ///< True if the member is too small to lead the exact finish.
   /// True if the run has stopped and another member has clearly more updates.

@@ -5,7 +5,7 @@
 #include <cmath>
 #include <utility>
 
-#include "sgd/job/stages/conclusion.hpp"
+#include "sgd/job/stages/finalize.hpp"
 
 namespace hogwild::sgd {
 

@@ -7,8 +7,8 @@
 //   plan_job()          that spec to the defaults (this file)
 //   find_stop_reason()  progress and history to a reason to stop (stop_rule.hpp)
 //   evaluate_state()    sums and rows to metrics; at the end also the exact finish and the check
-//                       for divergence (conclusion.hpp, divergence.hpp)
-//   answer_reduction()  one request of that conclusion to its sum over some rows (reduction.hpp)
+//                       for divergence (finalize.hpp, divergence.hpp)
+//   answer_reduction()  one request of that finalization to its sum over some rows (reduction.hpp)
 //   advise()            the result to a warning for the user (advice.hpp)
 //
 // derive_outcome() (sgd/job/stages/outcome.hpp) then checks that no planned step is missing.

@@ -7,7 +7,7 @@
 
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/stages/advice.hpp"
-#include "sgd/job/stages/conclusion.hpp"
+#include "sgd/job/stages/finalize.hpp"
 #include "sgd/job/stages/outcome.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/stages/stepwise_evaluation.hpp"
@@ -31,7 +31,7 @@ struct SmallJob {
         .value();
   }
 
-  [[nodiscard]] EvaluationReport conclude(const JobRows& rows,
+  [[nodiscard]] EvaluationReport finalize(const JobRows& rows,
                                           const EvaluationOptions& options = {}) const {
     const auto zeros = std::make_shared<const SumsSnapshot>(SharedSums(spec.layout()).snapshot());
     return evaluate_state({.is_final = true, .sums = zeros}, spec, spec.rule(), rows, options);
@@ -91,16 +91,16 @@ BOOST_AUTO_TEST_CASE(early_stopping_counts_the_whole_epochs_since_a_clear_improv
   BOOST_TEST(find_reason({{100, kUnknown}, {400, kUnknown}}) == "");
 }
 
-BOOST_AUTO_TEST_CASE(the_conclusion_needs_the_training_rows_even_without_a_finish) {
+BOOST_AUTO_TEST_CASE(the_finalization_needs_the_training_rows_even_without_a_finish) {
   for (const Finish finish : {Finish::kExact, Finish::kNone}) {
     spec.settings.finish = finish;
-    BOOST_TEST(!skips_a_step(conclude({.train = &set.rows})));
-    BOOST_TEST(skips_a_step(conclude({.test = &set.rows})));
+    BOOST_TEST(!skips_a_step(finalize({.train = &set.rows})));
+    BOOST_TEST(skips_a_step(finalize({.test = &set.rows})));
   }
 }
 
-BOOST_AUTO_TEST_CASE(a_coordinator_without_rows_concludes_from_the_answers_for_unequal_partitions) {
-  StepwiseEvaluation coordinator([&](const auto& sum) { return conclude({}, {.sum = sum}); });
+BOOST_AUTO_TEST_CASE(a_coordinator_without_rows_finalizes_from_the_answers_for_unequal_partitions) {
+  StepwiseEvaluation coordinator([&](const auto& sum) { return finalize({}, {.sum = sum}); });
   StepwiseEvaluation::Step step = coordinator.advance(std::nullopt);
   while (const auto* request = std::get_if<ReduceRequest>(&step)) {
     ReduceAnswer total;
@@ -111,7 +111,7 @@ BOOST_AUTO_TEST_CASE(a_coordinator_without_rows_concludes_from_the_answers_for_u
   const auto& result = std::get<EvaluationReport>(step);
   BOOST_TEST(!skips_a_step(result));
   BOOST_TEST(result.train_accuracy == 1.0);
-  BOOST_TEST(result.objective == conclude({&set.rows}).objective,
+  BOOST_TEST(result.objective == finalize({&set.rows}).objective,
              boost::test_tools::tolerance(1e-6));
 }
 
@@ -120,7 +120,7 @@ BOOST_AUTO_TEST_CASE(a_bad_model_has_diverged) {
     const ReduceRequest last{
         .kind = ReduceKind::kMetrics,
         .model = std::make_shared<Solution>(Solution{.weights = {.w = {weight}}, .passes = 1})};
-    return conclude({.train = &set.rows}, {.resume = &last}).has_diverged;
+    return finalize({.train = &set.rows}, {.resume = &last}).has_diverged;
   };
   BOOST_TEST(!diverges(0.5));
   BOOST_TEST(diverges(-0.5));
@@ -130,7 +130,7 @@ BOOST_AUTO_TEST_CASE(a_bad_model_has_diverged) {
 
 BOOST_AUTO_TEST_CASE(a_cancelled_finish_is_not_done) {
   BOOST_TEST(
-      skips_a_step(conclude({&set.rows}, {.resources = {.is_cancelled = [] { return true; }}})));
+      skips_a_step(finalize({&set.rows}, {.resources = {.is_cancelled = [] { return true; }}})));
 }
 
 BOOST_AUTO_TEST_CASE(a_sum_that_is_abandoned_after_its_start_has_no_answer) {
@@ -140,41 +140,41 @@ BOOST_AUTO_TEST_CASE(a_sum_that_is_abandoned_after_its_start_has_no_answer) {
                                  [&] { return ++checks > 1; }));
     return answer_reduction(request, spec, spec.rule(), {&set.rows}, spec.partitions(), {});
   };
-  BOOST_TEST(conclude({&set.rows}, {.sum = sum}).is_checked);
+  BOOST_TEST(finalize({&set.rows}, {.sum = sum}).is_checked);
 }
 
 BOOST_AUTO_TEST_CASE(the_time_limit_ends_the_finish_with_a_complete_result_and_advice) {
   for (const int checks_in_time : {0, 1}) {
     int checks = 0;
     const EvaluationReport result =
-        conclude({&set.rows}, {.is_out_of_time = [&] { return ++checks > checks_in_time; }});
+        finalize({&set.rows}, {.is_out_of_time = [&] { return ++checks > checks_in_time; }});
     BOOST_TEST(result.is_out_of_time);
     BOOST_TEST((result.solution != nullptr) == (checks_in_time > 0));
     BOOST_TEST(derive_outcome(spec, result, {.stop_reason = StopReason::kMaxTime}).name() ==
                "complete");
     BOOST_TEST(advise(spec, result, {}, StopReason::kMaxTime).value().contains("--max-time cut"));
   }
-  BOOST_TEST(!conclude({&set.rows}, {.is_out_of_time = [] { return false; }}).is_out_of_time);
+  BOOST_TEST(!finalize({&set.rows}, {.is_out_of_time = [] { return false; }}).is_out_of_time);
 }
 
 BOOST_AUTO_TEST_CASE(a_finish_needs_each_sum_and_resumes_from_any_of_them) {
   spec.settings.loss = Loss::kSquaredHinge;
   spec.initial_members = {PeerId(1), PeerId(2)};
   std::vector<ReduceRequest> requests;
-  const auto conclude_within = [&](std::size_t max_sums, const ReduceRequest* resume = nullptr) {
+  const auto finalize_within = [&](std::size_t max_sums, const ReduceRequest* resume = nullptr) {
     requests.clear();
     const auto sum = [&](const ReduceRequest& request) -> std::optional<ReduceAnswer> {
       if (requests.size() == max_sums) return std::nullopt;
       requests.push_back(request);
       return answer_reduction(request, spec, spec.rule(), {&set.rows}, spec.partitions(), {});
     };
-    return conclude({}, {.sum = sum, .resume = resume});
+    return finalize({}, {.sum = sum, .resume = resume});
   };
-  const double minimum = conclude_within(SIZE_MAX).objective;
+  const double minimum = finalize_within(SIZE_MAX).objective;
   std::vector<ReduceRequest> all = requests;
   for (std::size_t done = 0; done < all.size(); ++done) {
-    BOOST_TEST(skips_a_step(conclude_within(done)));
-    const EvaluationReport resumed = conclude_within(SIZE_MAX, &all[done]);
+    BOOST_TEST(skips_a_step(finalize_within(done)));
+    const EvaluationReport resumed = finalize_within(SIZE_MAX, &all[done]);
     BOOST_TEST(done + requests.size() <= all.size() + 5);
     BOOST_TEST_REQUIRE(!skips_a_step(resumed));
     BOOST_TEST(resumed.objective == minimum, boost::test_tools::tolerance(0.02));
@@ -182,20 +182,20 @@ BOOST_AUTO_TEST_CASE(a_finish_needs_each_sum_and_resumes_from_any_of_them) {
 }
 
 BOOST_AUTO_TEST_CASE(a_job_that_an_overflow_has_stopped_is_incomplete) {
-  BOOST_TEST(derive_outcome(spec, conclude({&set.rows}), {.stop_reason = StopReason::kOverflow})
+  BOOST_TEST(derive_outcome(spec, finalize({&set.rows}), {.stop_reason = StopReason::kOverflow})
                  .is_incomplete());
 }
 
 BOOST_AUTO_TEST_CASE(lost_test_rows_change_only_the_advice) {
   spec.constants.test_fingerprint = 7;
-  const EvaluationReport result = conclude({.train = &set.rows});
+  const EvaluationReport result = finalize({.train = &set.rows});
   BOOST_TEST(derive_outcome(spec, result, {}).name() == "complete");
   BOOST_TEST(advise(spec, result, {}, StopReason::kEpochs).value().contains("were not available"));
 }
 
 BOOST_AUTO_TEST_CASE(a_stop_rule_that_has_lost_its_test_rows_is_a_skipped_step) {
   spec.settings.early_stopping = 3;
-  const EvaluationReport result = conclude({.train = &set.rows});
+  const EvaluationReport result = finalize({.train = &set.rows});
   BOOST_TEST(derive_outcome(spec, result, {.stop_reason = StopReason::kEpochs}).is_incomplete());
   BOOST_TEST(
       !derive_outcome(spec, result, {.stop_reason = StopReason::kEarlyStopping}).is_incomplete());

@@ -19,7 +19,7 @@ struct EvaluationOptions {
 
 /// Measures the state in `request` on the test rows. `rule` is the update rule of the job `spec`.
 ///
-/// A final request first concludes the job with sums over all partitions: it runs the exact finish
+/// A final request first finalizes the job with sums over all partitions: it runs the exact finish
 /// and checks for divergence. The report shows each of these steps
 /// only if it was done. A sum without a total therefore leads to an incomplete outcome, whereas
 /// missing or unreadable test rows only leave the test metrics unknown.

@@ -1,4 +1,4 @@
-#include "sgd/job/stages/conclusion.hpp"
+#include "sgd/job/stages/finalize.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -15,10 +15,10 @@ namespace hogwild::sgd {
 namespace {
 
 /// The steps of a final evaluation. Each step adds its results to the report.
-class Conclusion {
+class Finalizer {
  public:
-  Conclusion(const EvaluationRequest& request, const RunSpec& spec, const UpdateRule& rule,
-             const JobRows& rows, const EvaluationOptions& options)
+  Finalizer(const EvaluationRequest& request, const RunSpec& spec, const UpdateRule& rule,
+            const JobRows& rows, const EvaluationOptions& options)
       : request_(request),
         spec_(spec),
         rule_(rule),
@@ -146,7 +146,7 @@ class Conclusion {
 EvaluationReport evaluate_state(const EvaluationRequest& request, const RunSpec& spec,
                                 const UpdateRule& rule, const JobRows& rows,
                                 const EvaluationOptions& options) {
-  if (request.is_final) return Conclusion(request, spec, rule, rows, options).run();
+  if (request.is_final) return Finalizer(request, spec, rule, rows, options).run();
   EvaluationReport report{.number = request.number};
   if (rows.test != nullptr) {
     // Reading the segments of other members is not worth a point on the curve.
