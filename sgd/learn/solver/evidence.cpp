@@ -22,7 +22,7 @@ double estimate_squared_loss(const LossPoint& point) {
 /// Returns the negative logarithm of the evidence of a regression for `l2`, up to a constant, with
 /// the variance of the noise integrated out. Changes the regularization of `hessian`.
 double compute_negative_log_evidence(const LossPoint& point, RegularizedHessian& hessian, double l2,
-                                     double observations) {
+                                     double sample_size) {
   const Eigen::VectorXd start = to_eigen(point.parameters);
   const Eigen::Index weights = start.size() - 1;
   hessian.set_l2(l2);
@@ -38,14 +38,14 @@ double compute_negative_log_evidence(const LossPoint& point, RegularizedHessian&
   // With more columns than rows, the evidence hardly objects to a model without any noise. So the
   // prior of ln(l2) is proportional to the root of the share of the variance that is noise.
   // Test: test_more_columns_than_rows_do_not_make_the_model_fit_the_noise.
-  const double log_prior = -std::log1p(hessian.trace() / (observations * l2)) / 2.0;
-  return (observations - 1.0) / 2.0 * std::log(minimum + kNegligibleLoss) +
+  const double log_prior = -std::log1p(hessian.trace() / (sample_size * l2)) / 2.0;
+  return (sample_size - 1.0) / 2.0 * std::log(minimum + kNegligibleLoss) +
          hessian.measure_complexity() / 2.0 - log_prior;
 }
 
 /// Returns the best value from about `min_ratio` times the trace upwards. The evidence may have
 /// several maxima, but the loss of a regression is quadratic, so that comparing them takes no pass.
-double scan_evidence(const LossPoint& point, RegularizedHessian hessian, double observations,
+double scan_evidence(const LossPoint& point, RegularizedHessian hessian, double sample_size,
                      double min_ratio) {
   constexpr double kCoarseFactor = 8.0;
   constexpr double kFineFactor = 1.5;
@@ -53,7 +53,7 @@ double scan_evidence(const LossPoint& point, RegularizedHessian hessian, double 
     std::vector<double> values;
     for (double ratio = first; ratio <= last; ratio *= factor) {
       values.push_back(
-          compute_negative_log_evidence(point, hessian, ratio * hessian.trace(), observations));
+          compute_negative_log_evidence(point, hessian, ratio * hessian.trace(), sample_size));
     }
     const auto best = std::ranges::min_element(values);
     auto position = static_cast<double>(best - values.begin());
@@ -122,7 +122,7 @@ bool take_evidence_step(std::vector<PenaltyGroup>& groups, ScaleEstimate& estima
 
 EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& point,
                                    const RegularizedHessian& hessian, double l2,
-                                   double observations) {
+                                   double sample_size) {
   constexpr double kPerfectFit = 1e-6;
   const double squares = point.weights.squared_norm;
   if (!std::isnormal(squares) || !(hessian.trace() > kNegligibleLoss)) return {l2};
@@ -132,12 +132,12 @@ EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& poin
   const double min_ratio =
       std::clamp(problem.prior ? l2 / kMaxFall / hessian.trace() : 0.0, kMinRelativeL2, 1.0);
   // The quadratic model of the logistic loss holds only nearby, so classes take one step of
-  // MacKay's iteration, whose fixed point has observations·l2·‖w‖² = the number of effective
+  // MacKay's iteration, whose fixed point has sample_size·l2·‖w‖² = the number of effective
   // weights.
   const double best = is_regression(problem.loss)
-                          ? scan_evidence(point, hessian, observations, min_ratio)
+                          ? scan_evidence(point, hessian, sample_size, min_ratio)
                           : problem.mean_class_weight * hessian.measure_effective_shares().sum() /
-                                (observations * squares);
+                                (sample_size * squares);
   if (!std::isnormal(best)) return {l2};
   const double min_l2 = kMinRelativeL2 * hessian.trace();
   return {.l2 = std::clamp(best, min_l2, kMaxRelativeL2 * hessian.trace()),
@@ -145,7 +145,7 @@ EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& poin
 }
 
 ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
-                            RegularizedHessian hessian, double l2, double observations,
+                            RegularizedHessian hessian, double l2, double sample_size,
                             std::span<const double> scales) {
   constexpr int kMaxSteps = 30;
   // The logistic and the Poisson loss flatten in a category without events. The quadratic model
@@ -154,7 +154,7 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
   const Eigen::VectorXd first = expand_scales(problem, scales);
   const Eigen::Index weights = first.size() - outputs;
-  const double precision = observations * l2 / estimate_dispersion(problem, point, l2);
+  const double precision = sample_size * l2 / estimate_dispersion(problem, point, l2);
   std::vector<PenaltyGroup> groups = make_penalty_groups(problem, scales);
   if (!is_regression(problem.loss) || traits(problem.loss).has_log_link()) {
     for (PenaltyGroup& group : groups)
@@ -184,7 +184,7 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
 // If its penalty grows by the factor r, a weight with the share γ shrinks by γ + r·(1 − γ), and so
 // does that share. So weights with about the same share can be summed before the iteration.
 ScaleEstimate revise_wide_scales(const Problem& problem, const LossPoint& point,
-                                 const Eigen::VectorXd& shares, double l2, double observations,
+                                 const Eigen::VectorXd& shares, double l2, double sample_size,
                                  std::span<const double> scales) {
   constexpr int kMaxSteps = 10;
   constexpr double kMaxChange = 4;  // Weights are not independent, so a new minimum must follow.
@@ -215,7 +215,7 @@ ScaleEstimate revise_wide_scales(const Problem& problem, const LossPoint& point,
     group.min_scale = std::clamp(group.scale / kMaxChange, kMinPenaltyScale, group.max_scale);
   }
   const std::vector<PenaltyGroup> first = groups;
-  const double precision = observations * l2 / estimate_dispersion(problem, point, l2);
+  const double precision = sample_size * l2 / estimate_dispersion(problem, point, l2);
   ScaleEstimate estimate{{scales.begin(), scales.end()}};
   for (int step = 0; step < kMaxSteps; ++step) {
     for (std::size_t i = 0; i < bins.size(); ++i) {
@@ -231,8 +231,8 @@ ScaleEstimate revise_wide_scales(const Problem& problem, const LossPoint& point,
   return estimate;
 }
 
-double calibrate_observations(const Problem& problem, const LossPoint& point,
-                              const Eigen::VectorXd& shares, double l2) {
+double calibrate_sample_size(const Problem& problem, const LossPoint& point,
+                             const Eigen::VectorXd& shares, double l2) {
   return shares.sum() * estimate_dispersion(problem, point, l2) / (l2 * point.weights.squared_norm);
 }
 

@@ -21,11 +21,11 @@ struct EvidenceEstimate {
 };
 
 /// Returns a better value for `l2`, whose minimum is near `point`. `hessian` is the Hessian there,
-/// and `observations` is Census::effective_sample_size. Repeat it until the value settles.
+/// and `sample_size` is Census::effective_sample_size. Repeat it until the value settles.
 /// REQUIRES: the loss has probabilities, or is that of a regression.
 [[nodiscard]] EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& point,
                                                  const RegularizedHessian& hessian, double l2,
-                                                 double observations);
+                                                 double sample_size);
 
 /// The result of revise_scales().
 struct ScaleEstimate {
@@ -36,19 +36,19 @@ struct ScaleEstimate {
 /// Returns better `scales` (see SolverState) for Problem::penalty_groups, around the common
 /// `l2`. The other arguments and the requirements are those of maximize_evidence(). Makes no pass.
 [[nodiscard]] ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
-                                          RegularizedHessian hessian, double l2,
-                                          double observations, std::span<const double> scales);
+                                          RegularizedHessian hessian, double l2, double sample_size,
+                                          std::span<const double> scales);
 
 /// Works like revise_scales() for a model whose Hessian is too large. It takes the weights to be
 /// independent, with the effective `shares` of a Preconditioner.
 [[nodiscard]] ScaleEstimate revise_wide_scales(const Problem& problem, const LossPoint& point,
                                                const Eigen::VectorXd& shares, double l2,
-                                               double observations, std::span<const double> scales);
+                                               double sample_size, std::span<const double> scales);
 
-/// Returns the observations for which revise_wide_scales() would keep one common `l2`. With these,
+/// Returns the sample size for which revise_wide_scales() would keep one common `l2`. With it,
 /// the evidence agrees with the validation rows that chose `l2`, and changes only the ratios.
-[[nodiscard]] double calibrate_observations(const Problem& problem, const LossPoint& point,
-                                            const Eigen::VectorXd& shares, double l2);
+[[nodiscard]] double calibrate_sample_size(const Problem& problem, const LossPoint& point,
+                                           const Eigen::VectorXd& shares, double l2);
 
 /// Returns the scale of each parameter of `problem`, given the `scales` of its groups.
 /// REQUIRES: it has Problem::penalty_groups.

@@ -235,18 +235,18 @@ class Solver {
   [[nodiscard]] Newton* newton() const { return dynamic_cast<Newton*>(direction_.get()); }
 
   /// Returns Census::effective_sample_size. The first call makes a pass.
-  [[nodiscard]] double count_observations() {
-    if (!observations_) observations_ = loss_.take_census().effective_sample_size;
-    return *observations_;
+  [[nodiscard]] double effective_sample_size() {
+    if (!sample_size_) sample_size_ = loss_.take_census().effective_sample_size;
+    return *sample_size_;
   }
 
   void settle_common_penalty() {
     constexpr double kMinRevisionFactor = 1.1;
-    const double observations = count_observations();
+    const double sample_size = effective_sample_size();
     for (int i = 0; i < kMaxRevisions; ++i) {
       minimizer_.minimize(plan_.trial);
       const auto [l2, is_at_bound] =
-          maximize_evidence(problem_, point(), newton()->hessian(point()), state_.l2, observations);
+          maximize_evidence(problem_, point(), newton()->hessian(point()), state_.l2, sample_size);
       state_.is_l2_at_bound = is_at_bound;
       const bool has_new_l2 = differs(l2, state_.l2, kMinRevisionFactor);
       const bool has_new_width = revise_robust_width();
@@ -258,12 +258,12 @@ class Solver {
   /// Gives each group its own penalty. The quadratic model holds only nearby, so a large gain is
   /// checked at the new minimum. Test: the_penalties_of_groups_survive_a_resume_from_any_request.
   void settle_group_penalties() {
-    const double observations = count_observations();
-    const double min_gain = std::max(1.0, plan_.min_evidence_gain * observations);
+    const double sample_size = effective_sample_size();
+    const double min_gain = std::max(1.0, plan_.min_evidence_gain * sample_size);
     if (!state_.scales.empty()) minimizer_.minimize(plan_.trial);  // An earlier solver has begun.
     for (int i = 0; i < kMaxRevisions; ++i) {
       const auto [scales, gain] = revise_scales(problem_, point(), newton()->hessian(point()),
-                                                state_.l2, observations, state_.scales);
+                                                state_.l2, sample_size, state_.scales);
       set_scales(scales, *newton());
       // Only the penalty divides an effect between dependent columns. That may gain too little for
       // minimize(), but a LossExpansion relies on it. One step settles it, and must not shape the
@@ -401,14 +401,15 @@ class Solver {
 
   // ── The penalties of a wide model's groups ──
 
-  /// Returns the scales that the evidence proposes at point(), if they promise enough for a trial.
-  /// Sets `observations` unless it is set.
+  /// Returns the scales that the evidence proposes at point(), if their predicted decrease is
+  /// worth a trial.
+  /// Sets `sample_size` unless it is set.
   std::optional<std::vector<double>> propose_scales(Lbfgs& method,
-                                                    std::optional<double>& observations) {
+                                                    std::optional<double>& sample_size) {
     const Eigen::VectorXd shares = method.estimate_effective_shares(point());
-    if (!observations) observations = calibrate_observations(problem_, point(), shares, state_.l2);
+    if (!sample_size) sample_size = calibrate_sample_size(problem_, point(), shares, state_.l2);
     auto [scales, gain] =
-        revise_wide_scales(problem_, point(), shares, state_.l2, *observations, state_.scales);
+        revise_wide_scales(problem_, point(), shares, state_.l2, *sample_size, state_.scales);
     const double loss = point().validation_loss;
     const double nats = static_cast<double>(problem_.size.rows) * loss / estimate_nat(loss);
     if (!(gain > kMinRatioGainShare * nats)) return std::nullopt;
@@ -439,10 +440,10 @@ class Solver {
       if (best &&
           (best->trials >= kMaxTrials || loss > (1.0 - kMinRatioGainShare) * best->validation_loss))
         break;
-      std::optional<double> observations = best ? std::optional(best->observations) : std::nullopt;
-      auto scales = propose_scales(*method, observations);
+      std::optional<double> sample_size = best ? std::optional(best->sample_size) : std::nullopt;
+      auto scales = propose_scales(*method, sample_size);
       if (!scales) break;
-      best = {state_.scales, loss, *observations, best ? best->trials + 1 : 1};
+      best = {state_.scales, loss, *sample_size, best ? best->trials + 1 : 1};
       set_scales(std::move(*scales), *method);
     }
     best.reset();
@@ -469,7 +470,7 @@ class Solver {
     const double fitted =
         newton() != nullptr ? newton()->hessian(point()).measure_effective_shares().sum() : 0.0;
     const double rows = plan_.selection == L2Selection::kEvidence
-                            ? count_observations()
+                            ? effective_sample_size()
                             : static_cast<double>(problem_.size.rows);
     const double optimism = rows / std::max(1.0, rows - fitted - 1.0);
     const double width =
@@ -527,7 +528,7 @@ class Solver {
   MeanLoss loss_;
   std::unique_ptr<SearchDirection> direction_;
   Minimizer minimizer_;
-  std::optional<double> observations_;
+  std::optional<double> sample_size_;
   std::optional<TrialModel> best_trial_;  ///< Only during the search on validation rows.
 };
 

@@ -27,7 +27,7 @@ static void code(Codec& codec, MinimizerState& state) {
 
 static void code(Codec& codec, AcceptedScales& accepted) {
   codec.array(accepted.scales, kMaxFeatures);
-  codec.fixed(accepted.validation_loss, accepted.observations);
+  codec.fixed(accepted.validation_loss, accepted.sample_size);
   codec.counter(accepted.trials);
   codec.check([&] { return std::ranges::all_of(accepted.scales, is_penalty_scale); });
 }

@@ -49,7 +49,7 @@ struct MinimizerState {
 struct AcceptedScales {
   std::vector<double> scales{};
   double validation_loss = 0.0;
-  double observations = 0.0;  ///< The result of calibrate_observations() before the first trial.
+  double sample_size = 0.0;  ///< The result of calibrate_sample_size() before the first trial.
   std::uint64_t trials = 0;
 };
 
