@@ -30,10 +30,11 @@ void multiply(DenseBlock<Scalar> x, const Scalar* weights, std::size_t outputs, 
 }
 
 template <class Scalar>
-void add_transposed(DenseBlock<Scalar> x, const Scalar* slopes, std::size_t outputs, Scalar* sums) {
+void add_transposed(DenseBlock<Scalar> x, const Scalar* gradients, std::size_t outputs,
+                    Scalar* sums) {
   view_transposed(sums, outputs, x.columns).noalias() +=
       view_transposed(x.values, x.rows, x.columns) *
-      view_transposed(slopes, x.rows, outputs).transpose();
+      view_transposed(gradients, x.rows, outputs).transpose();
 }
 
 void widen(const float* values, std::size_t count, double* out) {

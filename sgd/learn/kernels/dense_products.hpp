@@ -19,9 +19,9 @@ struct DenseProducts {
   /// Sets `scores` (rows, outputs) to X·`weights` (columns, outputs).
   void (*multiply)(DenseBlock<Scalar> x, const Scalar* weights, std::size_t outputs,
                    Scalar* scores);
-  /// Adds `slopes`ᵀ·X to `sums` (outputs, columns), for `slopes` (rows, outputs). The sums are the
-  /// transpose of a gradient, because with few outputs that product is twice as fast.
-  void (*add_transposed)(DenseBlock<Scalar> x, const Scalar* slopes, std::size_t outputs,
+  /// Adds `gradients`ᵀ·X to `sums` (outputs, columns), for `gradients` (rows, outputs). The sums
+  /// are the transpose of a gradient, because with few outputs that product is twice as fast.
+  void (*add_transposed)(DenseBlock<Scalar> x, const Scalar* gradients, std::size_t outputs,
                          Scalar* sums);
 };
 

@@ -51,7 +51,7 @@ constexpr float kRoundingConstant = 0x1.8p23F;
 /// Holds the terms that one score of a row adds to a window, without the row's sample weight.
 struct ScoreTerms {
   float loss;
-  float slope;          ///< The negative derivative of `loss` by the score.
+  float gradient;       ///< The derivative of `loss` by the score.
   float error = 0.0F;   ///< 1 if the score selects the wrong class.
   float weight = 1.0F;  ///< A further factor of the sample weight.
 };
@@ -59,19 +59,19 @@ struct ScoreTerms {
 /// Evaluates a classification loss for a `target` of +1 or −1.
 template <class LossType>
 inline ScoreTerms evaluate_label(float target, float score, ClassWeight class_weight,
-                                 float max_slope) {
+                                 float max_gradient) {
   const float weight = target > 0.0F ? class_weight.positive : class_weight.negative;
   const Derivatives<float> loss = LossType().evaluate(target, score);
   return {.loss = weight * loss.value,
-          .slope = -clip_gradient<LossType>(weight * loss.gradient, max_slope),
+          .gradient = clip_gradient<LossType>(weight * loss.gradient, max_gradient),
           .error = target * score > 0.0F ? 0.0F : 1.0F};
 }
 
 /// Evaluates a regression loss for a `target` that is not yet normalized.
 ///
-/// Under the log link, a large target or prediction becomes a heavy row with a slope from −1 to 1.
-/// Its weight is the largest curvature between its score and its best score. limit_row_weight()
-/// then keeps the exponential from causing ever longer steps.
+/// Under the log link, a large target or prediction becomes a heavy row with a gradient from −1
+/// to 1. Its weight is the largest curvature between its score and its best score.
+/// limit_row_weight() then keeps the exponential from causing ever longer steps.
 template <class LossType>
 inline ScoreTerms evaluate_target(float target, float score, const WindowParams& params) {
   if constexpr (LossType::kTraits.has_log_link()) {
@@ -82,12 +82,13 @@ inline ScoreTerms evaluate_target(float target, float score, const WindowParams&
     const double size =
         std::max(loss.curvature, std::max(LossType::curvature_at_minimum(target), kMinSize));
     return {.loss = static_cast<float>(loss.value / size),
-            .slope = static_cast<float>(-loss.gradient / size),
+            .gradient = static_cast<float>(loss.gradient / size),
             .weight = static_cast<float>(std::min(size * params.inverse_loss_scale, kMaxWeight))};
   } else {
     const Derivatives<float> loss =
         LossType().evaluate((target - params.centre) * params.inverse_unit, score);
-    return {.loss = loss.value, .slope = -clip_gradient<LossType>(loss.gradient, params.max_slope)};
+    return {.loss = loss.value,
+            .gradient = clip_gradient<LossType>(loss.gradient, params.max_gradient)};
   }
 }
 
@@ -101,7 +102,7 @@ inline float limit_row_weight(float weight, const Groups& groups, std::uint64_t 
                               const WindowParams& params, std::size_t output, float denominator) {
   if (weight <= 1.0F) return weight;
   const float squares = groups.scaled_square(row, output);
-  // The change of the row's score that a slope of 1 causes.
+  // The change of the row's score that a gradient of −1 causes.
   const float score_change =
       static_cast<float>(params.lookahead) * (squares / denominator + params.bias_step[output]);
   constexpr auto kDenominator = static_cast<float>(LossType::kTraits.initial_denominator);
@@ -114,7 +115,7 @@ inline float l1_threshold(const WindowParams& params, double weight) {
 }
 
 /// Trains a model with one output. Computes all margins of a group of rows first, without branches,
-/// so that the loads of different rows overlap. Then updates the rows that have a nonzero slope.
+/// so that the loads of different rows overlap. Then updates the rows that have a nonzero gradient.
 template <class Groups, class LossType>
 [[gnu::flatten]] void train_single_output(const TrainingRows& rows, RowRange range,
                                           const WindowParams& params, LocalModelView model,
@@ -144,7 +145,7 @@ template <class Groups, class LossType>
     const auto row_growth = static_cast<float>(growth * update_weight);
     const float bias =
         params.bias[0] + bias_increment(stats.bias[0], params.bias_step[0], lookahead);
-    float slope[kGroup];
+    float gradient[kGroup];
     float loss[kGroup];
     float error[kGroup];
     float own_weight[kGroup];
@@ -154,8 +155,8 @@ template <class Groups, class LossType>
       const ScoreTerms terms =
           kTraits.is_regression()
               ? evaluate_target<LossType>(target[r], score, params)
-              : evaluate_label<LossType>(target[r], score, weight, params.max_slope);
-      slope[r] = row_weight * terms.slope;
+              : evaluate_label<LossType>(target[r], score, weight, params.max_gradient);
+      gradient[r] = row_weight * terms.gradient;
       loss[r] = terms.loss;
       error[r] = terms.error;
       own_weight[r] = terms.weight;
@@ -165,27 +166,27 @@ template <class Groups, class LossType>
       float sample_weight =
           sample_weights != nullptr ? sample_weights[first + r] * params.inverse_mean_weight : 1.0F;
       if constexpr (kTraits.has_log_link()) sample_weight *= own_weight[r];
-      if (slope[r] != 0.0F) {
-        slope[r] *= limit_row_weight<LossType>(sample_weight, groups, first + r, params, 0,
-                                               denominator + row_growth * static_cast<float>(r));
+      if (gradient[r] != 0.0F) {
+        gradient[r] *= limit_row_weight<LossType>(sample_weight, groups, first + r, params, 0,
+                                                  denominator + row_growth * static_cast<float>(r));
       }
       loss[r] *= sample_weight;
       error[r] *= sample_weight;
     }
     for (std::uint32_t r = 0; params.validation != nullptr && r < size; ++r) {
-      if (params.validation->contains(rows, first + r)) slope[r] = 0.0F;
+      if (params.validation->contains(rows, first + r)) gradient[r] = 0.0F;
     }
     float step[kGroup];
     float loss_sum = 0.0F;
     float squared_gradients = 0.0F;
-    float bias_slopes = 0.0F;
+    float bias_gradient = 0.0F;
     float errors = 0.0F;
     for (std::uint32_t r = 0; r < size; ++r) {
       loss_sum += loss[r];
-      squared_gradients += slope[r] * slope[r];
-      bias_slopes += slope[r];
+      squared_gradients += gradient[r] * gradient[r];
+      bias_gradient += gradient[r];
       errors += error[r];
-      step[r] = lookahead * slope[r];
+      step[r] = -lookahead * gradient[r];
     }
     stats.updates += size;
     stats.weight += update_weight * size;
@@ -193,33 +194,34 @@ template <class Groups, class LossType>
     stats.errors[0] += static_cast<double>(errors);
     stats.loss[0] += static_cast<double>(loss_sum);
     stats.squared_gradients[0] += static_cast<double>(squared_gradients);
-    stats.bias[0] += static_cast<double>(bias_slopes);
+    stats.bias[0] -= static_cast<double>(bias_gradient);
     groups.template update_one<kGroup>({first, size}, step);
   }
 }
 
-/// Writes the `slopes` of a row of the class `label`, and adds its loss and its error to `stats`.
+/// Writes the `gradients` of a row of the class `label`, and adds its loss and its error to
+/// `stats`.
 template <class LossType>
 [[gnu::noinline, gnu::flatten]] void evaluate_class_row(
     std::uint32_t label, float sample_weight, float one_vs_rest, const WindowParams& params,
-    const float* __restrict scores, float* __restrict slopes, WindowStats& stats) {
+    const float* __restrict scores, float* __restrict gradients, WindowStats& stats) {
   const auto classes = static_cast<std::uint32_t>(params.bias.size());
   const float weight = params.class_weight[label].positive;
   float loss = 0.0F;
-  evaluate_classes(Clipped<LossType>{{}, params.max_slope / weight},
+  evaluate_classes(Clipped<LossType>{{}, params.max_gradient / weight},
                    ClassBlock<float>{.rows = 1,
                                      .classes = classes,
                                      .labels = &label,
                                      .scores = scores,
                                      .one_vs_rest = one_vs_rest,
                                      .values = &loss,
-                                     .gradients = slopes,
+                                     .gradients = gradients,
                                      .curvatures = stats.scratch.data()});
   stats.loss[label] += static_cast<double>(sample_weight * (weight * loss));
   const float own = scores[label];
   std::uint32_t better = 0;  // Ties go to the first class.
   for (std::uint32_t c = 0; c < classes; ++c) {
-    slopes[c] *= -weight;
+    gradients[c] *= weight;
     better += (scores[c] > own) | ((scores[c] == own) & (c < label)) ? 1U : 0U;
   }
   if (better == 0) return;
@@ -227,20 +229,20 @@ template <class LossType>
     errors += double{sample_weight};  // It counts for every output.
 }
 
-/// Writes the `slopes` of a multilabel row, and adds its losses and its errors to `stats`.
+/// Writes the `gradients` of a multilabel row, and adds its losses and its errors to `stats`.
 template <class LossType>
 [[gnu::noinline, gnu::flatten]] void evaluate_label_row(
     std::span<const std::uint32_t> labels, float sample_weight, const WindowParams& params,
-    const float* __restrict scores, float* __restrict slopes, WindowStats& stats) {
+    const float* __restrict scores, float* __restrict gradients, WindowStats& stats) {
   const std::size_t outputs = params.bias.size();
-  const float max_slope = params.max_slope;
+  const float max_gradient = params.max_gradient;
   float* const targets = stats.scratch.data();
   std::fill(targets, targets + outputs, -1.0F);
   for (const std::uint32_t output : labels) targets[output] = 1.0F;
   for (std::size_t c = 0; c < outputs; ++c) {
     const ScoreTerms terms =
-        evaluate_label<LossType>(targets[c], scores[c], params.class_weight[c], max_slope);
-    slopes[c] = terms.slope;
+        evaluate_label<LossType>(targets[c], scores[c], params.class_weight[c], max_gradient);
+    gradients[c] = terms.gradient;
     stats.loss[c] += static_cast<double>(sample_weight * terms.loss);
     stats.errors[c] += static_cast<double>(sample_weight * terms.error);
   }
@@ -278,10 +280,10 @@ inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, st
     evaluate_label_row<LossType>(rows.positives(row), sample_weight, params, scores, steps, stats);
   }
   for (std::size_t c = 0; c < outputs; ++c) {
-    const float slope = step_weight * steps[c];
-    stats.squared_gradients[c] += static_cast<double>(slope * slope);
-    stats.bias[c] += static_cast<double>(slope);
-    steps[c] = lookahead * slope;
+    const float gradient = step_weight * steps[c];
+    stats.squared_gradients[c] += static_cast<double>(gradient * gradient);
+    stats.bias[c] -= static_cast<double>(gradient);
+    steps[c] = -lookahead * gradient;
   }
   stats.updates += 1;
   stats.weight += row_weight;

@@ -84,7 +84,7 @@ struct WindowParams {
   double weight_decrement = 0.0;  ///< The decrease of `weight` per row.
   /// The limit at which the weighted derivative of the loss is clipped. It applies only if
   /// LossTraits::has_linear_gradient.
-  float max_slope = std::numeric_limits<float>::max();
+  float max_gradient = std::numeric_limits<float>::max();
   /// For regression, training uses the target (y − centre)·inverse_unit.
   float centre = 0.0F;
   float inverse_unit = 1.0F;
@@ -107,14 +107,14 @@ struct WindowParams {
 };
 
 /// Returns the change of the intercept during a window (the rows that a worker trains between two
-/// merges): lookahead·step·slopes, clamped to [−1, 1]. `slopes` is the intercept's negative
+/// merges): lookahead·step·sum, clamped to [−1, 1]. `sum` is the intercept's negative
 /// gradient summed over these rows, `step` its step size, and `lookahead` the factor by which a
 /// worker scales its gradients to stand in for the other workers.
 ///
 /// The clamp matters for unbalanced classes. Early in a run, nearly all rows of all workers push
 /// the intercept the same way, and later steps are too short to undo an overshoot.
-[[nodiscard]] constexpr float bias_increment(double slopes, float step, float lookahead) {
-  return std::clamp(lookahead * step * static_cast<float>(slopes), -1.0F, 1.0F);
+[[nodiscard]] constexpr float bias_increment(double sum, float step, float lookahead) {
+  return std::clamp(lookahead * step * static_cast<float>(sum), -1.0F, 1.0F);
 }
 
 /// The statistics that a worker accumulates while it trains on one window (the rows between two

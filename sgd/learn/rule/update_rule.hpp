@@ -20,7 +20,7 @@
 //   output     one score of the model: one per class or label, but only one for two classes
 //   position   feature·outputs + output, an index into the gradient sums or the weights
 //   tile       kTileSize consecutive positions, the unit of change tracking
-//   slope      −ℓ′, the negative derivative of the loss
+//   gradient   ℓ′, the derivative of the loss by the score
 //   S_j, q     the gradient sum of feature j, and its unit kSumUnit
 //   A          the squared-gradient sum Σ ℓ′² of an output
 //   G          the gradient norm √(A + 1), which is replicated in place of A

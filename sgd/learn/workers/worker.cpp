@@ -9,9 +9,9 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr std::uint64_t kMinWindowRows = 64;
-/// The limit of the slope of the two squared losses while steps are long. The scaled squared hinge
-/// loss reaches it at the margin −7.
-constexpr float kMaxSlope = 8.0F;
+/// The limit of the gradient of the two squared losses while steps are long. The scaled squared
+/// hinge loss reaches it at the margin −7.
+constexpr float kMaxGradient = 8.0F;
 constexpr std::uint64_t kMaxWindowRows = 8192;
 /// The maximum number of rows between two full exchanges of a wide model.
 constexpr std::uint64_t kFullExchangeIntervalRows = 32768;
@@ -281,8 +281,8 @@ void Worker::open_window() {
   params_.threshold = context_.rule.threshold(weighted_updates);
   params_.denominator = context_.rule.denominator(weighted_updates);
   if (traits(context_.rule.loss).has_linear_gradient) {
-    params_.max_slope =
-        kMaxSlope * std::max(1.0F, static_cast<float>(params_.denominator / params_.lookahead));
+    params_.max_gradient =
+        kMaxGradient * std::max(1.0F, static_cast<float>(params_.denominator / params_.lookahead));
   }
   if (const double decay = context_.rule.decay_updates(); decay > 0.0) {
     const std::uint64_t repeated =
