@@ -283,7 +283,7 @@ constexpr OptionTarget job_target() {
 
 // Parsers for options that need more than the default parser of their type.
 
-/// Parses --test, a data source or a percentage of the training rows, into `values`.
+/// Parses --test, a data source or a share of the training rows (10% or 0.1), into `values`.
 inline ParseResult<void> set_test_data(const OptionSpec& option, std::string_view text,
                                        Options& values) {
   const auto percent =
@@ -291,10 +291,12 @@ inline ParseResult<void> set_test_data(const OptionSpec& option, std::string_vie
   if (percent && (*percent <= 0 || *percent >= 100)) {
     return std::unexpected("expected a percentage above 0% and below 100%");
   }
-  if (parse_finite_double(text) && !std::filesystem::exists(text)) {
-    return std::unexpected("expected DATA, or a percentage of the training rows such as 10%");
-  }
   values.learn.job.holdout = percent.transform([](double number) { return number / 100; });
+  if (const auto share = parse_finite_double(text); share && !std::filesystem::exists(text)) {
+    if (*share <= 0 || *share >= 1)
+      return std::unexpected("expected DATA, or a share of the training rows such as 10% or 0.1");
+    values.learn.job.holdout = *share;
+  }
   return set_option<parse_value<std::string>, &Options::learn, &LearnOptions::test>(option, text,
                                                                                     values);
 }

@@ -54,7 +54,7 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::learn, &LearnOptions::train>(), {}, kTrainCommand},
     {"test", kDataValue, kLearning, {}, "none",
      "Test data, or a share of the rows, such as 10%. These rows measure loss and accuracy, and are "
-     "never trained on. Every node holds out the same rows.",
+     "never trained on. Every node holds out the same rows. 0.1 means 10%, unless a file has that name.",
      test_target()},
     {"from", "FORMAT", kRecipeFitting | kPredictCommand,
      {}, "csv for .csv and .tsv files, otherwise svmlight",

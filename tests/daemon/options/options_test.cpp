@@ -197,6 +197,7 @@ BOOST_AUTO_TEST_CASE(node_and_train_take_the_same_learning_options) {
     BOOST_TEST(learn.settings().class_weight.to_string() == "-1=2,1=0.5");
     BOOST_TEST((learn.settings().labels == std::vector<float>{-1, 1, 2}));
     BOOST_TEST(learn.job.holdout.value() == 0.005);
+    BOOST_TEST(parse_or_fail(command + " x --test 0.2").learn.job.holdout.value() == 0.2);
   }
   BOOST_TEST(
       (parse_or_fail("train x --test y --lambda auto").learn.job.lambda == sgd::LambdaOption()));

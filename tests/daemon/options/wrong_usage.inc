@@ -142,8 +142,8 @@ $ train x --test 0%
 --test '0%': expected a percentage above 0% and below 100%
 $ train x --test 100%
 --test '100%': expected a percentage above 0% and below 100%
-$ train x --test 0.1
---test '0.1': expected DATA, or a percentage of the training rows such as 10%
+$ train x --test 20
+--test '20': expected DATA, or a share of the training rows such as 10% or 0.1
 $ node --name 'a b'
 --name 'a b': expected 1 to 63 of the characters a-z A-Z 0-9 . _ -
 $ node --http 70000
