@@ -449,12 +449,17 @@ RouteResult route_request(const Request& request, const AccessPolicy& access,
   if (auto error = check_host(request, host, access)) return {"other", std::move(*error)};
 
   // Each path has exactly one method, so the path alone selects the route.
-  const auto found = std::ranges::find_if(kRoutes, [&](const Route& each) {
-    return match_pattern(each.pattern, target->path).has_value();
-  });
+  const auto find_route = [](std::string_view path) {
+    return std::ranges::find_if(
+        kRoutes, [&](const Route& each) { return match_pattern(each.pattern, path).has_value(); });
+  };
+  const auto found = find_route(target->path);
   if (found == std::end(kRoutes)) {
-    return {"other",
-            make_error_response(404, "there is no such path; /v1/openapi.json lists all paths")};
+    const auto versioned = find_route(std::string("/v1").append(target->path));
+    const std::string hint = versioned == std::end(kRoutes)
+                                 ? "/v1/openapi.json lists all paths"
+                                 : std::string("use ").append(versioned->pattern);
+    return {"other", make_error_response(404, "there is no such path; " + hint)};
   }
   if (!found->is_shared && backend.as_node() == nullptr) {
     return {"other", make_error_response(404,

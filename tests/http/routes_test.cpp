@@ -145,6 +145,10 @@ BOOST_AUTO_TEST_CASE(unknown_path_is_404_whatever_the_method) {
   check_all(404, "GET /assets/", {"page", "..", "%2e%2e", "embed.py"});
 }
 
+BOOST_AUTO_TEST_CASE(a_path_without_its_version_names_the_route) {
+  check_all(404, "GET ", {"/status"}, {"use /v1/status"});
+}
+
 BOOST_AUTO_TEST_CASE(invalid_arguments_are_400_and_have_no_effect) {
   const Texts problem{kProblem};
   check_all(400, "GET ",
