@@ -44,7 +44,7 @@ Version: $version
 Architecture: $(dpkg --print-architecture)
 Maintainer: The hogwild authors <hogwild@localhost>
 Installed-Size: $(du -sk "$root" | cut -f 1)
-Depends: adduser
+Depends: adduser, procps
 Recommends: ca-certificates, tzdata
 Section: science
 Priority: optional

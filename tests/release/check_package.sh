@@ -27,7 +27,7 @@ mount --bind /dev "$root/dev"
 before=$(cd "$root" && find etc usr var/lib/hogwild -name '*hogwild*' 2>/dev/null || :)
 [ -z "$before" ] || fail "the root is not clean: $before"
 # The package must not depend on libraries. test_released_files.py checks that the program runs in an empty root.
-[ "$(dpkg-deb -f "$package" Depends)" = adduser ] || fail 'the package needs more than adduser'
+[ "$(dpkg-deb -f "$package" Depends)" = 'adduser, procps' ] || fail 'the package must depend on adduser and procps only'
 
 # Repack the same files with a higher version number, to test an upgrade.
 dpkg-deb -R "$package" "$work/next"
