@@ -267,6 +267,7 @@ class RunWatcher {
       return;
     }
     has_run_ = status.run.id.has_value();
+    announce_resumption(status);
     handle_coordinator(status.cluster.coordinator);
     if (status.result) {
       // The summary is not complete until the model is written.
@@ -275,8 +276,9 @@ class RunWatcher {
       if (report.complete || report.upload) handle_finished(node, {status, report});
       return;
     }
-    if (!live_.empty()) return;
-    // Without a live line, print a wait reason once, if two consecutive statuses report it.
+    // The live line shows what the node waits for, but is too short to say why a join fails.
+    if (!live_.empty() && status.node.wait_reason != http::WaitReason::kJoin) return;
+    // Print a wait reason once, if two consecutive statuses report it.
     const auto& wait_reason = status.node.waiting_for;
     const bool is_persistent = wait_reason == std::exchange(last_wait_reason_, wait_reason);
     if (!is_persistent || !wait_reason ||
@@ -323,6 +325,13 @@ class RunWatcher {
                                         : "continue"));
   }
 
+  /// Says once that the run has started from a checkpoint, if it has.
+  void announce_resumption(const http::NodeStatus& status) {
+    if (!status.run.resumed_updates || std::exchange(has_announced_resumption_, true)) return;
+    print_prose(stdout, "Resumed from a checkpoint with " +
+                            format_count(*status.run.resumed_updates, "update"));
+  }
+
   /// Announces the result of an election.
   void handle_coordinator(const std::optional<http::CoordinatorInfo>& coordinator) {
     if (!coordinator || !coordinator->term || end_ || options_.log.level == 0) return;
@@ -339,6 +348,7 @@ class RunWatcher {
     if (!end_) {
       end_ = end;
       awaited_uploader_ = end.report.uploader;
+      announce_resumption(end.status);
       if (!node.is_loopback() && end.report.directory)
         end_->status.summary.push_back({"files", "on " + end.status.node.name});
     }
@@ -364,6 +374,7 @@ class RunWatcher {
   CoordinatorHandler on_coordinator_;
   std::string coordinator_id_;  ///< The id of the last coordinator that was announced.
   bool has_run_ = false;
+  bool has_announced_resumption_ = false;
   bool has_responded_ = false;              ///< True once the current node has sent an event.
   std::optional<http::FinishedEvent> end_;  ///< The result; its upload may continue.
   bool has_ended_ = false;  ///< True once the current node has nothing more to report.

@@ -97,10 +97,15 @@ class EventHandler {
   void on_refusal(const RefusalEvent& refusal) {
     const auto from = to_host_port(refusal.from).text();
     if (refusal.is_remote) {
-      context_.log.warning("refused_by_peer",
-                           {{"peer", from},
-                            {"reason", to_string(refusal.reason)},
-                            {"means", describe_refusal(refusal.reason, refusal.version)}});
+      const std::string reason(to_string(refusal.reason));
+      const std::string meaning = describe_refusal(refusal.reason, refusal.version);
+      const LogField fields[] = {{"peer", from}, {"reason", reason}, {"means", meaning}};
+      const bool is_joining = !context_.options.join.empty() && context_.run().joined() == nullptr;
+      if (is_joining && context_.options.log.has_viewer) {  // The viewer says why the join fails.
+        context_.log.event(LogLevel::kMinimal, "refused_by_peer", fields);
+      } else {
+        context_.log.warning("refused_by_peer", fields);
+      }
       return;
     }
     const auto index = static_cast<std::size_t>(refusal.reason);

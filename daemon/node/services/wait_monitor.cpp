@@ -131,11 +131,15 @@ void WaitMonitor::poll() {
     logged_at_ = now;
     if (is_joining()) {
       const auto& refused_by = context_.core->refused_by();
-      context_.log.warning(
-          "join_fails",
-          {{"reason", describe_join_failure()},
-           {"seed", refused_by.empty() ? context_.options.join.front().text()
-                                       : to_host_port(refused_by.back().from).text()}});
+      const std::string reason = describe_join_failure();
+      const std::string seed = refused_by.empty() ? context_.options.join.front().text()
+                                                  : to_host_port(refused_by.back().from).text();
+      const LogField fields[] = {{"reason", reason}, {"seed", seed}};
+      if (context_.options.log.has_viewer) {  // The viewer prints the reason as a sentence.
+        context_.log.event(LogLevel::kMinimal, "join_fails", fields);
+      } else {
+        context_.log.warning("join_fails", fields);
+      }
     } else if (!loader_.is_loading()) {
       context_.log.event(LogLevel::kEvaluations, "waiting", {{"for", waiting_for}});
     }

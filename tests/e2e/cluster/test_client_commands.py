@@ -2,10 +2,11 @@
 
 import json
 import re
+from urllib.request import urlopen
 
 import pytest
 
-from support import ANY_PORTS, DATA, ENDLESS, HOGWILD, IDLE, SGD, SIGINT, TRAIN, Swarm, hogwild, run
+from support import ANY_PORTS, DATA, ENDLESS, HOGWILD, IDLE, SGD, SIGINT, TRAIN, Swarm, hogwild, run, wait_until
 from support.terminal import Terminal, strip_ansi_escapes
 
 
@@ -89,6 +90,20 @@ def test_an_interrupted_cluster_member_reports_that_it_left_without_a_model(swar
     assert (out / "earlier" / "model.bin").read_text() == "of an earlier run"
     assert not (out / "model.bin").exists()
     assert "model.bin" not in (out / "report.html").read_text()
+
+
+def test_a_failed_join_is_explained_in_a_sentence(swarm):
+    seed = swarm.start("node-2", *IDLE, "--cluster", "one")
+    terminal = start_on_terminal(swarm, "--join", seed.gossip, "--cluster", "another", columns=500)
+    address = terminal.await_text(r"node-1  http://([\d.:]+)\n")[1]
+    wait_until(lambda: b"join_fails" in urlopen(f"http://{address}/v1/logs").read(), "the failure is logged")
+    assert "event=" not in interrupt(terminal, rf"node-1 waits for [^\r]*{seed.gossip}: [^\r]*\n")
+
+
+def test_a_resumed_run_is_announced_once(swarm):
+    for announcements in [0, 1]:
+        terminal = start_on_terminal(swarm, *DATA, *ENDLESS, "--state", swarm.directory / "state")
+        assert interrupt(terminal, r"training  epoch").count("Resumed from a checkpoint") == announcements
 
 
 def test_an_interrupted_idle_node_does_not_report_leaving_a_run(swarm):
