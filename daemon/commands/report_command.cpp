@@ -30,36 +30,43 @@ void print_report(const NodeReport& report, const std::filesystem::path& directo
   print_summary(stdout, summary);
 }
 
-int upload(NodeReport& report, const Options& options) {
+}  // namespace
+
+int upload_results(std::string_view command, NodeReport& report, const Options& options,
+                   bool is_quiet) {
   report.upload = {options.upload, {}};
   auto plan = plan_upload(options, report);
-  if (!plan) return report_error("report", plan.error(), kFailed);
+  if (!plan) return report_error(command, plan.error(), kFailed);
   auto& [destination, files, bytes] = *plan;
   destination.unreachable_timeout = std::chrono::seconds(10);  // Fail fast: the user can retry.
-  print_prose(
-      stderr,
-      fmt::format(
-          "sending {} files of {} ({}) to {}{}", files.size(), options.out.string(),
-          http::format_si(static_cast<double>(bytes), "B"), options.upload,
-          destination.proxy ? " through the proxy " + destination.proxy->server.text() : ""));
+  if (!is_quiet) {
+    print_prose(
+        stderr,
+        fmt::format(
+            "sending {} files of {} ({}) to {}{}", files.size(), options.out.string(),
+            http::format_si(static_cast<double>(bytes), "B"), options.upload,
+            destination.proxy ? " through the proxy " + destination.proxy->server.text() : ""));
+  }
   boost::asio::io_context context;
   http::UploadOutcome outcome;
   const http::Uploader uploader(context, std::move(destination), std::move(files),
                                 [&](http::UploadOutcome ended) { outcome = std::move(ended); });
   context.run();
-  for (const auto& [name, link] : outcome.links) print_to(stdout, "{}  {}\n", name, link);
+  for (const auto& [name, link] : outcome.links) {
+    if (!is_quiet) print_to(stdout, "{}  {}\n", name, link);
+  }
   for (const auto& [name, reason] : outcome.errors) {
-    print_prose(stderr, fmt::format("hogwild report: {} was not sent: {}", name, reason));
+    report_error(command, fmt::format("{} was not sent: {}", name, reason), kFailed);
   }
   record_upload(outcome, report);
-  ResultWriter writer(options);
+  NodeOptions outputs = options;
+  outputs.report.clear();  // It may be a pipe, which must not get a second report.
+  ResultWriter writer(outputs);
   writer.write_reports(report);
   if (!writer.result().errors.empty())
-    return report_error("report", writer.result().errors.front(), kFailed);
+    return report_error(command, writer.result().errors.front(), kFailed);
   return outcome.errors.empty() ? kDone : kFailed;
 }
-
-}  // namespace
 
 int run_report(const Options& options) {
   const std::string file = options.out / "report.json";
@@ -74,7 +81,7 @@ int run_report(const Options& options) {
     return report_error("report", file + " is not the report of a run", kBadData);
   }
   auto report = http::from_json<NodeReport>(content);
-  if (!options.upload.empty()) return upload(report, options);
+  if (!options.upload.empty()) return upload_results("report", report, options, /*is_quiet=*/false);
   print_report(report, options.out);
   return kDone;
 }

@@ -49,12 +49,9 @@ constexpr std::chrono::seconds kMaxFullDiskWait{10};
 /// Thread safety: any thread may call any function.
 class Interruption {
  public:
-  static void install_handlers() {
-    for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
-      if (std::signal(signal, on_signal) == SIG_IGN)
-        static_cast<void>(std::signal(signal, SIG_IGN));
-    }
-  }
+  static void install_handlers() { set_handlers(on_signal); }
+  /// Lets a signal end the process at once.
+  static void remove_handlers() { set_handlers(SIG_DFL); }
   /// Reports `error`, and turns it into an interruption.
   static void fail(const std::exception& error) {
     request(report_error("train", describe_exception(error), kFailed));
@@ -66,6 +63,11 @@ class Interruption {
   [[nodiscard]] static int cause() { return cause_; }
 
  private:
+  static void set_handlers(void (*handler)(int)) {
+    for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
+      if (std::signal(signal, handler) == SIG_IGN) static_cast<void>(std::signal(signal, SIG_IGN));
+    }
+  }
   static void request(int exit_code) {
     int none = kDone;
     cause_.compare_exchange_strong(none, exit_code);
@@ -395,6 +397,14 @@ NodeReport make_train_report(const TrainJob& job, const sgd::TrainedModel& train
   return report;
 }
 
+/// Uploads the saved files if --upload is given. As on a node, a failure does not fail the job.
+void upload_if_requested(const TrainJob& job, NodeReport& report) {
+  if (job.options.upload.empty() || Interruption::is_requested()) return;
+  std::fflush(stdout);
+  Interruption::remove_handlers();
+  upload_results("train", report, job.options, /*is_quiet=*/!job.prints_text(0));
+}
+
 /// Writes the output files, prints the result, and returns the exit code.
 int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& writer) {
   const sgd::EvaluationReport& evaluation = trained.evaluation;
@@ -417,8 +427,10 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
     report_error("train", path + " was not written, because the model is incomplete", kFailed);
   if (result.is_rescued) report_error("train", model + " has the model instead", kFailed);
   const bool is_refused = outcome.shortfall == sgd::Shortfall::kUpdateRefused;
-  if (is_refused) report.result.advice.reset();  // It is printed as the error.
-  print_result(job, report, {model, result.errors.empty() ? result.paths.report : ""});
+  NodeReport printed = report;
+  if (is_refused) printed.result.advice.reset();  // It is printed as the error.
+  print_result(job, printed, {model, result.errors.empty() ? result.paths.report : ""});
+  if (result.errors.empty()) upload_if_requested(job, report);
   const int cause = outcome.is_incomplete() ? Interruption::cause() : kDone;
   const int code = choose_exit_code(outcome, result.errors.empty() ? cause : kFailed);
   if (report.result.diverged && !job.prints_text(0))

@@ -300,14 +300,14 @@ constexpr OptionSpec kOptions[] = {
      "Save to --state at this interval. A node also saves when it leaves. Shorter intervals lose less "
      "work in a crash, but write more.",
      member_target<&Options::checkpoint_interval>(), ValueRange{0.1, 24 * 3600}},
-    {"upload", {"URL|none", ValueKind::kUrl}, kNodes | kReportCommand, "none", {},
+    {"upload", {"URL|none", ValueKind::kUrl}, kLearning | kReportCommand, "none", {},
      "Upload the statistics and logs to this server. Each file is sent with PUT URL/NAME. Honors "
-     "http_proxy, https_proxy and no_proxy.",
+     "http_proxy, https_proxy and no_proxy. `train` needs --out for it, and sends no logs.",
      parsed_target<parse_upload_url, &Options::upload>()},
-    {"upload-model", {}, kNodes | kReportCommand, {}, "off",
+    {"upload-model", {}, kLearning | kReportCommand, {}, "off",
      "Also upload model.bin and all_logs.txt.",
      member_target<&Options::upload_model>()},
-    {"ca-file", kFileValue, kNodes | kReportCommand | kClients | kWatchCommand,
+    {"ca-file", kFileValue, kLearning | kReportCommand | kClients | kWatchCommand,
      {}, "SSL_CERT_FILE, or the system trust store",
      "PEM file with the CA certificates to trust for HTTPS.",
      member_target<&Options::ca_file>()},

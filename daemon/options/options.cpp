@@ -303,6 +303,9 @@ void validate_learning(const Options& options, UsageErrors& errors) {
   errors.add_if(learn.job.holdout && learn.train.empty(),
                 "--test {}: a percentage needs training data; add --train, or use --test DATA",
                 learn.test);
+  errors.add_if(options.command == kTrainCommand && !options.upload.empty() && options.out.empty(),
+                "{}: it sends the files of an output directory; add --out DIR",
+                options.option_source("upload"));
   // A joiner gets the test rows from its run.
   const bool states_job = !learn.train.empty() && (options.join.empty() || learn.job.expect);
   for (const auto& [name, is_set] : {std::pair("min-loss", learn.job.min_loss > 0.0),

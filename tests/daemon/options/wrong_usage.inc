@@ -162,6 +162,8 @@ $ node --advertise 0.0.0.0
 --advertise '0.0.0.0': expected an address that other nodes can reach, not a wildcard address
 $ node --http-host a:1
 --http-host 'a:1': expected a host name without a port
+$ train x --upload http://x
+--upload: it sends the files of an output directory; add --out DIR
 $ node --upload ftp://x
 --upload 'ftp://x': expected none or a URL such as https://transfer.sh: it must begin with http:// or https://
 $ node --upload http://

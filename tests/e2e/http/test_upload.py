@@ -14,6 +14,7 @@ from support import (
     FILES,
     HOGWILD,
     LIMIT_SECONDS,
+    REPOSITORY,
     SIGKILL,
     clean_environment,
     hogwild,
@@ -233,3 +234,19 @@ def test_in_a_kubernetes_job_the_uploader_ends_first(swarm):
     uploader = swarm.start("pod-0", *DATA, "--epochs", 1, "--expect", 2, "--upload", target.url)
     swarm.start("pod-1", "--join", uploader.gossip, env={"JOB_COMPLETION_INDEX": "1"}).assert_ends(0)
     assert uploader.process.poll() == 0
+
+
+def test_train_uploads_its_statistics_without_names_from_the_data(tmp_path):
+    data = [REPOSITORY / "docs/examples/penguins.csv", "--label", "sex", "--test", "20%"]
+    with Target() as target:
+        printed = hogwild("train", *data, "--out", tmp_path, "--upload", target.url).stdout
+    assert set(target.stored) == set(SENT_FILES) - {"filtered_logs.txt"}
+    assert not re.search(rb"penguins|Adelie|female|flipper", b"".join(target.stored.values()))
+    assert json.loads((tmp_path / "report.json").read_text())["links"]["report.html"] in printed
+
+
+def test_a_failed_upload_leaves_train_with_its_exit_code_and_its_report(tmp_path):
+    with Target([403]) as target:
+        completed = hogwild("train", *DATA, "--epochs", 1, "--out", tmp_path, "--upload", target.url, "--report", "-")
+    assert "hogwild train: val_stats.csv was not sent" in completed.stderr
+    assert json.loads(completed.stdout)["result"]["digest"]
