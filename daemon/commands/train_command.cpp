@@ -8,6 +8,7 @@
 #include <expected>
 #include <functional>
 #include <limits>
+#include <memory>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -19,6 +20,7 @@
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
+#include "daemon/log/logging.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
@@ -117,6 +119,7 @@ struct TrainJob {
   LearnOptions learn = options.learn;  ///< Updated from the --init model.
   std::optional<sgd::Fold> fold{};     ///< Set if the job is one part of --cv.
   double max_row_norm = 0;             ///< In the units of the input.
+  std::unique_ptr<Logging> log{};      ///< Null without --log-file, and for a fold.
   TrainingData data{};
   sgd::RunSpec spec;  ///< The settings and the constants of the run.
   std::optional<CrossValidationReport> cross_validation{};
@@ -125,9 +128,11 @@ struct TrainJob {
 
 // ── Output ──
 
-/// Returns the sink that prints the events of `job` as JSON.
-EventSink make_json_sink(const TrainJob& job) {
+/// Returns the sink that writes the events of `job` to --log-file, and prints them if the
+/// progress format is JSON.
+EventSink make_event_sink(const TrainJob& job) {
   return [&job](LogLevel level, std::string_view event, std::span<const LogField> fields) {
+    if (job.log) job.log->event(level, event, fields);
     if (job.progress_format == ProgressFormat::kJson &&
         static_cast<int>(level) <= job.options.log.level)
       print_json_event(stdout, level, event, {fields.begin(), fields.end()});
@@ -223,7 +228,7 @@ class ProgressPrinter final : public sgd::TrainingObserver {
                                                  : sgd::Interrupt::kAtOnce;
   }
   void on_evaluation(std::span<const sgd::HistoryPoint> history) override {
-    log_last_evaluation(job_.spec, history, make_json_sink(job_));
+    log_last_evaluation(job_.spec, history, make_event_sink(job_));
     if (!job_.prints_text(1)) return;
     const http::HistoryRow row = make_history_row(job_.spec, history.back());
     if (row.exact_passes > 0) show_status(job_, "");
@@ -251,7 +256,7 @@ void print_result(const TrainJob& job, const NodeReport& report, const ResultPat
     if (report.result.advice && !report.result.diverged)
       print_json_event(stderr, LogLevel::kMinimal, "advice", {{"hint", *report.result.advice}});
   }
-  log_result(report, /*directory=*/{}, make_json_sink(job));
+  log_result(report, /*directory=*/{}, make_event_sink(job));
   if (job.prints_text(2)) print_prose(stdout, format_details(report));
   if (job.prints_text(1)) print_to(stdout, "\n");
   if (job.prints_text(0)) print_summary(stdout, summarize_result(report, paths));
@@ -467,6 +472,11 @@ int run_train(const Options& options) {
   ResultWriter writer(options, wait_briefly_for_room());
   if (const auto opened = writer.open(); !opened) return fail({kFailed, opened.error()});
   TrainJob job(options);
+  if (!options.log.file.empty()) {
+    auto log = Logging::open(options.log);
+    if (!log) return fail({kUsage, log.error()});
+    job.log = std::move(*log);
+  }
   const auto start = std::chrono::steady_clock::now();
   if (const StageResult done = prepare_run(job); !done) return fail(done.error());
   job.reading_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();

@@ -106,7 +106,8 @@ std::expected<void, std::string> Console::open() {
 }
 
 void Console::print(std::string_view line, LogLevel level, bool is_warning) {
-  if (options_.is_watched && !is_warning && level <= LogLevel::kEvaluations) return;
+  const bool shares_screen = options_.is_watched && options_.file.empty();
+  if (shares_screen && !is_warning && level <= LogLevel::kEvaluations) return;
   std::string text = options_.prefix + std::string(line);
   if (is_terminal_ && level == LogLevel::kMinimal && get_env("NO_COLOR").empty()) {
     text = fmt::format("{}\x1b[1m{}\x1b[m", is_warning ? "\x1b[33m" : "", text);  // Yellow, bold.

@@ -12,6 +12,7 @@
 #include <condition_variable>
 #include <deque>
 #include <mutex>
+#include <optional>
 #include <ranges>
 #include <utility>
 
@@ -46,7 +47,13 @@ constexpr LogLevel from_spdlog(spdlog::level::level_enum level) {
 class Logging::Sink final : public spdlog::sinks::sink {
  public:
   explicit Sink(const LogOptions& options)
-      : level(static_cast<LogLevel>(options.level)), console(options) {}
+      : level(static_cast<LogLevel>(options.level)), console(options) {
+    if (options.is_watched && !options.file.empty()) {
+      LogOptions without_file = options;
+      without_file.file.clear();
+      screen.emplace(without_file);
+    }
+  }
 
   [[nodiscard]] bool is_enabled(LogLevel line) const {
     return line <= level.load(std::memory_order_relaxed);
@@ -56,6 +63,9 @@ class Logging::Sink final : public spdlog::sinks::sink {
 
   std::mutex mutex;  // Guards the rest of this group.
   Console console;
+  // Standard error, if a watched node has --log-file. It repeats the warnings, and takes the
+  // sensitive lines in place of the file.
+  std::optional<Console> screen;
   LogFile filtered{kMaxFileBytes};
   LogFile all{kMaxFileBytes};
   std::uint64_t handled = 0;
@@ -70,9 +80,13 @@ class Logging::Sink final : public spdlog::sinks::sink {
     const std::scoped_lock lock(mutex);
     const std::string_view text(message.payload.data(), message.payload.size());
     const LogLevel line_level = from_spdlog(message.level);
-    if (is_enabled(line_level))
-      console.print(text, line_level, /*is_warning=*/message.level == kWarning);
-    if (message.logger_name != kConsoleOnlyLogger) {
+    const bool is_warning = message.level == kWarning;
+    const bool is_sensitive = message.logger_name == kConsoleOnlyLogger;
+    if (is_enabled(line_level)) {
+      if (screen && (is_warning || is_sensitive)) screen->print(text, line_level, is_warning);
+      if (!screen || !is_sensitive) console.print(text, line_level, is_warning);
+    }
+    if (!is_sensitive) {
       if (is_enabled(line_level)) filtered.append(line_level, text);
       all.append(line_level, text);
       const std::scoped_lock recent_lock(recent_mutex);

@@ -375,8 +375,9 @@ constexpr OptionSpec kOptions[] = {
     {"log-format", "FORMAT", kNodeCommand | kTrainCommand | kPredictCommand | kServeCommand | kExportCommand | kDataConvertCommand, "text", {},
      "Log format: text or json. json prints each event and error as one object per line.",
      member_target<&Options::log, &LogOptions::format>()},
-    {"log-file", kOutputFileValue, kNodeCommand | kServeCommand, {}, "standard error",
-     "Append the log to this file. SIGHUP reopens it, for log rotation.",
+    {"log-file", kOutputFileValue, kLearning | kServeCommand, {}, "standard error",
+     "Append the log to this file. `node` and `serve` reopen it on SIGHUP, for log rotation. "
+     "`train`, `local` and `demo` still print their progress.",
      member_target<&Options::log, &LogOptions::file>()},
     // Other.
     {"exit-with-parent", {}, kNodeCommand | kTrainCommand, {}, "off",

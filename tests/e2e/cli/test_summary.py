@@ -130,3 +130,14 @@ def test_an_input_that_the_run_would_replace_is_refused(tmp_path, option, name):
     refused = hogwild("train", *PENGUINS[:3], "--out", tmp_path, option, tmp_path / name, code=2)
     assert "each run replaces this file" in refused.stderr
     assert (tmp_path / name).read_bytes() == content
+
+
+@pytest.mark.parametrize(
+    "command", [["train"], ["local", "async", 2, "--first-port", 0, "--train"]], ids=["train", "local"]
+)
+def test_the_log_file_has_the_result_and_no_names_from_the_data(command, tmp_path):
+    log = tmp_path / "run.log"
+    printed = hogwild(*command, *PENGUINS, "--out", tmp_path / "out", "--log-level", 2, "--log-file", log).stdout
+    assert "model.bin" in printed
+    assert {"evaluation", "result"} <= set(re.findall(r"event=(\w+)", log.read_text()))
+    assert not re.search("species|Adelie|flipper", log.read_text())
