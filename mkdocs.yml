@@ -56,6 +56,7 @@ nav:
       - docs/reference/options.md
       - docs/reference/configuration.md
       - docs/reference/data.md
+      - docs/reference/learning.md
       - docs/reference/results.md
       - docs/reference/serving.md
       - docs/reference/python.md

@@ -5,7 +5,7 @@
 #include "sgd/job/run_spec.hpp"
 
 // What a run does where the user has not chosen: its loss, its λ, its length, and whether exact
-// passes finish it. See docs/internals/algorithm.md, "Defaults".
+// passes finish it. See docs/reference/learning.md, "Defaults".
 namespace hogwild::sgd {
 
 /// Returns the loss for labels that are numbers to predict if `is_regression`, or else classes.

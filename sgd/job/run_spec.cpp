@@ -58,6 +58,8 @@ double RunSpec::max_updates() const {
 }
 
 std::size_t RunSpec::max_trainers() const {
+  // Without the limit, 20,000 updates on 32 simulated nodes end 6 to 60 % above the objective of
+  // one node.
   constexpr double kMinUpdatesPerTrainer = 16'000;
   constexpr double kUnlimited = 1e9;
   const bool is_limited =

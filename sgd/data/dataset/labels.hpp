@@ -202,7 +202,7 @@ inline constexpr std::uint64_t kManyClasses = 20;
                                                                     std::uint64_t rows);
 
 /// Returns true if numeric labels are more likely numbers to predict than classes. `counts` has the
-/// number of rows with each label. See docs/internals/algorithm.md, "Defaults".
+/// number of rows with each label. See docs/reference/learning.md, "Defaults".
 [[nodiscard]] bool look_like_targets(const std::map<double, std::uint64_t>& counts);
 
 /// Returns the LabelEncoding::offset for regression targets from `min` to `max`: their middle if a

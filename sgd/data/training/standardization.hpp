@@ -62,7 +62,7 @@ struct StandardizationOptions {
   bool has_intercept =
       true;  ///< If false, nothing is centred, and columns are divided by their RMS.
   /// If set, exactly the feature ids below it are numeric columns. Otherwise all features are,
-  /// unless the rows look like text; see docs/internals/algorithm.md, "Column scales".
+  /// unless the rows look like text; see docs/reference/learning.md, "Column scales".
   std::optional<std::uint32_t> numeric_ids{};
 };
 
