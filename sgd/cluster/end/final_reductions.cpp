@@ -13,6 +13,7 @@ FinalReductions::FinalReductions(RunContext& run, ReduceCollector& collector)
 void FinalReductions::start(ReduceRequest request, Instant now) {
   reduction_ = {
       .is_pass = request.kind == ReduceKind::kPass, .pass = request.passes(), .started_at = now};
+  if (!first_started_at_) first_started_at_ = now;
   const auto shared = std::make_shared<const ReduceRequest>(std::move(request));
   run_.finish().note_request(shared);
   collector_.start(shared);
@@ -36,6 +37,8 @@ std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
     abandon(out);
   } else if (should_interrupt(now)) {
     abandon(out);
+  } else if (awaits_owners(now)) {
+    return std::nullopt;
   } else if (auto total = collector_.on_tick(run_.find_readers(), now, out)) {
     end_reduction(std::move(total), out);
   } else if (auto wait = find_wait()) {
@@ -84,6 +87,16 @@ bool FinalReductions::should_interrupt(Instant now) {
   const bool is_stopped = cancelled_at_ && now - *cancelled_at_ >= kInterruptedReduceTimeout;
   if (!is_stopped && !run_.lifecycle().has_left()) return false;
   return reduction_->is_pass || now - reduction_->started_at >= kInterruptedReduceTimeout;
+}
+
+// An update reaches its first reduction at once, when the owner of some segments may not be ready
+// yet. It gets the time of any straggler, before the others parse its segments again.
+bool FinalReductions::awaits_owners(Instant now) const {
+  const auto is_encoding = [](const Peer& peer) {
+    return peer.heartbeat.rows == RowState::kEncoding;
+  };
+  return may_wait_ && !run_.lifecycle().has_left() && run_.spec().is_read_in_parts() &&
+         now - *first_started_at_ < kMinReduceStragglerWait && run_.peers().any_in_run(is_encoding);
 }
 
 bool FinalReductions::should_give_up(Instant now) const {

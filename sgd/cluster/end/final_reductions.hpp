@@ -50,6 +50,7 @@ class FinalReductions {
   [[nodiscard]] bool try_step_down();
   [[nodiscard]] bool is_out_of_time(Instant now) const;
   [[nodiscard]] bool should_interrupt(Instant now);
+  [[nodiscard]] bool awaits_owners(Instant now) const;
   [[nodiscard]] bool should_give_up(Instant now) const;
   [[nodiscard]] std::optional<Wait> find_wait() const;
   void end_reduction(std::optional<ReduceAnswer> total, RunOutbox& out);
@@ -58,6 +59,7 @@ class FinalReductions {
   ReduceCollector& collector_;
   std::optional<CurrentReduction> reduction_;
   bool may_wait_ = true;
+  std::optional<Instant> first_started_at_;  ///< The time of the first start().
   std::optional<Instant> cancelled_at_;
   bool has_run_out_of_time_ = false;
 };
