@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "sgd/base/decimal.hpp"
-#include "sgd/base/text_buffer.hpp"
 #include "sgd/data/io/archive.hpp"
 #include "sgd/data/values/tokenizer.hpp"
 

@@ -106,6 +106,19 @@ void merge_zones(const std::optional<std::string>& other, std::optional<std::str
   if (other) zone = !zone || zone == other ? *other : "";
 }
 
+/// Returns true if `text` starts with a year of four digits, which leaves nothing to a DateOrder.
+bool starts_with_long_year(std::string_view text) {
+  return text.size() > 4 && std::ranges::all_of(text.substr(0, 4), is_digit) && !is_digit(text[4]);
+}
+
+/// Returns the year of the date `text`, from 0 to 99, if it is written with two digits.
+std::optional<unsigned> find_short_year(std::string_view text, DateOrder order) {
+  if (starts_with_long_year(text)) return std::nullopt;
+  const auto days = parse_date(text, order, 2000);
+  if (!days || days == parse_date(text, order, 1900)) return std::nullopt;
+  return static_cast<unsigned>(static_cast<int>(to_calendar_date(*days).year()) % 100);
+}
+
 DateProfile profile_dates(SampledValues values, DateOrder order) {
   DateProfile dates;
   dates.valid = count_valid(values, &dates.first_invalid, [&](const SampledValue& value) {
@@ -124,11 +137,6 @@ DateProfile profile_dates(SampledValues values, DateOrder order) {
     return true;
   });
   return dates;
-}
-
-/// Returns true if `text` starts with a year of four digits, which leaves nothing to a DateOrder.
-bool starts_with_long_year(std::string_view text) {
-  return text.size() > 4 && std::ranges::all_of(text.substr(0, 4), is_digit) && !is_digit(text[4]);
 }
 
 void add_date_profiles(SampledValues values, std::optional<DateOrder> further,
@@ -244,13 +252,6 @@ void code_dates(Codec& codec, DateProfile& dates) {
 }
 
 }  // namespace
-
-std::optional<unsigned> find_short_year(std::string_view text, DateOrder order) {
-  if (starts_with_long_year(text)) return std::nullopt;
-  const auto days = parse_date(text, order, 2000);
-  if (!days || days == parse_date(text, order, 1900)) return std::nullopt;
-  return static_cast<unsigned>(static_cast<int>(to_calendar_date(*days).year()) % 100);
-}
 
 ColumnProfile ColumnProfile::from_values(std::span<const SampledValue> all, double rows,
                                          std::optional<DateOrder> order) {

@@ -124,7 +124,4 @@ struct ColumnProfile {
 /// direction of `codec`. Decoding validates it.
 void code(Codec& codec, ColumnProfile& profile);
 
-/// Returns the year of the date `text`, from 0 to 99, if it is written with two digits.
-[[nodiscard]] std::optional<unsigned> find_short_year(std::string_view text, DateOrder order);
-
 }  // namespace hogwild::sgd

@@ -15,6 +15,7 @@
 // The alternative, a full pass for the statistics, would double the time of every large job to help
 // a rare one.
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
