@@ -11,15 +11,10 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns true if `factor` alone gives features that its column does not have already.
-bool can_stand_alone(const Factor& factor) {
-  return factor.view == FactorView::kBins || factor.view == FactorView::kValues;
-}
-
 void archive_cross(Archive& archive, Cross& cross) {
   archive.field("factors", cross.factors, archive_factor);
   archive.check(cross.factors.size() == 2 ||
-                (cross.factors.size() == 1 && can_stand_alone(cross.factors[0])));
+                (cross.factors.size() == 1 && cross.factors[0].has_points()));
 }
 
 }  // namespace
@@ -32,7 +27,7 @@ std::expected<Cross, std::string> Cross::parse(std::string_view text,
     const auto second = Factor::parse(text.substr(colon + 1), names);
     if (first && second) return Cross{{*first, *second}};
   }
-  if (const auto only = Factor::parse(text, names); only && can_stand_alone(*only))
+  if (const auto only = Factor::parse(text, names); only && only->has_points())
     return Cross{{*only}};
   std::string message = fmt::format("--cross {}: expected A:B, where A and B are among {}", text,
                                     format_name_list(names));

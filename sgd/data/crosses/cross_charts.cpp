@@ -32,8 +32,7 @@ FactorAxis make_point_axis(const Factor& factor, const Column& source) {
 
 /// Returns the axes of `factor`. Unless it has points, they are those of the column's own charts.
 std::vector<FactorAxis> list_factor_axes(const Factor& factor, const Column& source) {
-  if (factor.view == FactorView::kBins || factor.view == FactorView::kValues)
-    return {make_point_axis(factor, source)};
+  if (factor.has_points()) return {make_point_axis(factor, source)};
   // In this layout, the leading feature of each cell is a level of FactorView::kWhole.
   constexpr ColumnFeatures kLevels{
       .value = 0, .missing = Factor::kNoLevel, .calendar = 1, .listed = 0};

@@ -172,7 +172,7 @@ void archive_factor(Archive& archive, Factor& factor) {
     archive.field("max_bins", factor.max_bins);
     archive.check(factor.max_bins >= 2 && factor.max_bins <= kMaxBins);
   }
-  if (!has_bins && factor.view != FactorView::kValues) return;
+  if (!factor.has_points()) return;
   archive.field("points", factor.points);
   archive.check(factor.points.size() <= (has_bins ? factor.max_bins - 1 : kMaxCategories) &&
                 is_sorted_and_unique(factor.points));

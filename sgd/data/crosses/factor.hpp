@@ -56,6 +56,10 @@ struct Factor {
   /// Sets the points from a `sample` of the column, whose NumberUses must cover the view.
   void fit(const ColumnSample& sample);
 
+  /// Returns true if the levels come from `points`, and so are not features of the column already.
+  [[nodiscard]] bool has_points() const {
+    return view == FactorView::kBins || view == FactorView::kValues;
+  }
   /// Returns true if level 0 stands for the standardized number, and not for an indicator.
   [[nodiscard]] bool has_slope(const Column& source) const {
     return view == FactorView::kWhole && source.scale() != nullptr;
