@@ -36,7 +36,7 @@ struct DataSource {
   /// The kinds of input, each of which has its own reader.
   enum class Kind : std::uint8_t {
     kSvmlight,   ///< svmlight text files, possibly compressed; `PATH.weight` has row weights
-    kCsvOrText,  ///< CSV, Parquet or plain-text files, which need a Recipe
+    kCsvOrText,  ///< CSV, Parquet, frame or text files, which need a Recipe
     kRowFile,    ///< a row file (`.hwd`)
     kNpy,        ///< NumPy arrays: `X.npy[,y.npy[,weights.npy]]`
     kSynthetic,  ///< `synth:rcv1`, which is generated
@@ -67,7 +67,7 @@ struct DataSource {
 /// Files are read as `format` if it is given. Otherwise, names that end in `.csv` or `.tsv`
 /// (optionally followed by `.gz`, `.bz2`, `.xz` or `.zst`) are CSV; the first of several files
 /// decides. Row files are recognized by their magic number or by `.hwd`. All
-/// other files are svmlight text. Parquet always counts as CSV, to which it is converted.
+/// other files are svmlight text. Parquet has the format of all tables, InputFormat::kCsv.
 /// `default_split` applies if the argument has no `part=`.
 [[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
     std::string_view text, std::optional<InputFormat> format = {},

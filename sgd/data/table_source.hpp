@@ -24,8 +24,9 @@ struct SourceOptions {
   /// True if each node reads only some segments. Large files are then cut into several, and the
   /// rows cannot correct a recipe, because all nodes must have the same.
   bool is_divided = false;
-  SharedRecipe recipe{};            ///< If null, a recipe is fitted on a sample of the input.
-  RecipeOptions fitting{};          ///< With a given recipe, only `csv` and `needs_labels` apply.
+  SharedRecipe recipe{};  ///< If null, a recipe is fitted on a sample of the input.
+  /// With a given recipe and no `extension`, only `csv` and `needs_labels` apply.
+  RecipeOptions fitting{};
   TableUse use = TableUse::kTrain;  ///< The purpose of the rows. Never kFit.
   bool keeps_records = false;       ///< If true, RowBatch::records has the unused columns too.
   bool keeps_terms = false;         ///< If true, RowBatch::term_entries is filled in.

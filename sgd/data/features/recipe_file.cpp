@@ -1,4 +1,4 @@
-// Stores recipes in model files, and separates their definition from their observations.
+// Implements recipe.hpp: the layout of the features, the ranges, and the form in a model file.
 #include <fmt/format.h>
 
 #include <algorithm>

@@ -14,7 +14,7 @@
 
 namespace hogwild::sgd {
 
-/// The files of one CSV or text input, in order.
+/// The files of one table or text, in order.
 struct TableInput {
   /// One file: its name for messages, and the path from which to read it.
   struct File {

@@ -11,7 +11,7 @@
 //   path -> list_files() -> InputFile -> (decompressor) -> LineReader -> TextBuffer chunks
 //
 // A TextSegment names a byte range of a file that can be read independently, so that each node can
-// read only its own shard of a large input.
+// read only its own part of a large input.
 // file_type.hpp has the magic numbers of hogwild's binary data files, so that a text reader can
 // recognize and reject them.
 //
