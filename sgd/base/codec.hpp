@@ -114,20 +114,8 @@ class Codec {
   void strings(std::vector<std::string>& texts, std::uint64_t max, std::uint64_t max_length) {
     list(texts, max, max_length);
   }
-  /// Writes or reads at most `max` string pairs, each string at most `max_length` bytes long.
-  template <typename Pairs>
-  void string_pairs(Pairs& pairs, std::size_t max, std::size_t max_length) {
-    std::vector<StringPair> all(pairs.begin(), pairs.end());
-    list(all, max, max_length);
-    if (is_reading()) pairs = Pairs(all.begin(), all.end());
-  }
 
  private:
-  using StringPair = std::pair<std::string, std::string>;
-  friend void code(Codec& codec, StringPair& pair, std::size_t max_length) {
-    codec.array(pair.first, max_length);
-    codec.array(pair.second, max_length);
-  }
   friend void code(Codec& codec, std::string& text, std::uint64_t max_length) {
     codec.array(text, max_length);
   }

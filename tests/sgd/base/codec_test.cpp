@@ -15,14 +15,14 @@ struct Fields {
   std::int32_t negative = -3;
   std::string text = "abc";
   std::vector<std::uint64_t> counts{};
-  std::vector<std::pair<std::string, std::string>> pairs{{"a", "abc"}, {}, {}};
+  std::vector<std::string> texts{"a", "abc", ""};
 
   friend void code(Codec& codec, Fields& fields, const FieldLimits& limits) {
     codec.bounded(fields.number, limits[0]);
     codec.zigzag(fields.negative, limits[1]);
     codec.array(fields.text, limits[2]);
     codec.list(fields.counts, limits[3]);
-    codec.string_pairs(fields.pairs, limits[4], limits[5]);
+    codec.strings(fields.texts, limits[4], limits[5]);
     codec.check([&] { return fields.number == limits[6]; });
     codec.raw(fields.text, limits[7]);
   }
