@@ -23,6 +23,14 @@ RowLossOptions describe_loss(Loss loss, std::uint64_t features, double unit,
           .class_weight = class_weight};
 }
 
+/// Returns the outputs for which `row` is positive, in ascending order. With two classes, the
+/// result is {0} for a positive row and empty for a negative row.
+std::span<const std::uint32_t> positive_outputs(const TrainingRows& rows, std::uint64_t row) {
+  static constexpr std::uint32_t kOnlyOutput = 0;
+  if (rows.output_count() > 1) return rows.positives(row);
+  return {&kOnlyOutput, rows.target(row) > 0.0F ? 1U : 0U};
+}
+
 /// Scores one chunk of rows, and passes their losses and predictions to a MetricSums.
 class ChunkEvaluator {
  public:
@@ -101,12 +109,6 @@ class ChunkEvaluator {
 };
 
 }  // namespace
-
-std::span<const std::uint32_t> positive_outputs(const TrainingRows& rows, std::uint64_t row) {
-  static constexpr std::uint32_t kOnlyOutput = 0;
-  if (rows.output_count() > 1) return rows.positives(row);
-  return {&kOnlyOutput, rows.target(row) > 0.0F ? 1U : 0U};
-}
 
 MetricSums sum_metrics(const Weights& weights, const TrainingRows& rows, RowSpan span,
                        const MetricOptions& options) {

@@ -6,7 +6,7 @@
 //                     and of nodes, add up. The Predictor (sgd/model/) fills them too.
 //   metrics.hpp       Metrics holds the figures that follow from the total of these sums.
 //   evaluate.hpp      sum_metrics() scores rows, and returns their MetricSums with the loss.
-//                     objective() adds the regularization penalty to the loss.
+//                     penalty() returns the rest of the objective.
 //   probability.hpp   maps scores to probabilities, and decides by a threshold.
 //   history.hpp       HistoryPoint records one evaluation of a run.
 //   evaluation_report.hpp
@@ -27,11 +27,6 @@
 #include "sgd/learn/rule/weights.hpp"
 
 namespace hogwild::sgd {
-
-/// Returns the outputs for which `row` is positive, in ascending order. With two classes,
-/// the result is {0} for a positive row and empty for a negative row.
-[[nodiscard]] std::span<const std::uint32_t> positive_outputs(const TrainingRows& rows,
-                                                              std::uint64_t row);
 
 /// The half-open range of row indices [first, last).
 struct RowSpan {
@@ -56,24 +51,10 @@ struct MetricOptions {
 [[nodiscard]] MetricSums sum_metrics(const Weights& weights, const TrainingRows& rows, RowSpan span,
                                      const MetricOptions& options);
 
-/// Returns the metrics of `weights` on all `rows`, without the details. See sum_metrics().
-[[nodiscard]] inline Metrics evaluate(const Weights& weights, const TrainingRows& rows, Loss loss,
-                                      unsigned threads,
-                                      std::span<const ClassWeight> class_weight = {}) {
-  return compute_metrics(
-      sum_metrics(weights, rows, {0, rows.row_count()}, {loss, threads, class_weight}));
-}
-
 /// Returns λ/2·‖W‖² + λ₁·‖W‖₁ for the weights of the standardized features, in units of the loss.
 /// λ is that of `rule` times `lambda_ratio`.
 [[nodiscard]] double penalty(const Weights& weights, const UpdateRule& rule,
                              double lambda_ratio = 1.0);
-
-/// Returns the objective that training minimizes. `mean_loss` comes from evaluate().
-[[nodiscard]] inline double objective(const Weights& weights, const UpdateRule& rule,
-                                      double mean_loss) {
-  return penalty(weights, rule) + mean_loss;
-}
 
 /// Returns the mean loss of the model that a run without --init starts from: all weights are 0, and
 /// the intercept is rule.target.centre. Reads only the labels and weights of the rows.

@@ -6,6 +6,7 @@
 
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/train/worker_pool.hpp"
+#include "tests/sgd/learn/objective.hpp"
 #include "tests/sgd/learn/unbalanced_set.hpp"
 #include "tests/support/labels.hpp"
 

@@ -11,6 +11,7 @@
 #include "sgd/learn/solver/solver.hpp"
 #include "tests/sgd/data/training_set.hpp"
 #include "tests/sgd/learn/dense_problem.hpp"
+#include "tests/sgd/learn/objective.hpp"
 
 namespace hogwild::sgd {
 

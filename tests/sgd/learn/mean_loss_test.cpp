@@ -8,6 +8,7 @@
 
 #include "tests/sgd/data/training_set.hpp"
 #include "tests/sgd/learn/dense_problem.hpp"
+#include "tests/sgd/learn/objective.hpp"
 
 namespace hogwild::sgd {
 

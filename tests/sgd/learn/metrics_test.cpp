@@ -6,6 +6,7 @@
 #include <random>
 
 #include "sgd/learn/metrics/evaluate.hpp"
+#include "tests/sgd/learn/objective.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
 
 namespace hogwild::sgd {

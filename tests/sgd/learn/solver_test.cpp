@@ -11,6 +11,7 @@
 #include "sgd/learn/methods/orthant_lbfgs.hpp"
 #include "sgd/learn/solver/minimizer.hpp"
 #include "tests/sgd/learn/dense_problem.hpp"
+#include "tests/sgd/learn/objective.hpp"
 #include "tests/support/labels.hpp"
 
 namespace hogwild::sgd {

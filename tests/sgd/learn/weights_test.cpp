@@ -10,6 +10,7 @@
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "tests/sgd/data/training_set.hpp"
+#include "tests/sgd/learn/objective.hpp"
 #include "tests/sgd/learn/toy_rows.hpp"
 
 namespace hogwild::sgd {
