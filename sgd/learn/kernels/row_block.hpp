@@ -54,18 +54,18 @@ class RowBlock {
   std::vector<float> squares_;
 };
 
-/// Calls visit(row, scores) for each of the rows [first, last) in order, with a std::span of the
+/// Calls visit(row, scores) for each of the `rows` in order, with a std::span of the
 /// row's scores that `visit` may change. `weights` has the shape (features, outputs).
 template <class Visit>
-void for_each_scored_row(const RowMatrix& rows, std::uint64_t first, std::uint64_t last,
-                         std::span<const double> weights, std::span<const double> bias,
-                         const Visit& visit) {
+void for_each_scored_row(const RowMatrix& rows, std::span<const double> weights,
+                         std::span<const double> bias, const Visit& visit) {
   const std::size_t outputs = bias.size();
   const std::size_t block_rows = choose_block_rows(rows, outputs);
-  std::vector<double> scores(std::min<std::uint64_t>(block_rows, last - first) * outputs);
+  const std::size_t row_count = rows.row_count();
+  std::vector<double> scores(std::min(block_rows, row_count) * outputs);
   RowBlock<double> block;
-  for (; first < last; first += block_rows) {
-    const std::size_t count = std::min<std::uint64_t>(block_rows, last - first);
+  for (std::size_t first = 0; first < row_count; first += block_rows) {
+    const std::size_t count = std::min(block_rows, row_count - first);
     block.assign(rows, first, count);
     block.score(weights.data(), bias, scores.data());
     for (std::size_t i = 0; i < count; ++i)

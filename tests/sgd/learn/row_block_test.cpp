@@ -100,7 +100,7 @@ BOOST_AUTO_TEST_CASE(an_infinite_weight_affects_only_the_rows_that_have_its_feat
   const TrainingRows rows = make_rows({{{0, 1.0F}}, {{1, 1.0F}}, {}}, RowLabels({1, 1, 1}), 2);
   const std::vector weights{2.0, std::numeric_limits<double>::infinity()};
   std::vector<double> scores;
-  for_each_scored_row(rows.matrix(), 0, 3, weights, std::vector{0.0},
+  for_each_scored_row(rows.matrix(), weights, std::vector{0.0},
                       [&](std::size_t, std::span<double> row) { scores.push_back(row[0]); });
   BOOST_TEST(scores == std::vector({2.0, weights[1], 0.0}));
 }
