@@ -114,7 +114,7 @@ inline float l1_threshold(const WindowParams& params, double weight) {
   return static_cast<float>(params.threshold + params.l1 * params.lookahead * weight);
 }
 
-/// Trains a model with one output. Computes all margins of a group of rows first, without branches,
+/// Trains a model with one output. Computes all scores of a group of rows first, without branches,
 /// so that the loads of different rows overlap. Then updates the rows that have a nonzero gradient.
 template <class Groups, class LossType>
 [[gnu::flatten]] void train_single_output(const TrainingRows& rows, RowRange range,

@@ -194,7 +194,7 @@ struct Kernels {
   const DenseKernels& dense;
   const BlockKernelTable& blocks;
   /// Returns the dot product of a sparse row (`size` pairs of `feature` index and `value`) with the
-  /// dense weights `u`. This product dominates training time.
+  /// dense weights `u`. Training inlines this product; the entry is for tests and benchmarks.
   /// REQUIRES: 8 entries after the last one are readable and hold valid feature indices.
   float (*sparse_dot)(const std::uint32_t* feature, const float* value, std::size_t size,
                       const float* u);
@@ -208,14 +208,14 @@ struct Kernels {
   /// by τ:
   ///
   ///     d      = params.denominator + params.lambda·s·n,  τ = params.threshold + params.l1·s·n
-  ///     margin = y·(Σ x_j·soft(u_j, τ·im_j) / d + b)
-  ///     g      = −ℓ′·θ·class weight·sample weight (limited so that the step cannot overshoot)
-  ///     u_j   += s·y·g·im_j·x_j
+  ///     score  = Σ x_j·soft(u_j, τ·im_j) / d + b
+  ///     g      = ℓ′(y, score)·θ·class weight·sample weight (limited against overshooting)
+  ///     u_j   −= s·g·im_j·x_j
   ///
   /// Rows are processed in groups: 16 for the hinge loss, and 4 for other losses. With several
-  /// outputs, a group has 1 sparse row, or 4 or 32 dense rows. All margins of a group are computed
+  /// outputs, a group has 1 sparse row, or 4 or 32 dense rows. All scores of a group are computed
   /// before its updates, with the τ of its first row.
-  /// A margin differs from the exact sum by at most nonzeros·2⁻²³·Σ|x_j·u_j|/d.
+  /// A score differs from the exact sum by at most nonzeros·2⁻²³·Σ|x_j·u_j|/d.
   /// Cost: for sparse rows, one random read per nonzero, plus one read and one write if g is not 0.
   /// For dense rows, two matrix products per group.
   void (*train_window)(const TrainingRows& rows, RowRange range, Loss loss,

@@ -122,7 +122,7 @@ PassSums MeanLoss::run_pass(PassKind kind, const PassVector& parameters) {
   return run_pass(kind);
 }
 
-void MeanLoss::include_earlier_rows() {
+void MeanLoss::include_prior() {
   std::shared_ptr<const LaplacePrior> prior = problem_.prior;
   if (prior && !prior->is_measured) {
     LaplacePrior estimate = *prior;

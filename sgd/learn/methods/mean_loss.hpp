@@ -88,7 +88,7 @@ class MeanLoss {
   [[nodiscard]] const LossFunction& function() const { return request_.function; }
   void set_function(const LossFunction& function) { request_.function = function; }
   /// Adds Problem::prior to all later results. Makes two passes if its curvature is unknown.
-  void include_earlier_rows();
+  void include_prior();
 
   /// Returns the loss and its gradient at `parameters`.
   [[nodiscard]] LossPoint evaluate(PassVector parameters);

@@ -12,8 +12,8 @@
 
 namespace hogwild::sgd {
 
-/// A request to the caller of Run to compute the loss and other metrics of a model. The caller
-/// responds with an EvaluationReport.
+/// A request of a Run or of train() to compute the loss and other metrics of a model.
+/// evaluate_state() responds with an EvaluationReport.
 struct EvaluationRequest {
   /// Identifies the request. The report must repeat it.
   std::uint64_t number = 0;
@@ -21,7 +21,7 @@ struct EvaluationRequest {
   /// The state from which the model's weights are computed.
   std::shared_ptr<const SumsSnapshot> sums;
   bool skips_finish = false;  ///< True if a final evaluation must make no exact pass.
-  bool lacks_memory = false;  ///< True if this process is too small to lead the exact finish.
+  bool lacks_memory = false;  ///< True if this process is too small to run the exact finish.
 };
 
 /// The relative cost of leaving out one column of a table, or several that replace each other.

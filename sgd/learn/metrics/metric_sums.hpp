@@ -45,8 +45,8 @@ struct MetricSums {
 
   std::uint64_t rows = 0;
   double weight = 0.0;
-  double loss =
-      0.0;  ///< The loss that training minimizes. A Predictor needs it only for a deviance.
+  /// The loss that training minimizes. A Predictor needs it only for a deviance.
+  double loss = 0.0;
 
   // Classification.
   bool is_multilabel = false;

@@ -4,8 +4,9 @@
 #include <cmath>
 #include <vector>
 
+#include "sgd/learn/rule/solution.hpp"
+#include "sgd/learn/solver/lambda_search.hpp"
 #include "sgd/learn/solver/plan.hpp"
-#include "sgd/learn/solver/solver_state.hpp"
 
 namespace hogwild::sgd {
 namespace {

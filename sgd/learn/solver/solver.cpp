@@ -173,7 +173,7 @@ class Solver {
 
   // Test: a_diverged_start_is_replaced_by_the_zero_model.
   void start() {
-    loss_.include_earlier_rows();
+    loss_.include_prior();
     minimizer_.move_to(loss_.evaluate(point().parameters));
     const double objective = minimizer_.objective(point());
     if (objective <= estimate_zero_loss(problem_)) return;

@@ -41,7 +41,7 @@ struct Descent {
 struct MinimizerState {
   std::optional<Descent> descent{};  ///< Set during a call of minimize().
   std::uint64_t accepted_pass = 0;   ///< The last pass whose parameters a line search accepted.
-  /// True if a predicted gain was once far larger than an earlier one; see Minimizer::minimize().
+  /// True if a predicted gain was once far larger than an earlier one; see choose_min_gain().
   bool was_misled = false;
 };
 
