@@ -51,8 +51,7 @@ sgd_learn_sources = files(
   'learn/solver/evidence.cpp', 'learn/solver/l2_revision.cpp', 'learn/solver/minimizer.cpp', 'learn/solver/model_conversion.cpp',
   'learn/solver/solver.cpp',
   'learn/workers/local_model.cpp', 'learn/workers/pending_delta.cpp', 'learn/workers/row_queue.cpp',
-  'learn/workers/worker.cpp',
-  'model/feature_importance.cpp')
+  'learn/workers/worker.cpp')
 
 sgd_loops_lib = static_library('hogwild_sgd_loops', sgd_rows_sources, sgd_learn_sources,
   include_directories: root_include, dependencies: [sgd_deps, absl_time, eigen],
@@ -109,7 +108,8 @@ sgd_control_sources = files(
   'learn/solver/lambda_search.cpp', 'learn/solver/plan.cpp', 'learn/solver/solver_state.cpp',
   'learn/rule/class_weight.cpp', 'learn/rule/update_rule.cpp',
   'learn/workers/round_barrier.cpp',
-  'model/liblinear.cpp', 'model/model_file.cpp', 'model/prediction_table.cpp', 'model/term_charts.cpp',
+  'model/feature_importance.cpp', 'model/liblinear.cpp', 'model/model_file.cpp', 'model/prediction_table.cpp',
+  'model/term_charts.cpp',
   'replica/nack_timer.cpp',
   'cluster/end/departure.cpp', 'cluster/end/final_reductions.cpp', 'cluster/end/termination.cpp',
   'cluster/member/attendance.cpp', 'cluster/member/evaluator.cpp', 'cluster/member/lifecycle.cpp',

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include <Eigen/Core>
 #include <algorithm>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -40,36 +40,19 @@ std::string output_name(const LinearModel& model, std::size_t label, const Featu
 /// is taken relative to the mean of its column; otherwise all categories could favour one label.
 class EffectMatrix {
  public:
-  using Matrix = Eigen::Array<double, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
-
   /// `model` and `info` must outlive this object.
   EffectMatrix(const LinearModel& model, const FeatureInfo& info)
       : info_(info),
         recipe_(model.recipe.get()),
-        effects_(
-            Matrix::Map(model.weight.data(), std::ssize(info.features), model.output_count())) {
-    if (info.spread.empty()) {
-      effects_.setZero();
-      return;
-    }
-    std::map<std::optional<std::uint32_t>, std::vector<Eigen::Index>> categories;
-    for (Eigen::Index i = 0; const FeatureDescription& feature : info.features) {
-      if (feature.role == FeatureRole::kCategory) categories[feature.term].push_back(i);
-      ++i;
-    }
-    const auto frequency = Eigen::ArrayXd::Map(info.frequency.data(), std::ssize(info.frequency));
-    for (const auto& [column, features] : categories) {
-      Matrix sum = Matrix::Zero(1, effects_.cols());
-      double rows = 0.0;
-      for (const Eigen::Index i : features) {
-        sum += frequency[i] * effects_.row(i);
-        rows += frequency[i];
-      }
-      for (const Eigen::Index i : features) effects_.row(i) -= sum / std::max(1.0, rows);
-    }
-    effects_.colwise() *= cap_word_spreads();
+        outputs_(model.output_count()),
+        effects_(info.features.size() * outputs_) {
+    if (info.spread.empty()) return;
+    std::copy_n(model.weight.data(), effects_.size(), effects_.data());
+    centre_categories();
+    const std::vector<double> spreads = cap_word_spreads();
     for (std::size_t i = 0; i < info.features.size(); ++i) {
-      if (!has_effect(i)) effects_.row(static_cast<Eigen::Index>(i)).setZero();
+      for (std::size_t k = i * outputs_; k < (i + 1) * outputs_; ++k)
+        effects_[k] = has_effect(i) ? effects_[k] * spreads[i] : 0.0;
     }
   }
 
@@ -88,7 +71,9 @@ class EffectMatrix {
   }
 
   /// Returns the effects of feature `i`, one per output.
-  [[nodiscard]] auto row(std::size_t i) const { return effects_.row(static_cast<Eigen::Index>(i)); }
+  [[nodiscard]] std::span<const double> row(std::size_t i) const {
+    return std::span(effects_).subspan(i * outputs_, outputs_);
+  }
 
   /// Returns the name of feature `i`. That of a number says whether it `is_rising`.
   [[nodiscard]] std::string name(std::size_t i, bool is_rising) const {
@@ -98,11 +83,31 @@ class EffectMatrix {
   }
 
  private:
+  void centre_categories() {
+    std::map<std::optional<std::uint32_t>, std::vector<std::size_t>> categories;
+    for (std::size_t i = 0; i < info_.features.size(); ++i) {
+      const auto& [name, role, term] = info_.features[i];
+      if (role == FeatureRole::kCategory) categories[term].push_back(i);
+    }
+    for (const auto& [column, features] : categories) {
+      for (std::size_t c = 0; c < outputs_; ++c) {
+        double sum = 0.0;
+        double rows = 0.0;
+        for (const std::size_t i : features) {
+          sum += info_.frequency[i] * effects_[i * outputs_ + c];
+          rows += info_.frequency[i];
+        }
+        for (const std::size_t i : features)
+          effects_[i * outputs_ + c] -= sum / std::max(1.0, rows);
+      }
+    }
+  }
+
   /// Returns the spread of each feature, but for words at most that of the 200th most frequent word
   /// of their text. "the" moves many scores a little, but a reader wants the words that say most.
-  [[nodiscard]] Eigen::ArrayXd cap_word_spreads() const {
+  [[nodiscard]] std::vector<double> cap_word_spreads() const {
     constexpr std::size_t kCappedWords = 200;
-    Eigen::ArrayXd spreads = Eigen::ArrayXd::Map(info_.spread.data(), effects_.rows());
+    std::vector<double> spreads = info_.spread;
     std::map<std::optional<std::uint32_t>, std::vector<double*>> words;
     for (std::size_t i = 0; i < info_.features.size(); ++i) {
       const auto& [name, role, term] = info_.features[i];
@@ -120,7 +125,8 @@ class EffectMatrix {
 
   const FeatureInfo& info_;
   const Recipe* recipe_;
-  Matrix effects_;
+  std::size_t outputs_;
+  std::vector<double> effects_;  ///< (features, outputs)
 };
 
 /// Returns the sum that `line` describes, for each output of `model`.
@@ -150,7 +156,7 @@ std::vector<FeatureImportance> list_largest_effects(const LinearModel& model,
     // With a single output, negative effects favour the second label.
     const double sign = label < outputs ? 1.0 : -1.0;
     const auto signed_effect = [&](std::size_t i) {
-      return sign * all.row(i).data()[label < outputs ? label : 0];
+      return sign * all.row(i)[label < outputs ? label : 0];
     };
     std::vector<std::pair<double, std::size_t>> found;
     for (std::size_t i = 0; i < info.features.size(); ++i) {
@@ -219,8 +225,11 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   }
   const EffectMatrix effects(model, info);
   std::vector<std::pair<double, std::size_t>> order;
-  for (std::size_t i = 0; i < model.feature.size(); ++i)
-    order.emplace_back(-effects.row(i).abs().maxCoeff(), i);
+  for (std::size_t i = 0; i < model.feature.size(); ++i) {
+    double largest = 0.0;
+    for (const double effect : effects.row(i)) largest = std::max(largest, std::abs(effect));
+    order.emplace_back(-largest, i);
+  }
   std::stable_sort(order.begin(), order.end());
   for (const auto& [negated_effect, i] : order) {
     if (info.features[i].role == FeatureRole::kCurve) continue;
