@@ -92,8 +92,8 @@ void SplitSegments::describe(sgd::LocalData& data) const {
   auto [hash, changed_unix_ms] = source_->findings().version.value();
   data.segment_bytes = source_->segment_bytes();
   for (const std::uint64_t bytes : data.segment_bytes) hash = sgd::mix64(hash + bytes);
-  data.text_id = hash % sgd::ByteReader::kMaxCounter + 1;
-  data.text_changed_unix_ms = changed_unix_ms;
+  data.files_id = hash % sgd::ByteReader::kMaxCounter + 1;
+  data.files_changed_unix_ms = changed_unix_ms;
   // The threads can share a segment of plain text, but only one can decompress a file.
   const std::vector<std::string> files = sgd::list_source_files(name_);
   if (sgd::is_parquet(files.front()) || std::ranges::any_of(files, sgd::is_compressed_file))

@@ -96,7 +96,7 @@ bool RowLoader::can_divide() const {
   const LocatedInput& input = located_.at(sgd::DataSplit::kTrain);
   if (input.files.empty()) return sgd::is_bucket_url(input.source.path);
   // Cutting large files adds at most as many segments again.
-  return input.files.size() <= sgd::kMaxTextSegments / 2 && input.is_repeatable();
+  return input.files.size() <= sgd::kMaxSegments / 2 && input.is_repeatable();
 }
 
 std::uint64_t RowLoader::compute_fingerprint(const sgd::Batches& batches) const {

@@ -117,7 +117,7 @@ void code(Codec& codec, DataSummary& summary) {
   code(codec, summary.labels);
   codec.bounded(summary.array_columns, kMaxFeatures);
   codec.fixed(summary.fingerprint, summary.test_fingerprint);
-  codec.list(summary.segments, kMaxTextSegments);
+  codec.list(summary.segments, kMaxSegments);
   codec.list(summary.ranges, kMaxFeatures);
   code(codec, summary.evidence);
   codec.array(summary.groups, kMinGroups);

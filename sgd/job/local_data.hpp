@@ -21,9 +21,9 @@ struct LocalData {
   std::optional<ShardKey> shard{};  ///< Set if the rows are a private shard (--shard).
   /// The size of each segment, if the members divide the reading (--split).
   std::vector<std::uint64_t> segment_bytes{};
-  std::uint64_t text_id = 0;               ///< Identifies the files of those segments; else 0.
-  std::uint64_t text_changed_unix_ms = 0;  ///< When those files last changed, or 0.
-  std::uint64_t encoding_key = 0;          ///< The rows' hash_encoding(), or 0.
+  std::uint64_t files_id = 0;               ///< Identifies the files of those segments; else 0.
+  std::uint64_t files_changed_unix_ms = 0;  ///< When those files last changed, or 0.
+  std::uint64_t encoding_key = 0;           ///< The rows' hash_encoding(), or 0.
   std::shared_ptr<const InitialModel> initial{};  ///< Null without --init.
   SharedRecipe recipe{};  ///< RunSpec::recipe for a run that this process creates.
   HashedNames names{};    ///< RunSpec::feature_names for a run that this process creates.

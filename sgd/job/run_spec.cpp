@@ -138,14 +138,14 @@ bool is_valid(const RunConstants& constants) {
          (constants.positive == 1 || constants.labels.is_binary()) &&
          !constants.preconditioner.empty() && are_valid_feature_ids(constants.feature_ids) &&
          std::ranges::all_of(constants.positive_shares, is_share) && are_valid_shards(constants) &&
-         count_segment_rows(constants.segments) == (constants.text_id == 0 ? 0 : constants.rows);
+         count_segment_rows(constants.segments) == (constants.files_id == 0 ? 0 : constants.rows);
 }
 
 }  // namespace
 
 std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   if (!is_finish_possible(spec)) return std::unexpected("the finish does not match the run");
-  if (spec.settings.is_split ? spec.settings.is_sharded : spec.constants.text_id != 0) {
+  if (spec.settings.is_split ? spec.settings.is_sharded : spec.constants.files_id != 0) {
     return std::unexpected("the --split setting does not match the run's data");
   }
   if (spec.settings.is_sharded == spec.constants.shards.empty())
@@ -196,7 +196,7 @@ static void code(Codec& codec, TargetStats& stats) {
 
 void code(Codec& codec, SegmentSummary& segment) {
   codec.bounded(segment.rows, kMaxRunRows);
-  codec.bounded(segment.index, kMaxTextSegments);
+  codec.bounded(segment.index, kMaxSegments);
   codec.bounded(segment.test_rows, kMaxRunRows);
   codec.counter(segment.bytes);
   codec.fixed(segment.fingerprint, segment.parsed_by);
@@ -248,8 +248,8 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.raw(constants.feature_scale, is_standardized ? features : 0);
   codec.raw(constants.feature_mean, is_standardized ? features : 0);
   codec.list(constants.outliers, features);
-  codec.counter(constants.text_id);
-  codec.list(constants.segments, kMaxTextSegments);
+  codec.counter(constants.files_id);
+  codec.list(constants.segments, kMaxSegments);
   codec.array(constants.shards, kMaxInitialMembers);
   code(codec, constants.profile, features);
   codec.check([&] { return is_valid(constants); });

@@ -88,8 +88,8 @@ struct RunConstants {
   std::vector<OutlierFeature> outliers{};  ///< the features that need shorter steps
   /// Identifies the files that --split divides, by a hash of their sizes and of samples. It is 0
   /// for other data.
-  std::uint64_t text_id = 0;
-  std::vector<SegmentSummary> segments{};  ///< one per segment; empty if text_id is 0
+  std::uint64_t files_id = 0;
+  std::vector<SegmentSummary> segments{};  ///< one per segment; empty if files_id is 0
   std::vector<ShardKey> shards{};          ///< in ascending order; empty without --shard
   DataProfile profile{};                   ///< includes the rows of --init; empty with --solver sgd
 
@@ -127,7 +127,7 @@ inline constexpr std::int32_t kMaxScaleExponent = 300;
 inline constexpr std::uint64_t kMaxRunRows = std::uint64_t{1} << 40U;
 
 /// The maximum number of segments with --split.
-inline constexpr std::size_t kMaxTextSegments = 60'000;
+inline constexpr std::size_t kMaxSegments = 60'000;
 /// The maximum size of RunSpec::initial_members.
 inline constexpr std::size_t kMaxInitialMembers = 4096;
 
@@ -190,7 +190,7 @@ struct RunSpec {
   }
   /// Returns true if no member reads all rows, so that each partition is shuffled by itself.
   [[nodiscard]] bool is_read_in_parts() const {
-    return settings.is_sharded || constants.text_id != 0;
+    return settings.is_sharded || constants.files_id != 0;
   }
   /// Returns the partitions of the run, which together hold each training row once.
   [[nodiscard]] std::vector<Partition> partitions() const;

@@ -272,7 +272,7 @@ std::expected<RunConstants, std::string> merge_summaries(
   constants.test_fingerprint = *test_fingerprint;
   constants.mean_weight = all.columns.mean_weight;
   constants.mean_squared_weight = all.columns.mean_squared_weight;
-  if (all.rows() > kMaxRunRows || constants.segments.size() > kMaxTextSegments) return impossible;
+  if (all.rows() > kMaxRunRows || constants.segments.size() > kMaxSegments) return impossible;
   if (all.columns.features.empty()) return std::unexpected(kNoFeaturesMessage);
   if (all.columns.mean_weight == 0) return std::unexpected(kNoWeightMessage);
 

@@ -121,7 +121,7 @@ SimData::SimData(const SimFiles& files, const sgd::RunSettings& settings) : file
     description_.test_fingerprint = summary.test_fingerprint =
         summarize_file(*files.test).fingerprint;
   if (files.text_segments > 0) {
-    description_.text_id = summary.fingerprint % sgd::ByteReader::kMaxCounter + 1;
+    description_.files_id = summary.fingerprint % sgd::ByteReader::kMaxCounter + 1;
     // As in real text, the bytes are only roughly proportional to the rows.
     for (std::uint32_t i = 0; i < files.text_segments; ++i)
       description_.segment_bytes.push_back(1 + locate_segment(files, i).count() * (100 + i % 5));

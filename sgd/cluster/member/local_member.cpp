@@ -13,7 +13,7 @@ void LocalMember::set_data(LocalData data) {
     settings_.recipe = data.shares_evidence() ? "" : hash_recipe(data.recipe);
     const bool has_all_rows = data.summary && !data.shard;
     set_job(RowIdentity{.loss = data.guesses_task ? std::nullopt : std::optional(settings_.loss),
-                        .text_id = data.text_id,
+                        .files_id = data.files_id,
                         .train = has_all_rows ? data.summary->fingerprint : 0,
                         .recipe = settings_.recipe,
                         .test = data.has_test ? data.test_fingerprint : 0});

@@ -197,8 +197,8 @@ class RunContext {
   /// Returns true if the run uses synchronous rounds of a fixed number of updates, so that the same
   /// seed and members give the same model.
   [[nodiscard]] bool is_reproducible() const { return spec_->settings.is_reproducible(); }
-  /// Returns true if this member's rows use the run's feature order. With --shard, or --split on
-  /// text, the order comes from merged statistics, so members convert their rows after they join.
+  /// Returns true if this member's rows use the run's feature order. If the rows are read in
+  /// parts, the order comes from merged statistics, so members encode their rows after they join.
   [[nodiscard]] bool has_encoded_rows() const;
   /// Returns true if this member has the run's training rows and is allowed to train on them now.
   [[nodiscard]] bool can_train() const { return will_train() && has_encoded_rows(); }

@@ -39,12 +39,12 @@ namespace command {
 struct LoadRows {
   JobOptions options{};
 };
-/// Parse these `segments` of the text and keep their rows, then call Run::on_data_loaded().
+/// Parse these `segments` and keep their rows, then call Run::on_data_loaded().
 struct ReadSegments {
   std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
 };
-/// Compute the DataSummary of exactly these `segments` of the text, or that of the local shard
-/// with the answer to `request`; see table_evidence.hpp. Then call Run::on_data_loaded().
+/// Compute the DataSummary of exactly these `segments`, or that of the local shard with the answer
+/// to `request`; see table_evidence.hpp. Then call Run::on_data_loaded().
 struct ComputeStatistics {
   std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
   std::shared_ptr<const TableEvidence> request{};

@@ -310,7 +310,7 @@ Bootstrap::Step Bootstrap::plan_run(const Job& job, Instant now, RunOutbox& out)
   plan.id = RunId(local_.generate_id());
   plan.summaries = statistics_ ? statistics_->summaries : std::vector{data.summary};
   plan.partitions = collector_.partitions();
-  if (data.text_id != 0) {
+  if (data.files_id != 0) {
     const auto elapsed_ms = (now - reading_since_) / std::chrono::milliseconds(1);
     plan.reading_time_ms = static_cast<std::uint64_t>(elapsed_ms) * plan.initial_members.size();
   }
@@ -490,10 +490,11 @@ std::expected<void, std::string> Bootstrap::validate_run(const RunSpec& spec,
     return std::unexpected("the checkpoint in --state belongs to run " + hex(checkpoint_->spec.id) +
                            ", but the cluster trains run " + hex(spec.id));
   }
-  // With --split, a job knows only a sample of its text, and a finished run reads no rows again.
+  // With --split, a job knows only a sample of its files, and a finished run reads no rows again.
   const bool is_new =
       local_.options().states_job() && local_.lifecycle().phase() < Phase::kTraining;
-  if (is_new && state.final_record && local_.data()->text_changed_unix_ms > spec.creator_start_time)
+  if (is_new && state.final_record &&
+      local_.data()->files_changed_unix_ms > spec.creator_start_time)
     return std::unexpected("the --train files have changed since the run began");
   return {};
 }

@@ -108,7 +108,7 @@ std::optional<double> RowFeeder::max_lead() const {
 }
 
 // Returns all readers of this member's partitions, including itself. Their keys come from names,
-// so a restarted node owns the same partitions. A member that is still preparing its text counts,
+// so a restarted node owns the same partitions. A member that is still encoding its rows counts,
 // because the others would otherwise read its segments in the meantime.
 MemberKeys RowFeeder::list_readers(Instant now) const {
   const std::optional<ShardKey> shard = run_.local().data()->shard;

@@ -109,7 +109,7 @@ std::optional<JobConflict> find_row_conflict(const RowIdentity& rows, const RowI
     conflict = {subject, option, format_identity(*(rows.*member)),
                 format_identity(*(other.*member))};
   };
-  compare(Subject::kText, "--train", &RowIdentity::text_id);
+  compare(Subject::kFiles, "--train", &RowIdentity::files_id);
   compare(Subject::kTrain, "--train", &RowIdentity::train);
   compare(Subject::kRecipe, "--recipe", &RowIdentity::recipe);
   compare(Subject::kTest, "--test", &RowIdentity::test);
@@ -120,7 +120,7 @@ std::optional<JobConflict> find_row_conflict(const RowIdentity& rows, const RowI
 
 static void code(Codec& codec, RowIdentity& rows) {
   code_setting(codec, rows.loss);
-  for (auto* fingerprint : {&rows.text_id, &rows.train, &rows.test})
+  for (auto* fingerprint : {&rows.files_id, &rows.train, &rows.test})
     code_setting(codec, *fingerprint);
   code_setting(codec, rows.recipe);
 }
@@ -137,8 +137,8 @@ Job require_job(const JobOptions& given, std::optional<RowIdentity> rows) {
   // Leaving out --shard is a statement about the rows, and not a request for a default.
   job.options.is_sharded = given.is_sharded.value_or(false);
   if (job.rows->test == 0U) job.rows->test.reset();
-  // Other rows than divided text have a fingerprint that covers their recipe.
-  if (job.rows->text_id == 0U && !given.table.recipe) job.rows->recipe.reset();
+  // Rows that are not divided have a fingerprint that covers their recipe.
+  if (job.rows->files_id == 0U && !given.table.recipe) job.rows->recipe.reset();
   return job;
 }
 
@@ -182,7 +182,7 @@ std::string JobConflict::describe(std::string_view source) const {
       return option + " is " + values;
     case Subject::kTableOption:
       return fmt::format("there is another {0} {1}; omit {0}", option, source);
-    case Subject::kText:
+    case Subject::kFiles:
       if (!is_one_sided) return "the --train files here differ from those " + there + hint;
       return "the files are divided by --split " + sides +
              "; expected the same --split and --train on all nodes";

@@ -19,10 +19,10 @@ namespace hogwild::sgd {
 struct RowIdentity {
   /// The given loss, or the default for these rows. Unset if the rows of other nodes have a say.
   std::optional<Loss> loss{};
-  std::optional<std::uint64_t> text_id{};  ///< See RunConstants::text_id.
-  std::optional<std::uint64_t> train{};    ///< 0 for a shard, and for text with --split.
-  std::optional<std::string> recipe{};     ///< See RunSettings::recipe.
-  std::optional<std::uint64_t> test{};     ///< 0 without shared test rows.
+  std::optional<std::uint64_t> files_id{};  ///< See RunConstants::files_id.
+  std::optional<std::uint64_t> train{};     ///< 0 for a shard, and for files that --split divides.
+  std::optional<std::string> recipe{};      ///< See RunSettings::recipe.
+  std::optional<std::uint64_t> test{};      ///< 0 without shared test rows.
 
   friend bool operator==(const RowIdentity&, const RowIdentity&) = default;
 };
@@ -67,7 +67,7 @@ struct Job {
 
 /// One difference between two jobs.
 struct JobConflict {
-  enum class Subject : std::uint8_t { kOption, kTableOption, kText, kTrain, kRecipe, kTest };
+  enum class Subject : std::uint8_t { kOption, kTableOption, kFiles, kTrain, kRecipe, kTest };
 
   Subject subject = Subject::kOption;
   std::string option;         ///< The option that causes it, such as "--lambda". It quotes no data.

@@ -23,7 +23,7 @@ std::expected<RunSpec, std::string> derive_spec(
   const LabelKind kind = data.guesses_task ? LabelKind::kGuess : to_label_kind(settings.loss);
   auto constants = merge_summaries(parts, settings, recipe, kind, data.initial.get());
   if (!constants) return std::unexpected(constants.error());
-  constants->text_id = data.text_id;
+  constants->files_id = data.files_id;
   for (SegmentSummary& segment : constants->segments)
     segment.bytes = data.segment_bytes.at(segment.index);
   // Segments count their held-out rows too.

@@ -39,7 +39,7 @@ std::vector<RowSpan> to_shuffled_spans(std::span<const Partition> partitions, co
   return spans;
 }
 
-/// Parses the segments of text that this process has not read yet. Returns false if cancelled.
+/// Parses the segments that this process has not read yet. Returns false if cancelled.
 bool load_spans(const TrainingRows& rows, std::vector<RowSpan> spans,
                 const PassResources& resources) {
   std::erase_if(spans, [&](RowSpan span) { return rows.is_loaded(span.first); });

@@ -8,7 +8,8 @@ BOOST_AUTO_TEST_SUITE(jobs)
 
 namespace {
 
-const RowIdentity kRows{.loss = Loss::kLogistic, .text_id = 0, .train = 7, .recipe = "", .test = 0};
+const RowIdentity kRows{
+    .loss = Loss::kLogistic, .files_id = 0, .train = 7, .recipe = "", .test = 0};
 
 std::string conflicting_option(const Job& one, const Job& other) {
   const auto conflict = find_conflict(one, other);

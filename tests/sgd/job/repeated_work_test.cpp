@@ -32,7 +32,7 @@ BOOST_AUTO_TEST_CASE(with_uneven_blocks_an_epoch_is_complete_with_its_last_block
   spec.settings.epochs = 100;
   spec.settings.is_split = true;
   spec.constants.rows = 200;
-  spec.constants.text_id = 1;
+  spec.constants.files_id = 1;
   spec.constants.segments = {{.rows = 64}, {.rows = 64}, {.rows = 64}, {.rows = 4}, {.rows = 4}};
   BlockCounts counts(spec.block_count());
   visit_blocks(counts, 3);
