@@ -56,7 +56,7 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
     });
     return FetchTarget{{TransferKind::kSnapshot, target}, std::move(donors), /*is_for_all=*/true};
   }
-  if (auto donors = bootstrap_.list_rule_donors(last_tick_at_); !donors.empty())
+  if (auto donors = bootstrap_.list_job_donors(last_tick_at_); !donors.empty())
     return FetchTarget{{TransferKind::kJob, 0}, std::move(donors)};
   if (!run_) return std::nullopt;
   const RunId run = run_->spec().id;

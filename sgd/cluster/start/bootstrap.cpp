@@ -85,7 +85,7 @@ Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
   }
   if (needs_seed_) return wait_for_cluster();
   track_expected_members(out);
-  if (const auto donors = list_rule_donors(now); !donors.empty())
+  if (const auto donors = list_job_donors(now); !donors.empty())
     return local_.peers().wait_for_transfer("the job", donors);
   const bool is_loading = !local_.data() && (!options.reads_by_job || local_.awaits_data());
   // An existing run has a job of its own, which is checked when its snapshot arrives.
@@ -419,7 +419,7 @@ bool Bootstrap::is_joinable(const Heartbeat& heartbeat, Instant now) const {
 }
 
 // The precedence is that of step(): a checkpoint, a run, and then the order of choose_job().
-std::vector<PeerId> Bootstrap::list_rule_donors(Instant now) const {
+std::vector<PeerId> Bootstrap::list_job_donors(Instant now) const {
   if (!local_.options().reads_by_job || local_.lifecycle().phase() != Phase::kNoRun ||
       local_.awaits_data() || will_resume())
     return {};

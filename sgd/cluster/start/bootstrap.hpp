@@ -67,9 +67,9 @@ class Bootstrap {
   }
 
   // ── Joining the run of another member ──
-  /// Returns the members that have the options for reading rows that this member needs now, if it
-  /// needs any.
-  [[nodiscard]] std::vector<PeerId> list_rule_donors(Instant now) const;
+  /// Returns the members that can send the job by which this member must read its rows. Returns
+  /// none if it needs no job now.
+  [[nodiscard]] std::vector<PeerId> list_job_donors(Instant now) const;
   /// Returns true if this member should aim at the run that `peer` announces. That run must take
   /// precedence over the previous target and over this member's `current` run, which is null if it
   /// is in none.
