@@ -112,8 +112,8 @@ sgd::PredictionFormat select_prediction_format(const Options& options) {
   return options.scores ? sgd::PredictionFormat::kScores : sgd::PredictionFormat::kLabels;
 }
 
-/// Predicts the rows of `input`, and prints the warnings. If the input has exactly one class that
-/// `recipe` lacks, appends its name to `classes`.
+/// Predicts the rows of `located`, and prints the warnings. If the input has exactly one class
+/// that `recipe` lacks, appends its name to `classes`.
 sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const LocatedInput& located,
                                                 const sgd::Predictor& predictor,
                                                 const sgd::SharedRecipe& recipe,

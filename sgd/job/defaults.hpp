@@ -25,13 +25,13 @@ namespace hogwild::sgd {
 /// Test: test_updates_do_not_drive_the_lambda_of_a_classifier_towards_zero.
 [[nodiscard]] double min_revised_lambda(const RunSpec& spec);
 
-/// The default number of epochs for large data, and before an exact finish.
+/// The default number of epochs for large data, and the most before an exact finish.
 inline constexpr double kMinDefaultEpochs = 5;
 /// Returns the number of epochs for a run of SGD alone: as many as take about 0.1 s for this many
 /// nonzeros and model outputs, but between kMinDefaultEpochs and 1,000.
 [[nodiscard]] double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs);
 
-/// Completes spec.settings: λ, the finish, the epochs and the length of a round.
+/// Completes spec.settings: λ, the finish and the length of SGD.
 /// REQUIRES: the constants, the nonzeros and the recipe of `spec` are set.
 void apply_defaults(RunSpec& spec);
 

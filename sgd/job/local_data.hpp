@@ -27,7 +27,7 @@ struct LocalData {
   std::shared_ptr<const InitialModel> initial{};  ///< Null without --init.
   SharedRecipe recipe{};  ///< RunSpec::recipe for a run that this process creates.
   HashedNames names{};    ///< RunSpec::feature_names for a run that this process creates.
-  /// The loss that suits the training rows, if the user has not given one.
+  /// The given loss, or else the default for the training rows. Unset while `guesses_task`.
   std::optional<Loss> loss{};
   /// True if the labels of all partitions together decide between classes and numbers.
   bool guesses_task = false;

@@ -120,8 +120,8 @@ std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
   if (run_.is_evaluating()) return reductions_.on_tick(now, out);
   if (!run_.lifecycle().has_left()) {
     if (auto wait = find_wait_for_barrier(now)) {
-      run_.local().waits().note_progress(
-          now);  // The patience with the coordinator starts afterwards.
+      // The patience with the coordinator starts afterwards.
+      run_.local().waits().note_progress(now);
       return wait;
     }
     if (auto wait = await_coordinator(now, out)) return wait;

@@ -95,8 +95,8 @@ class Termination {
   FinalReductions& reductions_;
   Confirmation confirmation_;
   std::set<OriginId> done_origins_;  ///< The processes that have been seen with a result.
-  bool has_reached_all_ =
-      false;  ///< True if all live members had confirmed when this one finished.
+  /// True if all live members had confirmed when this one finished.
+  bool has_reached_all_ = false;
   /// The id of a final record that was rejected or whose state no member has.
   std::uint64_t abandoned_record_id_ = 0;
   /// The time since which no live member has held the final state.

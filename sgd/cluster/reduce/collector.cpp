@@ -315,8 +315,8 @@ void ReduceCollector::bypass_stragglers(Instant now) {
     if (waited_s < kMaxSlowdown * (usual_s * compute_overload(loads, member) + *move_s)) continue;
     owners_.set_suspect(member, true);
     reduction_->bypassed.push_back({.member = member, .computing_s = static_cast<float>(waited_s)});
-    reduction_->usual_time =
-        now - asked_at;  // If the rows are the cause, the next owner ends them.
+    // If the rows are the cause, the next owner ends them.
+    reduction_->usual_time = now - asked_at;
   }
 }
 

@@ -127,7 +127,7 @@ class Bootstrap {
   [[nodiscard]] std::optional<Wait> await_statistics(const std::vector<PeerId>& readers,
                                                      Instant now, RunOutbox& out);
   void start_reduction(ReduceKind kind, std::shared_ptr<const TableEvidence> evidence = nullptr);
-  /// Merges the recipes that shards have proposed, if that is due, and asks for new statistics.
+  /// Merges the TableEvidence of the shards, and starts the next round if their recipe needs one.
   [[nodiscard]] std::optional<Step> agree_on_recipe(Instant now);
   void drop_checkpoint_of_other_shards();
   [[nodiscard]] std::optional<Wait> find_wait_to_resume(Instant now) const;

@@ -6,14 +6,14 @@
 
 namespace hogwild::sgd {
 
-/// The means of evaluate_state().
+/// Holds the resources and the callbacks of evaluate_state().
 struct EvaluationOptions {
   PassResources resources{};
   /// Returns true once --max-time is reached, which ends the exact finish. May be empty.
   CancelCheck is_out_of_time{};
   Reducer sum{};  ///< Empty if this process sums all partitions itself.
-  const ReduceRequest* resume =
-      nullptr;  ///< A pass or the finished model of an earlier coordinator.
+  /// A pass or the finished model of an earlier coordinator.
+  const ReduceRequest* resume = nullptr;
   std::function<void(std::uint64_t pass)> on_pass{};  ///< If set, is called before each exact pass.
 };
 

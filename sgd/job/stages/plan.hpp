@@ -28,8 +28,7 @@ namespace hogwild::sgd {
     const RunSettings& settings, const LocalData& data,
     std::span<const std::shared_ptr<const DataSummary>> summaries);
 
-/// Completes `spec`, a result of derive_spec(), with the
-/// defaults.
+/// Completes `spec`, a result of derive_spec(), with the defaults.
 /// Returns a message for the user if the data or the settings make a run impossible.
 [[nodiscard]] std::expected<RunSpec, std::string> plan_job(RunSpec spec);
 
