@@ -23,7 +23,6 @@
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/formats/row_file.hpp"
 #include "sgd/data/formats/svmlight.hpp"
-#include "sgd/data/io/line_reader.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::daemon {

@@ -60,8 +60,10 @@ void add_input(const sgd::LinearModel& model, const http::ModelSummary& interfac
   summary.push_back({"input", text});
 }
 
-/// Returns the options with which the features of `recipe` were made, unless they are the defaults.
-std::vector<std::string> list_recipe_options(const sgd::Recipe& recipe) {
+/// Returns the options with which the features of `model` were made, unless they are the defaults.
+std::vector<std::string> list_recipe_options(const sgd::LinearModel& model) {
+  if (!model.recipe) return {};
+  const sgd::Recipe& recipe = *model.recipe;
   std::vector<std::string> options = list_feature_options(recipe);
   for (const sgd::Column& column : recipe.columns) {
     const sgd::ColumnTraits& traits = column.traits();
@@ -94,8 +96,7 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
   }
   add_input(model, interface, summary);
   summary.push_back({"trained", describe_training(model)});
-  if (const auto options = list_recipe_options(model.recipe ? *model.recipe : sgd::Recipe());
-      !options.empty())
+  if (const auto options = list_recipe_options(model); !options.empty())
     summary.push_back(
         {"options", '\t' + http::to_printable(fmt::to_string(fmt::join(options, " ")))});
   summary.push_back({"weights", fmt::format("{} nonzero; digest {}", model.nonzero_weights(),
@@ -119,8 +120,7 @@ boost::json::object to_model_json(const sgd::LinearModel& model,
                            {"l1", settings->l1},
                            {"class_weight", settings->class_weight}};
   }
-  fields["options"] =
-      http::to_json(list_recipe_options(model.recipe ? *model.recipe : sgd::Recipe()));
+  fields["options"] = http::to_json(list_recipe_options(model));
   fields["has_training_state"] = model.has_training_state();
   return fields;
 }

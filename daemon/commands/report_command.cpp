@@ -7,7 +7,6 @@
 #include "daemon/commands/commands.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
-#include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"

@@ -121,26 +121,25 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
   }
   description_.initial = inputs_.initial;
   if (inputs_.initial) trained_ = inputs_.initial->model.input();
-  const sgd::RunSettings& settings = settings_;
-  if (settings.is_split) {
+  if (settings_.is_split) {
     if (const auto found = locate(sgd::DataSplit::kTrain); !found)
       return std::unexpected(found.error());
   }
-  const bool divides = settings.is_split && context_.handlers && can_divide();
+  const bool divides = settings_.is_split && context_.handlers && can_divide();
   if (const auto done = divides ? open_segments() : read_own_rows(); !done)
     return std::unexpected(done.error());
-  if (divides || settings.is_sharded) return std::nullopt;
+  if (divides || settings_.is_sharded) return std::nullopt;
 
   auto spec = decide();
   if (!spec) return std::unexpected(spec.error());
   if (const auto done = encode(*spec); !done) return std::unexpected(done.error());
   spec->feature_names = description_.names = std::exchange(names_, {});
   constexpr std::uint64_t kManyValues = 10'000'000;  // Parsing them takes about a second.
-  if (context_.handlers && settings.is_split) {
+  if (context_.handlers && settings_.is_split) {
     data_.notes.emplace_back(
         "--split: each node reads all rows, because the data are not in regular files, or in too "
         "many; see hogwild data convert");
-  } else if (context_.handlers && settings.expect > 1 && spec->nonzeros >= kManyValues &&
+  } else if (context_.handlers && settings_.expect > 1 && spec->nonzeros >= kManyValues &&
              can_divide()) {
     data_.notes.emplace_back(
         "each node reads all rows; with --split, each reads and keeps only its share");

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "sgd/base/parallel.hpp"
-#include "sgd/data/features/feature_names.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/job/continuation.hpp"
 
