@@ -83,7 +83,7 @@ sgd_control_sources = files(
   'data/data_source.cpp', 'data/table_source.cpp',
   'data/dataset/row_store.cpp', 'data/dataset/source.cpp',
   'data/columns/column.cpp', 'data/crosses/cross_charts.cpp',
-  'data/features/frame_file.cpp', 'data/features/input_schema.cpp', 'data/features/recipe_file.cpp',
+  'data/features/frame_file.cpp', 'data/features/input_schema.cpp', 'data/features/recipe.cpp',
   'data/features/row_converter.cpp', 'data/features/table_file.cpp', 'data/features/table_notes.cpp',
   'data/features/table_stream.cpp', 'data/features/text_table.cpp',
   'data/fitting/fit_column.cpp', 'data/fitting/recipe_fitter.cpp', 'data/fitting/recipe_fitter_labels.cpp',
