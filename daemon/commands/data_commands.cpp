@@ -141,7 +141,7 @@ void print_classes(const sgd::Recipe& recipe) {
 /// Opens --model for the recipe that will be fitted to `source`. Returns null if there is none.
 std::expected<std::unique_ptr<OutputFile>, std::string> open_recipe_output(
     const Options& options, const sgd::DataSource& source) {
-  if (source.kind != sgd::DataSource::Kind::kCsvOrText || !options.learn.recipe.empty())
+  if (source.kind != sgd::DataSource::Kind::kTableOrText || !options.learn.recipe.empty())
     return nullptr;
   if (std::error_code error;
       is_regular_file(options.model, error) && sgd::load_model(options.model)) {

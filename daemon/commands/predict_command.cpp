@@ -195,17 +195,17 @@ int run_predict(const Options& options) {
   }
   const std::string label = options.learn.job.table.label.value_or("");
   if (!label.empty()) {
-    if (!recipe || recipe->format != sgd::InputFormat::kCsv) {
+    if (!recipe || recipe->format != sgd::InputFormat::kTable) {
       return report_error("predict", "--label: the model was not trained on CSV", kUsage);
     }
     recipe->label_column = label;
   }
   // Standard input has no file extension. If the model was trained on CSV, assume CSV.
   const bool is_piped_table =
-      options.data == "-" && recipe && recipe->format == sgd::InputFormat::kCsv;
+      options.data == "-" && recipe && recipe->format == sgd::InputFormat::kTable;
   const auto located = locate_input(options.data,
                                     is_piped_table && !options.learn.job.table.format
-                                        ? sgd::InputFormat::kCsv
+                                        ? sgd::InputFormat::kTable
                                         : options.learn.job.table.format,
                                     sgd::DataSplit::kTest);
   if (!located) return report_error("predict", located.error().message, located.error().exit_code);

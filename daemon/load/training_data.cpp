@@ -165,7 +165,7 @@ DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit s
   const bool is_train = split == sgd::DataSplit::kTrain;
   LocatedInput& located = located_.at(split);
   const sgd::DataSource& input = located.source;
-  const bool is_table = input.kind == sgd::DataSource::Kind::kCsvOrText;
+  const bool is_table = input.kind == sgd::DataSource::Kind::kTableOrText;
   if (is_table && !recipe && !round_.request && (trained_ || !is_train)) {
     return bad_data(
         {.file = input.path,
@@ -321,7 +321,7 @@ DataResult<void> RowLoader::identify_test_rows(const sgd::SharedRecipe& recipe,
                                                bool is_read_in_parts) {
   if (!names_test_file()) return {};
   const bool is_provisional =
-      is_read_in_parts && recipe && recipe->format == sgd::InputFormat::kCsv;
+      is_read_in_parts && recipe && recipe->format == sgd::InputFormat::kTable;
   const std::pair earlier_notes(data_.notes, data_.warnings);
   auto batches =
       read(sgd::DataSplit::kTest, is_provisional ? sgd::copy_without_ranges(recipe) : recipe);
@@ -341,7 +341,7 @@ DataResult<void> RowLoader::validate_schema(const sgd::InputSchema& given, sgd::
                                             const sgd::SharedRecipe& recipe) {
   const sgd::DataSource& input = located_.at(split).source;
   const auto trained = recipe ? sgd::InputSchema{recipe->format} : trained_;
-  if (!trained || input.kind == sgd::DataSource::Kind::kCsvOrText) return {};
+  if (!trained || input.kind == sgd::DataSource::Kind::kTableOrText) return {};
   // Without --train, the fingerprint of the run's test rows vouches for the conversion.
   const bool is_converted = !learn_.recipe.empty() || learn_.train.empty();
   if (const auto valid = sgd::validate_input(*trained, given, is_converted); !valid)

@@ -229,7 +229,7 @@ bool is_exposed(const Options& options) {
   return options.key_file.empty() && !options.insecure && !options.gossip.is_loopback();
 }
 
-bool is_csv_or_text(const std::string& data, const LearnOptions& learn) {
+bool is_table_or_text(const std::string& data, const LearnOptions& learn) {
   if (sgd::is_table_by_name(data, learn.job.table.format)) return true;
   const auto source = sgd::parse_data_source(data, learn.job.table.format);
   return source && source->format;
@@ -246,7 +246,7 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
   };
   // If a read hung here, the other nodes would never learn of this one, and would wait for it.
   if (std::ranges::none_of(names, is_given)) return;
-  if (data.empty() || (is_csv_or_text(data, learn) && learn.recipe.empty())) return;
+  if (data.empty() || (is_table_or_text(data, learn) && learn.recipe.empty())) return;
   if (const auto arrays = sgd::parse_npy_paths(data);
       arrays && !options.option_source("label").empty()) {
     return errors.add(
@@ -298,7 +298,7 @@ void validate_learning(const Options& options, UsageErrors& errors) {
                   name, sgd::to_string(learn.settings().loss));
   }
   errors.add_if(
-      !learn.job.table.classes.empty() && !is_csv_or_text(learn.train, learn),
+      !learn.job.table.classes.empty() && !is_table_or_text(learn.train, learn),
       "--labels: class names need CSV or text input; use numbers from -16777215 to 16777215");
   errors.add_if(learn.job.holdout && learn.train.empty(),
                 "--test {}: a percentage needs training data; add --train, or use --test DATA",

@@ -165,7 +165,7 @@ ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query
 ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& query) const {
   const sgd::InputSchema trained = model_.input();
   sgd::InputSchema given;
-  if (query.from == RowFormat::kCsv) given.format = sgd::InputFormat::kCsv;
+  if (query.from == RowFormat::kCsv) given.format = sgd::InputFormat::kTable;
   if (query.from == RowFormat::kText ||
       (query.from == RowFormat::kTextOrSvmlight && trained.format == sgd::InputFormat::kText)) {
     given.format = sgd::InputFormat::kText;

@@ -89,12 +89,12 @@ DataSource file_source(const std::string& path, std::optional<InputFormat> forma
     return {.kind = Kind::kNpy, .text = path, .path = arrays->values, .arrays = *arrays};
   }
   const std::string first = list_files(path).front();
-  if (is_parquet(first)) format = InputFormat::kCsv;
-  if (!format && has_csv_ending(first)) format = InputFormat::kCsv;
+  if (is_parquet(first)) format = InputFormat::kTable;
+  if (!format && has_csv_ending(first)) format = InputFormat::kTable;
   const std::string prefix = read_file_prefix(path, 4);
   const bool is_row_file =
       looks_like_row_file(prefix) || (!prefix.empty() && path.ends_with(".hwd"));
-  const Kind kind = is_row_file ? Kind::kRowFile : format ? Kind::kCsvOrText : Kind::kSvmlight;
+  const Kind kind = is_row_file ? Kind::kRowFile : format ? Kind::kTableOrText : Kind::kSvmlight;
   return {.kind = kind, .text = path, .path = path, .format = format};
 }
 
@@ -152,7 +152,7 @@ Result<std::unique_ptr<Source>> open_source(const DataSource& input, const Sourc
   switch (input.kind) {
     case Kind::kSvmlight:
       return open_svmlight(list_files(input.path), options.is_divided);
-    case Kind::kCsvOrText:
+    case Kind::kTableOrText:
       return open_table(input.path, *input.format, options);
     case Kind::kRowFile:
       return open_row_file(input.path, options.is_divided);

@@ -35,12 +35,12 @@ namespace hogwild::sgd {
 struct DataSource {
   /// The kinds of input, each of which has its own reader.
   enum class Kind : std::uint8_t {
-    kSvmlight,   ///< svmlight text files, possibly compressed; `PATH.weight` has row weights
-    kCsvOrText,  ///< CSV, Parquet, frame or text files, which need a Recipe
-    kRowFile,    ///< a row file (`.hwd`)
-    kNpy,        ///< NumPy arrays: `X.npy[,y.npy[,weights.npy]]`
-    kSynthetic,  ///< `synth:rcv1`, which is generated
-    kLyrl2004,   ///< a directory with the RCV1-v2 corpus
+    kSvmlight,     ///< svmlight text files, possibly compressed; `PATH.weight` has row weights
+    kTableOrText,  ///< CSV, Parquet, frame or text files, which need a Recipe
+    kRowFile,      ///< a row file (`.hwd`)
+    kNpy,          ///< NumPy arrays: `X.npy[,y.npy[,weights.npy]]`
+    kSynthetic,    ///< `synth:rcv1`, which is generated
+    kLyrl2004,     ///< a directory with the RCV1-v2 corpus
   };
 
   Kind kind = Kind::kSvmlight;
@@ -67,7 +67,7 @@ struct DataSource {
 /// Files are read as `format` if it is given. Otherwise, names that end in `.csv` or `.tsv`
 /// (optionally followed by `.gz`, `.bz2`, `.xz` or `.zst`) are CSV; the first of several files
 /// decides. Row files are recognized by their magic number or by `.hwd`. All
-/// other files are svmlight text. Parquet has the format of all tables, InputFormat::kCsv.
+/// other files are svmlight text. Parquet has the format of all tables, InputFormat::kTable.
 /// `default_split` applies if the argument has no `part=`.
 [[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
     std::string_view text, std::optional<InputFormat> format = {},

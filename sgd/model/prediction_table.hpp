@@ -16,7 +16,7 @@ enum class TableFormat : std::uint8_t { kCsv, kTsv };
 
 /// Returns true if the predictions of `model` can be appended to its input as columns.
 [[nodiscard]] inline bool can_predict_table(const LinearModel& model) {
-  return model.input().format == InputFormat::kCsv && !model.is_multilabel;
+  return model.input().format == InputFormat::kTable && !model.is_multilabel;
 }
 
 /// The settings of predict_source().

@@ -112,8 +112,8 @@ void MessageLog::add_datagram(sgd::Instant now, std::size_t from, std::size_t to
 
 void MessageLog::add_request(sgd::Instant now, std::size_t from, std::size_t to,
                              std::span<const std::byte> request) {
-  constexpr std::array kObjects = {"the snapshot",      "the report",  "the brief report",
-                                   "the reading rules", "a reduction", "the training rows",
+  constexpr std::array kObjects = {"the snapshot", "the report",  "the brief report",
+                                   "the job",      "a reduction", "the training rows",
                                    "the test rows"};
   const auto payload = find_run_payload(request, /*is_datagram=*/false);
   if (payload.empty()) return;

@@ -36,7 +36,7 @@
 namespace hogwild::sgd {
 
 /// The inputs that need a Recipe: `LABEL<TAB>TEXT` lines, or tables with named columns.
-enum class InputFormat : std::uint8_t { kText, kCsv };
+enum class InputFormat : std::uint8_t { kText, kTable };
 
 /// The names of the InputFormat values in options, model files and messages.
 inline constexpr std::array<std::string_view, 2> kInputFormatNames{"text", "csv"};

@@ -312,7 +312,7 @@ void detect_decimal_separator(std::span<const TableChunk> chunks, const TableHin
     file.decimal_separator = hints.csv.decimal_separator;
     return;
   }
-  if (file.format != InputFormat::kCsv) return;
+  if (file.format != InputFormat::kTable) return;
   int votes = 0;
   double comma_advantage = 0.0;
   std::string ambiguous;
@@ -352,7 +352,7 @@ RecordCursor::RecordCursor(const TableChunk& chunk)
       reader_(rest_, file_.dialect, line_ + 1) {}
 
 bool RecordCursor::next() {
-  return status_ && (file_.format == InputFormat::kCsv ? next_csv_record() : next_line());
+  return status_ && (file_.format == InputFormat::kTable ? next_csv_record() : next_line());
 }
 
 bool RecordCursor::next_line() {

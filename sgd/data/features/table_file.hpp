@@ -25,7 +25,7 @@ inline constexpr std::size_t kNoField = static_cast<std::size_t>(-1);
 struct TableFile {
   std::string name{};  ///< For messages.
   bool is_one_of_several = false;
-  InputFormat format = InputFormat::kCsv;
+  InputFormat format = InputFormat::kTable;
   bool is_binary = false;  ///< True if each chunk is an ArrowBatch, and not text.
   CsvDialect dialect{};
   bool is_quoting_pending = false;  ///< True until a quote shows how the file uses quotes.
@@ -52,7 +52,7 @@ struct TableFile {
 
 /// What is known about a file of CSV or text before it is read.
 struct TableHints {
-  InputFormat format = InputFormat::kCsv;
+  InputFormat format = InputFormat::kTable;
   CsvOptions csv{};
   const Recipe* recipe = nullptr;  ///< Null while the recipe is being fitted.
 };

@@ -139,7 +139,7 @@ Result<void> RecipeFitter::decide_columns() {
   recipe_ = {.format = options_.format,
              .hash_bits = options_.hash_bits,
              .ngrams = options_.ngrams,
-             .has_splines = options_.has_splines && options_.format == InputFormat::kCsv,
+             .has_splines = options_.has_splines && options_.format == InputFormat::kTable,
              .has_char_ngrams = options_.has_char_ngrams,
              .has_auto_features = options_.has_auto_features,
              .delimiter = profile_.delimiter,

@@ -114,7 +114,7 @@ Result<bool> RecipeFitter::update_labels(bool is_complete) {
 
 Result<void> RecipeFitter::validate_class_count(std::span<const std::string> names,
                                                 bool are_numbers, bool is_complete) const {
-  const bool is_table = recipe_.format == InputFormat::kCsv;
+  const bool is_table = recipe_.format == InputFormat::kTable;
   const bool is_too_many = names.size() > kMaxOutputs
                                ? options_.needs_labels || !are_numbers
                                : options_.needs_labels && is_complete && !is_shard_ && is_table &&

@@ -109,7 +109,7 @@ Result<std::vector<std::uint64_t>> ParquetTable::open(SourceFindings& findings) 
   if (!header) return file_error(input_.name, header.error());
   columns_ = describe_binary_table({}, header->list_names(), {});
   if (columns_.names.empty())
-    return std::unexpected(empty_table_error(input_.name, InputFormat::kCsv, false));
+    return std::unexpected(empty_table_error(input_.name, InputFormat::kTable, false));
   columns_.is_one_of_several = true;
   std::ranges::copy(reader_.warnings, std::back_inserter(findings.warnings));
   findings.version = reader_.version;

@@ -47,7 +47,7 @@ static void code(Codec& codec, DeclaredColumn& column) {
 }
 
 static void code(Codec& codec, TableOptions& table) {
-  code_within(codec, table.format, InputFormat::kText, InputFormat::kCsv);
+  code_within(codec, table.format, InputFormat::kText, InputFormat::kTable);
   code_setting(codec, table.label);
   codec.strings(table.classes, kMaxOutputs, Codec::kAnySize);
   codec.list(table.columns, kMaxFeatures);

@@ -85,7 +85,7 @@ std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel&
   if (result.metrics.rows == 0 && may_be_memorized) return std::nullopt;
   if (spec.recipe) features.clear();  // Their numbers mean nothing to the user.
   const bool may_have_groups =
-      spec.recipe && spec.recipe->format == InputFormat::kCsv && !spec.constants.has_groups;
+      spec.recipe && spec.recipe->format == InputFormat::kTable && !spec.constants.has_groups;
   return fmt::format(
       "the labels are predicted almost perfectly{}; check for a leak, and leave out any input that "
       "is unknown at prediction time{}{}",

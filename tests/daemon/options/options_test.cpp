@@ -223,7 +223,7 @@ BOOST_AUTO_TEST_CASE(file_commands_parse_their_options) {
       "data convert --from csv --columns a=b=text,c=ignored --columns d=numeric --delimiter tab - "
       "y.svm.gz");
   BOOST_TEST((got.data == "-" && got.output == "y.svm.gz"));
-  BOOST_TEST((got.learn.job.table.format == sgd::InputFormat::kCsv &&
+  BOOST_TEST((got.learn.job.table.format == sgd::InputFormat::kTable &&
               got.learn.job.table.delimiter == '\t'));
   using enum sgd::ColumnKind;
   BOOST_TEST(

@@ -22,7 +22,7 @@ Snapshot full_snapshot() {
   snapshot.spec.settings.lambda = 1e-5;
   snapshot.spec.settings.bias = true;
   snapshot.spec.recipe =
-      std::make_shared<Recipe>(Recipe{.format = InputFormat::kCsv, .document_count = 3});
+      std::make_shared<Recipe>(Recipe{.format = InputFormat::kTable, .document_count = 3});
   snapshot.spec.settings.recipe = hash_recipe(snapshot.spec.recipe);
   snapshot.spec.feature_names = {{4, 9}, {0, 1}, std::string("note:a\0town=Ulm\0", 16)};
   snapshot.spec.settings.holdout = 0.1;

@@ -31,7 +31,7 @@ BOOST_AUTO_TEST_CASE(only_batches_with_values_decide_the_type) {
   const WireColumn label{"label", "C", kNumber, to_buffer<std::uint8_t>({0, 1})};
   const auto fit_with = [&](const WireColumn& other) {
     const WireColumn numbers{"x", "g", kNumber, to_buffer<double>({1.5, 2.5})};
-    return try_fit({.format = InputFormat::kCsv},
+    return try_fit({.format = InputFormat::kTable},
                    encode_frame_file({encode_arrow_batch(2, {other, label}),
                                       encode_arrow_batch(2, {numbers, label})}));
   };
@@ -63,10 +63,10 @@ BOOST_AUTO_TEST_CASE(sizes_and_offsets_are_checked) {
   BOOST_TEST(!ArrowBatch::parse(batch + ' '));
   const std::string file = encode_frame_file({batch});
   BOOST_TEST(
-      error_message(try_fit({.format = InputFormat::kCsv}, file.substr(0, file.size() - 1))) ==
+      error_message(try_fit({.format = InputFormat::kTable}, file.substr(0, file.size() - 1))) ==
       "f: the file ends within a batch");
   const std::string other = encode_frame_file({batch, encode_arrow_batch(1, {{"x", "n"}})});
-  BOOST_TEST(error_message(try_fit({.format = InputFormat::kCsv}, other)) ==
+  BOOST_TEST(error_message(try_fit({.format = InputFormat::kTable}, other)) ==
              "f: a batch has other columns than the first");
 }
 

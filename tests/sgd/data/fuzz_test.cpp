@@ -322,7 +322,7 @@ BOOST_FIXTURE_TEST_CASE(mutated_csv_gives_valid_rows_or_a_well_formed_error, Tab
   fuzz(1000, [this](FuzzRandom& random) -> std::string {
     std::string text(kValidTable);
     mutate(random, kCsvTokens, text);
-    RecipeOptions options{.format = random.one_in(6) ? InputFormat::kText : InputFormat::kCsv,
+    RecipeOptions options{.format = random.one_in(6) ? InputFormat::kText : InputFormat::kTable,
                           .hash_bits = 6,
                           .ngrams = static_cast<unsigned>(random.below(3)) + 1,
                           .needs_labels = random.one_in(2),
@@ -373,7 +373,7 @@ BOOST_FIXTURE_TEST_CASE(mutated_frame_files_give_valid_rows_or_an_error, Tables)
     std::string body = original.substr(kFrameFileMagic.size());
     corrupt_bytes(random, body);
     if (random.one_in(10)) body.resize(random.below(body.size()));
-    SourceOptions options{.fitting = {.format = InputFormat::kCsv, .hash_bits = 6}};
+    SourceOptions options{.fitting = {.format = InputFormat::kTable, .hash_bits = 6}};
     if (random.one_in(2)) options = {.recipe = recipe, .use = TableUse::kPredict};
     const auto table = load_table(write_file("f", std::string(kFrameFileMagic) + body), options);
     if (!table) return table.error().reason.empty() ? "an error without a reason" : "";
@@ -383,7 +383,7 @@ BOOST_FIXTURE_TEST_CASE(mutated_frame_files_give_valid_rows_or_an_error, Tables)
 }
 
 BOOST_FIXTURE_TEST_CASE(mutated_evidence_of_shards_is_rejected_or_gives_a_valid_recipe, Tables) {
-  const RecipeOptions options{.format = InputFormat::kCsv,
+  const RecipeOptions options{.format = InputFormat::kTable,
                               .hash_bits = 4,
                               .crosses = {"a@4:c", "a@values"},
                               .has_splines = true};
@@ -414,7 +414,7 @@ BOOST_FIXTURE_TEST_CASE(mutated_evidence_of_shards_is_rejected_or_gives_a_valid_
 
 BOOST_AUTO_TEST_CASE(segments_of_valid_csv_cover_each_record_once_or_fail) {
   const Recipe recipe{
-      .format = InputFormat::kCsv, .hash_bits = 4, .label_column = "label", .document_count = 1};
+      .format = InputFormat::kTable, .hash_bits = 4, .label_column = "label", .document_count = 1};
   fuzz(500, [&](FuzzRandom& random) -> std::string {
     const std::size_t width = random.below(3) + 1;
     const std::size_t label_field = random.below(width);

@@ -38,12 +38,12 @@ BOOST_AUTO_TEST_CASE(file_extension_selects_the_format_unless_overridden) {
   };
   for (const char* path :
        {"a.csv", "dir.x/a.tsv", "a.csv.gz", "a.tsv.bz2", "a.csv.xz", "a.csv.zst"}) {
-    BOOST_TEST((detect(path) == InputFormat::kCsv), path);
+    BOOST_TEST((detect(path) == InputFormat::kTable), path);
   }
   for (const char* path : {"-", "a.svm", "a.txt", "a.csv/b", "csv", "a.gz"}) {
     BOOST_TEST(!detect(path).has_value(), path);
   }
-  BOOST_TEST((detect("a.svm", InputFormat::kCsv) == InputFormat::kCsv));
+  BOOST_TEST((detect("a.svm", InputFormat::kTable) == InputFormat::kTable));
   BOOST_TEST((detect("a.csv", InputFormat::kText) == InputFormat::kText));
 }
 
@@ -179,7 +179,7 @@ BOOST_AUTO_TEST_CASE(all_formats_give_the_same_row_weights) {
   const std::string csv = "label,n,a\n1,0.5,3\n-1,2,4\n1,0,5\n";
   const auto table = load_table(
       write_file("rows.csv", csv),
-      {.fitting = {.format = InputFormat::kCsv, .columns = {{"n", ColumnKind::kWeight}}}});
+      {.fitting = {.format = InputFormat::kTable, .columns = {{"n", ColumnKind::kWeight}}}});
   BOOST_TEST((table.value().dataset.weight == weighted->weight));
   write_file("rows.svm.weight", "1\n1\n1\n");
   BOOST_TEST(equal_contents(*load(path), *plain));

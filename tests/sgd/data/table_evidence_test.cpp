@@ -93,8 +93,10 @@ std::expected<Agreement, std::string> agree(const Strings& paths, const RecipeOp
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(uneven_and_sorted_shards_get_the_recipe_of_one_machine) {
-  const RecipeOptions options{
-      .format = InputFormat::kCsv, .hash_bits = 10, .needs_labels = true, .crosses = {"town:late"}};
+  const RecipeOptions options{.format = InputFormat::kTable,
+                              .hash_bits = 10,
+                              .needs_labels = true,
+                              .crosses = {"town:late"}};
   for (unsigned seed = 0; seed < 30; ++seed) {
     BOOST_TEST_INFO_SCOPE("seed " << seed);
     std::mt19937 random(seed);
@@ -142,7 +144,7 @@ BOOST_AUTO_TEST_CASE(knots_follow_the_rows_and_not_the_number_of_shards) {
     for (int i = 0; i < rows; ++i) text += fmt::format("{},{}\n", shard + (i + 0.5) / rows, i % 2);
     paths.push_back(write_file(std::to_string(shard), text));
   }
-  const auto agreement = agree(paths, {.format = InputFormat::kCsv, .has_splines = true});
+  const auto agreement = agree(paths, {.format = InputFormat::kTable, .has_splines = true});
   const auto& knots = std::get<NumericColumn>(agreement.value().recipe->columns[0].reading).knots;
   BOOST_TEST(std::ranges::count_if(knots, [](double knot) { return knot < 1; }) >= 15);
   BOOST_TEST(knots.back() == 3.99);
@@ -159,7 +161,7 @@ BOOST_AUTO_TEST_CASE(shards_send_the_values_of_categorical_columns_only) {
     }
     paths.push_back(write_file(std::to_string(rows), text));
   }
-  const RecipeOptions options{.format = InputFormat::kCsv,
+  const RecipeOptions options{.format = InputFormat::kTable,
                               .columns = {{"secret", ColumnKind::kIgnored}}};
   const std::string messages = agree(paths, options).value().messages;
   BOOST_TEST(messages.contains("TOWN1"));
@@ -179,7 +181,7 @@ BOOST_AUTO_TEST_CASE(shards_send_the_values_of_categorical_columns_only) {
 BOOST_AUTO_TEST_CASE(shards_with_other_columns_are_refused) {
   const Strings paths{write_file("a", "x,label\n1,0\n"), write_file("b", "y,label\n1,1\n")};
   BOOST_TEST(
-      agree(paths, {.format = InputFormat::kCsv}).error().contains("differ in their columns"));
+      agree(paths, {.format = InputFormat::kTable}).error().contains("differ in their columns"));
 }
 
 BOOST_AUTO_TEST_CASE(distinct_values_of_overlapping_parts_are_estimated) {

@@ -44,7 +44,7 @@ BOOST_AUTO_TEST_CASE(large_table_is_read_again_only_if_it_contradicts_its_sample
 
   // Ignoring the other columns leaves one contradiction at a time.
   const auto load_without = [&path](const std::string& label, const Strings& ignored) {
-    RecipeOptions options{.format = InputFormat::kCsv,
+    RecipeOptions options{.format = InputFormat::kTable,
                           .hash_bits = 8,
                           .label_column = label,
                           .columns = {{"padding", ColumnKind::kIgnored}}};
@@ -87,7 +87,7 @@ BOOST_AUTO_TEST_CASE(rows_recipe_names_and_lines_do_not_depend_on_the_thread_cou
   }
   const std::string path = write_file("g", text);
   // With few buckets, many names compete for each.
-  const SourceOptions context{.fitting = {.format = InputFormat::kCsv,
+  const SourceOptions context{.fitting = {.format = InputFormat::kTable,
                                           .hash_bits = 8,
                                           .columns = {{"padding", ColumnKind::kIgnored}}}};
   const LoadedTable one = valid(load_table(path, context, 1));
@@ -112,7 +112,7 @@ BOOST_AUTO_TEST_CASE(pipe_gives_the_same_recipe_and_rows_as_a_file) {
   BOOST_TEST(::write(ends[1], text.data(), text.size()) == std::ssize(text));
   ::close(ends[1]);
   const auto piped = load_table(fmt::format("/dev/fd/{}", ends[0]),
-                                {.fitting = {.format = InputFormat::kCsv, .hash_bits = 8}});
+                                {.fitting = {.format = InputFormat::kTable, .hash_bits = 8}});
   ::close(ends[0]);
   BOOST_TEST_REQUIRE(error_message(piped) == "accepted");
   const LoadedTable stored = fit_csv(text, {.hash_bits = 8});
@@ -122,7 +122,7 @@ BOOST_AUTO_TEST_CASE(pipe_gives_the_same_recipe_and_rows_as_a_file) {
 
 BOOST_AUTO_TEST_CASE(missing_header_is_reported_and_can_be_declared) {
   const std::string_view text = "5.5,1,setosa\n4.5,3,virginica\n5.5,3,setosa\n4.5,1,virginica\n";
-  BOOST_TEST(error_message(try_fit({.format = InputFormat::kCsv, .label_column = "last"}, text))
+  BOOST_TEST(error_message(try_fit({.format = InputFormat::kTable, .label_column = "last"}, text))
                  .starts_with("f:1:1: the first line looks like data, not like column names"));
   const LoadedTable last = fit_csv(text, {.csv = {.has_header = false}, .label_column = "last"});
   BOOST_TEST((last.dataset.label == std::vector<double>{1, 2, 1, 2}));

@@ -66,7 +66,7 @@ struct Tables : Files {
     return valid(try_fit(std::move(options), text));
   }
   LoadedTable fit_csv(std::string_view text, RecipeOptions options = {}) const {
-    options.format = InputFormat::kCsv;
+    options.format = InputFormat::kTable;
     return valid(try_fit(std::move(options), text));
   }
 };

@@ -83,7 +83,7 @@ BOOST_AUTO_TEST_CASE(frequent_words_do_not_head_the_list) {
 }
 
 BOOST_AUTO_TEST_CASE(weight_table_has_the_scale_of_a_number_without_a_weight) {
-  Recipe recipe{.format = InputFormat::kCsv, .crosses = {{{Factor{0}, Factor{1}}}}};
+  Recipe recipe{.format = InputFormat::kTable, .crosses = {{{Factor{0}, Factor{1}}}}};
   recipe.columns.push_back({"a", NumericColumn{{.mean = 5, .deviation = 2}}});
   recipe.columns.push_back({"b", NumericColumn{{.mean = 7, .deviation = 3}}});
   const LinearModel model =

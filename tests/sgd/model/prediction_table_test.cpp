@@ -14,7 +14,7 @@ struct TableModel : Tables {
   std::string predict_csv(std::string_view text, PredictionOptions options = {},
                           PredictionFormat format = PredictionFormat::kLabels) {
     const std::string path = write_file("g", text);
-    const auto source = valid(open_table(path, InputFormat::kCsv,
+    const auto source = valid(open_table(path, InputFormat::kTable,
                                          {.recipe = std::make_shared<Recipe>(recipe),
                                           .use = TableUse::kPredict,
                                           .keeps_records = true}));
