@@ -231,7 +231,14 @@ Result<void> validate_weights(const RowBatch& batch) {
 }
 
 Result<void> validate_targets(const RowBatch& batch, LabelKind kind) {
-  if (kind != LabelKind::kCounts) return {};
+  switch (kind) {  // Without a default, so that the compiler asks for the rule of a new kind.
+    case LabelKind::kClasses:
+    case LabelKind::kRegression:
+    case LabelKind::kGuess:
+      return {};
+    case LabelKind::kCounts:
+      break;
+  }
   for (std::size_t row = 0; row < batch.label.size(); ++row) {
     if (batch.label[row] < 0.0)
       return batch.row_error(
