@@ -29,10 +29,11 @@ std::string list_first_names(std::span<const std::string> names) {
              : fmt::format("{} and {} more", text, names.size() - shown.size());
 }
 
-std::string describe_output(const http::ModelSummary& model) {
+std::string describe_output(const http::ModelSummary& model, sgd::Loss loss) {
   const std::string target =
       model.label_column ? fmt::format("\"{}\": ", http::to_printable(*model.label_column)) : "";
-  if (model.classes.empty()) return target + (model.link == "log" ? "a count" : "a number");
+  const bool is_count = sgd::traits(loss).targets == sgd::LabelKind::kCounts;
+  if (model.classes.empty()) return target + (is_count ? "a count" : "a number");
   return fmt::format("{}{} of {}{}", target, model.task == "multilabel" ? "any" : "one",
                      list_first_names(model.classes),
                      model.has_probabilities ? "; with probabilities" : "");
@@ -88,7 +89,7 @@ std::string describe_training(const sgd::LinearModel& model) {
 }
 
 http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSummary& interface) {
-  http::Summary summary{{"predicts", describe_output(interface)}};
+  http::Summary summary{{"predicts", describe_output(interface, model.loss)}};
   if (interface.positive_class) {
     std::string text = fmt::format("\"{}\"", http::to_printable(*interface.positive_class));
     if (model.threshold) text += fmt::format(", if its probability exceeds {}", *model.threshold);
