@@ -427,9 +427,10 @@ inline ParseResult<sgd::DeclaredColumn> parse_column_kind(const OptionSpec& opti
   std::string_view rest = has_zone ? sgd::take_until(zone, '@') : zone;
   const auto kind = parse_value<sgd::ColumnKind>(option, sgd::take_until(rest, ':'));
   if (equals == std::string_view::npos || !kind) {
-    return std::unexpected(
-        "expected NAME=KIND, where KIND is numeric, date, categorical, text, ignored, weight, "
-        "exposure or group");
+    std::string kinds;
+    for (const std::string_view name : sgd::kColumnKindNames)
+      (kinds += kinds.empty() ? "" : name == sgd::kColumnKindNames.back() ? " or " : ", ") += name;
+    return std::unexpected("expected NAME=KIND, where KIND is " + kinds);
   }
   sgd::DeclaredColumn column{.name = std::string(text.substr(0, equals)), .kind = *kind};
   if (has_zone) column.zone = zone;
