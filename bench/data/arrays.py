@@ -44,17 +44,6 @@ def generate_wide(rows: int, columns: int) -> Samples:
     return X, draw_two_classes(random, X @ draw_normal(random, columns), 6.0)
 
 
-def generate_embeddings(rows: int, columns: int, classes: int, separation: float) -> Samples:
-    """Return clusters of rows with a large common mean and a power-law spectrum, three clusters for each class."""
-    random = np.random.default_rng(3)
-    spectrum = np.arange(1, columns + 1, dtype=np.float32) ** -0.5
-    cluster = random.integers(3 * classes, size=rows)
-    centres = draw_normal(random, classes, columns).repeat(3, axis=0) + draw_normal(random, 3 * classes, columns) / 2
-    hidden = separation * centres[cluster] * spectrum**0.5 + draw_normal(random, rows, columns)
-    rotation = np.linalg.qr(draw_normal(random, columns, columns))[0]
-    return hidden @ (4 * spectrum[:, None] * rotation) + draw_normal(random, columns) / 3, cluster // 3
-
-
 def read_fashion(rows: int) -> Samples:
     """Return the first images of Fashion-MNIST's training set and all its test images, with pixels from 0 to 1."""
 
@@ -80,8 +69,6 @@ class DataSet(NamedTuple):
 DATA_SETS = {
     "table": DataSet(1_000_000, 200_000, lambda rows: generate_table(rows, 28)),
     "wide": DataSet(50_000, 30_000, lambda rows: generate_wide(rows, 2000)),
-    "probe10": DataSet(100_000, 50_000, lambda rows: generate_embeddings(rows, 768, 10, 0.3)),
-    "probe100": DataSet(30_000, 50_000, lambda rows: generate_embeddings(rows, 768, 100, 0.35)),
     "fashion": DataSet(60_000, 10_000, read_fashion),
     "small": DataSet(1000, 50_000, lambda rows: generate_table(rows, 20)),
 }

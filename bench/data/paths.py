@@ -1,7 +1,7 @@
 """Builds a table of all files in Debian 12. The label says whether a file belongs to a package for developers.
 
 The rows keep the order of Debian's Contents files, which are sorted by path. The test rows are either those of one
-package in 20, or one random row in 20.
+package in 20, or one random row in 20. In the first case, the column GROUP_COLUMN names each row's package.
 """
 
 import hashlib
@@ -17,6 +17,7 @@ from bench.harness import RunError, cached_file, run
 RELEASE = "bookworm"
 ARCHITECTURES = "all", "amd64"
 TEST_ONE_IN = 20
+GROUP_COLUMN = "package"
 APT_SETTINGS = """
 Dir::State::Lists "{lists}";
 Dir::Cache "{lists}";
@@ -72,6 +73,7 @@ def write_tables(directory: Path, stride: int, split_by_package: bool) -> None:
         }
     )
     if split_by_package:
+        rows = rows.with_columns(owners.str.replace_all(r"[^,]*/", "").alias(GROUP_COLUMN))
         # The hash function of polars changes between its versions.
         is_test = owners.is_in([name for name in owners.unique() if zlib.crc32(name.encode()) % TEST_ONE_IN == 0])
     else:
@@ -83,6 +85,6 @@ def write_tables(directory: Path, stride: int, split_by_package: bool) -> None:
 
 def path_files(stride: int, split_by_package: bool = True) -> tuple[Path, Path]:
     """Return the cached training file and test file, with one in `stride` of the paths."""
-    name = f"paths-{hash_contents()[:12]}-{stride}{'' if split_by_package else '-random'}"
+    name = f"paths-{hash_contents()[:12]}-{stride}-{'grouped' if split_by_package else 'random'}"
     directory = cached_file(name, lambda path: write_tables(path, stride, split_by_package))
     return directory / f"{name}.train.csv", directory / f"{name}.test.csv"

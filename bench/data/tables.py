@@ -2,7 +2,6 @@
 
 import functools
 import math
-import shutil
 from collections.abc import Callable
 from pathlib import Path
 
@@ -117,26 +116,3 @@ def click_files(rows: int) -> tuple[Path, Path]:
 def review_files(rows: int) -> tuple[Path, Path]:
     """Return the training file and the test file of the reviews."""
     return generate("reviews", ReviewGenerator, rows)
-
-
-def convert_to_vw(reviews: Path) -> Path:
-    """Return a cached file with the reviews in Vowpal Wabbit's format."""
-    words = pl.col("review").str.to_lowercase().str.replace_all("[,.]", "")
-    lines = pl.scan_csv(reviews).select(pl.format("{} | {}", 2 * pl.col("label") - 1, words))
-    return cached_file(
-        f"{reviews.stem}.vw", lambda path: lines.sink_csv(path, include_header=False, quote_style="never")
-    )
-
-
-def repeat_rows(source: Path, copies: int) -> Path:
-    """Return a cached file with the header of `source` and `copies` copies of its rows."""
-
-    def write(path: Path) -> None:
-        with path.open("wb") as target, source.open("rb") as file:
-            header = file.readline()
-            target.write(header)
-            for _ in range(copies):
-                file.seek(len(header))
-                shutil.copyfileobj(file, target)
-
-    return cached_file(f"{source.stem}.x{copies}.csv", write)

@@ -1,7 +1,10 @@
-"""The speed of two hogwild programs on the jobs of the other benchmarks.
+"""The speed of two hogwild programs on the same jobs.
 
-svmlight, clicks, reviews             files on one machine
-fashion, table, wide, small           its arrays, as NumPy files
+svmlight                              one epoch of an SVM on 200,000 generated articles
+clicks                                five epochs on a million generated rows in Criteo's shape
+reviews                               200,000 generated texts
+fashion                               Fashion-MNIST, as NumPy files
+table, wide, small                    generated arrays of 1,000,000 × 28, 50,000 × 2,000 and 1,000 × 20
 serve-text, serve-batch, serve-table  16 clients that send one text, 100 texts, or one row of a table per request;
                                       times are per 1,000 requests, and the CPU time is the server's
 replicas-async, replicas-sync         run.sh of this checkout with 100 nodes
@@ -9,7 +12,7 @@ replicas-async, replicas-sync         run.sh of this checkout with 100 nodes
 After a warm-up, the programs run in pairs. A ratio is the median of NEW over the median of OLD, so NEW is slower if it
 is above 1. The range of the single pairs' ratios shows the noise. Other load on the machine also distorts CPU times.
 
-Needs: apt-get install dataset-fashion-mnist wrk; pip install numpy polars scikit-learn
+Needs: apt-get install dataset-fashion-mnist wrk; pip install numpy polars
 """
 
 import statistics
@@ -23,7 +26,6 @@ from bench.cluster import replicas
 from bench.data.arrays import load_arrays, prepare_arrays
 from bench.data.tables import click_files, review_files
 from bench.harness import (
-    Command,
     RunError,
     Timing,
     add_jobs,
@@ -40,8 +42,12 @@ from bench.harness import (
     take_turns,
     time_command,
 )
-from bench.speed import arrays, serving, svmlight, tables
+from bench.speed import serving
 
+ARTICLE_ROWS = 200_000
+CLICK_ROWS = 1_000_000
+REVIEW_ROWS = 200_000
+THREADS = 2
 REPLICAS = 100
 SERVING_CLIENTS = 16
 SERVING_SECONDS = 2
@@ -50,24 +56,25 @@ SERVING_SECONDS = 2
 Timer = Callable[[], Timing]
 
 
-def prepare_command(command: Command) -> Timer:
+def prepare_training(hogwild: Path, data: Path | str, *flags: str | float) -> Timer:
+    command = [hogwild, "train", data, *flags, "--seed", 1, "--threads", THREADS, "--model", "model.bin"]
     run(command)
     return partial(time_command, command)
 
 
 def prepare_svmlight(hogwild: Path, scale: float) -> Timer:
-    data = synthetic_text(hogwild, "train", round(svmlight.TRAIN_ROWS * scale))
-    return prepare_command(svmlight.train_command(hogwild, data))
+    data = synthetic_text(hogwild, "train", round(ARTICLE_ROWS * scale))
+    return prepare_training(hogwild, data, "--loss", "hinge", "--lambda", 1e-4, "--solver", "sgd", "--epochs", 1)
 
 
 def prepare_clicks(hogwild: Path, scale: float) -> Timer:
-    data, _ = click_files(round(tables.CLICK_ROWS * scale))
-    return prepare_command([*tables.train_command(hogwild, data), *tables.PEER_SETTINGS])
+    data, _ = click_files(round(CLICK_ROWS * scale))
+    return prepare_training(hogwild, data, "--lambda", 1e-4, "--solver", "sgd", "--epochs", 5)
 
 
 def prepare_reviews(hogwild: Path, scale: float) -> Timer:
-    data, _ = review_files(round(tables.REVIEW_ROWS * scale))
-    return prepare_command(tables.train_command(hogwild, data))
+    data, _ = review_files(round(REVIEW_ROWS * scale))
+    return prepare_training(hogwild, data)
 
 
 def prepare_array(name: str, hogwild: Path, scale: float) -> Timer:
@@ -79,7 +86,7 @@ def prepare_array(name: str, hogwild: Path, scale: float) -> Timer:
             np.save(file, load_arrays(source, "train")[index])
 
     X, y = (cached_file(f"{source.stem}.{part}.npy", partial(save, index)) for index, part in enumerate("Xy"))
-    return prepare_command([hogwild, "train", f"{X},{y}", "--threads", arrays.THREADS, "--model", "model.bin"])
+    return prepare_training(hogwild, f"{X},{y}")
 
 
 def prepare_serving(make_job: Callable[[], serving.Job], rows: int, hogwild: Path, _scale: float) -> Timer:

@@ -1,6 +1,6 @@
 """The experiments of docs/internals/experiments.md.
 
-`plan` lists the runs of each experiment, and `data` provides their files. `runner` measures hogwild, and `vw`, `mllib`
-and `fit` measure the peers. Each result goes to the `store` at once. `figures`, `tables` and `cost_model` read only the
-store, and never mix the results of two builds. The benchmark `machines` measures, and `plots` updates the document.
+`plan` lists the runs of each experiment, and `data` provides their files. `runner` measures hogwild, and `vw` measures
+Vowpal Wabbit. Each result goes to the `store` at once. `tables` and `estimate` read only the store, which holds the
+results of one build. The benchmark `machines` measures, and `document` updates the tables in the documents.
 """

@@ -1,115 +1,164 @@
-"""Measures the time that Vowpal Wabbit needs to reach a test loss, on one machine or in its cluster mode.
+"""Measures the time that Vowpal Wabbit's cluster mode needs from the raw file of the paths to a test loss.
 
-It follows Agarwal et al. (2014): one online pass, whose weights are averaged, and then L-BFGS. If the online pass is not
-enough, a second run saves the model after each pass, to find how many passes reach the loss. A third run with that many
-passes is timed, because saving takes time.
+Each machine converts its share of the file. Training follows Agarwal et al. (2014): one online pass, whose weights are
+averaged, and then L-BFGS. An untimed run saves the model after each pass, to find how many passes reach the loss.
+Only then is a run with that many passes timed, because saving takes time.
 """
 
 import contextlib
+import functools
+import itertools
 import math
+import multiprocessing
+import os
+import time
 from argparse import Namespace
+from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 import numpy as np
+import polars as pl
 import vowpalwabbit
 
 from bench import harness
 from bench.harness import Command, limit_cpu, scratch_directory
 from bench.harness.groups import ProcessGroup
+from bench.harness.limits import limit_running_process
+from bench.peers.online import split_words
 from bench.peers.spanning_tree import serve_spanning_tree
 from bench.peers.vowpal_wabbit import COMMAND
 
-from .data import Data, convert_for_vw, load_into_page_cache, prepare_data
-from .plan import LOSS_TOLERANCE, Run
-from .store import Series
+from .data import Data, load_into_page_cache, prepare_data
+from .plan import LOSS_TOLERANCE, MACHINES, Run
+from .store import Store
 
-MAX_RATIO = 3  # to hogwild's time
-MAX_PASSES = 40
+MAX_PASSES = 20
+BLOCKS_PER_MACHINE = 256
 COMMON_FLAGS = "--quiet", "--loss_function", "logistic", "--holdout_off", "--predict_only_model"
-# The hash tables are no larger than needed, because each pass sends them whole.
-HASH_BITS = {"articles": 16, "clicks": 18, "paths": 18, "reviews": 18}
+HASH_BITS = 18  # as in hogwild; each pass sends the whole table
+
+
+def read_share(table: Path, machine: int) -> bytes:
+    """Return the header and a machine's lines. The file is sorted, so each machine takes blocks from all over it."""
+    with table.open("rb") as file:
+        parts = [file.readline()]
+        block_bytes = math.ceil(table.stat().st_size / (MACHINES * BLOCKS_PER_MACHINE))
+        for start in range(machine * block_bytes, table.stat().st_size, MACHINES * block_bytes):
+            # A line belongs to the block in which the line before it ends.
+            file.seek(start)
+            file.readline()
+            if file.tell() <= start + block_bytes:
+                parts += file.read(start + block_bytes - file.tell()), file.readline()
+    return b"".join(parts)
+
+
+def write_lines(source: Path | bytes, target: Path) -> np.ndarray:
+    """Convert and shuffle paths, and return their labels as -1 and 1. Rows get a length near 1, so hogwild's λ fits."""
+    table = pl.read_csv(source, columns=["label", "path"]).sample(fraction=1, shuffle=True, seed=1)
+    rows = table.lazy().select(label=2 * pl.col("label") - 1, words=split_words(pl.col("path")))
+    scale = ((pl.col("words").str.count_matches(" ", literal=True) + 1) ** -0.5).round(3)
+    lines = rows.select(pl.format("{} |w:{} {}", "label", scale, "words"))
+    lines.sink_csv(target, include_header=False, quote_style="never")
+    return 2 * table["label"].to_numpy() - 1
+
+
+def convert_share(table: Path, cores: float, machine: int) -> float:
+    """Write the file MACHINE.vw under a CPU quota, and return the seconds."""
+    with limit_running_process(os.getpid(), cores):
+        start = time.perf_counter()
+        write_lines(read_share(table, machine), Path(f"{machine}.vw"))
+        return time.perf_counter() - start
+
+
+def convert_shares(table: Path, cores: float) -> float:
+    """Convert all shares side by side, and return the slowest machine's seconds. Python's start does not count."""
+    os.environ["POLARS_MAX_THREADS"] = "1"
+    with ProcessPoolExecutor(MACHINES, multiprocessing.get_context("spawn"), max_tasks_per_child=1) as machines:
+        return max(machines.map(functools.partial(convert_share, table, cores), range(MACHINES)))
 
 
 class Cluster:
-    """Trains on one part of the rows per machine, with its files in the current directory."""
+    """Trains on one share of the rows per machine, with its files in the current directory."""
 
-    def __init__(self, run: Run, data: Data, penalty: float, cores: float) -> None:
-        self.bits, self.cores = HASH_BITS[run.data], None if run.threads else cores
+    def __init__(self, data: Data, penalty: float, cores: float) -> None:
+        self.cores = cores
         self.l2 = penalty * data.rows  # its objective sums the losses
-        self.parts, self.test = convert_for_vw(run, data)
-        with self.test.open() as lines:
-            self.labels = np.array([int(line.partition(" ")[0]) for line in lines])
-        load_into_page_cache(self.parts)
+        self.test_labels = write_lines(data.test, Path("test.vw"))
+        load_into_page_cache([data.train])
+        self.conversion_seconds = convert_shares(data.train, cores)
         # The start of the interpreter does not count, because there is also a native program.
         harness.run([*COMMAND, "--version"])  # fills the page cache
-        self.startup_seconds = self.run_commands([[*COMMAND, "--version"]] * len(self.parts), math.inf)
+        self.startup_seconds = self.run_commands([[*COMMAND, "--version"]] * MACHINES)
 
-    def run_commands(self, commands: list[Command], max_seconds: float) -> float:
-        """Run each command on a machine, for at most `max_seconds`. Return the elapsed time."""
+    def run_commands(self, commands: list[Command]) -> float:
+        """Run each command on a machine, and return the elapsed time."""
+        # The parser's thread and the learner's need twice the CPU time if they run on different cores.
+        host_cores = itertools.cycle(os.sched_getaffinity(0))
         with contextlib.ExitStack() as resources:
-            if self.cores:
-                commands = [[*resources.enter_context(limit_cpu(self.cores)), *command] for command in commands]
+            commands = [
+                [*resources.enter_context(limit_cpu(self.cores)), "taskset", "--cpu-list", core, *command]
+                for core, command in zip(host_cores, commands)
+            ]
             group = resources.enter_context(ProcessGroup(commands, Path()))
-            group.wait(max_seconds)
+            group.wait()
             return group.seconds
 
-    def run_stage(self, flags: Command, output_flags: Command, max_seconds: float, *, cache: bool = True) -> float:
+    def run_stage(self, flags: Command, output_flags: Command, *, cache: bool) -> float:
         """Run all nodes, and return their time. Only the first node gets `output_flags`."""
-        with serve_spanning_tree(len(self.parts)) if len(self.parts) > 1 else contextlib.nullcontext() as tree:
+        with serve_spanning_tree(MACHINES) as tree:
             commands = []
-            for index, part in enumerate(self.parts):
-                files = ["-d", part, "--cache_file", f"{index}.cache"] if cache else ["-d", part]
-                membership = [*tree, "--node", index] if tree else []
-                commands.append([*COMMAND, *COMMON_FLAGS, *membership, *files, *flags])
+            for machine in range(MACHINES):
+                files = ["-d", f"{machine}.vw", *(["--cache_file", f"{machine}.cache"] if cache else [])]
+                commands.append([*COMMAND, *COMMON_FLAGS, *tree, "--node", machine, *files, *flags])
             commands[0] += output_flags
-            return self.run_commands(commands, self.startup_seconds + max_seconds) - self.startup_seconds
+            return self.run_commands(commands) - self.startup_seconds
 
-    def train(self, passes: int, max_seconds: float, *output_flags: str) -> float:
-        """Train from the text, write the file `model`, and return the time."""
-        online, output = ["-b", self.bits, "--kill_cache"], ["-f", "model", *output_flags]
-        if passes == 1:
-            return self.run_stage(online, output, max_seconds, cache=False)
-        seconds = self.run_stage(online, ["-f", "online"], max_seconds)
-        if seconds >= max_seconds:
-            return seconds
-        bfgs = ["-i", "online", "--bfgs", "--mem", 5, "--termination", 0, "--l2", self.l2, "--passes", passes - 1]
-        return seconds + self.run_stage(bfgs, output, max_seconds - seconds)
+    def train_online(self, *, cache: bool) -> float:
+        """Make the online pass, write the file `online`, and return the time."""
+        return self.run_stage(["-b", HASH_BITS, "--kill_cache"], ["-f", "online"], cache=cache)
 
-    def list_saved_models(self) -> list[tuple[int, Path]]:
-        """Return the models of --save_per_pass in order, each after the number of passes that `train` needs for it."""
-        saved = sorted((int(path.suffix[1:]), path) for path in Path().glob("model.*[0-9]"))
-        return [(1 + passes, path) for passes, path in saved if passes >= 2]  # L-BFGS needs two
+    def train_bfgs(self, passes: int, *output_flags: str) -> float:
+        """Continue from the online pass and its cache up to `passes`, write the file `model`, and return the time."""
+        flags = ["-i", "online", "--bfgs", "--mem", 5, "--termination", 0, "--l2", self.l2, "--passes", passes - 1]
+        return self.run_stage(flags, ["-f", "model", *output_flags], cache=True)
 
-    def measure_test_loss(self, model: Path) -> float:
-        flags = [*COMMON_FLAGS, "-t", "-i", model, "-d", self.test, "--cache_file", "test.cache", "-p", "predictions"]
+    def measure_test_loss(self, model: str | Path) -> float:
+        flags = [*COMMON_FLAGS, "-t", "-i", model, "-d", "test.vw", "--cache_file", "test.cache", "-p", "predictions"]
         vowpalwabbit.Workspace(arg_list=list(map(str, flags))).finish()
-        return np.logaddexp(0, -self.labels * np.loadtxt("predictions")).mean()
+        return round(np.logaddexp(0, -self.test_labels * np.loadtxt("predictions")).mean(), 6)
+
+    def find_passes(self, target_loss: float) -> int:
+        """Return the fewest passes that come within LOSS_TOLERANCE of `target_loss`, or else of their own best loss."""
+        self.train_online(cache=True)
+        self.train_bfgs(MAX_PASSES, "--save_per_pass")
+        saved = {1 + int(path.suffix[1:]): path for path in Path().glob("model.*[0-9]")}
+        models = {1: "online"} | {passes: path for passes, path in saved.items() if passes >= 3}  # L-BFGS needs two
+        losses = {passes: self.measure_test_loss(model) for passes, model in sorted(models.items())}
+        max_loss = (1 + LOSS_TOLERANCE) * max(target_loss, min(losses.values()))
+        return min(passes for passes, loss in losses.items() if loss <= max_loss)
 
     def time_passes(self, passes: int) -> dict:
-        seconds = self.train(passes, math.inf)
-        return {"seconds": seconds, "passes": passes, "test_loss": self.measure_test_loss(Path("model"))}
-
-    def train_to_loss(self, online: dict, target: float, max_seconds: float) -> dict:
-        """Return the result of the first model that reaches `target`, or else that of the best model."""
-        if online["test_loss"] <= target:
-            return online
-        seconds = self.train(MAX_PASSES, max_seconds, "--save_per_pass")
-        losses = {1: online["test_loss"]}
-        for passes, model in self.list_saved_models():
-            losses[passes] = self.measure_test_loss(model)
-            if losses[passes] <= target:
-                return self.time_passes(passes)
-        best = min(losses, key=losses.get)
-        return {"seconds": max(seconds, online["seconds"]), "passes": best, "test_loss": losses[best]}
+        seconds = self.conversion_seconds + self.train_online(cache=passes > 1)
+        if passes > 1:
+            seconds += self.train_bfgs(passes)
+        test_loss = self.measure_test_loss("model" if passes > 1 else "online")
+        return {"seconds": round(seconds, 3), "passes": passes, "test_loss": test_loss}
 
 
-def measure(run: Run, series: Series, options: Namespace) -> dict:
-    """Return the result of `run`, whose baseline must be in `series`."""
-    data, baseline = prepare_data(options.hogwild, run.data, options.scale), series[run.baseline]
-    target = baseline["test_loss"] * (1 + LOSS_TOLERANCE)
+def measure(run: Run, store: Store, options: Namespace) -> dict:
+    """Return the result of `run`, whose baseline must be in `store`. A repeat takes λ and the passes from the first."""
+    earlier = next((result for result in store.results if result["run"] == run), None)
+    penalty = earlier["lambda"] if earlier else store.median(run.baseline, "lambda")
     with scratch_directory():
-        cluster = Cluster(run, data, baseline["lambda"], options.cores)
+        cluster = Cluster(prepare_data(run.data, options.scale), penalty, options.cores)
+        passes = earlier["passes"] if earlier else cluster.find_passes(store.median(run.baseline, "test_loss"))
         online = cluster.time_passes(1)
-        result = cluster.train_to_loss(online, target, MAX_RATIO * baseline["seconds"])
-    reached = bool(result["test_loss"] <= target)
-    return {"run": run, "version": vowpalwabbit.__version__, "reached": reached, "online": online, **result}
+        return {
+            "run": run,
+            "version": vowpalwabbit.__version__,
+            "lambda": penalty,
+            "conversion_seconds": round(cluster.conversion_seconds, 3),
+            "online_seconds": online["seconds"],
+            "online_test_loss": online["test_loss"],
+            **(online if passes == 1 else cluster.time_passes(passes)),
+        }

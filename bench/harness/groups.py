@@ -64,10 +64,7 @@ class ProcessGroup(contextlib.ExitStack):
                 check_exit_code(process, self.read_log(index)[-2000:])
         return not self._running
 
-    def wait(self, max_seconds: float) -> bool:
-        """Return whether all processes exit within `max_seconds` of their start."""
+    def wait(self) -> None:
+        """Return when all processes have exited."""
         while not self.poll():
-            if self.seconds > max_seconds:
-                return False
             time.sleep(POLL_SECONDS)
-        return True

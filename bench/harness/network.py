@@ -1,15 +1,29 @@
-"""Connects network namespaces by a bridge, like machines on one switch. Needs root and iproute2."""
+"""Connects network namespaces like machines on one switch. Needs root and iproute2."""
 
+import collections
 import contextlib
+import fcntl
 import json
+import os
 import re
 import secrets
+import select
 import shutil
+import socket
+import struct
+import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
 from .processes import Command, RunError, run
+
+TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x0001, 0x1000  # from linux/if_tun.h
+DESTINATION = slice(16, 20)  # the address in an IPv4 header
+TUNNEL_MTU = 9000  # jumbo frames, because Python forwards each packet
+TUNNEL_QUEUE_PACKETS = 20_000
+IDLE_SECONDS = 0.1
 
 
 class Host(NamedTuple):
@@ -57,20 +71,61 @@ def create_namespace() -> Iterator[str]:
 
 
 @contextlib.contextmanager
-def create_hosts(count: int, megabits: int | None = None) -> Iterator[list[Host]]:
-    """Yield hosts on a switch of their own. Each link carries at most `megabits` per second in each direction."""
-    with contextlib.ExitStack() as namespaces:
-        switch = namespaces.enter_context(create_namespace())
+def connect_by_bridge(hosts: list[Host]) -> Iterator[None]:
+    """Give each host a link `eth0` to a bridge."""
+    with create_namespace() as switch:
         configure(switch, "ip link add bridge0 up type bridge")
-        hosts = [Host(namespaces.enter_context(create_namespace()), f"10.78.0.{index + 1}") for index in range(count)]
         for index, host in enumerate(hosts):
-            port = f"port{index}"
-            configure(switch, f"ip link add {port} up master bridge0 type veth peer name eth0 netns {host.namespace}")
+            link = f"port{index} up master bridge0 type veth peer name eth0 netns {host.namespace}"
+            configure(switch, f"ip link add {link}")
+        yield
+
+
+@contextlib.contextmanager
+def open_tunnel(host: Host) -> Iterator[int]:
+    """Give a host a link `eth0`, and yield the file descriptor that reads and writes its IP packets."""
+    with open("/dev/net/tun", "r+b", buffering=0) as device:
+        name = f"hogwild{secrets.token_hex(4)}"
+        fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH22x", name.encode(), IFF_TUN | IFF_NO_PI))
+        limits = "mtu", TUNNEL_MTU, "txqueuelen", TUNNEL_QUEUE_PACKETS
+        run(["ip", "link", "set", name, "netns", host.namespace, "name", "eth0", *limits])
+        yield device.fileno()
+
+
+def forward_packets(tunnels: dict[bytes, int], delay_seconds: float, stop: threading.Event) -> None:
+    """Write each packet to the tunnel of its destination address, `delay_seconds` after it was sent."""
+    pending = collections.deque()  # the due time, the tunnel and the packet
+    while not stop.is_set():
+        timeout = max(0, pending[0][0] - time.monotonic()) if pending else IDLE_SECONDS
+        for source in select.select(tunnels.values(), [], [], timeout)[0]:
+            packet = os.read(source, TUNNEL_MTU)
+            if packet[DESTINATION] in tunnels:
+                pending.append((time.monotonic() + delay_seconds, tunnels[packet[DESTINATION]], packet))
+        while pending and pending[0][0] <= time.monotonic():
+            os.write(*pending.popleft()[1:])
+
+
+@contextlib.contextmanager
+def connect_with_delay(hosts: list[Host], round_trip_ms: int) -> Iterator[None]:
+    """Give each host a link `eth0` to a thread that delays its packets. Unlike tc-netem, this works on every kernel."""
+    with contextlib.ExitStack() as resources:
+        tunnels = {socket.inet_aton(host.address): resources.enter_context(open_tunnel(host)) for host in hosts}
+        stop = threading.Event()
+        forwarder = threading.Thread(target=forward_packets, args=(tunnels, round_trip_ms / 2000, stop))
+        forwarder.start()
+        resources.callback(forwarder.join)
+        resources.callback(stop.set)
+        yield
+
+
+@contextlib.contextmanager
+def create_hosts(count: int, round_trip_ms: int = 0) -> Iterator[list[Host]]:
+    """Yield hosts on a switch of their own, which adds `round_trip_ms` to each round trip."""
+    with contextlib.ExitStack() as resources:
+        hosts = [Host(resources.enter_context(create_namespace()), f"10.78.0.{index + 1}") for index in range(count)]
+        resources.enter_context(connect_with_delay(hosts, round_trip_ms) if round_trip_ms else connect_by_bridge(hosts))
+        for host in hosts:
             configure(host.namespace, f"ip address add {host.address}/24 dev eth0")
             configure(host.namespace, "ip link set eth0 up")
             configure(host.namespace, "ip link set lo up")
-            if megabits:
-                queue = f"root tbf rate {megabits}mbit burst 128kb latency 50ms"
-                configure(host.namespace, f"tc qdisc add dev eth0 {queue}")
-                configure(switch, f"tc qdisc add dev {port} {queue}")
         yield hosts

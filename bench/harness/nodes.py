@@ -2,7 +2,6 @@
 
 import contextlib
 import csv
-import datetime
 import json
 import re
 import subprocess
@@ -54,17 +53,9 @@ class Node:
             time.sleep(0.005)
         return match
 
-    def event_time(self, event):
-        """Returns the Unix time of the first log line of `event`."""
-        text = re.search(rf"(?m)^(\S+)Z event={event}\b", self.log.read_text()).group(1)
-        return datetime.datetime.fromisoformat(text + "+00:00").timestamp()
-
     def get(self, path):
         """Sends a GET request to the node, and returns the response body."""
         return fetch(self.http + path)
-
-    def status(self):
-        return json.loads(self.get("/v1/status"))
 
     def timeline(self):
         return json.loads(self.get("/v1/training/timeline"))

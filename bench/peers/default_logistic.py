@@ -1,7 +1,6 @@
 """Logistic regression from a raw file with other libraries, without tuning. The times include the conversion."""
 
 import os
-import string
 import warnings
 from pathlib import Path
 from typing import NamedTuple
@@ -19,10 +18,9 @@ from sklearn.preprocessing import OneHotEncoder, StandardScaler
 
 from bench.experiments.data import Data, find_labels
 from bench.harness import scratch_directory, time_call
-from bench.peers.online import FastText, OnlinePeer, VowpalWabbit
+from bench.peers.online import FastText, OnlinePeer, PinnedVowpalWabbit, VowpalWabbit, split_words
 
-ONLINE_PEERS = {"Vowpal Wabbit": VowpalWabbit, "fastText": FastText}
-SEPARATORS = list(string.punctuation.replace("_", "") + "\t\r\n")
+ONLINE_PEERS = {"Vowpal Wabbit": VowpalWabbit, "Vowpal Wabbit, pinned": PinnedVowpalWabbit, "fastText": FastText}
 MIN_PROBABILITY = 1e-7  # The online peers print rounded probabilities, and a zero would have an infinite loss.
 
 
@@ -32,10 +30,15 @@ class Fit(NamedTuple):
     conversion_seconds: float = 0.0
 
 
-def read_rows(path: Path) -> tuple[pl.DataFrame | np.ndarray, np.ndarray]:
+def read_table(path: Path, group: str | None) -> pl.DataFrame:
+    """Return a CSV file's columns. No peer uses the column `group`, so it is not even parsed."""
+    return pl.scan_csv(path).drop(group or []).collect()
+
+
+def read_rows(path: Path, group: str | None) -> tuple[pl.DataFrame | np.ndarray, np.ndarray]:
     if path.suffix == ".npy":
         return np.load(path), np.load(find_labels(path))
-    table = pl.read_csv(path)
+    table = read_table(path, group)
     return table.drop("label"), table["label"].to_numpy()
 
 
@@ -66,13 +69,13 @@ def make_estimator(peer: str, rows: int):
 
 def fit_pipeline(peer: str, data: Data) -> Fit:
     def convert():
-        X, y = read_rows(data.train)
+        X, y = read_rows(data.train, data.group)
         encoder = make_pipeline(make_encoder(X))
         return encoder, encoder.fit_transform(X), y
 
     conversion, (encoder, X, y) = time_call(convert)
     training, estimator = time_call(make_estimator(peer, len(y)).fit, X, y)
-    X, y = read_rows(data.test)
+    X, y = read_rows(data.test, data.group)
     predict = getattr(estimator, "predict_proba", estimator.predict)  # glum predicts probabilities
     return Fit(conversion.seconds + training.seconds, log_loss(y, predict(encoder.transform(X))), conversion.seconds)
 
@@ -80,8 +83,8 @@ def fit_pipeline(peer: str, data: Data) -> Fit:
 def write_lines(table: pl.DataFrame, prefix: pl.Expr, target: str) -> None:
     """Write a line for each row: `prefix`, and then the words of the text, or NAME:NUMBER and NAME=CATEGORY."""
     numbers, categories = split_columns(table.drop("label"))
-    if table.width == 2:  # Splitting with a regular expression would make the conversion over twice as slow.
-        fields = [pl.col(categories[0]).str.to_lowercase().str.replace_many(SEPARATORS, [" "] * len(SEPARATORS))]
+    if table.width == 2:
+        fields = [split_words(pl.col(categories[0]))]
     else:
         fields = [pl.format(name + (":{}" if name in numbers else "={}"), name) for name in numbers + categories]
     lines = table.lazy().select(pl.concat_str(prefix, *fields, separator=" "))  # A lazy query uses all cores.
@@ -93,7 +96,8 @@ def fit_online(peer: type[OnlinePeer], data: Data) -> Fit:
         return table.with_columns(pl.col("label").replace_strict(classes, range(len(classes)), return_dtype=pl.Int32))
 
     def convert() -> tuple[OnlinePeer, pl.Series]:
-        table = pl.read_csv(data.train).sample(fraction=1, shuffle=True, seed=1)  # SGD fails on sorted rows.
+        # SGD fails on sorted rows.
+        table = read_table(data.train, data.group).sample(fraction=1, shuffle=True, seed=1)
         classes = table["label"].unique().sort()
         learner = peer(len(classes))
         write_lines(number_labels(table, classes), learner.format_label(pl.col("label")), "train")
@@ -102,7 +106,7 @@ def fit_online(peer: type[OnlinePeer], data: Data) -> Fit:
     with scratch_directory():
         conversion, (learner, classes) = time_call(convert)
         training, _ = time_call(learner.train, "train")
-        test = number_labels(pl.read_csv(data.test), classes)
+        test = number_labels(read_table(data.test, data.group), classes)
         write_lines(test, learner.format_label(pl.col("label")), "test")
         probabilities = learner.predict("test").clip(MIN_PROBABILITY)
     loss = log_loss(test["label"], probabilities / probabilities.sum(axis=1, keepdims=True), labels=range(len(classes)))

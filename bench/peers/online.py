@@ -1,6 +1,7 @@
 """Vowpal Wabbit and fastText as classifiers of lines of text. Both keep their model in the current directory."""
 
 import os
+import string
 from typing import Protocol
 
 import numpy as np
@@ -8,6 +9,13 @@ import polars as pl
 import vowpalwabbit
 
 from bench.harness import run
+
+SEPARATORS = list(string.punctuation.replace("_", "") + "\t\r\n")
+
+
+def split_words(text: pl.Expr) -> pl.Expr:
+    """Return a text in lower case, with spaces between its words. A regular expression would take over twice as long."""
+    return text.str.to_lowercase().str.replace_many(SEPARATORS, [" "] * len(SEPARATORS))
 
 
 class OnlinePeer(Protocol):
@@ -49,6 +57,18 @@ class VowpalWabbit:
     @staticmethod
     def _run(arguments: str) -> None:
         vowpalwabbit.Workspace(f"--quiet --loss_function logistic {arguments}").finish()
+
+
+class PinnedVowpalWabbit(VowpalWabbit):
+    """Keeps the parser's thread and the learner's on one core. Handing rows to another core can cost more than it gains."""
+
+    def train(self, path: str) -> None:
+        cores = os.sched_getaffinity(0)
+        os.sched_setaffinity(0, {min(cores)})
+        try:
+            super().train(path)
+        finally:
+            os.sched_setaffinity(0, cores)
 
 
 class FastText:

@@ -4,19 +4,12 @@ import importlib.util
 import sys
 from pathlib import Path
 
-from bench.harness import Timing, median_by_field, time_command
-
 COMMAND = [sys.executable, "-m", "vowpalwabbit"]
 TRAIN_SVM = [*COMMAND, "--quiet", "--loss_function", "hinge", "--holdout_off"]
 
 
 def is_installed() -> bool:
     return importlib.util.find_spec("vowpalwabbit") is not None
-
-
-def time_startup() -> Timing:
-    """Return the time to start the interpreter. It does not count, because there is also a native program."""
-    return median_by_field([time_command([*COMMAND, "--version"]) for _ in range(5)])
 
 
 def convert_svmlight(source: Path, target: Path) -> Path:

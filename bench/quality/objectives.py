@@ -22,6 +22,7 @@ import warnings
 from pathlib import Path
 
 import numpy as np
+from sklearn.datasets import load_svmlight_file
 from sklearn.linear_model import LogisticRegression, SGDClassifier
 
 from bench.harness import (
@@ -34,7 +35,6 @@ from bench.harness import (
     time_call,
     time_command,
 )
-from bench.peers.sklearn_sgd import load
 
 # Each case is (name, loss, l2, l1, class weight, LIBLINEAR solver or None).
 CASES = [
@@ -59,7 +59,9 @@ class Rows:
 
     def __init__(self, path):
         self.path = path
-        self.x, y = load(str(path), zero_based=False)
+        self.x, y = load_svmlight_file(str(path), zero_based=False)
+        # SGDClassifier requires 32-bit indices.
+        self.x.indices, self.x.indptr = self.x.indices.astype("int32"), self.x.indptr.astype("int32")
         labels = np.unique(y)
         if len(labels) != 2:
             raise RunError(f"{path} has {len(labels)} labels; expected two classes")

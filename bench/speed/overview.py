@@ -4,14 +4,16 @@ flights   New York's flights of 2013, with numbers and categories. Is a flight o
 wordnet   the definitions of WordNet's nouns. Does one describe a living thing?
 topics    the same definitions. To which of WordNet's 26 topics does one belong?
 paths     every tenth path of a file in Debian 12, with random test rows. Does it belong to a package for developers?
+packages  the same paths, with the test rows from other packages. hogwild is told that the package is the group
 images    Fashion-MNIST, with 784 pixels and ten classes
 
 All programs minimize the log loss, and may use all cores. Every time starts at the raw file. hogwild's is that of the
 whole `hogwild train`, which also infers the columns and chooses lambda. A peer's covers the conversion and one fit, but
 not the start of Python or the imports. The conversion reads with polars, and then either encodes with scikit-learn, or
-shuffles, tokenizes and writes the text format of Vowpal Wabbit or fastText.
+shuffles, tokenizes and writes the text format of Vowpal Wabbit or fastText. Vowpal Wabbit also runs
+pinned to one core, where its two threads can be faster.
 
-Each peer runs once. The peers that may be the fastest, and the fastest one within 1 % of the peers' lowest test loss,
+Each peer runs once. The peers that may be the fastest, and the fastest one within 2 % of the peers' lowest test loss,
 then take turns with hogwild. The first table has the medians of all programs, and the second one is the README's.
 A ratio is a time over that of the fastest peer, whatever that peer's loss.
 
@@ -30,11 +32,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pandas as pd
-import polars as pl
 
 from bench.data.paths import path_files
 from bench.data.real import read_source, read_wordnet, read_wordnet_topics
-from bench.experiments.data import Data, format_source, load_into_page_cache, prepare_data
+from bench.experiments.data import PATH_STRIDES, Data, count_rows, format_source, load_into_page_cache, prepare_data
 from bench.harness import (
     add_jobs,
     cached_file,
@@ -50,11 +51,11 @@ from bench.harness import (
 )
 from bench.peers.default_logistic import Fit, fit_peer
 
-LOSS_MARGIN = 0.01
+LOSS_MARGIN = 0.02
 TIME_MARGIN = 0.5  # Single runs vary, so a peer that was this much slower may yet have the lowest median.
 TEST_ONE_IN = 8
-PATH_STRIDE = 10
-SPARSE_PEERS = "scikit-learn", "LIBLINEAR", "Snap ML", "Vowpal Wabbit"
+VW_PEERS = "Vowpal Wabbit", "Vowpal Wabbit, pinned"
+SPARSE_PEERS = "scikit-learn", "LIBLINEAR", "Snap ML", *VW_PEERS
 
 
 class Job(NamedTuple):
@@ -65,8 +66,9 @@ class Job(NamedTuple):
 JOBS = {
     "flights": Job("flights (table)", (*SPARSE_PEERS, "glum")),
     "wordnet": Job("definitions (text)", (*SPARSE_PEERS, "fastText")),
-    "topics": Job("definitions (text, 26 classes)", ("scikit-learn", "Vowpal Wabbit", "fastText")),
-    "paths": Job("file paths (text)", (*SPARSE_PEERS, "fastText")),
+    "topics": Job("definitions (text, 26 classes)", ("scikit-learn", *VW_PEERS, "fastText")),
+    "paths": Job("file paths, random test rows", (*SPARSE_PEERS, "fastText")),
+    "packages": Job("file paths, new packages", (*SPARSE_PEERS, "fastText")),
     "images": Job("images (array)", ("scikit-learn",)),
 }
 PEERS = sorted({peer for job in JOBS.values() for peer in job.peers})
@@ -98,20 +100,22 @@ def split_table(name: str, read: Callable[[], pd.DataFrame]) -> tuple[Path, Path
     return train, cached_file(f"{name}.test.csv", lambda path: write(path, is_test=True))
 
 
-def prepare_files(hogwild: Path, name: str) -> Data:
+def prepare_files(name: str) -> Data:
     if name == "images":
-        return prepare_data(hogwild, name, 1)
-    if name == "paths":  # With a split by package, a few large packages would decide the test loss.
-        train, test = path_files(PATH_STRIDE, split_by_package=False)
+        return prepare_data(name, scale=1)
+    if name == "packages":
+        return prepare_data("tenth", scale=1)
+    if name == "paths":
+        train, test = path_files(PATH_STRIDES["tenth"], split_by_package=False)
     else:
         readers = {"flights": read_flights, "wordnet": read_wordnet, "topics": read_wordnet_topics}
         train, test = split_table(name, readers[name])
-    return Data(train, test, pl.scan_csv(train).select(pl.len()).collect().item())
+    return Data(train, test, count_rows(train))
 
 
 def fit_hogwild(hogwild: Path, data: Data) -> Fit:
     with scratch_directory():
-        timing = time_command([hogwild, "train", format_source(data.train), "--model", "model.bin"])
+        timing = time_command([hogwild, "train", *data.training_arguments, "--model", "model.bin"])
         run([hogwild, "predict", "model.bin", format_source(data.test), "--report", "test.json"])
         return Fit(timing.seconds, json.loads(Path("test.json").read_text())["measures"]["log_loss"])
 
@@ -132,7 +136,7 @@ def select_peers(name: str, options: argparse.Namespace) -> list[str]:
 
 def compare(name: str, builds: dict[str, Path], peers: list[str], peer_process: Executor, runs: int) -> Comparison:
     """Measure the job `name` with the hogwild programs in `builds`, and with `peers`."""
-    data = prepare_files(builds["hogwild"], name)
+    data = prepare_files(name)
     load_into_page_cache([data.train])
 
     def measure(program: str) -> Fit:

@@ -1,0 +1,32 @@
+"""Writes the results of `machines` into the tables of README.md and docs/internals/experiments.md.
+
+It measures nothing. A table stands between the lines <!-- table NAME --> and <!-- end -->.
+"""
+
+import re
+from pathlib import Path
+
+from bench.experiments.store import RESULTS, Store
+from bench.experiments.tables import TABLES
+from bench.harness import REPOSITORY, make_parser
+
+DOCUMENTS = "README.md", "docs/internals/experiments.md"
+TABLE = re.compile(r"(?s)<!-- table (\w+) -->.*?<!-- end -->")
+
+
+def fill_tables(text: str, store: Store) -> str:
+    return TABLE.sub(lambda match: f"<!-- table {match[1]} -->\n\n{TABLES[match[1]](store)}\n\n<!-- end -->", text)
+
+
+def main() -> None:
+    parser = make_parser(__doc__, hogwild=False)
+    parser.add_argument("--results", type=Path, default=RESULTS, help="the file of raw results")
+    parser.add_argument("--checkout", type=Path, default=REPOSITORY, help="the checkout whose documents are updated")
+    options = parser.parse_args()
+    store = Store(options.results)
+    if not store.results:
+        parser.error(f"{options.results} has no results; `python3 -m bench machines` writes them")
+    paths = [options.checkout / document for document in DOCUMENTS]
+    # A missing result must leave all documents as they are, or they would show two builds.
+    for path, text in [(path, fill_tables(path.read_text(), store)) for path in paths]:
+        path.write_text(text)
