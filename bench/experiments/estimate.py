@@ -8,7 +8,8 @@ from .store import Store
 FILE_BYTES = 1e12
 CORES = 8
 LINK_BYTES_PER_SECOND = 10e9 / 8
-BYTES_PER_WEIGHT = 2  # in a delta; see sgd/replica/delta.hpp
+VALUES_PER_ROW = 39
+BYTES_PER_ENTRY = 2  # of a delta; see sgd/replica/delta.hpp
 
 # The rules by which an asynchronous node publishes, from sgd/cluster/train/async_mode.cpp and member/timeouts.hpp.
 MIN_INTERVAL_SECONDS = 0.005
@@ -20,23 +21,25 @@ WINDOW_SHARE_OF_DONE = 0.5
 MAX_WINDOW_SHARE_OF_RUN = 0.04
 
 
-def count_intervals(sgd_seconds: float, machines: int) -> int:
-    """Return the deltas of a node that publishes whenever its timer allows."""
+def list_interval_shares(sgd_seconds: float, machines: int) -> list[float]:
+    """Return the share of a node's updates in each of its deltas, if it publishes whenever its timer allows."""
     shortest = max(MIN_INTERVAL_SECONDS, INTERVAL_SECONDS_PER_MEMBER * machines)
-    age, count = 0.0, 0
+    age, shares = 0.0, []
     while age < sgd_seconds:
-        age += max(shortest, min(INTERVAL_SHARE_OF_AGE * age, MAX_INTERVAL_SECONDS))
-        count += 1
-    return count
+        interval = max(shortest, min(INTERVAL_SHARE_OF_AGE * age, MAX_INTERVAL_SECONDS))
+        age += interval
+        shares.append(interval / sgd_seconds)
+    return shares
 
 
-def count_windows(updates: float) -> int:
-    """Return the deltas of a node that publishes only when its send window is full."""
-    done, count = 0.0, 0
+def list_window_shares(updates: float) -> list[float]:
+    """Return the share of a node's updates in each of its deltas, if it publishes only when its window is full."""
+    done, shares = 0.0, []
     while done < updates:
-        done += min(max(MIN_WINDOW_UPDATES, WINDOW_SHARE_OF_DONE * done), MAX_WINDOW_SHARE_OF_RUN * updates)
-        count += 1
-    return count
+        window = min(max(MIN_WINDOW_UPDATES, WINDOW_SHARE_OF_DONE * done), MAX_WINDOW_SHARE_OF_RUN * updates)
+        done += window
+        shares.append(window / updates)
+    return shares
 
 
 class Estimate(NamedTuple):
@@ -71,9 +74,12 @@ class ClickCosts:
         self.seconds_per_delta_byte = store.median(nodes, lambda each: each["delta_cpu_seconds"] / each["delta_bytes"])
 
     def estimate(self, machines: int) -> Estimate:
-        rows_per_core = self.rows / (machines * CORES)
-        fewest = count_windows(self.epochs * self.rows)
-        most = max(fewest, count_intervals(self.sgd_seconds_per_row * rows_per_core, machines))
-        received_bytes = (machines - 1) * self.weights * BYTES_PER_WEIGHT  # for each delta of its own
-        seconds = received_bytes * (self.seconds_per_delta_byte + 1 / LINK_BYTES_PER_SECOND)
-        return Estimate(self.seconds_per_row * rows_per_core, (fewest, most), (fewest * seconds, most * seconds))
+        rows_per_core, updates = self.rows / (machines * CORES), self.epochs * self.rows
+        seconds_per_byte = self.seconds_per_delta_byte + 1 / LINK_BYTES_PER_SECOND
+
+        def time_deltas(shares: list[float]) -> float:
+            entries = sum(min(self.weights, VALUES_PER_ROW * share * updates / machines) for share in shares)
+            return (machines - 1) * entries * BYTES_PER_ENTRY * seconds_per_byte
+
+        limits = list_window_shares(updates), list_interval_shares(self.sgd_seconds_per_row * rows_per_core, machines)
+        return Estimate(self.seconds_per_row * rows_per_core, tuple(map(len, limits)), tuple(map(time_deltas, limits)))

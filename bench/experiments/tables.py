@@ -52,11 +52,11 @@ def format_conditions(store: Store) -> str:
 
 def format_summary(store: Store) -> str:
     runs = {
-        "hogwild, one machine": Run("paths", "train"),
-        f"hogwild, {MACHINES} machines": PATHS,
+        "hogwild on one machine": Run("paths", "train"),
+        f"hogwild on {MACHINES}": PATHS,
         **{f"… {fault}": run for fault, run in FAULT_RUNS.items()},
         "… Hogwild! alone": SGD,
-        f"Vowpal Wabbit, {MACHINES} machines, {store.median(VW, 'passes'):.0f} passes": VW,
+        f"Vowpal Wabbit on {MACHINES}, to its best loss": VW,
     }
     rows = [[name, store.median(run), store.median(run, "test_loss")] for name, run in runs.items()]
     rows.append(["… one pass", *measure_online_pass(store)])
@@ -155,7 +155,7 @@ def format_costs(store: Store) -> str:
         ["rows in a terabyte", f"{costs.rows / 1e9:.1f} billion"],
         ["CPU time of `train` per row", f"{costs.seconds_per_row * 1e6:.1f} µs"],
         ["of which SGD", f"{costs.sgd_seconds_per_row * 1e6:.1f} µs"],
-        ["CPU time of a network thread per received byte", f"{costs.seconds_per_delta_byte * 1e9:.0f} ns"],
+        ["CPU time of a network thread during SGD, per received byte", f"{costs.seconds_per_delta_byte * 1e9:.0f} ns"],
     ]
     return format_table(["measured on the clicks", ""], rows)
 
