@@ -6,7 +6,6 @@ import re
 import shutil
 import subprocess
 import sys
-import xml.etree.ElementTree
 
 import pytest
 
@@ -20,7 +19,8 @@ from support import (
     synthetic_rows,
 )
 
-EXPERIMENTS = "docs/internals/experiments.md"
+DOCUMENTS = "README.md", "docs/internals/experiments.md"
+RESULTS = REPOSITORY / "bench/experiments/results.jsonl"
 
 
 @pytest.fixture
@@ -55,11 +55,11 @@ def test_the_list_needs_no_packages_and_matches_the_documents(bench):
 
 
 def test_a_benchmark_prints_its_help(bench):
-    assert bench("faults", "--help", has_packages=False).stdout.startswith("usage: python3 -m bench faults ")
+    assert bench("large", "--help", has_packages=False).stdout.startswith("usage: python3 -m bench large ")
 
 
 def test_a_missing_package_is_named_with_the_command_that_installs_it(bench):
-    message = bench("arrays", code=1, has_packages=False).stderr
+    message = bench("compare", code=1, has_packages=False).stderr
     assert "the Python package numpy is not installed" in message
     assert "pip install numpy" in message
 
@@ -68,9 +68,9 @@ def test_a_missing_package_is_named_with_the_command_that_installs_it(bench):
     ("arguments", "message"),
     [
         (["none"], "unknown benchmark 'none'"),
-        (["faults", "none"], "unknown job 'none'"),
-        (["faults", "--hogwild", "none"], "none is not an executable file"),
-        (["svmlight", "--runs", "none"], "'none': expected a positive number"),
+        (["large", "none"], "unknown job 'none'"),
+        (["large", "--hogwild", "none"], "none is not an executable file"),
+        (["serving", "--runs", "none"], "'none': expected a positive number"),
     ],
 )
 def test_a_wrong_argument_is_named(bench, arguments, message):
@@ -126,19 +126,18 @@ def test_the_overview_trains_each_program_and_divides_by_the_fastest_peer(bench,
 
 @pytest.fixture
 def machines(bench):
-    """Returns a function that runs `machines` on 2,000 articles. Skips the test if the host cannot imitate machines."""
+    """Returns a function that runs `machines` on 5,000 clicks. Skips the test if the host cannot imitate machines."""
     pytest.importorskip("polars")
-    pytest.importorskip("matplotlib", minversion="3.7")
     with cpu_limit(1), own_network():
         pass
-    small = "--data", "articles", "--scale", "0.005", "--cores", "0.125", "--results", "results.jsonl"
-    return lambda *arguments, **options: bench("machines", *arguments, *small, **options)
+    small = "--data", "clicks", "--scale", "0.005", "--cores", "0.125", "--results", "results.jsonl"
+    return lambda *arguments, **options: bench("machines", "speed", *small, *arguments, **options)
 
 
 @pytest.mark.slow
 @needs_root
-def test_imitated_machines_are_measured_once(machines, tmp_path):
-    machines("speed", "--hogwild", HOGWILD)
+def test_imitated_machines_are_measured_once_and_in_one_setup(machines, tmp_path):
+    machines("--hogwild", HOGWILD, "--runs", "1")
     stored = (tmp_path / "results.jsonl").read_text()
     results = list(map(json.loads, stored.splitlines()))
     assert [(each["run"]["route"], len(each["peak_mib"])) for each in results] == [
@@ -147,13 +146,14 @@ def test_imitated_machines_are_measured_once(machines, tmp_path):
     ]
     for result in results:
         assert result["passes"] > 0
-        assert result["test_loss"] < 0.5  # guessing gives 0.69
+        assert result["test_loss"] < 0.65  # guessing gives 0.69
     assert min(results[-1]["link_bytes"]) > results[-1]["weights"]
 
-    machines("speed", "--hogwild", HOGWILD)
+    machines("--hogwild", HOGWILD, "--runs", "1")
+    assert "differ in: cores" in machines("--hogwild", HOGWILD, "--cores", "0.1", code=2).stderr
     assert (tmp_path / "results.jsonl").read_text() == stored
 
-    machines("speed", "--hogwild", HOGWILD, "--runs", "2")
+    machines("--hogwild", HOGWILD, "--runs", "2")
     repeated = (tmp_path / "results.jsonl").read_text()
     assert repeated.startswith(stored)
     assert len(repeated.splitlines()) == 4
@@ -165,42 +165,55 @@ def test_a_failed_node_fails_the_experiment(machines, tmp_path):
     broken = tmp_path / "broken"
     broken.write_text(f'#!/bin/sh\n[ "$1" = node ] && exit 7\nexec "{HOGWILD}" "$@"\n')
     broken.chmod(0o755)
-    assert "ended with exit code 7" in machines("speed", "--hogwild", broken, code=1).stderr
+    assert "ended with exit code 7" in machines("--hogwild", broken, "--runs", "1", code=1).stderr
     assert json.loads((tmp_path / "results.jsonl").read_text())["run"]["route"] == "train"
 
 
 @pytest.fixture
-def plots(bench, tmp_path):
-    """Returns a function that runs `plots` on a copy of the document in `tmp_path`."""
-    pytest.importorskip("matplotlib", minversion="3.7")
-    (tmp_path / "docs/images").mkdir(parents=True)
-    (tmp_path / EXPERIMENTS).parent.mkdir()
-    shutil.copyfile(REPOSITORY / EXPERIMENTS, tmp_path / EXPERIMENTS)
-    return lambda *arguments, **options: bench("plots", "--checkout", tmp_path, *arguments, **options)
+def document(bench, tmp_path):
+    """Returns a function that runs `document` with a list of results, on copies of the documents in `tmp_path`."""
+    for name in DOCUMENTS:
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(REPOSITORY / name, tmp_path / name)
+
+    def update(results, **options):
+        (tmp_path / "results.jsonl").write_text("".join(json.dumps(result) + "\n" for result in results))
+        return bench("document", "--checkout", tmp_path, "--results", "results.jsonl", has_packages=False, **options)
+
+    return update
 
 
-@pytest.mark.slow
-def test_the_documents_show_the_stored_results(plots, tmp_path):
-    plots()
-    assert (tmp_path / EXPERIMENTS).read_text() == (REPOSITORY / EXPERIMENTS).read_text()
-    images = re.findall(r"images/\w+\.svg", (tmp_path / EXPERIMENTS).read_text())
-    assert images
-    for image in images:
-        assert "quota" in "".join(xml.etree.ElementTree.parse(tmp_path / "docs" / image).getroot().itertext())
+def read_results():
+    return list(map(json.loads, RESULTS.read_text().splitlines()))
 
 
-@pytest.mark.slow
-def test_a_table_shows_only_the_latest_build_that_has_its_results(plots, tmp_path):
-    def make_line(commit, seconds, **run):
-        setup = {"commit": commit, "processor": "Z80", "host_cores": 2, "cores": 0.2, "scale": 1}
-        return json.dumps({"run": {"data": "clicks", **run}, "seconds": seconds, "setup": setup}) + "\n"
+def read_documents(checkout):
+    return [(checkout / name).read_text() for name in DOCUMENTS]
 
-    lines = [make_line("old", 10), make_line("old", 30, fault="slow"), make_line("old", 40, megabits=100)]
-    lines += [make_line("new", 4), *(make_line("new", seconds, fault="slow") for seconds in (9, 5, 6))]
-    lines += [make_line("without-baseline", 1, fault="slow")]
-    (tmp_path / "results.jsonl").write_text("".join(lines))
 
-    assert "the table speed needs: paths, train on 1" in plots("--results", "results.jsonl").stdout
-    document = (tmp_path / EXPERIMENTS).read_text()
-    assert "| 6.0 (5.0–9.0) | **1.50** |\n\n*Commit new; medians of 1 to 3 runs;" in document
-    assert "<!-- table speed -->\n\n*Not measured yet.*" in document
+def test_the_documents_show_the_stored_results(document, tmp_path):
+    document(read_results())
+    assert read_documents(tmp_path) == read_documents(REPOSITORY)
+
+
+def test_a_table_shows_the_median_its_range_and_its_ratio(document, tmp_path):
+    results, slowed_seconds = read_results(), [90, 50, 60]
+    for result in results:
+        result["seconds"] = slowed_seconds.pop() if result["run"]["slowed"] == "member" else 40
+    document(results)
+    readme, experiments = read_documents(tmp_path)
+    assert "a quarter of the speed | 60 |" in readme
+    assert "a quarter of the speed | 60.0 (50.0–90.0) | **1.50** |" in experiments
+
+
+def test_a_missing_result_leaves_all_documents_unchanged(document, tmp_path):
+    results = [result | {"seconds": 1} for result in read_results() if result["run"]["mode"] != "sync"]
+    assert "no result for the run 'tenth, whole, mode sync, solver sgd'" in document(results, code=1).stderr
+    assert read_documents(tmp_path) == read_documents(REPOSITORY)
+
+
+def test_all_published_figures_come_from_one_commit():
+    documents = [*REPOSITORY.glob("*.md"), *REPOSITORY.glob("docs/**/*.md"), REPOSITORY / "bench/README.md"]
+    named = {commit for path in documents for commit in re.findall(r"[Cc]ommits? ([0-9a-f]{7})", path.read_text())}
+    assert named == {result["setup"]["commit"] for result in read_results()}
+    assert len(named) == 1

@@ -115,7 +115,7 @@ def test_the_steps_of_a_key_rotation_replace_the_key(swarm, reader):
 @needs_wordnet
 @pytest.mark.timing  # the example ends after 30 seconds
 def test_readme_example(swarm, isolated_reader):
-    reader = isolated_reader  # so the upload fails, as in the README
+    reader = isolated_reader  # so that no upload leaves this machine
     example = swarm.enter(Terminal(["sh", REPOSITORY / "run.sh", "async", "4", "1"], **reader.environment))
     example.await_text(r"epoch [1-4]\.")  # the model has seen every definition
     screen = re.sub(r"\\\n +", "", "\n".join(example.screen()))
@@ -132,8 +132,6 @@ def test_readme_example(swarm, isolated_reader):
         r" on build/": " on\n...\n",
         r"\S*build/daemon/hogwild[\s\\]*": "\n...\n",
         r"\S+ joined": "… joined",
-        r"(?m)(^ +\d.*\n)+": "...\n",  # the evaluations
-        r"(?s)failed: .*": "failed: …",
     }.items():
         expected = re.sub(varying, wildcard, expected)
     assert terminal_shows(example, expected), "\n".join(example.screen())
