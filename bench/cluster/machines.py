@@ -89,9 +89,7 @@ def main() -> None:
     parser.add_argument("--scale", type=float, default=1, help="a factor for the number of rows")
     parser.add_argument("--limit", type=float, default=600, help="seconds after which a run of hogwild fails")
     parser.add_argument("--results", type=Path, default=RESULTS, help="the file of raw results")
-    parser.add_argument(
-        "--again", action="store_true", help="replace the results of the jobs, and all of another setup"
-    )
+    parser.add_argument("--again", action="store_true", help="replace the results of the jobs and their baselines")
     options = parser.parse_args()
     setup = describe_setup(options)
     if not 0 < options.cores <= setup["host_cores"] / MACHINES:
@@ -103,10 +101,12 @@ def main() -> None:
         parser.error("the selected jobs do not use these --data")
     store = Store(options.results.resolve())
     if options.again:
-        store.discard(lambda result: result["run"] in runs or result["setup"] != setup)
+        is_whole_plan = all(run in runs for experiment in EXPERIMENTS.values() for run in experiment)
+        store.discard(lambda result: is_whole_plan or (result["run"] in runs and result["setup"] == setup))
     if store.setup not in (None, setup):
         changed = ", ".join(name for name in setup if setup[name] != store.setup[name])
-        parser.error(f"the results in {options.results} differ in: {changed}; add --again, or name other --results")
+        advice = "name other --results, or replace them by running all jobs with --again"
+        parser.error(f"the results in {options.results} differ in: {changed}; {advice}")
     for run in runs:  # before the first measurement, which a missing source would otherwise waste
         prepare_data(run.data, options.scale)
     failed = measure_missing(options.runs * runs, store, setup, options)

@@ -13,8 +13,6 @@ from bench.harness import cached_file
 TEST_SHARE = 0.1
 BLOCK_ROWS = 20_000
 VOCABULARY_SIZE = 100_000
-COUNTS = [f"I{column}" for column in range(1, 14)]
-CATEGORIES = [f"C{column}" for column in range(1, 27)]
 
 
 def zipf_cdf(size: int, exponent: float) -> np.ndarray:

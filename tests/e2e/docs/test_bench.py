@@ -150,7 +150,7 @@ def test_imitated_machines_are_measured_once_and_in_one_setup(machines, tmp_path
     assert min(results[-1]["link_bytes"]) > results[-1]["weights"]
 
     machines("--hogwild", HOGWILD, "--runs", "1")
-    assert "differ in: cores" in machines("--hogwild", HOGWILD, "--cores", "0.1", code=2).stderr
+    assert "differ in: cores" in machines("--hogwild", HOGWILD, "--cores", "0.1", "--again", code=2).stderr
     assert (tmp_path / "results.jsonl").read_text() == stored
 
     machines("--hogwild", HOGWILD, "--runs", "2")
