@@ -53,10 +53,10 @@ def format_conditions(store: Store) -> str:
 def format_summary(store: Store) -> str:
     runs = {
         "hogwild on one machine": Run("paths", "train"),
-        f"hogwild on {MACHINES}": PATHS,
+        f"hogwild on {MACHINES}, with `--split`": PATHS,
         **{f"… {fault}": run for fault, run in FAULT_RUNS.items()},
-        "… Hogwild! alone": SGD,
-        f"Vowpal Wabbit on {MACHINES}, to its best loss": VW,
+        "… Hogwild! without exact passes": SGD,
+        f"Vowpal Wabbit on {MACHINES}, untuned, {store.median(VW, 'passes'):.0f} passes": VW,
     }
     rows = [[name, store.median(run), store.median(run, "test_loss")] for name, run in runs.items()]
     rows.append(["… one pass", *measure_online_pass(store)])
