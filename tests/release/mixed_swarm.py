@@ -2,8 +2,9 @@
 
 import os
 import pathlib
+import subprocess
 
-from support import DATA, HOGWILD
+from support import DATA, HOGWILD, REPOSITORY, clean_environment
 
 ARM = pathlib.Path(os.environ["E2E_ARM"])
 
@@ -26,3 +27,17 @@ def test_sync_runs_with_one_seed_give_equal_bits_on_x86_arm_and_both(swarm):
 
 def test_an_async_run_ends_with_one_state_on_both(swarm):
     train(swarm, [HOGWILD, ARM, HOGWILD, ARM])
+
+
+def test_both_choose_the_same_crosses_bit_for_bit(tmp_path):
+    """Each node repeats the search of --auto-features, and no message settles a difference."""
+
+    def fit_recipe(program):
+        options = "--label", "rentals", "--auto-features", "--model", tmp_path / "recipe.model"
+        files = REPOSITORY / "docs/examples/bikes.csv", tmp_path / "rows.hwd"
+        command = [program, "data", "convert", *options, *files]
+        notes = subprocess.run(command, env=clean_environment(), capture_output=True, text=True, check=True).stderr
+        assert "--cross hour@24:workday" in notes
+        return (tmp_path / "recipe.model").read_bytes()
+
+    assert fit_recipe(HOGWILD) == fit_recipe(ARM)
