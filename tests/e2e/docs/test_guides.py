@@ -132,6 +132,7 @@ def test_readme_example(swarm, isolated_reader):
         r" on build/": " on\n...\n",
         r"\S*build/daemon/hogwild[\s\\]*": "\n...\n",
         r"\S+ joined": "… joined",
+        r"(?m)(^ +\d.*\n|^\.\.\.\n)+": "...\n",  # the evaluations
     }.items():
         expected = re.sub(varying, wildcard, expected)
     assert terminal_shows(example, expected), "\n".join(example.screen())
