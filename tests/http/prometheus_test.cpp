@@ -5,6 +5,8 @@
 #include <map>
 #include <sstream>
 
+#include "tests/support/labels.hpp"
+
 namespace hogwild::http {
 namespace {
 
@@ -28,7 +30,8 @@ BOOST_AUTO_TEST_CASE(metrics_are_written_in_the_prometheus_text_format) {
              "h_seconds_bucket{le=\"+Inf\"} 3\nh_seconds_sum 5.0015\nh_seconds_count 3\n");
 }
 
-BOOST_AUTO_TEST_CASE(process_metrics_have_plausible_values) {
+// QEMU 7.2 imitates /proc/self/stat, with zeros for the memory and the threads.
+BOOST_AUTO_TEST_CASE(process_metrics_have_plausible_values, *real_kernel()) {
   MetricsWriter out;
   add_process_metrics(out, "1.0", 1);
   std::istringstream text(std::move(out).text());

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Cross-compiles hogwild for 64-bit Arm, runs unit tests in an emulator, and trains clusters of Arm and x86-64 nodes.
 # The long tier runs this script. It needs Debian 12 on x86-64, and installs a cross compiler and QEMU.
+# It takes about 40 minutes on two cores, most of them for the simulations of the test `cluster`, which prints nothing.
 #
 # The program is build-arm/daemon/hogwild. The libraries for Arm are unpacked into build-arm/root, not installed.
 set -eu
@@ -47,7 +48,8 @@ CROSS
 fi
 compile "$arm_build" daemon/hogwild
 # Emulation takes 20 times as long.
-meson test -C "$arm_build" --print-errorlogs --timeout-multiplier 20 cluster learning learning_expensive run daemon
+meson test -C "$arm_build" --print-errorlogs --timeout-multiplier 20 --test-args='--run_test=!@real_kernel' \
+  cluster learning learning_expensive run daemon
 
 cat >"$arm_build/hogwild" <<PROGRAM
 #!/bin/sh

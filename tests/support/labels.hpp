@@ -1,7 +1,8 @@
 #pragma once
 
-// Decorators that move a test case from the default tier to Meson's suite `slow`, which the system
-// tier runs. tests/meson.build lists the labels of each program.
+// Decorators that decide where a test case runs. All but real_kernel() move it from the default
+// tier to Meson's suite `slow`, which the system tier runs. tests/meson.build lists the labels of
+// each program.
 
 #include <boost/test/unit_test.hpp>
 
@@ -15,5 +16,8 @@ inline auto real_time() { return boost::unit_test::label("real_time"); }
 
 /// Marks a test that needs root.
 inline auto privileged() { return boost::unit_test::label("privileged"); }
+
+/// Marks a test of a Linux interface that QEMU's user mode lacks. check_arm.sh leaves it out.
+inline auto real_kernel() { return boost::unit_test::label("real_kernel"); }
 
 }  // namespace hogwild

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "daemon/net/addresses.hpp"
+#include "tests/support/labels.hpp"
 
 namespace hogwild::daemon {
 
@@ -35,7 +36,9 @@ BOOST_AUTO_TEST_CASE(an_ipv4_socket_sends_nothing_to_an_ipv6_address) {
   BOOST_TEST(sender.counters().send_failures_total == 3U);
 }
 
-BOOST_AUTO_TEST_CASE(a_flood_of_diverted_datagrams_neither_delays_nor_drops_the_others) {
+// QEMU 7.2 rejects SO_ATTACH_REUSEPORT_CBPF.
+BOOST_AUTO_TEST_CASE(a_flood_of_diverted_datagrams_neither_delays_nor_drops_the_others,
+                     *real_kernel()) {
   namespace ip = boost::asio::ip;
   boost::asio::io_context context;
   // Sockets that ask for any port may get the same one, so no other test uses this address.
