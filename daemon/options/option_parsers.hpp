@@ -283,15 +283,21 @@ constexpr OptionTarget job_target() {
 
 // Parsers for options that need more than the default parser of their type.
 
+/// Returns the share that `percent` stands for. It moves the decimal point, because a division
+/// would round twice: 33.3 / 100 is not the double 0.333, and nodes compare their settings exactly.
+inline double percent_to_share(double percent) {
+  return parse_finite_double(http::format_shortest(percent) + "e-2").value_or(percent / 100);
+}
+
 /// Parses --test, a data source or a share of the training rows (10% or 0.1), into `values`.
 inline ParseResult<void> set_test_data(const OptionSpec& option, std::string_view text,
                                        Options& values) {
   const auto percent =
       text.ends_with('%') ? parse_finite_double(text.substr(0, text.size() - 1)) : std::nullopt;
-  if (percent && (*percent <= 0 || *percent >= 100)) {
+  if (percent && (percent_to_share(*percent) <= 0 || *percent >= 100)) {
     return std::unexpected("expected a percentage above 0% and below 100%");
   }
-  values.learn.job.holdout = percent.transform([](double number) { return number / 100; });
+  values.learn.job.holdout = percent.transform(percent_to_share);
   if (const auto share = parse_finite_double(text); share && !std::filesystem::exists(text)) {
     if (*share <= 0 || *share >= 1)
       return std::unexpected("expected DATA, or a share of the training rows such as 10% or 0.1");

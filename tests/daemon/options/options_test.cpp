@@ -207,6 +207,17 @@ BOOST_AUTO_TEST_CASE(node_and_train_take_the_same_learning_options) {
   BOOST_TEST(parse_or_fail("local --test 10%").learn.train == "synth:rcv1");
 }
 
+BOOST_AUTO_TEST_CASE(a_percentage_is_exactly_the_share_with_the_same_digits) {
+  const auto parse_share = [](const std::string& text) {
+    return parse_or_fail("train x --test " + text).learn.job.holdout.value();
+  };
+  BOOST_TEST(parse_share("33.3%") == 0.333);
+  BOOST_TEST(parse_share("3.33e1%") == 0.333);
+  BOOST_TEST(parse_share("0.7%") == 0.007);
+  BOOST_TEST(parse_share("99.9%") == 0.999);
+  BOOST_TEST(parse_share("1e-9%") > 0);
+}
+
 BOOST_AUTO_TEST_CASE(file_commands_parse_their_options) {
   auto got = parse_or_fail("train a.csv --label y --model m --report r --cv 5");
   BOOST_TEST((got.learn.job.table.label == "y" && got.model == "m" && got.report == "r" &&
