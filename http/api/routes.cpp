@@ -436,6 +436,11 @@ std::optional<Response> check_parameters(const Route& found, ApiCall& call) {
   return std::nullopt;
 }
 
+/// Returns `path` without its prefix /v1, or with that prefix if it has none.
+std::string toggle_version(std::string_view path) {
+  return path.starts_with("/v1/") ? std::string(path.substr(3)) : std::string("/v1").append(path);
+}
+
 }  // namespace
 
 RouteResult route_request(const Request& request, const AccessPolicy& access,
@@ -454,17 +459,17 @@ RouteResult route_request(const Request& request, const AccessPolicy& access,
         kRoutes, [&](const Route& each) { return match_pattern(each.pattern, path).has_value(); });
   };
   const auto found = find_route(target->path);
-  if (found == std::end(kRoutes)) {
-    const auto versioned = find_route(std::string("/v1").append(target->path));
-    const std::string hint = versioned == std::end(kRoutes)
-                                 ? "/v1/openapi.json lists all paths"
-                                 : std::string("use ").append(versioned->pattern);
-    return {"other", make_error_response(404, "there is no such path; " + hint)};
-  }
-  if (!found->is_shared && backend.as_node() == nullptr) {
+  const auto meant = found != std::end(kRoutes) ? found : find_route(toggle_version(target->path));
+  if (meant != std::end(kRoutes) && !meant->is_shared && backend.as_node() == nullptr) {
     return {"other", make_error_response(404,
                                          "this is hogwild serve, and only a node has this path; "
                                          "GET / lists all paths")};
+  }
+  if (found == std::end(kRoutes)) {
+    const std::string hint = meant == std::end(kRoutes)
+                                 ? "/v1/openapi.json lists all paths"
+                                 : std::string("use ").append(meant->pattern);
+    return {"other", make_error_response(404, "there is no such path; " + hint)};
   }
   const std::string_view method = request.method_string();
   if (found->method != (method == "HEAD" ? "GET" : method)) {

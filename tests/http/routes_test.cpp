@@ -145,8 +145,9 @@ BOOST_AUTO_TEST_CASE(unknown_path_is_404_whatever_the_method) {
   check_all(404, "GET /assets/", {"page", "..", "%2e%2e", "embed.py"});
 }
 
-BOOST_AUTO_TEST_CASE(a_path_without_its_version_names_the_route) {
+BOOST_AUTO_TEST_CASE(a_path_with_a_missing_or_needless_version_names_the_route) {
   check_all(404, "GET ", {"/status"}, {"use /v1/status"});
+  check_all(404, "GET ", {"/v1/metrics"}, {"use /metrics"});
 }
 
 BOOST_AUTO_TEST_CASE(invalid_arguments_are_400_and_have_no_effect) {

@@ -127,6 +127,7 @@ def test_a_server_documents_exactly_its_own_routes(swarm):
         url = path.replace("{file}", "page.css")
         if path not in doc["paths"]:
             assert "only a node" in server.text(url, status=404)
+            assert "only a node" in server.text(url.removeprefix("/v1"), status=404)
         elif path != "/v1/predict":
             assert check_response(server, doc, doc["paths"][path]["get"], url) == 200
     operation = doc["paths"]["/v1/predict"]["post"]
