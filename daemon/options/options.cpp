@@ -371,6 +371,7 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
   } else if ((options.command & (kDataConvertCommand | kDataInfoCommand)) != 0) {
     validate_recipe(options, options.data, errors);
   }
+  errors.add_if(options.log.file == "-", "--log-file '-': expected a file, such as run.log");
   errors.add_if(options.http_cert.empty() != options.http_key.empty(),
                 "--http-cert and --http-key: use both or neither");
   errors.add_if(options.binary_scores && (options.scores || options.probabilities),

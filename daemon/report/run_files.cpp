@@ -84,8 +84,9 @@ std::expected<void, std::string> archive_earlier_files(const std::filesystem::pa
 
 std::expected<void, std::string> validate_output_names(const NodeOptions& options) {
   const LearnOptions& learn = options.learn;
-  std::vector<std::filesystem::path> named{options.model, options.weights, options.report,
-                                           learn.train,   learn.test,      learn.init};
+  std::vector<std::filesystem::path> named{options.model,   options.weights, options.report,
+                                           learn.train,     learn.test,      learn.init,
+                                           options.log.file};
   std::error_code error;
   for (const std::filesystem::path& path : named) {
     const auto file = absolute(resolve_trusted_links(path), error);

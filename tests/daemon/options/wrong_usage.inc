@@ -232,6 +232,8 @@ $ data convert b.svm b.svm
 IN and OUT name the same file
 $ data convert --from csv a b.svm --model b.svm
 --model and OUT name the same file
+$ train a --log-file -
+--log-file '-': expected a file, such as run.log
 $ node --train a --log-file a
 --log-file and --train name the same file
 $ train - --test -

@@ -141,3 +141,8 @@ def test_the_log_file_has_the_result_and_no_names_from_the_data(command, tmp_pat
     assert "model.bin" in printed
     assert {"evaluation", "result"} <= set(re.findall(r"event=(\w+)", log.read_text()))
     assert not re.search("species|Adelie|flipper", log.read_text())
+
+
+def test_a_log_file_that_the_run_would_replace_is_refused(tmp_path):
+    refused = hogwild("train", *PENGUINS, "--out", tmp_path, "--log-file", tmp_path / "all_logs.txt", code=2)
+    assert "each run replaces this file" in refused.stderr
