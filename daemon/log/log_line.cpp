@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <utility>
+
 #include "daemon/log/message_parts.hpp"
 #include "http/util/json.hpp"
 
@@ -29,6 +32,12 @@ void append_value(std::string& line, const LogValue& value, bool is_json) {
       value.variant());
 }
 
+/// Returns the text of `field` if that is a message for the user, and otherwise null.
+const std::string_view* find_message(const LogField& field) {
+  if (field.key != "reason" && field.key != "hint") return nullptr;
+  return std::get_if<std::string_view>(&field.value.variant());
+}
+
 }  // namespace
 
 std::string format_text_line(const LogRecord& record) {
@@ -40,6 +49,19 @@ std::string format_text_line(const LogRecord& record) {
   return line;
 }
 
+std::optional<std::string> format_sentence(const LogRecord& record) {
+  if (record.fields.empty()) return std::nullopt;
+  std::string sentence(record.event);
+  std::ranges::replace(sentence, '_', ' ');
+  std::string_view separator = ": ";
+  for (const auto& field : record.fields) {
+    const auto* const text = find_message(field);
+    if (text == nullptr) return std::nullopt;
+    sentence.append(std::exchange(separator, "; ")).append(http::to_printable(*text));
+  }
+  return sentence;
+}
+
 std::string format_json_line(const LogRecord& record) {
   std::string line =
       fmt::format(R"({{"time":"{}","level":{},"event":"{}")", http::format_iso_8601(record.time),
@@ -47,8 +69,8 @@ std::string format_json_line(const LogRecord& record) {
   for (const auto& field : record.fields) {
     line += fmt::format(R"(,"{}":)", field.key);
     append_value(line, field.value, /*is_json=*/true);
-    const auto* const text = std::get_if<std::string_view>(&field.value.variant());
-    if (text == nullptr || (field.key != "reason" && field.key != "hint")) continue;
+    const auto* const text = find_message(field);
+    if (text == nullptr) continue;
     if (const auto parts = format_message_parts(*text))
       line += fmt::format(R"(,"{}_parts":{})", field.key, *parts);
   }

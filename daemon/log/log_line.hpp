@@ -3,6 +3,7 @@
 #include <concepts>
 #include <cstdint>
 #include <filesystem>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -92,6 +93,10 @@ struct LogRecord {
 /// is invalid UTF-8, or contains a space, a quote, `=`, a backslash or a control character. So no
 /// value can forge a line or send commands to a terminal.
 [[nodiscard]] std::string format_text_line(const LogRecord& record);
+
+/// Formats `record` for a person: `nodes missing: REASON; HINT`, without control characters.
+/// Returns nothing unless it has fields, and all of them are texts named `reason` or `hint`.
+[[nodiscard]] std::optional<std::string> format_sentence(const LogRecord& record);
 
 /// Formats `record` as one JSON object, without a newline:
 /// `{"time":"…","level":2,"event":"member_suspect","name":"b","incarnation":3}`.

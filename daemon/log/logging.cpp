@@ -4,6 +4,7 @@
 #include <spdlog/details/thread_pool.h>
 #include <spdlog/sinks/sink.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -116,6 +117,7 @@ std::expected<std::unique_ptr<Logging>, std::string> Logging::open(const LogOpti
 
 Logging::Logging(const LogOptions& options)
     : format_(options.format),
+      shows_sentences_(options.is_watched && ::isatty(STDERR_FILENO) == 1),
       sink_(std::make_shared<Sink>(options)),
       pool_(std::make_shared<spdlog::details::thread_pool>(kMaxQueuedLines, 1)) {
   const auto make_logger = [this](const char* name) {
@@ -143,8 +145,15 @@ void Logging::log(spdlog::async_logger& logger, LogLevel level, bool is_warning,
   const LogRecord record{wall_now(), level, event, fields};
   const auto line =
       format_ == LogFormat::kJson ? format_json_line(record) : format_text_line(record);
-  queued_lines_.fetch_add(1, std::memory_order_relaxed);  // Only a counter, for drain().
-  logger.log(record.time, {}, is_warning ? kWarning : to_spdlog(level), line);
+  const auto enqueue = [&](spdlog::async_logger& to, bool as_warning, const std::string& text) {
+    queued_lines_.fetch_add(1, std::memory_order_relaxed);  // Only a counter, for drain().
+    to.log(record.time, {}, as_warning ? kWarning : to_spdlog(level), text);
+  };
+  // At this level, a watched screen shows only warnings. So it gets the sentence, and files the
+  // line.
+  const auto sentence = is_warning && shows_sentences_ ? format_sentence(record) : std::nullopt;
+  if (sentence) enqueue(*console_logger_, /*as_warning=*/true, *sentence);
+  enqueue(logger, is_warning && !sentence, line);
 }
 
 void Logging::log_sensitive(LogLevel level, std::string_view event, std::string_view key,

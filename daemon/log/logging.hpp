@@ -122,6 +122,7 @@ class Logging {
 
   // Constant after construction.
   LogFormat format_;
+  bool shows_sentences_;  ///< True if warnings appear on a terminal, among the progress of a run.
   std::shared_ptr<Sink> sink_;
   std::shared_ptr<spdlog::details::thread_pool> pool_;
   std::shared_ptr<spdlog::async_logger> main_logger_;

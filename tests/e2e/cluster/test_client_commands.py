@@ -100,6 +100,32 @@ def test_a_failed_join_is_explained_in_a_sentence(swarm):
     assert "event=" not in interrupt(terminal, rf"node-1 waits for [^\r]*{seed.gossip}: [^\r]*\n")
 
 
+def test_a_refusal_by_the_run_is_a_sentence(swarm):
+    seed = swarm.start("node-2", *DATA, *ENDLESS, "--seed", 1)
+    terminal = start_on_terminal(swarm, "--join", seed.gossip, "--seed", 2)
+    assert terminal.end() == 4
+    assert "refused by run: --seed is 2 here" in terminal.read()
+    assert "event=" not in terminal.read()
+
+
+def test_a_join_timeout_is_a_sentence(swarm):
+    terminal = start_on_terminal(swarm, *DATA, "--expect", 2, "--join-timeout", "1s")
+    assert terminal.end() == 4
+    assert "nodes missing: " in terminal.read()
+    assert "event=" not in terminal.read()
+
+
+def test_a_sentence_on_the_terminal_is_an_event_in_the_log_file(swarm):
+    report = swarm.directory / "r.json"
+    terminal = start_on_terminal(swarm, *DATA, *ENDLESS, "--report", report)
+    terminal.await_text("training  epoch")
+    report.mkdir()
+    assert "report failed: " in interrupt(terminal, "training  epoch")
+    log = (swarm.directory / "out/all_logs.txt").read_text()
+    assert "event=report_failed reason=" in log
+    assert "report failed" not in log
+
+
 def test_a_resumed_run_is_announced_once(swarm):
     for announcements in [0, 1]:
         terminal = start_on_terminal(swarm, *DATA, *ENDLESS, "--state", swarm.directory / "state")
