@@ -21,7 +21,6 @@
 #include <functional>
 #include <future>
 #include <stop_token>
-#include <string_view>
 
 #include "daemon/options/options.hpp"
 
@@ -54,14 +53,6 @@ int run_report(const Options& options);
 int run_node(Options options, const JobInputs* loaded = nullptr);
 /// Runs `hogwild keygen`, which prints a new key or rotates a key file. Returns the exit code.
 int run_keygen(const Options& options);
-
-struct NodeReport;
-
-/// Sends the files in --out to --upload, and records the links in `report` and in the reports in
-/// --out. Prints errors in the name of `command`, and nothing else if it `is_quiet`. Returns kDone
-/// or kFailed.
-int upload_results(std::string_view command, NodeReport& report, const Options& options,
-                   bool is_quiet);
 
 using CoordinatorHandler = std::function<void(const std::string& name)>;
 

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
+#include "daemon/commands/upload.hpp"
 #include "daemon/load/training_data.hpp"
 #include "daemon/load/warm_start.hpp"
 #include "daemon/log/console.hpp"
@@ -128,15 +129,19 @@ struct TrainJob {
 
 // ── Output ──
 
-/// Returns the sink that writes the events of `job` to --log-file, and prints them if the
-/// progress format is JSON.
-EventSink make_event_sink(const TrainJob& job) {
-  return [&job](LogLevel level, std::string_view event, std::span<const LogField> fields) {
+/// Returns the sink that writes the events of `job` to --log-file, and as JSON to `stream` unless
+/// that is null.
+EventSink make_event_sink(const TrainJob& job, std::FILE* stream) {
+  return [&job, stream](LogLevel level, std::string_view event, std::span<const LogField> fields) {
     if (job.log) job.log->event(level, event, fields);
-    if (job.progress_format == ProgressFormat::kJson &&
-        static_cast<int>(level) <= job.options.log.level)
-      print_json_event(stdout, level, event, {fields.begin(), fields.end()});
+    if (stream != nullptr && static_cast<int>(level) <= job.options.log.level)
+      print_json_event(stream, level, event, {fields.begin(), fields.end()});
   };
+}
+
+/// Returns the sink for the progress of `job`, which is printed if its format is JSON.
+EventSink make_event_sink(const TrainJob& job) {
+  return make_event_sink(job, job.progress_format == ProgressFormat::kJson ? stdout : nullptr);
 }
 
 /// Returns the loss and the regularization that the run starts with, for the user.
@@ -402,12 +407,24 @@ NodeReport make_train_report(const TrainJob& job, const sgd::TrainedModel& train
   return report;
 }
 
-/// Uploads the saved files if --upload is given. As on a node, a failure does not fail the job.
-void upload_if_requested(const TrainJob& job, NodeReport& report) {
-  if (job.options.upload.empty() || Interruption::is_requested()) return;
+/// Uploads the saved files if --upload is given. As on a node, a failed upload does not fail the
+/// job. Returns false if the reports cannot be written again, with the links.
+bool upload_if_requested(const TrainJob& job, NodeReport& report) {
+  const Options& options = job.options;
+  if (options.upload.empty() || Interruption::is_requested()) return true;
   std::fflush(stdout);
   Interruption::remove_handlers();
-  upload_results("train", report, job.options, /*is_quiet=*/!job.prints_text(0));
+  const auto outcome = upload_results(options, report, [&](const UploadPlan& plan) {
+    log_upload_start(options, plan, make_event_sink(job));
+    if (job.prints_text(0)) print_upload_start(options, plan);
+  });
+  log_links(outcome, make_event_sink(job));
+  if (job.prints_text(0)) print_links(outcome);
+  if (!outcome.first_error.empty()) {
+    log_upload_failure(options, outcome, make_event_sink(job, use_json_errors ? stderr : nullptr));
+    if (!use_json_errors) print_upload_errors("train", outcome);
+  }
+  return rewrite_reports("train", options, report) == kDone;
 }
 
 /// Writes the output files, prints the result, and returns the exit code.
@@ -435,9 +452,9 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
   NodeReport printed = report;
   if (is_refused) printed.result.advice.reset();  // It is printed as the error.
   print_result(job, printed, {model, result.errors.empty() ? result.paths.report : ""});
-  if (result.errors.empty()) upload_if_requested(job, report);
+  const bool is_written = result.errors.empty() && upload_if_requested(job, report);
   const int cause = outcome.is_incomplete() ? Interruption::cause() : kDone;
-  const int code = choose_exit_code(outcome, result.errors.empty() ? cause : kFailed);
+  const int code = choose_exit_code(outcome, is_written ? cause : kFailed);
   if (report.result.diverged && !job.prints_text(0))
     report_error("train", sgd::kDivergedWarning, code);
   if (result.is_rescued) return code;

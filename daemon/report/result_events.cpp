@@ -1,8 +1,14 @@
 #include "daemon/report/result_events.hpp"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <cassert>
 #include <cmath>
+#include <ranges>
 #include <vector>
+
+#include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -49,6 +55,45 @@ void log_result(NodeReport report, std::string_view directory, const EventSink& 
   log_scalars(LogLevel::kMinimal, "result", result, sink);
   if (report.result.measures)
     log_scalars(LogLevel::kMinimal, "result_metrics", fields["measures"], sink);
+}
+
+std::string format_upload_command(const NodeOptions& options) {
+  using http::shell_quote;
+  return fmt::format(
+      "hogwild report {} --upload {}{}{}", shell_quote(options.out.native()),
+      shell_quote(options.upload), options.upload_model ? " --upload-model" : "",
+      options.ca_file.empty() ? "" : " --ca-file " + shell_quote(options.ca_file.native()));
+}
+
+void log_upload_start(const NodeOptions& options, const UploadPlan& plan, const EventSink& sink) {
+  const auto& proxy = plan.destination.proxy;
+  const std::string through = proxy ? proxy->server.text() : "no proxy";
+  const std::string names =
+      fmt::to_string(fmt::join(plan.files | std::views::transform(&http::Upload::name), ", "));
+  const LogField fields[] = {
+      {"to", options.upload}, {"through", through}, {"files", names}, {"bytes", plan.bytes}};
+  sink(LogLevel::kMinimal, "uploading", fields);
+}
+
+void log_upload_failure(const NodeOptions& options, const http::UploadOutcome& outcome,
+                        const EventSink& sink) {
+  for (const auto& [name, reason] : outcome.errors) {
+    const LogField fields[] = {{"file", name}, {"reason", reason}};
+    sink(LogLevel::kMembership, "file_not_uploaded", fields);
+  }
+  const std::string retry_command = format_upload_command(options);
+  const LogField fields[] = {{"to", options.upload},
+                             {"reason", outcome.first_error},
+                             {"files", options.out.native()},
+                             {"again", retry_command}};
+  sink(LogLevel::kMinimal, "upload_failed", fields);
+}
+
+void log_links(const http::UploadOutcome& outcome, const EventSink& sink) {
+  for (const auto& [name, link] : outcome.links) {
+    const LogField fields[] = {{"file", name}, {"url", link}};
+    sink(LogLevel::kMinimal, "link", fields);
+  }
 }
 
 }  // namespace hogwild::daemon

@@ -120,6 +120,7 @@ std::expected<UploadPlan, std::string> plan_upload(const NodeOptions& options, N
       return render_report(name, report, list_run_files(directory));
     };
     upload.files.push_back({.name = name, .make_content = render});
+    upload.bytes += render_report(name, report, list_run_files(directory)).size();
   }
   return upload;
 }

@@ -37,7 +37,7 @@ namespace hogwild::daemon {
 struct UploadPlan {
   http::UploadOptions destination;
   std::vector<http::Upload> files{};
-  /// The total size, excluding the two reports, which are generated later.
+  /// The total size, without the links that the two reports get during the upload.
   std::uint64_t bytes = 0;
 };
 /// Selects the files in --out to upload: the statistics and the filtered log, or all files with

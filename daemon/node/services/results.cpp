@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <cassert>
-#include <ranges>
 #include <tuple>
 
 #include "daemon/log/console.hpp"
@@ -27,15 +26,6 @@ namespace {
 constexpr std::size_t kMaxMemberChanges = 10'000;
 /// The time in which Kubernetes notices that the uploader's pod has ended.
 constexpr std::chrono::seconds kPodExitTime{6};
-
-/// Returns the command with which the user can upload this node's files later.
-std::string format_upload_command(const NodeOptions& options) {
-  using http::shell_quote;
-  return fmt::format(
-      "hogwild report {} --upload {}{}{}", shell_quote(options.out.native()),
-      shell_quote(options.upload), options.upload_model ? " --upload-model" : "",
-      options.ca_file.empty() ? "" : " --ca-file " + shell_quote(options.ca_file.native()));
-}
 
 /// Returns true if the file at `path` was written between `unix_ms` and now.
 bool is_written_since(const std::filesystem::path& path, std::uint64_t unix_ms) {
@@ -251,35 +241,22 @@ bool RunResults::start_upload() {
     on_upload_finished({.first_error = plan.error()});
     return true;
   }
-  auto& [server, files, bytes] = *plan;
-  context_.log.event(LogLevel::kMinimal, "uploading",
-                     {{"to", context_.options.upload},
-                      {"through", server.proxy ? server.proxy->server.text() : "no proxy"},
-                      {"files", fmt::to_string(fmt::join(
-                                    files | std::views::transform(&http::Upload::name), ", "))},
-                      {"bytes", bytes}});
+  log_upload_start(context_.options, *plan, [&](auto... event) { context_.log.event(event...); });
   uploader_.emplace(
-      context_.io, std::move(server), std::move(files),
+      context_.io, std::move(plan->destination), std::move(plan->files),
       [this](http::UploadOutcome outcome) { on_upload_finished(std::move(outcome)); });
   return true;
 }
 
 void RunResults::on_upload_finished(http::UploadOutcome outcome) {
   if (!outcome.first_error.empty()) {
-    for (const auto& [name, reason] : outcome.errors) {
-      context_.log.event(LogLevel::kMembership, "file_not_uploaded",
-                         {{"file", name}, {"reason", reason}});
-    }
-    // LogField does not own its text.
-    const std::string retry_command = format_upload_command(context_.options);
-    const std::initializer_list<LogField> fields{{"to", context_.options.upload},
-                                                 {"reason", outcome.first_error},
-                                                 {"files", context_.options.out.native()},
-                                                 {"again", retry_command}};
-    if (context_.options.log.has_viewer) {  // The viewer prints the failure with the result.
-      context_.log.event(LogLevel::kMinimal, "upload_failed", fields);
-    } else {
-      context_.log.warning("upload_failed", fields);
+    const bool has_viewer =
+        context_.options.log.has_viewer;  // It prints the failure with the result.
+    log_upload_failure(context_.options, outcome, [&](LogLevel level, auto event, auto fields) {
+      if (level == LogLevel::kMinimal && !has_viewer) return context_.log.warning(event, fields);
+      context_.log.event(level, event, fields);
+    });
+    if (!has_viewer) {
       context_.log.drain();
       const NodeReport report = build_report();
       write_with_timeout(STDOUT_FILENO,
@@ -350,9 +327,7 @@ void RunResults::complete() {
       context_.log.event(LogLevel::kMinimal, "not_uploaded", {{"again", command}});
     }
   }
-  for (const auto& [name, link] : upload_.links) {
-    context_.log.event(LogLevel::kMinimal, "link", {{"file", name}, {"url", link}});
-  }
+  log_links(upload_, [&](auto... event) { context_.log.event(event...); });
   context_.log.drain();  // Clients may now read the log files.
 }
 

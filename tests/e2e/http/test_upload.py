@@ -250,3 +250,24 @@ def test_a_failed_upload_leaves_train_with_its_exit_code_and_its_report(tmp_path
         completed = hogwild("train", *DATA, "--epochs", 1, "--out", tmp_path, "--upload", target.url, "--report", "-")
     assert "hogwild train: val_stats.csv was not sent" in completed.stderr
     assert json.loads(completed.stdout)["result"]["digest"]
+
+
+def test_train_gives_scripts_the_size_and_the_links_of_its_upload(tmp_path):
+    outputs = ["--out", tmp_path / "out", "--report", tmp_path / "r.json", "--log-format", "json"]
+    with Target() as target:
+        printed = hogwild("train", *DATA, "--epochs", 1, *outputs, "--upload", target.url).stdout
+    events = [json.loads(line) for line in printed.splitlines()]
+    links = {event["file"]: event["url"] for event in events if event["event"] == "link"}
+    assert set(links) == set(target.stored)
+    assert json.loads((tmp_path / "r.json").read_text())["links"] == links
+    (size,) = [event["bytes"] for event in events if event["event"] == "uploading"]
+    assert size == pytest.approx(sum(map(len, target.stored.values())), rel=0.05)
+
+
+def test_a_failed_upload_of_train_is_no_error_event(tmp_path):
+    outputs = ["--out", tmp_path, "--report", "-", "--log-format", "json"]
+    with Target([403]) as target:
+        printed = hogwild("train", *DATA, "--epochs", 1, *outputs, "--upload", target.url).stderr
+    events = {event["event"]: event for event in map(json.loads, printed.splitlines())}
+    assert "error" not in events
+    assert events["upload_failed"]["again"] == f"hogwild report {tmp_path} --upload {target.url}"
