@@ -102,8 +102,8 @@ void BlockLoss<T>::evaluate_multiclass(const RowLabels& labels, std::size_t firs
 template <class T>
 T BlockLoss<T>::evaluate_unseen_class(std::span<const T> scores) const {
   const auto label = static_cast<std::uint32_t>(scores.size());
-  std::vector<T> all_scores(scores.size() + 1);
-  std::ranges::copy(scores, all_scores.begin());
+  std::vector<T> all_scores(scores.begin(), scores.end());
+  all_scores.push_back(0);
   std::vector<T> gradients(all_scores.size());
   std::vector<T> curvatures(all_scores.size());
   const T one_vs_rest = one_vs_rest_weight(options_.features, scores.size());
