@@ -9,8 +9,8 @@ results=$build/test-results
 venv=$build/venv
 fail_fast=false
 
-# Lets all clones share one compiler cache, if ccache is installed.
-export CCACHE_BASEDIR="$repository" CCACHE_NOHASHDIR=1
+# Lets all clones share one compiler cache, if ccache is installed. Builds inside of tests have their own locale.
+export CCACHE_BASEDIR="$repository" CCACHE_NOHASHDIR=1 CCACHE_SLOPPINESS=locale
 # Many container images set this. Each Python process of the tests would then compile scikit-learn again.
 unset PYTHONDONTWRITEBYTECODE
 
