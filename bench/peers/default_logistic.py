@@ -5,10 +5,8 @@ import warnings
 from pathlib import Path
 from typing import NamedTuple
 
-import glum
 import numpy as np
 import polars as pl
-import snapml
 from sklearn.compose import make_column_transformer
 from sklearn.feature_extraction.text import TfidfVectorizer
 from sklearn.linear_model import LogisticRegression
@@ -59,12 +57,15 @@ def make_encoder(X: pl.DataFrame | np.ndarray):
 
 def make_estimator(peer: str, rows: int):
     """Return the unfitted estimator of `peer`. glum has no penalty by default, so it gets the C = 1 of the others."""
-    return {
-        "scikit-learn": LogisticRegression(),
-        "LIBLINEAR": LogisticRegression(solver="liblinear"),
-        "Snap ML": snapml.LogisticRegression(fit_intercept=True, n_jobs=len(os.sched_getaffinity(0))),
-        "glum": glum.GeneralizedLinearRegressor(family="binomial", alpha=1 / rows, l1_ratio=0),
-    }[peer]
+    if peer == "Snap ML":
+        import snapml
+
+        return snapml.LogisticRegression(fit_intercept=True, n_jobs=len(os.sched_getaffinity(0)))
+    if peer == "glum":
+        import glum
+
+        return glum.GeneralizedLinearRegressor(family="binomial", alpha=1 / rows, l1_ratio=0)
+    return LogisticRegression(solver={"scikit-learn": "lbfgs", "LIBLINEAR": "liblinear"}[peer])
 
 
 def fit_pipeline(peer: str, data: Data) -> Fit:

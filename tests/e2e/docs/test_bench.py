@@ -97,7 +97,7 @@ def test_objectives_are_compared_with_other_libraries(bench, tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize(("job", "classes"), [("wordnet", 2), ("topics", 12)])
 def test_the_overview_trains_each_program_and_divides_by_the_fastest_peer(bench, tmp_path, job, classes):
-    for package in "glum", "pandas", "polars", "snapml", "vowpalwabbit":
+    for package in "pandas", "polars", "vowpalwabbit":
         pytest.importorskip(package)
     if not shutil.which("fasttext"):
         pytest.skip("fasttext is not installed")
