@@ -121,9 +121,13 @@ def test_the_examples_of_the_guides_run_from_the_wheel(wheel, scripts, tmp_path,
 def test_the_wheel_trains_on_a_dataframe_and_passes_the_checks_of_a_recent_scikit_learn(scripts):
     checks = """
 from hogwild import HogwildClassifier, HogwildRegressor
-from sklearn.utils.estimator_checks import check_estimator
+from sklearn.utils import estimator_checks
+weight_checks = [f"check_sample_weight_equivalence_on_{rows}_data" for rows in ("dense", "sparse")]
+reason = "the automatic alpha takes a row for one observation, whatever its weight"
 for estimator in HogwildClassifier, HogwildRegressor:
-    check_estimator(estimator())
+    estimator_checks.check_estimator(estimator(), expected_failed_checks=dict.fromkeys(weight_checks, reason))
+    for check in weight_checks:
+        getattr(estimator_checks, check)(estimator.__name__, estimator(alpha=0.1))
 """
     check_output(scripts / "python", "-I", "-W", "ignore", "-c", checks, PATH="")  # the wheel's own program
 
