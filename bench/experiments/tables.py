@@ -41,7 +41,7 @@ def format_conditions(store: Store) -> str:
         "single runs" if repeats == [1] else f"medians of {' or '.join(map(str, repeats))} runs",
         "a host with {host_cores} cores ({processor})".format_map(store.setup),
         f"a quota of {store.setup['cores']:g} cores per machine",
-        f"other work, including the benchmark's own, took up to {max(other_cores):.1f} cores",
+        f"other work, including the benchmark's own, took up to {max(other_cores):.1f} cores during hogwild's runs",
         f"Vowpal Wabbit {store.find_all(VW)[0]['version']}",
         f"Contents files {store.find_all(PATHS)[0]['checksum'][:12]}",
     ]
