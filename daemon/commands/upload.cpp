@@ -17,14 +17,16 @@ namespace hogwild::daemon {
 http::UploadOutcome upload_results(const NodeOptions& options, NodeReport& report,
                                    const std::function<void(UploadPlan&)>& on_start) {
   report.upload = {options.upload, {}};
-  auto plan = plan_upload(options, report);
-  if (!plan) return {.first_error = plan.error()};
-  on_start(*plan);
-  boost::asio::io_context context;
   http::UploadOutcome outcome;
-  const http::Uploader uploader(context, std::move(plan->destination), std::move(plan->files),
-                                [&](http::UploadOutcome ended) { outcome = std::move(ended); });
-  context.run();
+  if (auto plan = plan_upload(options, report)) {
+    on_start(*plan);
+    boost::asio::io_context context;
+    const http::Uploader uploader(context, std::move(plan->destination), std::move(plan->files),
+                                  [&](http::UploadOutcome ended) { outcome = std::move(ended); });
+    context.run();
+  } else {
+    outcome.first_error = plan.error();
+  }
   record_upload(outcome, report);
   return outcome;
 }

@@ -125,9 +125,14 @@ std::expected<UploadPlan, std::string> plan_upload(const NodeOptions& options, N
   return upload;
 }
 
+std::map<std::string, std::string> list_upload_errors(const http::UploadOutcome& outcome) {
+  if (!outcome.errors.empty() || outcome.first_error.empty()) return outcome.errors;
+  return {{"report.json", outcome.first_error}};
+}
+
 void record_upload(const http::UploadOutcome& outcome, NodeReport& report) {
   assert(report.upload);
-  report.upload->errors = outcome.errors;
+  report.upload->errors = list_upload_errors(outcome);
   ReportedLinks links = outcome.links;
   for (const auto& earlier : report.links.value_or(ReportedLinks())) {
     if (!find_link(links, earlier.first)) links.push_back(earlier);

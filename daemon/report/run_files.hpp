@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <expected>
 #include <filesystem>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -46,6 +47,10 @@ struct UploadPlan {
 /// is invalid. REQUIRES: report.upload is set.
 [[nodiscard]] std::expected<UploadPlan, std::string> plan_upload(const NodeOptions& options,
                                                                  NodeReport report);
+/// Returns the errors of `outcome` by file name. If the upload as a whole could not begin or was
+/// cancelled, that is the error of its last file, report.json.
+[[nodiscard]] std::map<std::string, std::string> list_upload_errors(
+    const http::UploadOutcome& outcome);
 
 /// Adds the links and the errors of `outcome` to `report`. REQUIRES: report.upload is set.
 void record_upload(const http::UploadOutcome& outcome, NodeReport& report);

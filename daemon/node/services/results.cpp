@@ -75,7 +75,7 @@ NodeReport RunResults::build_report() const {
   report.members = member_changes_;
   report.timeline = timeline_.timeline();
   if (saved_.digest) report.links = upload_.links;
-  if (is_uploader()) report.upload = {context_.options.upload, upload_.errors};
+  if (is_uploader()) report.upload = {context_.options.upload, list_upload_errors(upload_)};
   return report;
 }
 

@@ -9,6 +9,7 @@ import ssl
 import pytest
 
 from support import (
+    ANY_PORTS,
     DATA,
     ENDLESS,
     FILES,
@@ -271,3 +272,10 @@ def test_a_failed_upload_of_train_is_no_error_event(tmp_path):
     events = {event["event"]: event for event in map(json.loads, printed.splitlines())}
     assert "error" not in events
     assert events["upload_failed"]["again"] == f"hogwild report {tmp_path} --upload {target.url}"
+
+
+@pytest.mark.parametrize("command", [["train"], ["node", *ANY_PORTS]], ids=["train", "node"])
+def test_an_upload_that_cannot_begin_is_an_error_in_the_report(command, tmp_path, monkeypatch):
+    monkeypatch.setenv("http_proxy", "socks5://127.0.0.1:9")
+    hogwild(*command, *DATA, "--epochs", 1, "--out", tmp_path, "--upload", "http://a.invalid")
+    assert "proxy" in json.loads((tmp_path / "report.json").read_text())["upload"]["errors"]["report.json"]
