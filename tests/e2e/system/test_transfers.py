@@ -40,6 +40,8 @@ def test_30_megabytes_take_less_than_one_and_a_half_seconds_at_a_round_trip_of_3
 @pytest.mark.timing
 def test_a_download_has_no_limit_by_default(swarm, lab):
     lab.run("up 2")
+    # The lab turns segmentation offload off. The kernel's work per packet would then limit the rate.
+    lab.run("exec 1 ip link set eth0 gso_max_segs 65535")
     start_donor(swarm, lab, 100)
     assert await_download(lab.start(2)) > 700
 
