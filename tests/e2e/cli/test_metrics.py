@@ -88,7 +88,9 @@ def test_a_logistic_model_has_probabilities_and_its_metrics_match_scikit_learn(s
     for row in reported["thresholds"]:
         above = [label for label, probability in zip(labels, probabilities) if probability > row["threshold"]]
         assert (row["precision"], row["recall"]) == (above.count(1) / len(above), above.count(1) / labels.count(1))
-    curve = pytest.importorskip("sklearn.calibration").calibration_curve(labels, probabilities, n_bins=10)
+    curve = pytest.importorskip("sklearn.calibration").calibration_curve(
+        labels, probabilities, n_bins=10, strategy="uniform"
+    )
     for name, values in zip(["observed", "probability"], curve):
         assert [point[name] for point in reported["calibration"]] == pytest.approx(list(values))
 

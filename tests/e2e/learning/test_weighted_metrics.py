@@ -52,7 +52,7 @@ def measure_binary(y, probability, thresholds):
         return [threshold, predicted.sum(), hits / predicted.sum(), hits / is_rare.sum()]
 
     scores = metrics.precision_recall_fscore_support(y, probability.argmax(axis=1), pos_label=rare, average="binary")
-    observed, mean = calibration.calibration_curve(is_rare, probability[:, rare], n_bins=10)
+    observed, mean = calibration.calibration_curve(is_rare, probability[:, rare], n_bins=10, strategy="uniform")
     counts = np.histogram(probability[:, rare], range=(0, 1))[0]
     return dict(zip(["precision", "recall", "f1"], scores)) | {
         "positive": rare,
