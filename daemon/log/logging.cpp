@@ -149,8 +149,8 @@ void Logging::log(spdlog::async_logger& logger, LogLevel level, bool is_warning,
     queued_lines_.fetch_add(1, std::memory_order_relaxed);  // Only a counter, for drain().
     to.log(record.time, {}, as_warning ? kWarning : to_spdlog(level), text);
   };
-  // At this level, a watched screen shows only warnings. So it gets the sentence, and files the
-  // line.
+  // The sentence replaces the line on the screen. The line is then queued as an ordinary event,
+  // which a watched screen hides, but the files keep.
   const auto sentence = is_warning && shows_sentences_ ? format_sentence(record) : std::nullopt;
   if (sentence) enqueue(*console_logger_, /*as_warning=*/true, *sentence);
   enqueue(logger, is_warning && !sentence, line);

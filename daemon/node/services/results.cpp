@@ -250,8 +250,8 @@ bool RunResults::start_upload() {
 
 void RunResults::on_upload_finished(http::UploadOutcome outcome) {
   if (!outcome.first_error.empty()) {
-    const bool has_viewer =
-        context_.options.log.has_viewer;  // It prints the failure with the result.
+    // A viewer prints the failure with the result.
+    const bool has_viewer = context_.options.log.has_viewer;
     log_upload_failure(context_.options, outcome, [&](LogLevel level, auto event, auto fields) {
       if (level == LogLevel::kMinimal && !has_viewer) return context_.log.warning(event, fields);
       context_.log.event(level, event, fields);
