@@ -28,7 +28,7 @@ sgd_rows_sources = files(
   'data/training/column_scale.cpp', 'data/training/feature_index.cpp', 'data/training/feature_totals.cpp',
   'data/training/standardization.cpp', 'data/training/training_rows.cpp', 'data/training/encoding.cpp',
   'data/training/column_summary.cpp', 'data/training/value_sketch.cpp',
-  'job/export_model.cpp', 'job/summarize_rows.cpp', 'job/summary_constants.cpp',
+  'job/export_model.cpp', 'job/summarize_rows.cpp', 'job/summary_constants.cpp', 'job/stages/leak_warning.cpp',
   'model/contributions.cpp', 'model/predictor.cpp',
   'replica/delta.cpp', 'replica/delta_log.cpp', 'replica/replica.cpp', 'replica/seq_window.cpp',
   'sampling/block_counts.cpp')
@@ -99,7 +99,6 @@ sgd_control_sources = files(
   'job/repeated_work.cpp', 'job/run_spec.cpp',
   'job/options/job.cpp', 'job/options/job_options.cpp', 'job/options/setting_values.cpp', 'job/options/settings.cpp',
   'job/stages/advice.cpp', 'job/stages/finalize.cpp', 'job/stages/divergence.cpp', 'job/stages/plan.cpp',
-  'job/stages/leak_warning.cpp',
   'job/stages/reduction.cpp', 'job/stages/stepwise_evaluation.cpp', 'job/stages/stop_rule.cpp',
   'job/stages/update_check.cpp',
   'train/local_trainer.cpp', 'train/train.cpp', 'train/worker_pool.cpp',

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "sgd/base/text_buffer.hpp"
+#include "sgd/data/training/feature_index.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -18,25 +19,37 @@ constexpr double kMaxRelativeError = 0.02;
 constexpr double kLeadingShare = 0.9;
 
 /// Returns the zero-based leading features by the variance of their effects, the largest first.
+/// The list ends after `max_count` features.
 std::vector<std::uint32_t> find_leading_features(const LinearModel& model,
-                                                 const RunConstants& constants) {
+                                                 const RunConstants& constants,
+                                                 std::size_t max_count) {
   const std::size_t outputs = model.output_count();
-  std::vector<std::pair<double, std::uint32_t>> variances;
+  const auto rows = FeatureIndex::from_features(model.feature).to_indices(constants.feature_ids);
+
+  // This heap keeps the largest variances so far, and has the smallest of them at its front.
+  std::vector<std::pair<double, std::uint32_t>> largest;
   double total = 0.0;
-  for (std::size_t index = 0; index < constants.feature_ids.size(); ++index) {
-    const auto found = std::ranges::equal_range(model.feature, constants.feature_ids[index]);
-    if (found.empty()) continue;
-    const auto row = static_cast<std::size_t>(found.begin() - model.feature.begin());
+  for (std::size_t index = 0; index < rows.size(); ++index) {
+    const std::size_t row = rows[index];
+    if (row == FeatureIndex::kNoIndex) continue;
     const double spread = constants.preconditioner[index] / constants.total_scale(index);
     double variance = 0.0;
     for (const double weight : std::span(model.weight).subspan(row * outputs, outputs))
       variance += std::pow(weight * spread, 2);
-    variances.emplace_back(variance, found.front());
     total += variance;
+
+    if (largest.size() == max_count && variance < largest.front().first) continue;
+    largest.emplace_back(variance, constants.feature_ids[index]);
+    std::ranges::push_heap(largest, std::greater());
+    if (largest.size() > max_count) {
+      std::ranges::pop_heap(largest, std::greater());
+      largest.pop_back();
+    }
   }
-  std::ranges::sort(variances, std::greater());
+  std::ranges::sort_heap(largest, std::greater());
+
   std::vector<std::uint32_t> features;
-  for (double sum = 0.0; const auto& [variance, feature] : variances) {
+  for (double sum = 0.0; const auto& [variance, feature] : largest) {
     if (sum >= kLeadingShare * total) break;
     features.push_back(feature);
     sum += variance;
@@ -79,10 +92,13 @@ std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel&
   const std::uint64_t rows = spec.constants.rows;
   if (rows < kMinRows || !(find_relative_error(spec, result) < kMaxRelativeError))
     return std::nullopt;
-  std::vector<std::uint32_t> features = find_leading_features(model, spec.constants);
+
   // Many features, such as words, can fit any training rows, whereas a leak needs only a few.
-  const bool may_be_memorized = features.size() * features.size() > rows;
+  const auto max_leaking = static_cast<std::size_t>(std::sqrt(static_cast<double>(rows)));
+  auto features = find_leading_features(model, spec.constants, max_leaking + 1);
+  const bool may_be_memorized = features.size() > max_leaking;
   if (result.metrics.rows == 0 && may_be_memorized) return std::nullopt;
+
   if (spec.recipe) features.clear();  // Their numbers mean nothing to the user.
   const bool may_have_groups =
       spec.recipe && spec.recipe->format == InputFormat::kTable && !spec.constants.has_groups;
