@@ -96,8 +96,8 @@ void code(Codec& codec, DataSummary& summary);
 [[nodiscard]] std::expected<void, std::string> validate_declared_labels(
     const LabelSummary& labels, const std::vector<float>& declared);
 
-/// Returns the statistics of the rows of all `parts` together. Their order affects only rounding.
-/// The fingerprints of the result are not set.
+/// Returns the statistics of the rows of all `parts` together. Their order affects only rounding
+/// and the order of the rare features. The fingerprints of the result are not set.
 [[nodiscard]] DataSummary combine_summaries(std::span<const DataSummary* const> parts);
 
 /// Returns how labels are read for `loss`, or before it is known.

@@ -256,7 +256,8 @@ std::expected<RunConstants, std::string> merge_summaries(
     const SharedRecipe& recipe, LabelKind kind, const InitialModel* initial) {
   const std::unexpected<std::string> impossible(
       "the data summaries of the members have impossible row counts or values");
-  // Sort the summaries, because floating-point sums depend on the order of their terms.
+  // Sort the summaries, because the rounding and the order of the rare features depend on their
+  // order.
   std::vector<const DataSummary*> parts;
   for (const DataSummary* summary : summaries) {
     if (summary->rows() > 0) parts.push_back(summary);
@@ -288,6 +289,9 @@ std::expected<RunConstants, std::string> merge_summaries(
     if (!valid) return std::unexpected("the rows have " + valid.error());
     const DataSummary earlier = summarize_earlier_rows(*initial, all, recipe);
     all = combine_summaries(std::array{&earlier, &std::as_const(all)});
+    // Sort the rare features, so that an update does not inherit their order from an earlier run.
+    std::ranges::sort(std::span(all.columns.features).subspan(all.columns.entries.size()), {},
+                      &FeatureSize::id);
   }
   const auto encoding = choose_encoding(all, settings, recipe, kind);
   if (!encoding) return std::unexpected(encoding.error());

@@ -1,8 +1,10 @@
 #include "sgd/data/training/column_summary.hpp"
 
 #include <algorithm>
-#include <boost/sort/spreadsort/integer_sort.hpp>
+#include <bit>
+#include <boost/sort/pdqsort/pdqsort.hpp>
 #include <boost/unordered/unordered_flat_map.hpp>
+#include <boost/unordered/unordered_flat_set.hpp>
 #include <cmath>
 #include <functional>
 #include <numeric>
@@ -206,65 +208,101 @@ void survey_sample(const RowSelection& rows, unsigned threads, ColumnSummary& su
   for (std::uint32_t j = 0; j < summary.entries.size(); ++j) add_extreme(j, extremes[j], summary);
 }
 
-/// One feature of one of several summaries.
-struct FeatureOfPart {
-  FeatureSize size;
-  std::uint32_t part;
-  std::uint32_t index;  ///< The position in the part's features.
-
-  [[nodiscard]] std::uint64_t key() const { return std::uint64_t{size.id} << 32U | part; }
-  bool operator<(const FeatureOfPart& other) const { return key() < other.key(); }
-};
-
-/// Returns the features of all `parts` by id, then by part. With millions of features, sorting is
-/// much faster than the cache misses of a hash map.
-std::vector<FeatureOfPart> sort_by_id(std::span<const ColumnSummary* const> parts) {
+/// Returns `ids` without repetitions, in the order of their first appearance.
+std::vector<std::uint32_t> list_distinct(std::vector<std::uint32_t> ids) {
+  // A bitmap is much faster than a hash set, but a few huge ids must not make it large.
+  constexpr std::size_t kMaxBitsPerId = 256;
+  const std::size_t id_count = ids.empty() ? 0 : std::size_t{std::ranges::max(ids)} + 1;
   std::size_t count = 0;
-  for (const ColumnSummary* part : parts) count += part->features.size();
-  std::vector<FeatureOfPart> sorted;
-  sorted.reserve(count);
-  for (std::uint32_t part = 0; part < parts.size(); ++part) {
-    for (std::uint32_t j = 0; const FeatureSize& size : parts[part]->features)
-      sorted.push_back({size, part, j++});
+  if (id_count <= kMaxBitsPerId * ids.size()) {
+    std::vector<bool> is_listed(id_count);
+    for (const std::uint32_t id : ids) {
+      ids[count] = id;
+      count += is_listed[id] ? 0U : 1U;  // A branch would be unpredictable.
+      is_listed[id] = true;
+    }
+  } else {
+    boost::unordered_flat_set<std::uint32_t> listed;
+    for (const std::uint32_t id : ids) {
+      if (listed.insert(id).second) ids[count++] = id;
+    }
   }
-  boost::sort::spreadsort::integer_sort(
-      sorted.begin(), sorted.end(),
-      [](const FeatureOfPart& each, unsigned bits) { return each.key() >> bits; });
-  return sorted;
+  ids.resize(count);
+  return ids;
 }
 
-/// Sets the features and entries of `all`, whose other fields must be set.
-void combine_features(std::span<const ColumnSummary* const> parts, ColumnSummary& all) {
-  const std::vector<FeatureOfPart> sorted = sort_by_id(parts);
-  std::vector<std::pair<FeatureSize, EntryStats>> measured;
-  std::vector<FeatureSize> rare;
-  rare.reserve(sorted.size());
-  for (auto next = sorted.begin(); next != sorted.end();) {
-    FeatureSize size{next->size.id};
-    double squares = 0.0;
-    Moments entries;
-    for (; next != sorted.end() && next->size.id == size.id; ++next) {
-      const ColumnSummary& part = *parts[next->part];
-      const double root = next->size.root_mean_square;
-      squares += root * root * static_cast<double>(part.rows);
-      keep_extreme(size.extreme, next->size.extreme);
-      if (const auto [share, mean, deviation] = part.entry_stats(next->index); share > 0.0F)
-        entries.add_group(mean, deviation, double{share} * part.total_weight());
-    }
-    size.root_mean_square = static_cast<float>(std::sqrt(squares / static_cast<double>(all.rows)));
-    if (const EntryStats stats = to_entry_stats(entries, all.total_weight()); stats.share > 0.0F) {
-      measured.emplace_back(size, stats);
-    } else {
-      rare.push_back(size);
+/// Lists the features that the samples of the `parts` have in `all`, by descending frequency and
+/// then by id. It sets their ids and their entries. REQUIRES: the weight of `all` is set.
+void combine_entries(std::span<const ColumnSummary* const> parts, ColumnSummary& all) {
+  std::vector<std::uint32_t> ids;
+  for (const ColumnSummary* part : parts) {
+    for (std::size_t j = 0; j < part->entries.size(); ++j) ids.push_back(part->features[j].id);
+  }
+  const FeatureIndex index = FeatureIndex::from_features(list_distinct(ids));
+  const Array<std::uint32_t> positions = index.to_indices(ids);
+
+  std::vector<Moments> moments(index.size());
+  for (std::size_t next = 0; const ColumnSummary* part : parts) {
+    for (const auto [share, mean, deviation] : part->entries) {
+      Moments& total = moments[positions[next++]];
+      if (share > 0.0F) total.add_group(mean, deviation, double{share} * part->total_weight());
     }
   }
-  std::ranges::sort(measured, {},
-                    [](const auto& each) { return std::pair(-each.second.share, each.first.id); });
-  for (const auto& [size, stats] : measured) {
-    all.features.push_back(size);
+
+  std::vector<std::pair<std::uint32_t, EntryStats>> measured;
+  measured.reserve(index.size());
+  for (std::uint32_t j = 0; j < index.size(); ++j) {
+    const EntryStats stats = to_entry_stats(moments[j], all.total_weight());
+    if (stats.share > 0.0F) measured.emplace_back(index.to_feature(j), stats);
+  }
+
+  // The bits of positive floats ascend with their values, and one integer is compared without a
+  // branch.
+  const auto to_key = [](const auto& each) {
+    return std::uint64_t{~std::bit_cast<std::uint32_t>(each.second.share)} << 32U | each.first;
+  };
+  boost::sort::pdqsort_branchless(
+      measured.begin(), measured.end(),
+      [&](const auto& a, const auto& b) { return to_key(a) < to_key(b); });
+
+  for (const auto& [id, stats] : measured) {
+    all.features.push_back({id});
     all.entries.push_back(stats);
   }
-  all.features.insert(all.features.end(), rare.begin(), rare.end());
+}
+
+/// Appends the features of the `parts` that `all` lacks, in the order of their first appearance,
+/// and sets the sizes of all features. REQUIRES: the rows of `all` are set.
+void combine_features(std::span<const ColumnSummary* const> parts, ColumnSummary& all) {
+  std::vector<std::uint32_t> ids;
+  for (const FeatureSize& feature : all.features) ids.push_back(feature.id);
+  const std::size_t first_of_parts = ids.size();
+  for (const ColumnSummary* part : parts) {
+    for (const FeatureSize& feature : part->features) ids.push_back(feature.id);
+  }
+  const FeatureIndex index = FeatureIndex::from_features(list_distinct(ids));
+  const Array<std::uint32_t> positions = index.to_indices(ids);
+
+  all.features.resize(index.size());
+  std::vector<double> squares(index.size());
+  for (std::size_t next = first_of_parts; const ColumnSummary* part : parts) {
+    for (const FeatureSize& feature : part->features) {
+      if (const std::size_t ahead = next + FeatureIndex::kPrefetchDistance; ahead < ids.size()) {
+        __builtin_prefetch(&all.features[positions[ahead]], 1);
+        __builtin_prefetch(&squares[positions[ahead]], 1);
+      }
+      const std::uint32_t j = positions[next++];
+      const double root = feature.root_mean_square;
+      squares[j] += root * root * static_cast<double>(part->rows);
+      keep_extreme(all.features[j].extreme, feature.extreme);
+    }
+  }
+
+  for (std::uint32_t j = 0; j < index.size(); ++j) {
+    all.features[j].id = index.to_feature(j);
+    all.features[j].root_mean_square =
+        static_cast<float>(std::sqrt(squares[j] / static_cast<double>(all.rows)));
+  }
 }
 
 /// Gives `all` a sketch of each feature that is frequent in one of the `parts`, unless its entries
@@ -386,6 +424,7 @@ ColumnSummary combine_columns(std::span<const ColumnSummary* const> parts) {
   all.mean_weight = weight / static_cast<double>(all.rows);
   all.mean_squared_weight = squares / static_cast<double>(all.rows);
   all.scale_exponent = static_cast<std::int32_t>(find_weighted_median(exponents));
+  combine_entries(parts, all);
   combine_features(parts, all);
   combine_sketches(parts, all);
   return all;

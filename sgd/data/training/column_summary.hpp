@@ -91,8 +91,10 @@ struct SampledRow {
 [[nodiscard]] ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads,
                                               double share = 1.0);
 
-/// Returns the statistics of the rows of all `parts`. Their order affects only rounding. The
-/// features of several parts are ordered by descending frequency, then by id.
+/// Returns the statistics of the rows of all `parts`. If there are several, the features of their
+/// samples come first, by descending frequency and then by id. The rare features follow in the
+/// order of their first appearance, so those of one part stay adjacent. Apart from that, the order
+/// of the parts affects only rounding.
 [[nodiscard]] ColumnSummary combine_columns(std::span<const ColumnSummary* const> parts);
 
 }  // namespace hogwild::sgd

@@ -59,6 +59,24 @@ BOOST_AUTO_TEST_CASE(merged_shards_have_the_constants_of_the_combined_data) {
   BOOST_CHECK(merge_texts({kSecond, kFirst}) == constants);
 }
 
+BOOST_AUTO_TEST_CASE(rare_features_are_merged_in_an_order_that_does_not_depend_on_arrival) {
+  for (const std::uint32_t largest : {9U, kMaxFeatures - 1}) {
+    DataSummary first = summarize_text("1 1:1\n0 1:1\n");
+    DataSummary second = first;
+    first.fingerprint = 1;
+    second.fingerprint = 2;
+    for (const std::uint32_t id : {largest, 5U}) first.columns.features.push_back({id, 1, 1});
+    for (const std::uint32_t id : {7U, 5U, 3U}) second.columns.features.push_back({id, 7, -8});
+
+    const ColumnSummary all = combine_columns(std::array{&first.columns, &second.columns});
+    BOOST_CHECK((all.features.at(2) == FeatureSize{5, 5, -8}));
+
+    const RunConstants constants = merge_all({second, first}).value();
+    BOOST_TEST(constants.feature_ids == (std::vector<std::uint32_t>{0, largest, 5, 7, 3}));
+    BOOST_CHECK(merge_all({first, second}).value() == constants);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(merged_labels_are_the_labels_that_occur_in_rows) {
   BOOST_TEST(merge_texts({"1 1:1\n", "0 1:1\n"}).labels.labels == (std::vector<float>{0, 1}));
   const std::vector one_class{summarize_text("3 1:1\n")};
