@@ -27,7 +27,7 @@ sgd_rows_sources = files(
   'data/formats/synthetic.cpp',
   'data/training/column_scale.cpp', 'data/training/feature_index.cpp', 'data/training/feature_totals.cpp',
   'data/training/standardization.cpp', 'data/training/training_rows.cpp', 'data/training/encoding.cpp',
-  'data/training/column_summary.cpp', 'data/training/value_sketch.cpp',
+  'data/training/column_summary.cpp', 'data/training/rare_features.cpp', 'data/training/value_sketch.cpp',
   'job/export_model.cpp', 'job/summarize_rows.cpp', 'job/summary_constants.cpp', 'job/stages/leak_warning.cpp',
   'model/contributions.cpp', 'model/predictor.cpp',
   'replica/delta.cpp', 'replica/delta_log.cpp', 'replica/replica.cpp', 'replica/seq_window.cpp',

@@ -15,6 +15,7 @@
 #include "sgd/data/formats/row_file.hpp"
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/job/outlier_warning.hpp"
+#include "sgd/job/stages/advice.hpp"
 #include "sgd/job/stages/plan.hpp"
 
 namespace hogwild::daemon {
@@ -505,6 +506,7 @@ DataResult<void> RowLoader::encode_training_rows(const sgd::RunSpec& spec) {
         R"("{}" is the rarer class, and so the positive one; --positive chooses)",
         sgd::format_label(spec.constants.labels.labels[0], sgd::list_class_names(spec.recipe))));
   }
+  if (const auto hint = sgd::suggest_min_count(spec)) add_warning(*hint);
   if (inputs_.initial && !inputs_.initial->model.state) {
     add_warning(
         "the model of --init has no summary of its rows, because it was exported or had no exact "

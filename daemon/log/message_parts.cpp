@@ -28,9 +28,11 @@ boost::json::object read_option_part(std::string_view text) {
             {"option", name},
             {"value", rest.substr(2, close - 2)}};
   }
-  const std::string_view loss = name == "loss" && !rest.empty() ? read_word_at(rest, 1) : "";
-  if (sgd::parse_loss(loss)) {
-    return {{"text", text.substr(0, end + 1 + loss.size())}, {"option", name}, {"value", loss}};
+
+  const std::string_view value = rest.empty() ? "" : read_word_at(rest, 1);
+  if ((name == "loss" && sgd::parse_loss(value)) ||
+      (name == "min-count" && sgd::parse_number<std::uint64_t>(value))) {
+    return {{"text", text.substr(0, end + 1 + value.size())}, {"option", name}, {"value", value}};
   }
   return {{"text", text.substr(0, end)}, {"option", name}};
 }

@@ -135,6 +135,11 @@ constexpr OptionSpec kOptions[] = {
      "L1 regularization strength, for a sparser model. It adds `X*|w|_1` to the objective. For the "
      "elastic net, also set --lambda.",
      job_target<&JobOptions::l1>(), ValueRange{0, 1e6}},
+    {"min-count", "N", kLearning, {}, "1",
+     "Drop features that occur in fewer than N training rows. With millions of features, 2 often "
+     "halves the model and saves much time, but small data sets lose accuracy. An update keeps the "
+     "features of its --init model.",
+     job_target<&JobOptions::min_count>(), ValueRange{1, 1e9}},
     {"class-weight", "L=W", kLearning, {}, "1 for each class",
      "Weight the classes: balanced, or such as no=1,yes=5. The loss of label L is multiplied by W. "
      "Increase W if the recall of a class is too low. balanced gives all classes the same total "

@@ -233,9 +233,16 @@ DataSummary summarize_earlier_rows(const InitialModel& initial, const DataSummar
                       .labels = {.is_multilabel = model.is_multilabel},
                       .array_columns = model.array_columns};
   ColumnSummary& columns = summary.columns;
+
+  // The features of the model get the largest count, so that --min-count keeps them.
+  if (model.state) {
+    for (FeatureSize& feature : columns.features) feature.count = FeatureSize::kMaxCount;
+  }
   // Each weight needs its feature. combine_columns() merges the duplicates.
-  for (const std::uint32_t id : to_present_ids(model.feature, model, recipe))
-    columns.features.push_back({id});
+  for (const std::uint32_t id : to_present_ids(model.feature, model, recipe)) {
+    columns.features.push_back({.id = id, .count = FeatureSize::kMaxCount});
+  }
+
   columns.rows = columns.sampled_rows = static_cast<std::uint64_t>(rows);
   columns.nonzeros = static_cast<std::uint64_t>(std::min(rows * profile.row_length, 0x1p62));
   columns.mean_weight = weight / rows;

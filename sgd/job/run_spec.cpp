@@ -252,6 +252,8 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.list(constants.segments, kMaxSegments);
   codec.array(constants.shards, kMaxInitialMembers);
   code(codec, constants.profile, features);
+  codec.counter(constants.dropped.features, constants.dropped.nonzeros);
+  codec.bounded(constants.single_row_features, features);
   codec.check([&] { return is_valid(constants); });
 }
 

@@ -32,6 +32,7 @@
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/dataset/source.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/data/training/rare_features.hpp"
 #include "sgd/data/training/standardization.hpp"
 #include "sgd/job/options/job.hpp"
 #include "sgd/learn/metrics/probability.hpp"
@@ -92,6 +93,8 @@ struct RunConstants {
   std::vector<SegmentSummary> segments{};  ///< one per segment; empty if files_id is 0
   std::vector<ShardKey> shards{};          ///< in ascending order; empty without --shard
   DataProfile profile{};                   ///< includes the rows of --init; empty with --solver sgd
+  RareFeatures dropped{};                  ///< the features that --min-count has removed
+  std::uint64_t single_row_features = 0;   ///< how many more --min-count 2 would remove
 
   [[nodiscard]] double total_weight() const { return mean_weight * static_cast<double>(rows); }
   /// Returns true if the run centres or scales individual features before training on them.

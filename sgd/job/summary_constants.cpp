@@ -207,6 +207,27 @@ std::expected<void, std::string> validate_widths(std::span<const DataSummary* co
   return {};
 }
 
+/// Drops the features of `columns` that are too rare, and records their number in `constants`.
+/// Fails if no feature remains.
+std::expected<void, std::string> apply_min_count(std::uint32_t min_count, ColumnSummary& columns,
+                                                 RunConstants& constants) {
+  // The default keeps even the features with the count 0, so that all rows keep their length.
+  if (min_count <= 1) {
+    constants.single_row_features = count_rare_features(columns, 2).features;
+    return {};
+  }
+
+  const std::uint32_t max_count = std::ranges::max(columns.features, {}, &FeatureSize::count).count;
+  if (max_count < min_count) {
+    return std::unexpected(
+        fmt::format("--min-count {} drops all features, because the most frequent one occurs in {} "
+                    "training row{}; use a smaller value",
+                    min_count, max_count, max_count == 1 ? "" : "s"));
+  }
+  constants.dropped = drop_rare_features(min_count, columns);
+  return {};
+}
+
 /// Completes `constants` with all that follows from the distributions in `all`.
 void set_distributions(const DataSummary& all, const LabelEncoding& encoding,
                        const RunSettings& settings, const SharedRecipe& recipe,
@@ -293,6 +314,9 @@ std::expected<RunConstants, std::string> merge_summaries(
     std::ranges::sort(std::span(all.columns.features).subspan(all.columns.entries.size()), {},
                       &FeatureSize::id);
   }
+
+  valid = apply_min_count(settings.min_count, all.columns, constants);
+  if (!valid) return std::unexpected(valid.error());
   const auto encoding = choose_encoding(all, settings, recipe, kind);
   if (!encoding) return std::unexpected(encoding.error());
   valid = validate_model_size(all.columns.features.size(), encoding->output_count());
@@ -324,8 +348,12 @@ Encoding make_encoding(const RunConstants& constants, unsigned threads) {
     scales.push_back(scale);
   }
   scales.push_back(common);
-  return {FeatureIndex::from_features(constants.feature_ids, threads), constants.labels,
-          std::move(scales), constants.mean_weight, constants.mean_squared_weight};
+  return {FeatureIndex::from_features(constants.feature_ids, threads),
+          constants.labels,
+          std::move(scales),
+          constants.mean_weight,
+          constants.mean_squared_weight,
+          constants.dropped.features > 0};
 }
 
 std::uint64_t hash_encoding(const RunConstants& constants) {

@@ -8,10 +8,12 @@ namespace hogwild::sgd {
 
 std::vector<ShardKey> find_unfit_shards(const RunPlan& plan) {
   const LocalData& data = *plan.data;
-  if (!data.shard || !derive_spec(plan.settings, data, std::array{data.summary})) return {};
+  RunSettings settings = plan.settings;
+  settings.min_count = 1;  // Only all shards together show which features are rare.
+  if (!data.shard || !derive_spec(settings, data, std::array{data.summary})) return {};
   std::vector<ShardKey> unfit;
   for (const auto& other : plan.summaries) {
-    if (other != data.summary && !derive_spec(plan.settings, data, std::array{data.summary, other}))
+    if (other != data.summary && !derive_spec(settings, data, std::array{data.summary, other}))
       unfit.push_back({other->fingerprint, other->rows()});
   }
   return unfit;

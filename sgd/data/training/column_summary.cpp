@@ -111,18 +111,22 @@ std::vector<FeatureSize> order_features(const RowSelection& rows, const FeatureT
   parallel_for_ranges(
       ranks.size(), kSlotsPerTask, threads, [&](std::size_t first, std::size_t last) {
         for (auto slot = static_cast<std::uint32_t>(first); slot < last; ++slot) {
+          const std::size_t ahead =
+              ranks[std::min(slot + FeatureIndex::kPrefetchDistance, last - 1)];
+          __builtin_prefetch(&features[std::min(ahead, features.size() - 1)], 1);
+
           const FeatureTotal& total = sums.totals[slot];
           if (!total.occurs()) continue;
           const double mean_square = total.squares / static_cast<double>(rows.row_count());
           features[ranks[slot]] = {sums.slots.to_feature(slot),
                                    static_cast<float>(std::sqrt(mean_square)), total.extreme};
+          features[ranks[slot]].add_count(total.count);
         }
       });
   return features;
 }
 
-/// Returns the power of two, at most 0, that brings the median norm of the non-empty rows of
-/// `sample` into [0.5005, 1.001).
+/// Returns the scale exponent for the median norm of the non-empty rows of `sample`.
 std::int32_t choose_scale_exponent(std::span<const SampledRow> sample) {
   std::vector<double> norms;
   for (const auto [batch, row] : sample) {
@@ -131,7 +135,7 @@ std::int32_t choose_scale_exponent(std::span<const SampledRow> sample) {
   if (norms.empty()) return 0;
   const auto median = norms.begin() + std::ssize(norms) / 2;
   std::ranges::nth_element(norms, median);
-  return std::min(0, -1 - std::ilogb(*median / kUnitRowNorm));
+  return to_scale_exponent(*median);
 }
 
 /// Adds the extreme of feature `index` to its sketch, with the weight of one row, if it is an
@@ -295,6 +299,7 @@ void combine_features(std::span<const ColumnSummary* const> parts, ColumnSummary
       const double root = feature.root_mean_square;
       squares[j] += root * root * static_cast<double>(part->rows);
       keep_extreme(all.features[j].extreme, feature.extreme);
+      all.features[j].add_count(feature.count);
     }
   }
 
@@ -361,6 +366,10 @@ ValueSketch ColumnSummary::describe(std::uint32_t index) const {
     values = {{double{mean} - deviation, share / 2.0}, {double{mean} + deviation, share / 2.0}};
   if (share < 1.0F) values.push_back({0.0, 1.0 - share});
   return values;
+}
+
+std::int32_t to_scale_exponent(double norm) {
+  return std::min(0, -1 - std::ilogb(norm / kUnitRowNorm));
 }
 
 std::vector<SampledRow> sample_rows(const RowSelection& rows, std::uint64_t count) {

@@ -3,10 +3,11 @@
 // The statistics from which every route derives the order and the scales of the features. They can
 // be merged, so it does not matter how the rows are divided.
 //
-// The list of features and their mean squares cover all rows. The distribution of each feature
-// comes from a random sample of about two million values, so the cost is nearly constant.
-// All values are in the units of the input.
+// The list of features, their counts and their mean squares cover all rows. The distribution of
+// each feature comes from a random sample of about two million values, so the cost is nearly
+// constant. All values are in the units of the input.
 
+#include <algorithm>
 #include <cstdint>
 #include <span>
 #include <vector>
@@ -18,9 +19,19 @@ namespace hogwild::sgd {
 
 /// What is known about every feature.
 struct FeatureSize {
+  /// The value at which `count` saturates. A feature with this count is never dropped.
+  static constexpr std::uint32_t kMaxCount = UINT32_MAX;
+
   std::uint32_t id = 0;  ///< 0-based, as the input numbers it.
   float root_mean_square = 0.0F;
   float extreme = 0.0F;  ///< The value of the largest magnitude that was seen, or 0.
+  /// The number of rows that have a positive weight and a value other than 0.
+  std::uint32_t count = 0;
+
+  /// Adds `rows` to `count`, up to kMaxCount.
+  void add_count(std::uint64_t rows) {
+    count = static_cast<std::uint32_t>(std::min<std::uint64_t>(count + rows, kMaxCount));
+  }
 
   friend bool operator==(const FeatureSize&, const FeatureSize&) = default;
 };
@@ -71,6 +82,9 @@ struct ColumnSummary {
 
   friend bool operator==(const ColumnSummary&, const ColumnSummary&) = default;
 };
+
+/// Returns the power of two, at most 0, that brings the positive row `norm` into [0.5005, 1.001).
+[[nodiscard]] std::int32_t to_scale_exponent(double norm);
 
 /// One row of a batch.
 struct SampledRow {

@@ -29,6 +29,12 @@ class RowEncoder {
 
   /// Returns the number of entries that write_sparse() writes for `row`.
   [[nodiscard]] std::size_t count_entries(std::size_t row) const {
+    if (centred_.empty() && !rows_.is_dense()) {
+      const std::span indices(find_indices(row), rows_.values(row).size());
+      return indices.size() -
+             static_cast<std::size_t>(std::ranges::count(indices, FeatureIndex::kNoIndex));
+    }
+
     std::size_t count = centred_.size();
     for_each_known(row, [&](std::uint32_t index, float /*value*/) {
       count += find_scale(index).mean == 0.0F ? 1U : 0U;
@@ -47,6 +53,8 @@ class RowEncoder {
       return static_cast<std::size_t>(
           std::count(indices, indices + values.size(), FeatureIndex::kNoIndex));
     }
+    if (scales_.size() == 1 && !rows_.is_dense()) return write_known(row, indices, values);
+
     std::size_t count = 0;
     const auto write = [&](std::uint32_t index, float value) {
       const auto [mean, factor] = find_scale(index);
@@ -95,6 +103,19 @@ class RowEncoder {
   }
   [[nodiscard]] Encoding::Scale find_scale(std::size_t index) const {
     return scales_[std::min(index, scales_.size() - 1)];
+  }
+
+  /// Does the work of write_sparse() for a sparse row whose features all have the same scale.
+  std::size_t write_known(std::size_t row, std::uint32_t* indices, std::span<float> values) const {
+    const std::uint32_t* const found = find_indices(row);
+    const std::span<const float> unscaled = rows_.values(row);
+    const float factor = scales_[0].factor;
+    for (std::size_t from = 0, to = 0; to < values.size(); ++from) {
+      indices[to] = found[from];
+      values[to] = unscaled[from] * factor;
+      to += found[from] != FeatureIndex::kNoIndex ? 1U : 0U;  // A branch would be unpredictable.
+    }
+    return unscaled.size() - values.size();
   }
 
   /// Calls visit(index, value) for the entries of `row` that have an index, and counts the others.
@@ -204,6 +225,24 @@ class MatrixWriter {
     Position operator+(Position other) const { return {row + other.row, entry + other.entry}; }
   };
 
+  /// Returns the nonzeros that decide the layout. Finding those of dropped features takes a pass,
+  /// so they are only left out if the rows would otherwise count as dense.
+  [[nodiscard]] std::uint64_t estimate_nonzeros() const {
+    const FeatureIndex& index = encoding_.index;
+    const std::uint64_t all = selection_.nonzero_count();
+    if (!encoding_.drops_features || !is_dense_enough(all, selection_.row_count(), index.size())) {
+      return all;
+    }
+
+    std::uint64_t kept = 0;
+    selection_.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
+      batch.rows.for_each_nonzero(row, [&](std::uint32_t id, float /*value*/) {
+        kept += index.to_index(id) != FeatureIndex::kNoIndex ? 1U : 0U;
+      });
+    });
+    return kept;
+  }
+
   /// Small buckets are sorted within the CPU cache, but writing to very many at once is slow.
   [[nodiscard]] std::size_t count_buckets(std::uint64_t entries) const {
     constexpr std::uint64_t kMinEntries = 1 << 16;
@@ -221,8 +260,8 @@ class MatrixWriter {
   /// Fills lengths_[index] if encoding may change the lengths of that batch's rows.
   void measure_rows(std::size_t index) {
     const RowMatrix& rows = selection_.batches()[index].rows;
-    const bool keeps_entries =
-        options_.split == DataSplit::kTrain && centred_.empty() && !rows.is_dense();
+    const bool keeps_entries = options_.split == DataSplit::kTrain && !encoding_.drops_features &&
+                               centred_.empty() && !rows.is_dense();
     if (columns_ > 0 || keeps_entries || selection_.row_count() == 0) return;
     const RowEncoder encoder(rows, encoding_, centred_);
     lengths_[index].resize(rows.row_count());
@@ -323,16 +362,16 @@ class MatrixWriter {
   const Encoding& encoding_;
   EncodeOptions options_;
   bool shuffles_ = options_.split == DataSplit::kTrain && !options_.is_shuffled;
+  std::uint64_t nonzeros_ = estimate_nonzeros();
   /// The width of the matrix if it is dense, and otherwise 0.
-  std::size_t columns_ =
-      is_dense_enough(selection_.nonzero_count(), selection_.row_count(), encoding_.index.size())
-          ? encoding_.index.size()
-          : 0;
+  std::size_t columns_ = is_dense_enough(nonzeros_, selection_.row_count(), encoding_.index.size())
+                             ? encoding_.index.size()
+                             : 0;
   /// Long dense rows are sorted quickly even outside the CPU cache, so they get large buckets.
   bool has_long_rows_ = columns_ >= 256;
   /// The number of buckets over which the rows of one batch are spread.
-  std::size_t spread_ = shuffles_ ? count_buckets(selection_.nonzero_count()) : 1;
-  bool has_zeros_ = selection_.nonzero_count() < selection_.row_count() * columns_;
+  std::size_t spread_ = shuffles_ ? count_buckets(nonzeros_) : 1;
+  bool has_zeros_ = nonzeros_ < selection_.row_count() * columns_;
   std::vector<std::uint32_t> centred_;
   std::vector<std::vector<std::uint32_t>> lengths_{selection_.batches().size()};
   std::vector<Position> begin_;  ///< The start of each bucket, and the end of the last.
@@ -369,11 +408,16 @@ Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding, RowSt
     if (options.progress != nullptr) options.progress->laid_out_rows += batches[i].row_count();
     batches[i].rows = {};
   });
-  if (options.split == DataSplit::kTrain &&
-      (writer.unknown_entries() > 0 || !labels->unseen().empty()))
+
+  const bool is_train = options.split == DataSplit::kTrain;
+  const bool has_new_features = writer.unknown_entries() > 0 && !encoding.drops_features;
+  if (is_train && (has_new_features || !labels->unseen().empty())) {
     return file_error(batches.front().name,
                       "has features or labels that no training row had when the run began");
-  const std::uint64_t unknown = writer.unknown_entries() + held_out_writer.unknown_entries();
+  }
+
+  const std::uint64_t unknown =
+      held_out_writer.unknown_entries() + (is_train ? 0 : writer.unknown_entries());
   EncodedRows encoded{std::move(writer).finish(std::move(*labels)),
                       std::move(held_out_writer).finish(std::move(*held_out_labels)), unknown};
   if (options.progress != nullptr) options.progress->laid_out_rows = 0;

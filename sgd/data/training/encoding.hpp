@@ -27,6 +27,8 @@ struct Encoding {
   /// The moments of the sample weights of all training rows.
   double mean_weight = 1.0;
   double mean_squared_weight = 1.0;
+  /// True if --min-count has left features of the training rows without an index.
+  bool drops_features = false;
 };
 
 /// The settings of encode_rows().
@@ -51,7 +53,8 @@ struct EncodedRows {
 /// Converts `batches` by `encoding` to rows in `store`, in the layout that suits their density.
 /// Training rows are put in the order of row_key(). Each batch is freed once it is converted, so
 /// the rows take their room only once. Fails like encode_labels(), or if a training row has a
-/// feature or a class that `encoding` lacks. Throws like RowStore::allocate().
+/// class that `encoding` lacks, or a feature that it neither has nor drops. Throws like
+/// RowStore::allocate().
 [[nodiscard]] Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding,
                                               RowStore& store, const EncodeOptions& options = {});
 

@@ -12,7 +12,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// A slot of a table should stand for this many entries. All tables then take a sixteenth of the
+/// A slot of a table should stand for this many entries. All tables then take a tenth of the
 /// memory of the rows.
 constexpr std::uint64_t kEntriesPerSlot = 32;
 
@@ -41,6 +41,7 @@ void add_total(const FeatureTotal& part, FeatureTotal& total) {
   total.squares += part.squares;
   keep_extreme(total.extreme, part.extreme);
   total.first_key = std::min(total.first_key, part.first_key);
+  total.count += part.count;
 }
 
 /// Adds the batch `index` of `rows` to `sums`. `slots` is parallel to the batch's all_features().
@@ -55,10 +56,15 @@ void add_sparse_batch(const RowSelection& rows, std::size_t index,
     const bool prefetches = rest.size() >= values.size() + FeatureIndex::kPrefetchDistance;
     double squared_norm = 0.0;
     for (std::size_t i = 0; i < values.size(); ++i) {
-      if (prefetches) __builtin_prefetch(totals + rest[i + FeatureIndex::kPrefetchDistance], 1);
+      if (prefetches) {
+        // A total may span two cache lines, so request its first and its last field.
+        const FeatureTotal& ahead = totals[rest[i + FeatureIndex::kPrefetchDistance]];
+        __builtin_prefetch(&ahead.squares, 1);
+        __builtin_prefetch(&ahead.count, 1);
+      }
       const float value = values[i] * factor;
       const double square = double{value} * double{value};
-      add_total({square, value, key}, totals[rest[i]]);
+      add_total({square, value, key, square > 0.0 ? 1U : 0U}, totals[rest[i]]);
       squared_norm += square;
     }
     sums.max_norm = std::max(sums.max_norm, std::sqrt(squared_norm));
@@ -70,6 +76,7 @@ void add_dense_batch(const RowSelection& rows, std::size_t index,
                      std::span<const std::uint32_t> slots, FeatureTotals& sums) {
   std::vector<double> squares(slots.size());
   std::vector<float> extremes(slots.size());
+  std::vector<std::uint32_t> counts(slots.size());
   std::vector<float> unweighted(slots.size());  // The extremes of the rows of weight 0.
   rows.for_each_row(index, [&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
     const std::span<const float> values = batch.rows.values(row);
@@ -77,13 +84,15 @@ void add_dense_batch(const RowSelection& rows, std::size_t index,
     float* const extreme = has_weight ? extremes.data() : unweighted.data();
     for (std::size_t j = 0; j < values.size(); ++j) keep_extreme(extreme[j], values[j]);
     if (!has_weight) return;
-    for (std::size_t j = 0; j < values.size(); ++j)
+    for (std::size_t j = 0; j < values.size(); ++j) {
       squares[j] += double{values[j]} * double{values[j]};
+      counts[j] += values[j] != 0.0F ? 1U : 0U;
+    }
     sums.max_norm = std::max(sums.max_norm, l2_norm(values));
   });
   for (std::size_t j = 0; j < slots.size(); ++j) {
     if (extremes[j] != 0.0F || unweighted[j] != 0.0F)
-      add_total({squares[j], extremes[j], 0}, sums.totals[slots[j]]);
+      add_total({squares[j], extremes[j], 0, counts[j]}, sums.totals[slots[j]]);
   }
 }
 

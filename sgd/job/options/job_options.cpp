@@ -89,7 +89,8 @@ JobOptions JobOptions::with_defaults() const {
                   .broadcast_interval = Interval{false, mode == Mode::kSync ? 20U : 5U},
                   .expect = 1,
                   .is_sharded = false,
-                  .is_split = false});
+                  .is_split = false,
+                  .min_count = 1});
 }
 
 // An update reads its rows differently, because it may take up columns that its recipe ignores.
@@ -103,6 +104,8 @@ JobOptions JobOptions::reading_options() const {
           .init = init,
           .is_split = is_split,
           .holdout = holdout,
+          // Without the --init model, a joiner cannot tell which features an update keeps.
+          .min_count = init ? std::nullopt : min_count,
           .table = table};
 }
 
@@ -140,7 +143,8 @@ RunSettings resolve_settings(const JobOptions& given, std::uint64_t default_seed
       .seed = options.seed.value_or(default_seed),
       .is_sharded = *options.is_sharded,
       .is_split = *options.is_split,
-      .holdout = options.holdout.value_or(0.0)};
+      .holdout = options.holdout.value_or(0.0),
+      .min_count = *options.min_count};
 }
 
 RecipeOptions resolve_recipe_options(const TableOptions& table) {

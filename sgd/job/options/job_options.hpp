@@ -74,6 +74,7 @@ struct JobOptions {
   std::optional<bool> is_sharded{};
   std::optional<bool> is_split{};
   std::optional<double> holdout{};
+  std::optional<std::uint32_t> min_count{};
   TableOptions table{};
 
   /// Returns these options, with each unset one taken from `fallback`.
@@ -111,6 +112,7 @@ void for_each_option(const auto& visit) {
   plain("lambda", &JobOptions::lambda);
   plain("loss-interval", &JobOptions::loss_interval);
   visit("max-time", &JobOptions::max_time_s, OptionUnit::kSeconds);
+  plain("min-count", &JobOptions::min_count);
   plain("min-loss", &JobOptions::min_loss);
   plain("positive", &JobOptions::positive);
   plain("seed", &JobOptions::seed);

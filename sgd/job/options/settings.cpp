@@ -41,6 +41,7 @@ void for_each_setting(auto& settings, const auto& visit) {
   visit("shard", settings.is_sharded);
   visit("split", settings.is_split);
   visit("holdout", settings.holdout);
+  visit("min-count", settings.min_count);
   visit("recipe", settings.recipe);
 }
 

@@ -80,12 +80,13 @@ struct RunSettings {
   Interval loss_interval{false, 1000};
   /// The period between deltas, or a round's length.
   Interval broadcast_interval{false, 5};
-  std::uint32_t expect = 1;  ///< the number of members to wait for before starting
-  std::uint64_t seed = 0;    ///< seeds the order in which rows are sampled
-  bool is_sharded = false;   ///< true if each member trains on its own private shard
-  bool is_split = false;     ///< true if each member reads only its segments of the data
-  double holdout = 0;        ///< the fraction of the rows that become test rows (--test N%)
-  std::string recipe{};      ///< a hash of the recipe that turns CSV or text into features
+  std::uint32_t expect = 1;     ///< the number of members to wait for before starting
+  std::uint64_t seed = 0;       ///< seeds the order in which rows are sampled
+  bool is_sharded = false;      ///< true if each member trains on its own private shard
+  bool is_split = false;        ///< true if each member reads only its segments of the data
+  double holdout = 0;           ///< the fraction of the rows that become test rows (--test N%)
+  std::uint32_t min_count = 1;  ///< features that fewer training rows have are dropped
+  std::string recipe{};         ///< a hash of the recipe that turns CSV or text into features
 
   /// Returns true if the run trains in synchronous rounds.
   [[nodiscard]] bool is_sync() const { return mode == Mode::kSync; }

@@ -112,4 +112,16 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
   return advice;
 }
 
+std::optional<std::string> suggest_min_count(const RunSpec& spec) {
+  // Smaller models train quickly anyway, and their rare features are more often useful.
+  constexpr std::uint64_t kManyWeights = 1'000'000;
+  if (spec.layout().sum_count() <= kManyWeights) return std::nullopt;
+
+  const std::uint64_t features = spec.layout().features();
+  const std::uint64_t rare = spec.constants.single_row_features;
+  if (2 * rare < features || rare == features) return std::nullopt;
+  return fmt::format("{}% of the features occur in one row; --min-count 2 drops them to save time",
+                     100 * rare / features);
+}
+
 }  // namespace hogwild::sgd

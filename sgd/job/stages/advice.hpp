@@ -31,4 +31,7 @@ inline constexpr std::string_view kMemoryWarning =
                                                 std::span<const HistoryPoint> history,
                                                 StopReason reason);
 
+/// Returns a hint if the model of `spec` is large, and --min-count 2 would at least halve it.
+[[nodiscard]] std::optional<std::string> suggest_min_count(const RunSpec& spec);
+
 }  // namespace hogwild::sgd

@@ -1,5 +1,6 @@
 #include "sgd/job/stages/plan.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "sgd/data/features/recipe.hpp"
@@ -26,6 +27,7 @@ std::expected<RunSpec, std::string> derive_spec(
   constants->files_id = data.files_id;
   for (SegmentSummary& segment : constants->segments)
     segment.bytes = data.segment_bytes.at(segment.index);
+  nonzeros -= std::min(nonzeros, constants->dropped.nonzeros);
   // Segments count their held-out rows too.
   nonzeros -= nonzeros / rows * (rows - constants->rows);
 

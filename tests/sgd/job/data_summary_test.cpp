@@ -77,6 +77,34 @@ BOOST_AUTO_TEST_CASE(rare_features_are_merged_in_an_order_that_does_not_depend_o
   }
 }
 
+BOOST_AUTO_TEST_CASE(min_count_gives_the_constants_and_the_rows_of_data_without_the_rare_features) {
+  const std::string first = "1 1:900 2:3 5:1\n0 2:5 3:700\n";
+  const std::string reduced = "1 2:3 5:1\n0 2:5\n";
+  const DataSummary second = summarize_text("1 2:4 5:2\n");
+  const RunConstants actual = merge_all({summarize_text(first), second}, {.min_count = 2}).value();
+  const RunConstants expected = merge_all({summarize_text(reduced), second}).value();
+
+  BOOST_TEST(actual.feature_ids == (std::vector<std::uint32_t>{1, 4}));
+  BOOST_CHECK((actual.dropped == RareFeatures{2, 2}));
+  BOOST_TEST(actual.scale_exponent == expected.scale_exponent);
+  BOOST_TEST(actual.feature_scale == expected.feature_scale);
+  BOOST_TEST(actual.preconditioner == expected.preconditioner);
+  BOOST_TEST(actual.profile.row_length == expected.profile.row_length);
+  BOOST_TEST(valid(encode_for_run(parse_valid(first), actual)).nonzero_count() == 3U);
+}
+
+BOOST_AUTO_TEST_CASE(dropped_values_do_not_shrink_the_scale_of_the_others) {
+  ColumnSummary columns = summarize_text("1 1:4 2:1e6\n0 1:4 3:1e6\n").columns;
+  drop_rare_features(2, columns);
+  BOOST_TEST(columns.scale_exponent == -2);
+}
+
+BOOST_AUTO_TEST_CASE(the_count_of_a_feature_saturates) {
+  ColumnSummary part = summarize_text("1 1:1\n").columns;
+  part.features[0].count = 1U << 31U;
+  BOOST_TEST(combine_columns(std::array{&part, &part}).features[0].count == FeatureSize::kMaxCount);
+}
+
 BOOST_AUTO_TEST_CASE(merged_labels_are_the_labels_that_occur_in_rows) {
   BOOST_TEST(merge_texts({"1 1:1\n", "0 1:1\n"}).labels.labels == (std::vector<float>{0, 1}));
   const std::vector one_class{summarize_text("3 1:1\n")};

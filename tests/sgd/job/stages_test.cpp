@@ -66,6 +66,18 @@ struct SmallJob {
 
 BOOST_FIXTURE_TEST_SUITE(job_stages, SmallJob)
 
+BOOST_AUTO_TEST_CASE(min_count_is_suggested_if_it_halves_over_a_million_weights) {
+  const auto is_suggested = [&](std::size_t features, std::uint64_t rare) {
+    spec.constants.preconditioner.resize(features);
+    spec.constants.single_row_features = rare;
+    return suggest_min_count(spec).has_value();
+  };
+  BOOST_TEST(is_suggested(1'000'002, 500'001));
+  BOOST_TEST(!is_suggested(1'000'002, 500'000));
+  BOOST_TEST(!is_suggested(1'000'000, 900'000));
+  BOOST_TEST(!is_suggested(1'000'002, 1'000'002));
+}
+
 BOOST_AUTO_TEST_CASE(each_limit_stops_the_job) {
   spec.settings = {.epochs = 2, .max_time_s = 9, .updates = 300};
   BOOST_TEST(!find_stop_reason(spec, {199, 8.9}, {}));

@@ -1,0 +1,68 @@
+#include "sgd/data/training/rare_features.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+#include <vector>
+
+namespace hogwild::sgd {
+namespace {
+
+/// Removes the entries and the sketches of the features whose count is below `min_count`.
+void drop_distributions(std::uint32_t min_count, ColumnSummary& columns) {
+  std::vector<EntryStats> entries;
+  std::vector<ColumnSketch> sketches;
+  for (std::uint32_t j = 0; j < columns.entries.size(); ++j) {
+    if (columns.features[j].count < min_count) continue;
+    const auto sketch = std::ranges::lower_bound(columns.sketches, j, {}, &ColumnSketch::index);
+    if (sketch != columns.sketches.end() && sketch->index == j) {
+      sketches.push_back({static_cast<std::uint32_t>(entries.size()), std::move(sketch->values)});
+    }
+    entries.push_back(columns.entries[j]);
+  }
+  columns.entries = std::move(entries);
+  columns.sketches = std::move(sketches);
+}
+
+/// Raises the scale of `columns` if its rows have become much shorter, so that SGD keeps its pace.
+///
+/// The rows may be on other nodes, so an upper bound replaces their median norm: all squares are
+/// spread over at least as many rows as the most frequent feature has.
+void rescale_shortened_rows(ColumnSummary& columns) {
+  double mean_squared_norm = 0.0;
+  std::uint32_t max_count = 1;
+  for (const FeatureSize& feature : columns.features) {
+    mean_squared_norm += std::pow(double{feature.root_mean_square}, 2);
+    max_count = std::max(max_count, feature.count);
+  }
+  if (mean_squared_norm == 0.0) return;
+
+  const double filled_share = std::min(1.0, max_count / static_cast<double>(columns.rows));
+  const double norm = std::sqrt(mean_squared_norm / filled_share);
+  columns.scale_exponent = std::max(columns.scale_exponent, to_scale_exponent(norm));
+}
+
+}  // namespace
+
+RareFeatures count_rare_features(const ColumnSummary& columns, std::uint32_t min_count) {
+  RareFeatures rare;
+  for (const FeatureSize& feature : columns.features) {
+    const std::uint64_t is_rare = feature.count < min_count ? 1 : 0;
+    rare.features += is_rare;  // A branch would be unpredictable.
+    rare.nonzeros += is_rare * feature.count;
+  }
+  return rare;
+}
+
+RareFeatures drop_rare_features(std::uint32_t min_count, ColumnSummary& columns) {
+  const RareFeatures rare = count_rare_features(columns, min_count);
+  if (rare.features == 0) return rare;
+
+  drop_distributions(min_count, columns);
+  std::erase_if(columns.features, [=](const FeatureSize& each) { return each.count < min_count; });
+  columns.nonzeros -= std::min(columns.nonzeros, rare.nonzeros);  // A summary may be forged.
+  rescale_shortened_rows(columns);
+  return rare;
+}
+
+}  // namespace hogwild::sgd
