@@ -11,6 +11,7 @@
 #include "sgd/base/mix64.hpp"
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/io/line_reader.hpp"
+#include "sgd/data/training/rare_features.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -135,9 +136,46 @@ sgd::Result<void> SplitSegments::read(std::span<const std::uint32_t> indices,
   return {};
 }
 
+sgd::Result<sgd::DataSummary> SplitSegments::count_rows(std::span<const std::uint32_t> indices,
+                                                        sgd::LoadProgress* progress) {
+  const auto count_kept = [this](std::span<const std::uint32_t> added) {
+    sgd::DataSummary summary;
+    for (const std::uint32_t index : added) summary.columns.rows += kept_[index].summary.rows;
+    return summary;
+  };
+  return summarize_in_rounds(indices, count_kept, progress);
+}
+
 sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint32_t> indices,
+                                                       std::span<const std::uint64_t> starts,
                                                        sgd::LabelKind kind,
                                                        sgd::LoadProgress* progress) {
+  const auto summarize_kept = [&](std::span<const std::uint32_t> added) {
+    // A RowSelection needs adjacent batches, so borrow them from their segments.
+    sgd::Batches batches;
+    for (const std::uint32_t index : added) {
+      std::ranges::move(kept_[index].batches, std::back_inserter(batches));
+    }
+    auto summary =
+        sgd::summarize_rows(sgd::RowSelection(batches), kind, threads_, compute_share(added));
+    for (std::size_t next = 0; const std::uint32_t index : added) {
+      for (sgd::RowBatch& batch : kept_[index].batches) batch = std::move(batches[next++]);
+    }
+    if (!summary || starts.empty()) return summary;
+
+    std::vector<sgd::RowSelection> held_out;
+    for (const std::uint32_t index : added) {
+      held_out.emplace_back(kept_[index].batches, holdout_, sgd::DataSplit::kTest, starts[index]);
+    }
+    sgd::subtract_counts(held_out, summary->columns);
+    return summary;
+  };
+  return summarize_in_rounds(indices, summarize_kept, progress);
+}
+
+sgd::Result<sgd::DataSummary> SplitSegments::summarize_in_rounds(
+    std::span<const std::uint32_t> indices, const Summarizer& summarize_kept,
+    sgd::LoadProgress* progress) {
   const std::lock_guard lock(mutex_);
   std::optional<sgd::DataSummary> all;
   std::vector<sgd::SegmentSummary> summaries;
@@ -147,17 +185,11 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint
     if (!has_room) return std::unexpected(has_room.error());
     const auto is_kept = [this](std::uint32_t index) { return kept_.contains(index); };
     const std::span added(rest.begin(), std::ranges::find_if_not(rest, is_kept));
-    sgd::Batches batches;
-    for (const std::uint32_t index : added) {
-      summaries.push_back(kept_[index].summary);
-      std::ranges::move(kept_[index].batches, std::back_inserter(batches));
-    }
-    auto summary =
-        sgd::summarize_rows(sgd::RowSelection(batches), kind, threads_, compute_share(added));
+    auto summary = summarize_kept(added);
     if (!summary) return summary;
     all = all ? sgd::combine_summaries(std::array{&*all, &*summary}) : std::move(*summary);
-    for (std::size_t next = 0; const std::uint32_t index : added) {
-      for (sgd::RowBatch& batch : kept_[index].batches) batch = std::move(batches[next++]);
+    for (const std::uint32_t index : added) {
+      summaries.push_back(kept_[index].summary);
       if (!*has_room) kept_.erase(index);
     }
   }

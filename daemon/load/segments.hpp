@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -34,9 +35,14 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
   /// Reads the segments `indices` ahead of summarize(), and keeps them if there is room.
   [[nodiscard]] sgd::Result<void> read(std::span<const std::uint32_t> indices,
                                        sgd::LoadProgress* progress);
-  /// Returns the summary of the segments `indices`. It includes the rows that will be
-  /// held out, because their numbers in the whole input are not known yet.
+  /// Returns a summary of the segments `indices` that has only the numbers of their rows.
+  [[nodiscard]] sgd::Result<sgd::DataSummary> count_rows(std::span<const std::uint32_t> indices,
+                                                         sgd::LoadProgress* progress);
+  /// Returns the summary of the segments `indices`. It includes the rows that will be held out,
+  /// because their numbers in the whole input are usually not known yet. If `starts` has the number
+  /// of the first row of each segment, the counts of the features exclude these rows.
   [[nodiscard]] sgd::Result<sgd::DataSummary> summarize(std::span<const std::uint32_t> indices,
+                                                        std::span<const std::uint64_t> starts,
                                                         sgd::LabelKind kind,
                                                         sgd::LoadProgress* progress);
   /// Returns the rows of all segments in the run `spec`, which are loaded on first access.
@@ -50,6 +56,14 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
     sgd::Batches batches;
   };
 
+  /// A function that returns the summary of the kept segments with the given indices.
+  using Summarizer = std::function<sgd::Result<sgd::DataSummary>(std::span<const std::uint32_t>)>;
+
+  /// Reads as many of the segments `indices` at a time as there is room for, and combines the
+  /// results of `summarize_kept` for them.
+  [[nodiscard]] sgd::Result<sgd::DataSummary> summarize_in_rounds(
+      std::span<const std::uint32_t> indices, const Summarizer& summarize_kept,
+      sgd::LoadProgress* progress);
   /// Reads those of the segments `indices` that `kept_` lacks into it. Returns false if it has run
   /// out of room, so that the last ones may be missing. REQUIRES: `mutex_` is locked.
   [[nodiscard]] sgd::Result<bool> keep(std::span<const std::uint32_t> indices,

@@ -400,8 +400,12 @@ DataResult<void> RowLoader::read_ahead(std::span<const std::uint32_t> segments) 
   return {};
 }
 
-DataResult<void> RowLoader::summarize(std::span<const std::uint32_t> segments) {
-  auto summary = segments_->summarize(segments, label_kind(), context_.progress);
+DataResult<void> RowLoader::summarize(std::span<const std::uint32_t> segments,
+                                      const std::vector<std::uint64_t>& starts) {
+  description_.segment_starts = starts;
+  auto summary = settings_.needs_segment_starts() && starts.empty()
+                     ? segments_->count_rows(segments, context_.progress)
+                     : segments_->summarize(segments, starts, label_kind(), context_.progress);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
   adopt_findings(segments_->source().findings(), sgd::DataSplit::kTrain);
   if (auto valid = validate_schema(summary->schema(), sgd::DataSplit::kTrain, given_recipe_);

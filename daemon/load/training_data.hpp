@@ -84,8 +84,11 @@ class RowLoader {
   [[nodiscard]] DataResult<std::optional<sgd::RunSpec>> open();
   /// Reads some segments ahead of summarize(). REQUIRES: open() has listed them.
   [[nodiscard]] DataResult<void> read_ahead(std::span<const std::uint32_t> segments);
-  /// Reads and summarizes some segments. REQUIRES: open() has listed them, and there is one.
-  [[nodiscard]] DataResult<void> summarize(std::span<const std::uint32_t> segments);
+  /// Reads and summarizes some segments. If the job needs the `starts` of all segments and they are
+  /// empty, the summary only counts the rows; see sgd::RunSettings::needs_segment_starts().
+  /// REQUIRES: open() has listed them, and there is one.
+  [[nodiscard]] DataResult<void> summarize(std::span<const std::uint32_t> segments,
+                                           const std::vector<std::uint64_t>& starts);
   /// Answers the `request` of the shards that fit a recipe together; see table_evidence.hpp.
   /// REQUIRES: LocalData::shares_evidence().
   [[nodiscard]] DataResult<void> answer_round(std::shared_ptr<const sgd::TableEvidence> request);

@@ -100,6 +100,11 @@ void code(Codec& codec, DataSummary& summary);
 /// and the order of the rare features. The fingerprints of the result are not set.
 [[nodiscard]] DataSummary combine_summaries(std::span<const DataSummary* const> parts);
 
+/// Returns the number of the first row of each segment, counted over the whole input.
+/// REQUIRES: the `summaries` cover each segment exactly once.
+[[nodiscard]] std::vector<std::uint64_t> find_segment_starts(
+    std::span<const std::shared_ptr<const DataSummary>> summaries);
+
 /// Returns how labels are read for `loss`, or before it is known.
 [[nodiscard]] inline LabelKind to_label_kind(std::optional<Loss> loss) {
   return loss ? traits(*loss).targets : LabelKind::kGuess;

@@ -35,6 +35,8 @@ struct LocalData {
   std::uint64_t memory_bytes = UINT64_MAX;
   /// The number of segments that this process must read at once to keep its threads busy.
   std::size_t parallel_segments = 1;
+  /// The ReduceRequest::segment_starts with which `summary` was computed.
+  std::vector<std::uint64_t> segment_starts{};
 
   /// Returns true for a shard that must agree on a recipe with the other shards.
   [[nodiscard]] bool shares_evidence() const { return summary && summary->evidence; }

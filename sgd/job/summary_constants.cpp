@@ -337,6 +337,19 @@ std::expected<RunConstants, std::string> merge_summaries(
   return constants;
 }
 
+std::vector<std::uint64_t> find_segment_starts(
+    std::span<const std::shared_ptr<const DataSummary>> summaries) {
+  std::vector<const DataSummary*> parts;
+  for (const auto& summary : summaries) parts.push_back(summary.get());
+
+  std::vector<std::uint64_t> starts;
+  for (std::uint64_t rows = 0; const SegmentSummary& segment : merge_segments(parts)) {
+    starts.push_back(rows);
+    rows += segment.rows;
+  }
+  return starts;
+}
+
 Encoding make_encoding(const RunConstants& constants, unsigned threads) {
   const Encoding::Scale common{.factor = std::ldexp(1.0F, constants.scale_exponent)};
   std::vector<Encoding::Scale> scales;

@@ -136,7 +136,8 @@ SimData::SimData(const SimFiles& files, const sgd::RunSettings& settings) : file
   }
 }
 
-void SimData::summarize(const std::vector<std::uint32_t>& indices) {
+void SimData::summarize(const std::vector<std::uint32_t>& indices,
+                        const std::vector<std::uint64_t>& starts) {
   sgd::Batches batches;
   std::vector<sgd::SegmentSummary> segments;
   for (const std::uint32_t i : indices) {
@@ -148,6 +149,7 @@ void SimData::summarize(const std::vector<std::uint32_t>& indices) {
   summary.fingerprint = indices.front();
   summary.test_fingerprint = description_.test_fingerprint;
   summary.segments = std::move(segments);
+  description_.segment_starts = starts;
   description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
 }
 

@@ -60,7 +60,8 @@ class SimData {
 
   /// Computes the statistics of the segments `indices`. Segments grow in size; the first may be
   /// empty.
-  void summarize(const std::vector<std::uint32_t>& indices);
+  void summarize(const std::vector<std::uint32_t>& indices,
+                 const std::vector<std::uint64_t>& starts);
   /// Encodes the rows for the run `spec`.
   void encode(const sgd::RunSpec& spec);
 

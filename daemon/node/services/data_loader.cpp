@@ -164,7 +164,9 @@ void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& comm
   context_.log.event(
       LogLevel::kMembership, "statistics_pass_started",
       {{"segments", segments.size()}, {"of", data_->description.segment_bytes.size()}});
-  start_loading([segments](RowLoader& rows) { return rows.summarize(segments); });
+  start_loading([command](RowLoader& rows) {
+    return rows.summarize(command.segments, command.segment_starts);
+  });
 }
 
 void DataLoader::read(const std::vector<std::uint32_t>& segments) {

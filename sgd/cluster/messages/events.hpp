@@ -48,6 +48,7 @@ struct ReadSegments {
 struct ComputeStatistics {
   std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
   std::shared_ptr<const TableEvidence> request{};
+  std::vector<std::uint64_t> segment_starts{};  ///< See ReduceRequest::segment_starts.
 };
 /// Encode the local rows by the run's constants, then call Run::on_data_loaded().
 struct EncodeRows {};

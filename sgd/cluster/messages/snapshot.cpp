@@ -305,7 +305,10 @@ void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
   codec.bounded(request.kind, ReduceKind::kMetrics);
   codec.check(
       [&] { return (request.kind <= ReduceKind::kStatistics) == (format.spec == nullptr); });
-  if (format.spec == nullptr) return code(codec, request.evidence);
+  if (format.spec == nullptr) {
+    codec.array(request.segment_starts, kMaxSegments);
+    return code(codec, request.evidence);
+  }
   const RunSpec& spec = *format.spec;
   if (request.kind == ReduceKind::kPass) {
     code(codec, request.pass);

@@ -192,15 +192,18 @@ void ReduceServer::compute_statistics(Computation& work, RunOutbox& out) {
   if (local_.awaits_data()) return;
   const LocalData& data = *local_.data();
   const std::vector<std::uint32_t>& indices = work.partitions.indices;
-  const bool has_segments = indices.back() < data.segment_bytes.size();
+  const std::vector<std::uint64_t>& starts = work.request->segment_starts;
+  const bool has_segments = indices.back() < data.segment_bytes.size() &&
+                            (starts.empty() || starts.size() == data.segment_bytes.size());
   if (work.request->kind == ReduceKind::kReading) {
     if (has_segments && !std::exchange(work.has_started, true))
       return local_.request_data(command::ReadSegments{indices}, out);
     if (has_segments) work.answer = ReduceAnswer();
   } else if (has_segments || data.shard) {
-    if (has_segments && !(data.summary && std::ranges::equal(data.summary->segments, indices, {},
-                                                             &SegmentSummary::index))) {
-      return local_.request_data(command::ComputeStatistics{indices}, out);
+    if (has_segments &&
+        !(data.summary && data.segment_starts == starts &&
+          std::ranges::equal(data.summary->segments, indices, {}, &SegmentSummary::index))) {
+      return local_.request_data(command::ComputeStatistics{indices, nullptr, starts}, out);
     }
     const SharedEvidence& request = work.request->evidence;
     if (request && data.shares_evidence() && request->id != data.summary->evidence->id)

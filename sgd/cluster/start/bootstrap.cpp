@@ -368,6 +368,11 @@ std::optional<Wait> Bootstrap::await_statistics(const std::vector<PeerId>& reade
     start_reduction(ReduceKind::kStatistics);
     statistics_ = collector_.on_tick(readers, now, out);
   }
+  if (statistics_ && local_.settings().needs_segment_starts() && !has_sent_starts_) {
+    // The members have only counted their rows so far.
+    start_reduction(ReduceKind::kStatistics, nullptr, find_segment_starts(statistics_->summaries));
+    statistics_ = collector_.on_tick(readers, now, out);
+  }
   if (statistics_) return std::nullopt;
 
   const Peers& peers = local_.peers();
@@ -381,11 +386,13 @@ std::optional<Wait> Bootstrap::await_statistics(const std::vector<PeerId>& reade
   return with_timer(std::move(wait), now);
 }
 
-void Bootstrap::start_reduction(ReduceKind kind, SharedEvidence evidence) {
+void Bootstrap::start_reduction(ReduceKind kind, SharedEvidence evidence,
+                                std::vector<std::uint64_t> segment_starts) {
   statistics_.reset();
   evidence_ = evidence;
-  collector_.start(std::make_shared<const ReduceRequest>(
-      ReduceRequest{.kind = kind, .evidence = std::move(evidence)}));
+  has_sent_starts_ = !segment_starts.empty();
+  collector_.start(std::make_shared<const ReduceRequest>(ReduceRequest{
+      .kind = kind, .evidence = std::move(evidence), .segment_starts = std::move(segment_starts)}));
   local_.ticks().note_change();
 }
 

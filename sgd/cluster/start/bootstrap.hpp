@@ -126,7 +126,8 @@ class Bootstrap {
   /// Returns nothing once this member must create the run, and has the statistics for it.
   [[nodiscard]] std::optional<Wait> await_statistics(const std::vector<PeerId>& readers,
                                                      Instant now, RunOutbox& out);
-  void start_reduction(ReduceKind kind, std::shared_ptr<const TableEvidence> evidence = nullptr);
+  void start_reduction(ReduceKind kind, std::shared_ptr<const TableEvidence> evidence = nullptr,
+                       std::vector<std::uint64_t> segment_starts = {});
   /// Merges the TableEvidence of the shards, and starts the next round if their recipe needs one.
   [[nodiscard]] std::optional<Step> agree_on_recipe(Instant now);
   void drop_checkpoint_of_other_shards();
@@ -143,6 +144,7 @@ class Bootstrap {
   Instant reading_since_{};                 ///< When the members were asked to read `partitions_`.
   std::optional<ReduceAnswer> statistics_;  ///< The total over `partitions_`.
   std::shared_ptr<const TableEvidence> evidence_;  ///< The request that they answer, if any.
+  bool has_sent_starts_ = false;                   ///< True if that request has the segment starts.
   std::set<ShardKey> unfit_shards_;
   bool is_collecting_ = false;  ///< See has_coordinator_task().
   std::optional<Snapshot> checkpoint_;

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/data/training/feature_index.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
@@ -63,6 +65,23 @@ RareFeatures drop_rare_features(std::uint32_t min_count, ColumnSummary& columns)
   columns.nonzeros -= std::min(columns.nonzeros, rare.nonzeros);  // A summary may be forged.
   rescale_shortened_rows(columns);
   return rare;
+}
+
+void subtract_counts(std::span<const RowSelection> held_out, ColumnSummary& columns) {
+  std::vector<std::uint32_t> ids(columns.features.size());
+  std::ranges::transform(columns.features, ids.begin(), &FeatureSize::id);
+  const FeatureIndex index = FeatureIndex::from_features(ids);
+
+  const auto subtract_entry = [&](std::uint32_t id, float value) {
+    if (value == 0.0F) return;
+    std::uint32_t& count = columns.features[index.to_index(id)].count;
+    if (count < FeatureSize::kMaxCount) --count;
+  };
+  for (const RowSelection& rows : held_out) {
+    rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
+      if (batch.row_weight(row) > 0.0F) batch.rows.for_each_nonzero(row, subtract_entry);
+    });
+  }
 }
 
 }  // namespace hogwild::sgd

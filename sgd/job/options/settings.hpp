@@ -92,6 +92,11 @@ struct RunSettings {
   [[nodiscard]] bool is_sync() const { return mode == Mode::kSync; }
   /// Returns true if each member trains only on the partitions that it owns.
   [[nodiscard]] bool divides_rows() const { return is_sharded || is_split; }
+  /// Returns true if the statistics of a segment depend on the number of its first row. That number
+  /// decides which rows are held out, and these must not count for --min-count.
+  [[nodiscard]] bool needs_segment_starts() const {
+    return is_split && holdout > 0 && min_count > 1;
+  }
   /// Returns true if a limit sets the length of SGD. With --solver auto, --max-time does not: it is
   /// only an upper bound.
   [[nodiscard]] bool has_length() const {

@@ -35,6 +35,9 @@ struct ReduceRequest {
   std::shared_ptr<const Solution> model{};
   /// For kStatistics, what shards that fit a recipe together have told so far.
   std::shared_ptr<const TableEvidence> evidence{};
+  /// For kStatistics, the number of the first row of each segment. It is empty unless
+  /// RunSettings::needs_segment_starts(), and an earlier reduction has counted the rows.
+  std::vector<std::uint64_t> segment_starts{};
 
   /// Returns the number of passes that the finish has requested so far.
   [[nodiscard]] std::uint64_t passes() const { return model ? model->passes : pass->state.passes; }

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "sgd/cluster/messages/snapshot.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/replica/decoding.hpp"
@@ -97,6 +98,18 @@ BOOST_AUTO_TEST_CASE(dropped_values_do_not_shrink_the_scale_of_the_others) {
   ColumnSummary columns = summarize_text("1 1:4 2:1e6\n0 1:4 3:1e6\n").columns;
   drop_rare_features(2, columns);
   BOOST_TEST(columns.scale_exponent == -2);
+}
+
+BOOST_AUTO_TEST_CASE(a_request_for_statistics_carries_the_first_row_of_each_segment) {
+  const auto first = std::make_shared<const DataSummary>(
+      DataSummary{.segments = {{.rows = 0, .index = 1}, {.rows = 9, .index = 3}}});
+  const auto second = std::make_shared<const DataSummary>(
+      DataSummary{.segments = {{.rows = 5, .index = 0}, {.rows = 2, .index = 2}}});
+  const ReduceRequest sent{.kind = ReduceKind::kStatistics,
+                           .segment_starts = find_segment_starts(std::array{first, second})};
+
+  const auto received = checked_decode<ReduceRequest>(encode(sent, ReduceFormat()), ReduceFormat());
+  BOOST_TEST(received.segment_starts == (std::vector<std::uint64_t>{0, 5, 5, 7}));
 }
 
 BOOST_AUTO_TEST_CASE(the_count_of_a_feature_saturates) {
