@@ -28,7 +28,8 @@ sgd_rows_sources = files(
   'data/training/column_scale.cpp', 'data/training/feature_index.cpp', 'data/training/feature_totals.cpp',
   'data/training/standardization.cpp', 'data/training/training_rows.cpp', 'data/training/encoding.cpp',
   'data/training/column_summary.cpp', 'data/training/rare_features.cpp', 'data/training/value_sketch.cpp',
-  'job/export_model.cpp', 'job/summarize_rows.cpp', 'job/summary_constants.cpp', 'job/stages/leak_warning.cpp',
+  'job/data_summary.cpp', 'job/export_model.cpp', 'job/summarize_rows.cpp', 'job/summary_constants.cpp',
+  'job/stages/leak_warning.cpp',
   'model/contributions.cpp', 'model/predictor.cpp',
   'replica/delta.cpp', 'replica/delta_log.cpp', 'replica/replica.cpp', 'replica/seq_window.cpp',
   'sampling/block_counts.cpp')
@@ -94,7 +95,7 @@ sgd_control_sources = files(
   'data/io/archive.cpp', 'data/io/file_type.cpp', 'data/io/input_file.cpp',
   'data/io/line_reader.cpp', 'data/io/storage_call.cpp',
   'data/parquet/parquet_table.cpp', 'data/parquet/python_process.cpp',
-  'job/data_summary.cpp', 'job/defaults.cpp', 'job/exact_finish.cpp', 'job/hyperparameters.cpp',
+  'job/defaults.cpp', 'job/exact_finish.cpp', 'job/hyperparameters.cpp',
   'job/stages/outcome.cpp', 'job/outlier_warning.cpp',
   'job/repeated_work.cpp', 'job/run_spec.cpp',
   'job/options/job.cpp', 'job/options/job_options.cpp', 'job/options/setting_values.cpp', 'job/options/settings.cpp',

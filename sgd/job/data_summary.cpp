@@ -53,6 +53,60 @@ bool has_valid_features(const ColumnSummary& columns) {
          is_strictly_ascending(columns.sketches, &ColumnSketch::index);
 }
 
+/// The form in which a list of features is sent. Most features of wide data are indicators that
+/// occur once, so a feature usually has the same statistics as its predecessor.
+struct FeatureRuns {
+  /// Marks the id of a feature whose statistics differ from those of its predecessor.
+  static constexpr std::uint32_t kStartsRun = kMaxFeatures + 1;
+
+  /// The fields of a FeatureSize besides its id.
+  struct Statistics {
+    float root_mean_square = 0.0F;
+    float extreme = 0.0F;
+    std::uint32_t count = 0;
+
+    friend bool operator==(const Statistics&, const Statistics&) = default;
+  };
+
+  std::vector<std::uint32_t> ids;
+  std::vector<Statistics> runs;  ///< One for each marked id. Features before the first have zeros.
+};
+
+FeatureRuns compress_features(std::span<const FeatureSize> features) {
+  FeatureRuns compressed;
+  compressed.ids.reserve(features.size());
+  compressed.runs.reserve(features.size());  // Untouched pages cost no memory.
+  for (FeatureRuns::Statistics previous; const FeatureSize& feature : features) {
+    const FeatureRuns::Statistics current{feature.root_mean_square, feature.extreme, feature.count};
+    const bool starts_run = std::exchange(previous, current) != current;
+    compressed.ids.push_back(feature.id | (starts_run ? FeatureRuns::kStartsRun : 0));
+    if (starts_run) compressed.runs.push_back(current);
+  }
+  return compressed;
+}
+
+/// Reverses compress_features(). REQUIRES: there is a run for each marked id.
+std::vector<FeatureSize> decompress_features(const FeatureRuns& compressed) {
+  std::vector<FeatureSize> features;
+  features.reserve(compressed.ids.size());
+  auto next_run = compressed.runs.begin();
+  for (FeatureRuns::Statistics run; const std::uint32_t id : compressed.ids) {
+    if (id >= FeatureRuns::kStartsRun) run = *next_run++;
+    features.push_back(
+        {id & ~FeatureRuns::kStartsRun, run.root_mean_square, run.extreme, run.count});
+  }
+  return features;
+}
+
+void code_features(Codec& codec, std::vector<FeatureSize>& features) {
+  FeatureRuns compressed = compress_features(features);
+  codec.array(compressed.ids, kMaxFeatures);
+  const auto runs = std::ranges::count_if(
+      compressed.ids, [](std::uint32_t id) { return id >= FeatureRuns::kStartsRun; });
+  codec.raw(compressed.runs, static_cast<std::uint64_t>(runs));
+  if (codec.is_reading() && codec.ok()) features = decompress_features(compressed);
+}
+
 LabelSummary combine_labels(Summaries parts) {
   LabelSummary all;
   std::map<double, ClassCount> classes;
@@ -91,7 +145,7 @@ static void code(Codec& codec, ColumnSummary& columns) {
   codec.counter(columns.nonzeros);
   codec.fixed(columns.mean_weight, columns.mean_squared_weight, columns.max_norm);
   codec.zigzag(columns.scale_exponent, kMaxScaleExponent);
-  codec.array(columns.features, kMaxFeatures);
+  code_features(codec, columns.features);
   codec.array(columns.entries, columns.features.size());
   codec.list(columns.sketches, columns.entries.size());
   codec.check(

@@ -498,6 +498,26 @@ BOOST_AUTO_TEST_CASE(any_bytes_give_lower_case_words_that_do_not_depend_on_their
   });
 }
 
+// ── Summaries ──
+
+BOOST_AUTO_TEST_CASE(a_mutated_summary_is_rejected_or_merges_into_distinct_features) {
+  const DataSummary own = summarize(parse_valid("1 1:1 2:3 4:1 5:1\n0 1:1 2:5 6:1\n1 2:9 70:2\n"));
+  const Bytes message = encode(own);
+  fuzz(5000, [&](FuzzRandom& random) -> std::string {
+    std::string bytes(reinterpret_cast<const char*>(message.data()), message.size());
+    mutate(random, {"\x80", "\xfe\xff\xff\x7f", "\xff\xff\xff\xff"}, bytes);
+    const auto other = decode<DataSummary>(std::as_bytes(std::span(bytes)));
+    if (!other) return "";
+
+    auto constants = merge_all({own, *other}, {.min_count = random.one_of({1U, 2U, 3U, 7U})});
+    if (!constants) return "";
+    std::vector<std::uint32_t>& ids = constants->feature_ids;
+    std::ranges::sort(ids);
+    if (ids.empty() || ids.back() >= kMaxFeatures) return "no feature, or an invalid one";
+    return std::ranges::adjacent_find(ids) == ids.end() ? "" : "a feature is listed twice";
+  });
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace

@@ -169,6 +169,16 @@ BOOST_AUTO_TEST_CASE(a_summary_round_trips_and_invalid_values_are_rejected) {
   BOOST_TEST(!decode<DataSummary>(encode(bad)));
 }
 
+BOOST_AUTO_TEST_CASE(a_rare_feature_that_resembles_its_predecessor_takes_four_bytes) {
+  DataSummary summary = summarize_text(kFirst);
+  summary.columns.features.push_back({20, 0.5F, 1, 1});
+  const std::size_t size = encode(summary).size();
+
+  summary.columns.features.push_back({kMaxFeatures - 1, 0.5F, 1, 1});
+  BOOST_TEST(encode(summary).size() == size + 4);
+  BOOST_CHECK(checked_decode<DataSummary>(encode(summary)) == summary);
+}
+
 BOOST_AUTO_TEST_CASE(declared_labels_get_outputs_and_exclude_all_others) {
   const std::vector summaries{summarize_text(kFirst), summarize_text(kSecond)};
   const RunConstants constants = merge_all(summaries, {.labels = {-1, 1, 7}}).value();
