@@ -73,6 +73,7 @@ class LinearModel(BaseEstimator):
     ngrams: int | None = None
     char_ngrams: bool = False
     hash_bits: int = 18
+    min_count: int = 1
     penalty: str | None = "l2"
     alpha: float | str = "auto"
     l1_ratio: float = 0.15

@@ -28,6 +28,7 @@ _PARAMETERS = {
     "labels": "classes",
     "lambda": "alpha",
     "loss": "loss",
+    "min-count": "min_count",
     "ngrams": "ngrams",
     "seed": "random_state",
     "solver": "solver",
@@ -65,6 +66,8 @@ def _join_parts(parts: list[dict], columns: Sequence[str]) -> str:
                 message += f'column_kinds={{"{name}": "{kind}"}}'
             case {"option": "loss", "value": loss} if loss in _LOSSES:
                 message += _LOSSES[loss]
+            case {"option": "min-count", "value": count}:
+                message += f"min_count={count}"
             case {"option": option} if option in _PARAMETERS:
                 message += _PARAMETERS[option] + (f"={part['value']!r}" if "value" in part else "")
             case {"feature": id_}:

@@ -78,6 +78,7 @@ _CONSTRAINTS = {
     "key_file": (lambda value: isinstance(value, str | os.PathLike | None), "None or a path"),
     "l1_ratio": (lambda value: _is_number(value, 0, 1), "a number from 0 to 1"),
     "max_iter": (lambda value: value is None or _is_number(value, 1e-6, 1e6), "None or a positive number up to 1e6"),
+    "min_count": (lambda value: _is_number(value, 1, 1e9, Integral), "an integer from 1 to 1e9"),
     "n_jobs": (lambda value: isinstance(value, Integral | None) and value != 0, "None or an integer other than 0"),
     "ngrams": (lambda value: value is None or _is_number(value, 1, 5, Integral), "None or an integer from 1 to 5"),
     "penalty": (lambda value: value in _PENALTIES, _list_choices(_PENALTIES)),
@@ -133,12 +134,12 @@ def resolve_alpha(estimator: Any, initial_model: Model | None = None) -> float |
 
 
 def make_learning_options(
-    estimator: Any, alpha: float | None, epochs: int | None, solver: str | None = None
+    estimator: Any, alpha: float | None, epochs: int | None, solver: str | None = None, min_count: int | None = None
 ) -> list[str]:
     """Return the flags for the objective, the solver, the epochs and the seed. Draws the seed from `random_state`.
 
     If `alpha` or `epochs` is None, the program chooses.
-    `solver` replaces the estimator's own.
+    `solver` and `min_count` replace the estimator's own.
     """
     l1_ratio = _resolve_l1_ratio(estimator)
     l2 = "auto" if alpha is None else repr(float(alpha * (1 - l1_ratio)))
@@ -148,6 +149,7 @@ def make_learning_options(
         f"--lambda={l2}",
         f"--l1={0.0 if alpha is None else float(alpha * l1_ratio)!r}",
         f"--bias={'true' if estimator.fit_intercept else 'false'}",
+        f"--min-count={int(min_count or estimator.min_count)}",
         f"--seed={check_random_state(estimator.random_state).randint(2**31)}",
     ]
     return options if epochs is None else [*options, f"--epochs={epochs}"]

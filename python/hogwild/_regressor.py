@@ -77,6 +77,9 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         Whether pieces of 3 and 4 characters are features of a text column too.
     hash_bits : int, default=18
         Words are hashed into ``2**hash_bits`` features, from 1 to 24. More bits give fewer collisions.
+    min_count : int, default=1
+        Features that are nonzero in fewer training rows get no weight. With millions of features, 2 often halves
+        the model and saves much time. `partial_fit` keeps the features that the model already has.
 
     Attributes
     ----------

@@ -98,6 +98,7 @@ class _HogwildParams(HasFeaturesCol, HasLabelCol, HasPredictionCol, HasWeightCol
     ngrams = _declare("ngrams", "maximum number of words in a feature of a text")
     char_ngrams = _declare("char_ngrams", "whether pieces of 3 and 4 characters are features of a text")
     hash_bits = _declare("hash_bits", "words are hashed into 2^hash_bits features")
+    min_count = _declare("min_count", "features that occur in fewer training rows are dropped")
     n_jobs = _declare("n_jobs", "threads of each task; None means spark.task.cpus")
     random_state = _declare("random_state", "seed of the shuffling")
     timeout = _declare("timeout", "seconds to wait for a lost task or for free slots")
@@ -372,7 +373,7 @@ class SparkHogwildClassifier(_HogwildEstimator, _ClassifierParams):
     **params
         ``loss``, ``penalty``, ``alpha``, ``l1_ratio``, ``class_weight``, ``fit_intercept``, ``solver``, ``max_iter``,
         ``column_kinds``, ``crosses``, ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout``,
-        ``auto_features``, ``splines``, ``char_ngrams``, ``threshold`` and ``verbose``, as for
+        ``auto_features``, ``splines``, ``char_ngrams``, ``min_count``, ``threshold`` and ``verbose``, as for
         :class:`hogwild.HogwildClassifier`.
 
     Examples
@@ -396,7 +397,7 @@ class SparkHogwildRegressor(_HogwildEstimator, _RegressorParams):
     **params
         ``loss``, ``penalty``, ``alpha``, ``l1_ratio``, ``fit_intercept``, ``solver``, ``max_iter``, ``column_kinds``,
         ``crosses``, ``splines``, ``ngrams``, ``hash_bits``, ``n_jobs``, ``random_state``, ``timeout``,
-        ``auto_features``, ``char_ngrams`` and ``verbose``, as for :class:`hogwild.HogwildRegressor`.
+        ``auto_features``, ``char_ngrams``, ``min_count`` and ``verbose``, as for :class:`hogwild.HogwildRegressor`.
 
     Examples
     --------

@@ -52,7 +52,7 @@ class Plan:
 def _choose_features(estimator: Any, sample: Rows, options: list[str]) -> list[str]:
     """Return the flags for the features that `auto_features` chooses on `sample`. No shard could do that alone."""
     # Only the recipe of this fit is used, so its training is as short as possible.
-    options = [*_options.make_learning_options(estimator, None, epochs=1, solver="sgd"), *options]
+    options = [*_options.make_learning_options(estimator, None, epochs=1, solver="sgd", min_count=1), *options]
     with open_rows([sample], None, _options.resolve_column_kinds(estimator)) as data, collect_warnings():
         return _options.repeat_automatic_features(train(data, options).model.recipe)
 
