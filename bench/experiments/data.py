@@ -9,15 +9,14 @@ import numpy as np
 import polars as pl
 
 from bench.data.arrays import load_arrays, prepare_arrays
+from bench.data.kddb import kddb_files
 from bench.data.paths import GROUP_COLUMN, hash_contents, path_files
-from bench.data.tables import click_files, draw_labels
+from bench.data.tables import click_files
 from bench.harness import Command, cached_file
 
 CLICK_ROWS = 1_000_000
 PATH_STRIDES = {"paths": 1, "tenth": 10}
-WIDE_ROWS = 300_000
-WIDE_COLUMNS = 40
-WIDE_CATEGORIES = 400_000  # per column
+KDDB_ROWS = 1_000_000
 
 
 class Data(NamedTuple):
@@ -48,28 +47,15 @@ def format_source(path: Path) -> str:
     return f"{path},{find_labels(path)}" if path.suffix == ".npy" else str(path)
 
 
-def generate_wide(part: str, rows: int, seed: int) -> Path:
-    """Return a cached svmlight file of Zipf categories, which has about ten times as many features as rows."""
-
-    def write(path: Path) -> None:
-        random = np.random.default_rng(seed)
-        ranks = (WIDE_CATEGORIES ** random.random((rows, WIDE_COLUMNS))).astype(int)
-        ids = WIDE_CATEGORIES * np.arange(WIDE_COLUMNS) + ranks
-        labels = draw_labels(random, np.sin(7 * ids).sum(axis=1) / 2)
-        np.savetxt(path, np.column_stack([labels, ids]), "%d" + WIDE_COLUMNS * " %d:1")
-
-    return cached_file(f"categories-{rows}.{part}.svm", write)
-
-
 @functools.cache
 def prepare_data(name: str, scale: float) -> Data:
     """Return the cached files of a job. `scale` multiplies the number of rows."""
     if name in PATH_STRIDES:
         train, test = path_files(stride=max(1, round(PATH_STRIDES[name] / scale)))
         return Data(train, test, count_rows(train), hash_contents(), GROUP_COLUMN)
-    if name == "wide":
-        rows = round(WIDE_ROWS * scale)
-        return Data(generate_wide("train", rows, seed=1), generate_wide("test", rows // 10, seed=2), rows)
+    if name == "kddb":
+        rows = round(KDDB_ROWS * scale)
+        return Data(*kddb_files(rows), rows)
     if name == "clicks":
         rows = round(CLICK_ROWS * scale)
         return Data(*click_files(rows), rows)

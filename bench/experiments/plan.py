@@ -3,7 +3,7 @@
 from typing import NamedTuple
 
 MACHINES = 8
-SPEED_DATA = "paths", "clicks", "images", "wide"
+SPEED_DATA = "paths", "clicks", "images", "kddb"
 MODE_DATA = "tenth"
 DATA_NAMES = *SPEED_DATA, MODE_DATA
 MODES = "async", "sync"
