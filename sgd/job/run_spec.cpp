@@ -87,7 +87,7 @@ bool are_valid_feature_ids(std::vector<std::uint32_t> features) {
   const std::uint32_t last = features.empty() ? 0 : std::ranges::max(features);
   if (last >= kMaxFeatures) return false;
   // Every checkpoint runs this check, so sort only if a bitmap would be much larger than the ids.
-  if (last / 64 > features.size()) {
+  if (last / 512 > features.size()) {
     std::ranges::sort(features);
     return std::ranges::adjacent_find(features) == features.end();
   }

@@ -12,6 +12,10 @@ namespace {
 
 /// A dense table of up to this many ids (16 MiB) is always acceptable.
 constexpr std::size_t kSmallTable = std::size_t{1} << 22U;
+/// The largest mean distances between ids for a table and for a bitmap. At these limits, both take
+/// 128 bytes per feature.
+constexpr std::size_t kMaxTableSpacing = 32;
+constexpr std::size_t kMaxBitmapSpacing = 512;
 
 }  // namespace
 
@@ -20,38 +24,65 @@ FeatureIndex FeatureIndex::from_features(std::span<const std::uint32_t> features
   FeatureIndex result;
   result.features_ = Array<std::uint32_t>::copy_of(features);
   const std::size_t table_size = features.empty() ? 0 : std::size_t{std::ranges::max(features)} + 1;
-  if (table_size <= std::max(kSmallTable, 32 * features.size())) {
-    constexpr std::size_t kSlotsPerTask = 1U << 19U;  // one huge page
-    auto& table = result.indices_;
-    table = Array<std::uint32_t>(table_size);
-    parallel_for_ranges(table_size, kSlotsPerTask, threads,
-                        [&](std::size_t first, std::size_t last) {
-                          std::fill_n(&table[first], last - first, kNoIndex);
-                        });
-    parallel_for_ranges(features.size(), kSlotsPerTask, threads,
-                        [&](std::size_t first, std::size_t last) {
-                          for (std::size_t i = first; i < last; ++i)
-                            table[features[i]] = static_cast<std::uint32_t>(i);
-                        });
-    return result;
+  if (table_size <= std::max(kSmallTable, kMaxTableSpacing * features.size())) {
+    result.build_table(table_size, threads);
+  } else if (table_size <= kMaxBitmapSpacing * features.size()) {
+    result.build_bitmap(table_size);
+  } else {
+    result.build_ranges(table_size);
   }
-  std::vector<std::uint64_t> keys;  // feature in the high half, index in the low half
-  keys.reserve(features.size());
-  for (const std::uint64_t feature : features) keys.push_back(feature << 32U | keys.size());
-  boost::sort::spreadsort::integer_sort(keys.begin(), keys.end());
-  result.indices_ = Array<std::uint32_t>(keys.size());
-  result.ids_.reserve(keys.size());
-  for (const std::uint64_t key : keys) {
-    result.indices_[result.ids_.size()] = static_cast<std::uint32_t>(key);
-    result.ids_.push_back(static_cast<std::uint32_t>(key >> 32U));
-  }
-  result.range_shift_ = static_cast<int>(std::bit_width(table_size / features.size() / 2));
-  result.range_starts_.resize((table_size >> result.range_shift_) + 2);
-  for (const std::uint32_t id : result.ids_)
-    ++result.range_starts_[(id >> result.range_shift_) + 1];
-  std::partial_sum(result.range_starts_.begin(), result.range_starts_.end(),
-                   result.range_starts_.begin());
   return result;
+}
+
+void FeatureIndex::build_table(std::size_t table_size, unsigned threads) {
+  constexpr std::size_t kSlotsPerTask = 1U << 19U;  // one huge page
+  indices_ = Array<std::uint32_t>(table_size);
+  parallel_for_ranges(table_size, kSlotsPerTask, threads, [&](std::size_t first, std::size_t last) {
+    std::fill_n(&indices_[first], last - first, kNoIndex);
+  });
+  parallel_for_ranges(size(), kSlotsPerTask, threads, [&](std::size_t first, std::size_t last) {
+    for (std::size_t i = first; i < last; ++i) {
+      indices_[features_[i]] = static_cast<std::uint32_t>(i);
+    }
+  });
+}
+
+void FeatureIndex::build_bitmap(std::size_t table_size) {
+  bitmap_ = Array<BitmapWord>(table_size / kWordBits + 1);
+  std::ranges::fill(bitmap_.span(), BitmapWord{});
+  for (const std::uint32_t id : features()) bitmap_[id / kWordBits].bits |= 1U << (id % kWordBits);
+
+  for (std::uint32_t slot = 0; BitmapWord & word : bitmap_.span()) {
+    word.first_slot = slot;
+    slot += static_cast<std::uint32_t>(std::popcount(word.bits));
+  }
+
+  ids_.resize(size());
+  indices_ = Array<std::uint32_t>(size());
+  const Array<std::uint32_t> slots = find_bitmap_slots(features());
+  for (std::uint32_t index = 0; index < size(); ++index) {
+    ids_[slots[index]] = features_[index];
+    indices_[slots[index]] = index;
+  }
+}
+
+void FeatureIndex::build_ranges(std::size_t table_size) {
+  std::vector<std::uint64_t> keys;  // feature in the high half, index in the low half
+  keys.reserve(size());
+  for (const std::uint64_t feature : features()) keys.push_back(feature << 32U | keys.size());
+  boost::sort::spreadsort::integer_sort(keys.begin(), keys.end());
+
+  indices_ = Array<std::uint32_t>(keys.size());
+  ids_.reserve(keys.size());
+  for (const std::uint64_t key : keys) {
+    indices_[ids_.size()] = static_cast<std::uint32_t>(key);
+    ids_.push_back(static_cast<std::uint32_t>(key >> 32U));
+  }
+
+  range_shift_ = static_cast<int>(std::bit_width(table_size / size() / 2));
+  range_starts_.resize((table_size >> range_shift_) + 2);
+  for (const std::uint32_t id : ids_) ++range_starts_[(id >> range_shift_) + 1];
+  std::partial_sum(range_starts_.begin(), range_starts_.end(), range_starts_.begin());
 }
 
 std::vector<std::pair<std::uint32_t, std::uint32_t>> FeatureIndex::list_partition(
@@ -69,6 +100,12 @@ std::vector<std::pair<std::uint32_t, std::uint32_t>> FeatureIndex::list_partitio
 }
 
 Array<std::uint32_t> FeatureIndex::to_indices(Features features) const {
+  if (bitmap_.size() > 0) {
+    Array<std::uint32_t> slots = find_bitmap_slots(features);
+    for (std::uint32_t& slot : slots.span()) slot = slot < size() ? indices_[slot] : kNoIndex;
+    return slots;
+  }
+
   Array<std::uint32_t> indices(features.size());
   for (std::size_t i = 0; i < features.size(); ++i) {
     if (const std::size_t ahead = i + kPrefetchDistance;
@@ -79,7 +116,26 @@ Array<std::uint32_t> FeatureIndex::to_indices(Features features) const {
   return indices;
 }
 
+std::uint32_t FeatureIndex::find_bitmap_slot(std::uint32_t feature) const {
+  if (feature / kWordBits >= bitmap_.size()) return kNoIndex;
+  const auto [bits, first_slot] = bitmap_[feature / kWordBits];
+  const std::uint32_t bit = 1U << (feature % kWordBits);
+  if ((bits & bit) == 0) return kNoIndex;
+  return first_slot + static_cast<std::uint32_t>(std::popcount(bits & (bit - 1)));
+}
+
+Array<std::uint32_t> FeatureIndex::find_bitmap_slots(Features features) const {
+  Array<std::uint32_t> slots(features.size());
+  for (std::size_t i = 0; i < features.size(); ++i) {
+    const std::size_t ahead = features[std::min(i + kPrefetchDistance, features.size() - 1)];
+    __builtin_prefetch(&bitmap_[std::min(ahead / kWordBits, bitmap_.size() - 1)]);
+    slots[i] = find_bitmap_slot(features[i]);
+  }
+  return slots;
+}
+
 std::size_t FeatureIndex::find_slot(std::uint32_t feature) const {
+  if (bitmap_.size() > 0) return find_bitmap_slot(feature);
   if (feature > ids_.back()) return indices_.size();
   const std::size_t range = feature >> range_shift_;
   const auto found = std::lower_bound(ids_.begin() + range_starts_[range],

@@ -54,13 +54,31 @@ class FeatureIndex {
       std::size_t partition, std::size_t partition_count) const;
 
  private:
+  static constexpr std::uint32_t kWordBits = 32;
+  /// Says which of kWordBits consecutive ids are in ids_, and at which position they start.
+  struct BitmapWord {
+    std::uint32_t bits;
+    std::uint32_t first_slot;
+  };
+
+  // Each function builds one layout for features_, whose ids are below `table_size`. A table suits
+  // dense ids, a bitmap hashed ones, and a binary search within ranges the sparsest.
+  void build_table(std::size_t table_size, unsigned threads);
+  void build_bitmap(std::size_t table_size);
+  void build_ranges(std::size_t table_size);
+
   /// Returns the position of `feature` in ids_, or a position past the end if it has none.
   [[nodiscard]] std::size_t find_slot(std::uint32_t feature) const;
+  /// Returns find_slot(`feature`) in the layout with a bitmap.
+  [[nodiscard]] std::uint32_t find_bitmap_slot(std::uint32_t feature) const;
+  /// Returns find_bitmap_slot() of each of `features`.
+  [[nodiscard]] Array<std::uint32_t> find_bitmap_slots(Features features) const;
 
   Array<std::uint32_t> features_;  ///< by index
   /// The indexed features in ascending order, if a table over all ids would be too large; else
   /// empty.
   std::vector<std::uint32_t> ids_;
+  Array<BitmapWord> bitmap_;  ///< If it is not empty, it replaces the search in ids_.
   /// For each value of `id >> range_shift_`, the first position in ids_. It shortens the search.
   std::vector<std::uint32_t> range_starts_;
   int range_shift_ = 0;
