@@ -98,6 +98,7 @@ UpdateRule RunSpec::rule() const {
       .loss_scale = scale,
       .target = target,
       .total_updates = max_updates(),
+      .epoch_updates = static_cast<double>(constants.rows),
       .validation = select_validation_rows(*this)};
 }
 

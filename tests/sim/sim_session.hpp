@@ -50,6 +50,7 @@ class SimSession {
           std::chrono::duration<double>(current_->count / rows_per_second));
     }
     has_exited_ = channel.queue.is_stopped();
+    if (has_exited_ && learner_) learner_->merge_remaining();
     if (has_exited_) channel.control.wake();
     return std::nullopt;
   }
@@ -79,7 +80,9 @@ class SimSession {
   std::optional<sgd::RowRange> take_from_queue() {
     const auto rows = channel.queue.pop();
     const bool was_parked = std::exchange(is_parked_, !rows);
-    if (was_parked != is_parked_ || (learner_ && learner_->is_window_full())) synchronize();
+    if (learner_ && (was_parked != is_parked_ || learner_->is_window_full())) {
+      learner_->end_window();
+    }
     if (rows) {
       channel.control.on_popped(channel.queue.popped());
     } else if (!was_parked) {
@@ -93,17 +96,13 @@ class SimSession {
       if (!channel.barrier->is_running() || !channel.barrier->wait_for_round(0))
         return std::nullopt;
       is_parked_ = false;
-      synchronize();
+      if (learner_) learner_->begin_round();
     }
     if (const auto rows = channel.barrier->next(0)) return rows;
-    synchronize();
+    if (learner_) learner_->end_round();
     is_parked_ = true;
     channel.barrier->finish();
     return std::nullopt;
-  }
-
-  void synchronize() {
-    if (learner_) learner_->synchronize();
   }
 
   void add_random_work(std::uint32_t rows) {

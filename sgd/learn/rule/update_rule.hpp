@@ -85,6 +85,7 @@ struct UpdateRule {
   TargetScale target{};  ///< The normalization of regression targets.
   /// The number of updates after which the run ends, or 0 to turn off the final decay.
   double total_updates = 0.0;
+  double epoch_updates = 1.0;  ///< The number of training rows of all nodes together.
   std::shared_ptr<const ValidationRows> validation{};  ///< The rows that get no step, or null.
 
   [[nodiscard]] std::uint32_t feature_count() const {

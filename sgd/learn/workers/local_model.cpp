@@ -11,9 +11,39 @@ namespace {
 /// An unchanged tile is rebuilt once the relative error of its weights may exceed this value.
 constexpr float kMaxScaleError = 0.02F;
 
-/// A model with more positions than this is wide, and these first positions are its hot part. In a
-/// smaller model each window writes most tiles, so dirty flags would cost more than they save.
-constexpr std::uint32_t kHotPositions = 1 << 17;
+/// The number of weights that count as frequent. In a model of this size, each window writes most
+/// tiles, so dirty flags would cost more than they save.
+constexpr std::uint32_t kFrequentWeights = 1 << 17;
+constexpr std::uint32_t kFrequentStripes = kFrequentWeights / PendingDelta::kStripeSize;
+
+/// The order in which an exchange takes the stripes: those of the frequent features, then those of
+/// its RareSlice, and last those that it does not cover.
+class StripeOrder {
+ public:
+  StripeOrder(std::uint32_t stripes, std::uint32_t first_stripe, RareSlice slice)
+      : frequent_(std::min(stripes, kFrequentStripes)),
+        rare_(stripes - frequent_),
+        first_frequent_(first_stripe),
+        first_rare_(static_cast<std::uint64_t>(slice.start * rare_)),
+        end_rare_(slice.is_whole() ? first_rare_ + rare_
+                                   : static_cast<std::uint64_t>(slice.end() * rare_)) {}
+
+  /// Returns the number of leading stripes that the exchange covers.
+  [[nodiscard]] std::uint32_t covered_count() const {
+    return frequent_ + std::min(rare_, static_cast<std::uint32_t>(end_rare_ - first_rare_));
+  }
+  [[nodiscard]] std::uint32_t operator[](std::uint32_t position) const {
+    if (position < frequent_) return (first_frequent_ + position) % frequent_;
+    return frequent_ + static_cast<std::uint32_t>((first_rare_ + position - frequent_) % rare_);
+  }
+
+ private:
+  std::uint32_t frequent_;
+  std::uint32_t rare_;
+  std::uint32_t first_frequent_;
+  std::uint64_t first_rare_;
+  std::uint64_t end_rare_;
+};
 
 }  // namespace
 
@@ -21,11 +51,11 @@ LocalModel::LocalModel(const UpdateRule& rule, SumsLayout layout, const Kernels&
     : rule_(rule),
       layout_(layout),
       kernels_(kernels),
-      is_wide_(layout.sum_count() > kHotPositions),
+      is_wide_(layout.sum_count() > kFrequentWeights),
       u_(layout.padded_sum_count()),
       u_start_(layout.padded_sum_count()),
       inverse_scale_(layout.padded_sum_count()),
-      is_dirty_(layout.tile_count(), is_wide_ ? 0 : 1),
+      is_dirty_(layout.tile_count(), 1),
       tiles_(layout.tile_count()),
       repeated_rho_(layout.outputs() + kTileSize),
       tile_preconditioner_(kTileSize) {
@@ -49,30 +79,37 @@ void LocalModel::initialize() {
 }
 
 std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shared,
-                                   const ExchangeFactors& factors, ExchangeScope scope,
+                                   const ExchangeFactors& factors, RareSlice slice,
                                    std::uint32_t first_stripe, WhenBusy when_busy) {
-  if (tracker_.factors.rho.front() == 0.0F) initialize();
+  if (tracker_.factors.rho.front() == 0.0F) {
+    initialize();
+    slice.size = 1.0;
+  }
   tracker_.advance(factors);
   for (std::size_t i = 0; i < repeated_rho_.size(); ++i) {
     repeated_rho_[i] = factors.rho[i % layout_.outputs()];
   }
-  // After a change of s, a tile that is not rebuilt would mix gradients with the old and new s.
-  const bool is_full = scope == ExchangeScope::kFull || !is_wide_ || tracker_.must_rebuild;
-  has_unmerged_ = !is_full;
+
+  const StripeOrder order(pending.stripe_count(), first_stripe, slice);
+  has_unmerged_ = order.covered_count() < pending.stripe_count();
   std::uint32_t skipped = 0;
-  const std::uint32_t stripes =
-      is_full ? pending.stripe_count() : kHotPositions / PendingDelta::kStripeSize;
-  for (std::uint32_t i = 0; i < stripes; ++i) {
-    const std::uint32_t stripe = (first_stripe + i) % stripes;
+  for (std::uint32_t i = 0; i < order.covered_count(); ++i) {
+    const std::uint32_t stripe = order[i];
     const PendingDelta::StripeLock lock = when_busy == WhenBusy::kWait
                                               ? pending.lock_stripe(stripe)
                                               : pending.try_lock_stripe(stripe);
     if (lock) {
       exchange_stripe(stripe, pending, shared);
     } else {
-      skip_stripe(stripe, pending);
+      if (tracker_.must_rebuild) rescale_stripe(stripe, pending);
       has_unmerged_ = true;
       ++skipped;
+    }
+  }
+
+  if (tracker_.must_rebuild) {
+    for (std::uint32_t i = order.covered_count(); i < pending.stripe_count(); ++i) {
+      rescale_stripe(order[i], pending);
     }
   }
   return skipped;
@@ -157,18 +194,14 @@ const float* LocalModel::tile_preconditioner(std::uint32_t begin) {
   return tile_preconditioner_.data();
 }
 
-// A skipped stripe keeps its old ρ and is merged in a later exchange. If s has changed, its
-// unmerged gradients are rescaled, because the gradients that follow use the new s.
-void LocalModel::skip_stripe(std::uint32_t stripe, const PendingDelta& pending) {
-  if (!tracker_.must_rebuild) return;
-  const std::uint32_t begin = pending.stripe_begin(stripe);
-  const std::uint32_t size = pending.stripe_size(stripe);
+// Converts the unmerged gradients of a stripe that this exchange leaves out to the new look-ahead,
+// which the next gradients will use. The stripe keeps its old ρ until an exchange covers it.
+void LocalModel::rescale_stripe(std::uint32_t stripe, const PendingDelta& pending) {
   const float ratio = tracker_.factors.lookahead / tracker_.built_lookahead;
-  for (std::uint32_t i = begin; i < begin + size; ++i) {
-    u_[i] = u_start_[i] + ratio * (u_[i] - u_start_[i]);
-  }
-  std::fill_n(is_dirty_.begin() + begin / kTileSize, (size + kTileSize - 1) / kTileSize,
-              std::uint8_t{1});
+  float* const __restrict u = u_.data() + pending.stripe_begin(stripe);
+  const float* const __restrict start = u_start_.data() + pending.stripe_begin(stripe);
+  const std::size_t size = pending.stripe_size(stripe);
+  for (std::size_t i = 0; i < size; ++i) u[i] = start[i] + ratio * (u[i] - start[i]);
 }
 
 }  // namespace hogwild::sgd

@@ -25,9 +25,17 @@ struct ExchangeFactors {
   std::vector<float> rho;
 };
 
-/// Selects which weights of a large LocalModel are merged and rebuilt. kHot covers the first 2¹⁷
-/// weights, which belong to the most frequent features, and kFull covers all weights.
-enum class ExchangeScope : std::uint8_t { kHot, kFull };
+/// The part of a wide model's rare weights that one exchange covers, by default all of them.
+///
+/// Both fields are fractions of the rare weights. A slice that passes the last rare weight
+/// continues with the first, so consecutive slices sweep over the model again and again.
+struct RareSlice {
+  double start = 0.0;  ///< Not negative. Its whole part counts the completed sweeps.
+  double size = 1.0;
+
+  [[nodiscard]] bool is_whole() const { return size >= 1.0; }
+  [[nodiscard]] double end() const { return start + size; }
+};
 
 /// Selects whether a worker that merges its gradients skips or waits for a range of the
 /// PendingDelta that another thread has locked.
@@ -37,8 +45,11 @@ enum class WhenBusy : std::uint8_t { kSkip, kWait };
 ///
 /// The kernels write gradients into the copy through view(). exchange() moves these gradients, as
 /// integers, into the node's PendingDelta, and rebuilds the copy from the SharedSums. Rounding
-/// remainders stay in the copy, so no gradient is lost. A wide model exchanges only the tiles that
-/// have changed or whose step scale has drifted by more than 2 %.
+/// remainders stay in the copy, so no gradient is lost.
+///
+/// The first 2¹⁷ weights belong to the most frequent features, and take part in every exchange. A
+/// model with further weights is *wide*, and these weights are *rare*. An exchange covers only a
+/// RareSlice of them, and skips each tile that is unchanged and whose step scale is within 2 %.
 ///
 /// Thread safety: only its worker may use it. Memory: 12 bytes per feature and output.
 class LocalModel {
@@ -55,16 +66,18 @@ class LocalModel {
   /// the model with `factors` from these and from `shared`, the replicated sums of all nodes.
   /// Returns the number of stripes (separately locked ranges of `pending`) that it skipped.
   ///
-  /// Stripes are visited cyclically from `first_stripe`, and `when_busy` says whether to skip a
-  /// locked one. `scope` can limit the work to the most frequent features. It is ignored if the
-  /// model is not wide or a look-ahead in `factors` has changed.
+  /// It visits the stripes of the frequent features cyclically from `first_stripe`, and then those
+  /// of `slice`. The first call visits all stripes. `when_busy` says whether to skip a locked one.
+  /// If a look-ahead in `factors` has changed, the call takes O(weights) time for any `slice`.
   std::uint32_t exchange(PendingDelta& pending, const SharedSums& shared,
-                         const ExchangeFactors& factors, ExchangeScope scope,
+                         const ExchangeFactors& factors, RareSlice slice,
                          std::uint32_t first_stripe, WhenBusy when_busy = WhenBusy::kSkip);
 
+  /// Returns true if the model has rare weights.
+  [[nodiscard]] bool is_wide() const { return is_wide_; }
   /// Returns true if the last exchange() may have left gradients in this copy, because it covered
-  /// only the most frequent features, skipped a locked range, or met a value that was too large to
-  /// merge at once.
+  /// only some rare weights, skipped a locked range, or met a value that was too large to merge at
+  /// once.
   [[nodiscard]] bool has_unmerged() const { return has_unmerged_; }
   /// Returns true if an exchange has found a sum outside ±SharedSums::kMaxSum. Training must stop.
   [[nodiscard]] bool has_overflowed() const { return has_overflowed_; }
@@ -97,7 +110,7 @@ class LocalModel {
                                    const SharedSums& shared);
   /// Returns the preconditioner of the kTileSize positions from `begin`, valid until the next call.
   [[nodiscard]] const float* tile_preconditioner(std::uint32_t begin);
-  void skip_stripe(std::uint32_t stripe, const PendingDelta& pending);
+  void rescale_stripe(std::uint32_t stripe, const PendingDelta& pending);
 
   // Fixed after construction.
   const UpdateRule& rule_;

@@ -12,6 +12,7 @@ PendingDelta::PendingDelta(SumsLayout layout)
       unsent_(layout.padded_sum_count()),
       version_(std::size_t{stripe_count_} * kTilesPerStripe),
       mutexes_(std::make_unique<std::timed_mutex[]>(stripe_count_)),
+      may_have_changed_(stripe_count_),
       merged_scalars_(std::make_unique<std::atomic<std::int64_t>[]>(layout.scalar_count())),
       sent_scalars_(std::make_unique<std::atomic<std::int64_t>[]>(layout.scalar_count())),
       collected_version_(version_.size()) {}
@@ -54,10 +55,13 @@ void PendingDelta::drain(const Consumer& consume) {
   constexpr std::uint32_t kMaxWaits = 8;
   std::uint32_t waits = 0;
   for (std::uint32_t stripe = 0; stripe < stripe_count_; ++stripe) {
+    if (!may_have_changed_[stripe].load(std::memory_order_relaxed)) continue;
     StripeLock lock(mutexes_[stripe], std::try_to_lock);
     if (!lock && ++waits <= kMaxWaits)
       lock = StripeLock(mutexes_[stripe], std::chrono::milliseconds(1));
     if (!lock) continue;
+
+    may_have_changed_[stripe].store(false, std::memory_order_relaxed);
     for (std::uint32_t b = stripe * kTilesPerStripe; b < (stripe + 1) * kTilesPerStripe; ++b) {
       if (version_[b] == collected_version_[b]) continue;
       collected_version_[b] = version_[b];

@@ -61,9 +61,11 @@ class PendingDelta {
   [[nodiscard]] std::span<std::int32_t> unsent(std::uint32_t stripe);
 
   /// Returns one change counter for each tile (kTileSize sums) of the locked range `stripe`.
-  /// Increment a tile's counter after adding to unsent(), or the tile is not published.
+  /// Increment a tile's counter after adding to unsent(), or the tile is not published. The next
+  /// drain looks only at the stripes whose counters were requested.
   /// REQUIRES: the caller holds the stripe's lock.
   [[nodiscard]] std::span<std::uint32_t> versions(std::uint32_t stripe) {
+    may_have_changed_[stripe].store(true, std::memory_order_relaxed);
     return std::span(version_).subspan(std::size_t{stripe} * kTilesPerStripe, kTilesPerStripe);
   }
 
@@ -108,6 +110,9 @@ class PendingDelta {
   std::vector<std::int32_t> unsent_;
   std::vector<std::uint32_t> version_;  ///< One per tile.
   std::unique_ptr<std::timed_mutex[]> mutexes_;
+  /// One flag per stripe, written under its lock. A drain reads it without the lock. Relaxed order
+  /// suffices, because the last drain follows the workers' end, and any other has a successor.
+  std::vector<std::atomic<bool>> may_have_changed_;
   // Written and read by any thread, relaxed.
   std::unique_ptr<std::atomic<std::int64_t>[]> merged_scalars_;
   // Written by the network thread and read by any thread, relaxed.

@@ -13,8 +13,15 @@ constexpr std::uint64_t kMinWindowRows = 64;
 /// hinge loss reaches it at the margin −7.
 constexpr float kMaxGradient = 8.0F;
 constexpr std::uint64_t kMaxWindowRows = 8192;
-/// The maximum number of rows between two full exchanges of a wide model.
-constexpr std::uint64_t kFullExchangeIntervalRows = 32768;
+
+/// The fewest rows in which a node without peers sweeps over its rare weights, unless its epochs
+/// are short. Fewer rows would touch nearly as many tiles.
+constexpr double kMinLoneSweepRows = 32768;
+/// The fewest sweeps over the rare weights per epoch, for a node without and with peers. A feature
+/// that is rare in all rows may be frequent in some, so the other nodes must learn of it in time.
+/// The 16 was found by trial, on the sorted paths of `bench machines`.
+constexpr double kMinLoneSweepsPerEpoch = 4;
+constexpr double kMinSweepsPerEpoch = 16;
 
 /// The maximum number of units that one merge adds to a scalar cell. Only a run that has diverged
 /// exceeds it. It leaves room for thousands of merges between two deltas.
@@ -37,6 +44,7 @@ Worker::Worker(const WorkerContext& context, std::uint32_t index)
       first_stripe_(static_cast<std::uint32_t>(std::uint64_t{context.pending.stripe_count()} *
                                                index / context.workers)),
       design_effect_(compute_design_effect(context.rows.labels())),
+      slice_{.start = static_cast<double>(index) / context.workers},
       model_(context.rule, context.pending.layout(), context.kernels),
       params_(context.pending.layout().outputs()),
       stats_(context.pending.layout().outputs()),
@@ -73,7 +81,7 @@ void Worker::run() {
 }
 
 void Worker::run_windows() {
-  exchange();
+  exchange_next_slice(1.0);
   while (!context_.control.has_overflowed.load(std::memory_order_relaxed)) {
     const std::uint64_t size = window_size();
     while (stats_.updates < size && take_rows()) {
@@ -82,32 +90,53 @@ void Worker::run_windows() {
     }
     if (stats_.updates > 0) {
       const bool is_out_of_rows = stats_.updates < size;  // the worker may block next
-      rows_since_full_exchange_ += stats_.updates;
-      exchange(is_out_of_rows || is_full_exchange_due() ? ExchangeScope::kFull
-                                                        : ExchangeScope::kHot);
+      end_window();
       if (is_out_of_rows) context_.control.request_rows();
     } else if (!context_.queue.wait()) {
       break;
     } else {
-      exchange();  // picks up the deltas that arrived while this worker was blocked
+      end_window();  // picks up the deltas that arrived while this worker was blocked
     }
   }
   merge_remaining();
 }
 
-// The first exchange of a round rebuilds the local model from the committed state, and the second
-// merges the new gradients. Neither reads the work of other workers, so equal rounds give equal
-// bits.
+void Worker::end_window() { exchange_next_slice(choose_slice_size()); }
+
+// Neither exchange of a round reads the work of other workers, so equal rounds give equal bits.
 void Worker::run_rounds() {
   RoundBarrier& barrier = *context_.barrier;
   while (barrier.wait_for_round(index_)) {
     if (!context_.control.has_overflowed.load(std::memory_order_relaxed)) {
-      exchange();
+      begin_round();
       while (const auto rows = barrier.next(index_)) train_rows(*rows);
-      synchronize();
+      end_round();
     }
     barrier.finish();
   }
+  merge_remaining();
+}
+
+// Merged gradients leave the local model, and return to it only through the committed state. So
+// this exchange repeats the slice of the previous one.
+void Worker::begin_round() { exchange(); }
+
+// A reproducible run ends with the commit of its last round, which must therefore merge everything.
+void Worker::end_round() {
+  exchange_next_slice(may_be_last_round() ? 1.0 : choose_slice_size());
+  if (slice_.is_whole()) merge_remaining();
+}
+
+// A worker knows only its own share of this round, and the size of the previous round. The round is
+// taken to be at most twice as large as either suggests.
+bool Worker::may_be_last_round() const {
+  if (context_.rule.total_updates == 0.0) return false;
+  const double round_updates = std::max(params_.lookahead * static_cast<double>(stats_.updates),
+                                        count_new_cluster_updates());
+  const auto repeated =
+      static_cast<double>(context_.control.repeated_updates.load(std::memory_order_relaxed));
+  const double progress = static_cast<double>(context_.shared.updates()) - repeated;
+  return progress + 2 * round_updates >= context_.rule.total_updates;
 }
 
 // Windows are short early in a run, when each update changes the model a lot. Later they are long,
@@ -123,19 +152,32 @@ std::uint64_t Worker::window_size() const {
                     kMinWindowRows, kMaxWindowRows);
 }
 
-bool Worker::is_alone() const {
-  return context_.control.lookahead.load(std::memory_order_relaxed) <= 1.0F;
+// Returns the updates that the shared sums have gained since the last slice was chosen.
+double Worker::count_new_cluster_updates() const {
+  const std::uint64_t updates = context_.shared.updates();  // A snapshot may have lowered it.
+  return static_cast<double>(updates - std::min(updates, updates_at_slice_));
 }
 
-// The rare features of a wide model touch nearly as many tiles in a short window as in a long one,
-// and seldom matter to other workers. So they are exchanged less often, unless the node has peers
-// or the rows are dense, so that no feature is rare.
-bool Worker::is_full_exchange_due() const {
+// Returns the fraction of the rare weights that the next exchange should cover. One sweep over them
+// costs about as much as training on one nonzero per feature, so that much training pays for it.
+double Worker::choose_slice_size() const {
   const TrainingRows& rows = context_.rows;
-  return !is_alone() ||
-         is_dense_enough(rows.nonzero_count(), rows.row_count(), rows.feature_count()) ||
-         rows_since_full_exchange_ >= std::min(kFullExchangeIntervalRows,
-                                               context_.rows.row_count() / (4 * context_.workers));
+  const bool has_rare_features =
+      model_.is_wide() &&
+      !is_dense_enough(rows.nonzero_count(), rows.row_count(), rows.feature_count());
+  if (!has_rare_features) return 1.0;
+
+  const double paid_sweeps = static_cast<double>(stats_.nonzeros) / rows.feature_count();
+  const bool has_peers = context_.control.lookahead.load(std::memory_order_relaxed) > 1.0F;
+  if (has_peers) {
+    const double epochs = count_new_cluster_updates() / context_.rule.epoch_updates;
+    return std::max(paid_sweeps, kMinSweepsPerEpoch * epochs);
+  }
+
+  const auto own_rows = static_cast<double>(stats_.updates);
+  const double epochs = own_rows * context_.workers / context_.rule.epoch_updates;
+  return std::max(std::min(paid_sweeps, own_rows / kMinLoneSweepRows),
+                  kMinLoneSweepsPerEpoch * epochs);
 }
 
 bool Worker::take_rows() {
@@ -166,8 +208,13 @@ void Worker::train(std::uint32_t count) {
   }
 }
 
-void Worker::exchange(ExchangeScope scope) {
-  if (scope == ExchangeScope::kFull) rows_since_full_exchange_ = 0;
+void Worker::exchange_next_slice(double size) {
+  slice_ = {.start = slice_.end(), .size = std::min(size, 1.0)};
+  updates_at_slice_ = context_.shared.updates();
+  exchange();
+}
+
+void Worker::exchange() {
   const auto is_finite = [](double value) { return std::isfinite(value); };
   if (!std::all_of(stats_.loss.begin(), stats_.loss.end(), is_finite) ||
       !std::all_of(stats_.bias.begin(), stats_.bias.end(), is_finite)) {
@@ -175,14 +222,17 @@ void Worker::exchange(ExchangeScope scope) {
     clear_stats();
     return;
   }
+
   merge_scalars();
+  update_lookahead();
   open_window();
+
   // A locked stripe is skipped for at most one window. The lock holder may have been descheduled,
   // and meanwhile the local model drifts away, because it counts its own gradients s times.
   const bool has_more_rows = rows_.count > 0 || context_.queue.popped() != context_.queue.pushed();
   const bool may_skip = context_.barrier == nullptr && !has_skipped_stripe_ && has_more_rows;
   const std::uint32_t skipped =
-      model_.exchange(context_.pending, context_.shared, factors_, scope, first_stripe_,
+      model_.exchange(context_.pending, context_.shared, factors_, slice_, first_stripe_,
                       may_skip ? WhenBusy::kSkip : WhenBusy::kWait);
   has_skipped_stripe_ = skipped > 0;
   if (model_.has_overflowed())
@@ -268,8 +318,19 @@ float Worker::bias_step(double gradient_norm) const {
   return static_cast<float>(1.0 / (1.0 + gradient_norm + damping));
 }
 
+// The measured look-ahead changes all the time, and each change rescales the whole local model. So
+// a worker adopts it only once per sweep, unless it has doubled or halved.
+void Worker::update_lookahead() {
+  const float measured = context_.control.lookahead.load(std::memory_order_relaxed);
+  const bool is_far_off = measured >= 2 * node_lookahead_ || node_lookahead_ >= 2 * measured;
+  if (slice_.is_whole() || slice_.end() >= lookahead_due_at_ || is_far_off) {
+    node_lookahead_ = measured;
+    lookahead_due_at_ = slice_.end() + 1.0;
+  }
+}
+
 void Worker::open_window() {
-  const float lookahead = context_.control.lookahead.load(std::memory_order_relaxed);
+  const float lookahead = node_lookahead_;
   const float cluster_lookahead = context_.barrier == nullptr ? lookahead : 0.0F;
   factors_.cluster_lookahead = cluster_lookahead;
   factors_.lookahead = lookahead * static_cast<float>(context_.workers);
@@ -309,7 +370,7 @@ void Worker::open_window() {
 void Worker::merge_remaining() {
   while (model_.has_unmerged() &&
          !context_.control.has_overflowed.load(std::memory_order_relaxed)) {
-    exchange();
+    exchange_next_slice(1.0);
     std::this_thread::yield();
   }
 }

@@ -14,6 +14,10 @@
 // local model from the SharedSums. The network thread drains the PendingDelta into the SharedSums,
 // to which it also adds the deltas of other nodes.
 //
+// An exchange of a wide model covers the frequent features, and only the next slice of the rare
+// ones. The slice is in proportion to the rows since the last exchange, so the cost of an epoch
+// grows with rows plus weights, and not with their product.
+//
 // A worker cannot see the concurrent work of others, so it multiplies its own gradients by the
 // look-ahead to estimate that work. WorkerControl carries the look-ahead to the workers, and their
 // requests for rows back. WorkerContext bundles the references to all shared objects.
@@ -83,7 +87,7 @@ class Worker {
   // The simulator calls these steps of run() directly, because it supplies the rows and never
   // blocks.
   /// Trains this worker's private model on `rows`, without sharing the gradients yet.
-  /// REQUIRES: synchronize() has been called.
+  /// REQUIRES: end_window() or begin_round() has been called.
   void train_rows(RowRange rows) {
     rows_ = rows;
     train(rows.count);
@@ -91,11 +95,15 @@ class Worker {
   /// Returns true if this worker has trained on enough rows since it last merged its gradients that
   /// an asynchronous run would merge them now.
   [[nodiscard]] bool is_window_full() const { return stats_.updates >= window_size(); }
-  /// Merges all new gradients into the node's PendingDelta, and rebuilds the local model.
-  void synchronize() {
-    exchange();
-    merge_remaining();
-  }
+  /// Merges the new gradients into the node's PendingDelta, and rebuilds the local model. Of the
+  /// rare weights of a wide model, it covers only the next slice.
+  void end_window();
+  /// Rebuilds the weights that the previous round has merged, from the committed state.
+  void begin_round();
+  /// Merges the gradients of a synchronous round, like end_window().
+  void end_round();
+  /// Merges all gradients that are still in the local model, unless a value has overflowed.
+  void merge_remaining();
 
   /// Returns the number of nonzero feature values trained on so far. Any thread may call it.
   [[nodiscard]] std::uint64_t nonzeros() const { return nonzeros_.load(std::memory_order_relaxed); }
@@ -120,9 +128,12 @@ class Worker {
   [[nodiscard]] std::uint64_t window_size() const;
   [[nodiscard]] bool take_rows();
   void train(std::uint32_t count);
-  void exchange(ExchangeScope scope = ExchangeScope::kFull);
-  [[nodiscard]] bool is_alone() const;
-  [[nodiscard]] bool is_full_exchange_due() const;
+  [[nodiscard]] double count_new_cluster_updates() const;
+  [[nodiscard]] double choose_slice_size() const;
+  [[nodiscard]] bool may_be_last_round() const;
+  void exchange_next_slice(double size);
+  void exchange();
+  void update_lookahead();
   [[nodiscard]] double estimate_scalar(std::uint32_t cell, float cluster_lookahead) const;
   [[nodiscard]] OutputEstimate estimate_output(std::uint32_t output) const;
   [[nodiscard]] float bias_step(double gradient_norm) const;
@@ -131,7 +142,6 @@ class Worker {
   void merge_scalar(std::uint32_t cell, double unit, double& amount);
   void clear_stats();
   void open_window();
-  void merge_remaining();
 
   // Fixed after construction.
   WorkerContext context_;
@@ -139,10 +149,13 @@ class Worker {
   std::uint32_t first_stripe_;
   double design_effect_;  ///< See compute_design_effect(). It is 1 without sample weights.
   // The worker's thread only.
-  RowRange rows_;                    ///< Rows that were taken but are not yet trained.
-  TrainingRows::Lease lease_;        ///< The segment that this worker trained on last.
-  bool has_skipped_stripe_ = false;  ///< True if the last exchange skipped a locked stripe.
-  std::uint64_t rows_since_full_exchange_ = 0;
+  RowRange rows_;                       ///< Rows that were taken but are not yet trained.
+  TrainingRows::Lease lease_;           ///< The segment that this worker trained on last.
+  bool has_skipped_stripe_ = false;     ///< True if the last exchange skipped a locked stripe.
+  RareSlice slice_;                     ///< The rare weights of the last exchange.
+  std::uint64_t updates_at_slice_ = 0;  ///< SharedSums::updates() when `slice_` was chosen.
+  float node_lookahead_ = 1.0F;         ///< The value of WorkerControl::lookahead that is in use.
+  double lookahead_due_at_ = 0.0;       ///< The end of the slice at which that value is renewed.
   LocalModel model_;
   ExchangeFactors factors_;
   WindowParams params_;

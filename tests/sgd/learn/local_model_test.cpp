@@ -25,8 +25,8 @@ struct Node {
     factors.rho.assign(outputs, 2.0F);
   }
 
-  std::uint32_t exchange(ExchangeScope scope = ExchangeScope::kFull) {
-    return model.exchange(pending, shared, factors, scope, 0);
+  std::uint32_t exchange(RareSlice slice = {}) {
+    return model.exchange(pending, shared, factors, slice, 0);
   }
 
   /// Adds the gradient `amount` at `position` and marks its tile, as the training kernel does.
@@ -87,10 +87,10 @@ BOOST_AUTO_TEST_CASE(pending_work_of_another_worker_is_scaled_by_the_cluster_loo
   node.factors.cluster_lookahead = 4.0F;
   LocalModel other(node.rule, node.layout, kernels());
   node.exchange();
-  other.exchange(node.pending, node.shared, node.factors, ExchangeScope::kFull, 0);
+  other.exchange(node.pending, node.shared, node.factors, RareSlice(), 0);
   node.learn(5, 1.0F);
   node.exchange();
-  other.exchange(node.pending, node.shared, node.factors, ExchangeScope::kFull, 0);
+  other.exchange(node.pending, node.shared, node.factors, RareSlice(), 0);
   BOOST_TEST(std::abs(other.view().u[5] - 4.0F / 1.2F) < 1e-5F);
 }
 
@@ -147,14 +147,14 @@ BOOST_AUTO_TEST_CASE(an_unchanged_tile_tracks_rho_within_two_percent) {
   BOOST_TEST(max_error < 0.02F);
 }
 
-BOOST_AUTO_TEST_CASE(a_hot_exchange_leaves_rare_features_unchanged) {
+BOOST_AUTO_TEST_CASE(an_empty_slice_leaves_rare_features_unchanged) {
   Node node(kWideFeatures);
   constexpr std::uint32_t kRare = kWideFeatures - 1;
   node.exchange();
   node.learn(0, 2.0F);
   node.learn(kRare, 3.0F);
   const float rare = node.weight(kRare);
-  node.exchange(ExchangeScope::kHot);
+  node.exchange({.size = 0.0});
   BOOST_TEST(node.model.has_unmerged());
   BOOST_TEST(node.shared_after_collect(0) == 128);
   BOOST_TEST(node.shared_after_collect(kRare) == 0);
@@ -165,16 +165,28 @@ BOOST_AUTO_TEST_CASE(a_hot_exchange_leaves_rare_features_unchanged) {
   BOOST_TEST(node.shared_after_collect(kRare) == 192);
 }
 
-BOOST_AUTO_TEST_CASE(a_narrow_model_or_a_new_lookahead_forces_a_full_exchange) {
-  for (const auto& [features, lookahead] :
-       {std::pair(kNarrowFeatures, 1.0F), {kWideFeatures, 4.0F}}) {
-    Node node(features);
-    node.exchange();
-    node.learn(features - 1, 3.0F);
-    node.factors.lookahead = lookahead;
-    node.exchange(ExchangeScope::kHot);
-    BOOST_TEST(!node.model.has_unmerged());
-    BOOST_TEST(node.shared_after_collect(features - 1) == 192);
+BOOST_AUTO_TEST_CASE(a_narrow_model_is_exchanged_whole_for_any_slice) {
+  Node node(kNarrowFeatures);
+  node.exchange();
+  node.learn(kNarrowFeatures - 1, 3.0F);
+  node.exchange({.size = 0.0});
+  BOOST_TEST(!node.model.has_unmerged());
+  BOOST_TEST(node.shared_after_collect(kNarrowFeatures - 1) == 192);
+}
+
+BOOST_AUTO_TEST_CASE(one_sweep_merges_every_gradient_although_the_lookahead_changes) {
+  constexpr std::uint32_t kStep = 1'000;
+  Node node(kWideFeatures);
+  node.exchange();
+  for (std::uint32_t j = 0; j < kWideFeatures; j += kStep) node.learn(j, 3.0F);
+
+  for (RareSlice slice{.start = 2.7, .size = 0.03}; slice.start < 3.7; slice.start = slice.end()) {
+    node.factors.lookahead += 0.5F;
+    node.exchange(slice);
+    BOOST_TEST(node.model.has_unmerged());
+  }
+  for (std::uint32_t j = 0; j < kWideFeatures; j += kStep) {
+    BOOST_TEST(node.shared_after_collect(j) == 192);
   }
 }
 
