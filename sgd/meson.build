@@ -8,7 +8,8 @@ vectorize_args = meson.get_compiler('cpp').get_supported_arguments('-fvect-cost-
 
 # The code that reads, converts, predicts and replicates, once for each row or delta.
 sgd_rows_sources = files(
-  'base/block_hash.cpp', 'base/byte_io.cpp', 'base/decimal.cpp', 'base/spline.cpp', 'base/text_buffer.cpp',
+  'base/block_hash.cpp', 'base/byte_io.cpp', 'base/decimal.cpp', 'base/finite.cpp', 'base/sparse_floats.cpp',
+  'base/spline.cpp', 'base/text_buffer.cpp',
   'data/dataset/row_batch.cpp', 'data/dataset/row_selection.cpp', 'data/dataset/labels.cpp',
   'data/dataset/row_matrix.cpp',
   'data/values/arrow_batch.cpp', 'data/values/parse_date.cpp', 'data/values/parse_values.cpp',

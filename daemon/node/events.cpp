@@ -130,10 +130,7 @@ class EventHandler {
     services_.trainer.start(services_.loader.loaded());
   }
   void handle(const sgd::command::StopWorkers&) { services_.trainer.stop(); }
-  void handle(const sgd::command::ExportModel&) {
-    context_.pass_vectors.release();
-    services_.results.export_model();
-  }
+  void handle(const sgd::command::ExportModel&) { services_.results.export_model(); }
 
   std::shared_ptr<const TrainingData> encoded_data() const {
     return context_.run().joined()->has_encoded_rows() ? services_.loader.loaded() : nullptr;
@@ -142,7 +139,8 @@ class EventHandler {
   sgd::PassResources finish_resources() const {
     const LearnOptions& learn = context_.options.learn;
     return {learn.threads, learn.instructions,
-            [&flag = context_.cancels_finish] { return flag.load(); }, context_.pass_vectors};
+            [&flag = context_.cancels_finish] { return flag.load(); },
+            context_.run().joined()->pass_vectors()};
   }
 
   void handle(const sgd::command::Evaluate& command) {

@@ -26,6 +26,10 @@ std::shared_ptr<void> allocate_array(std::size_t bytes) {
   return {memory, [](void* unused) { std::free(unused); }};
 }
 
+void request_huge_pages(std::span<const std::byte> bytes) {
+  if (bytes.size() >= 2 * kHugePage) advise_pages(bytes, MADV_HUGEPAGE);
+}
+
 void advise_pages(std::span<const std::byte> bytes, int advice) {
   static const auto page = static_cast<std::uintptr_t>(sysconf(_SC_PAGESIZE));
   const auto begin = reinterpret_cast<std::uintptr_t>(bytes.data()) / page * page;

@@ -21,6 +21,17 @@ inline constexpr std::size_t kArrayPadding = 64;
 /// Calls madvise() with `advice` on the pages that contain `bytes`. Errors are ignored.
 void advise_pages(std::span<const std::byte> bytes, int advice);
 
+/// Requests huge pages for the allocation `bytes`, if it is large. The kernel maps and frees these
+/// several times as fast as small pages.
+void request_huge_pages(std::span<const std::byte> bytes);
+
+/// Calls reserve() on the vector or string `values`, and requests huge pages if it is large.
+void reserve_large(auto& values, std::size_t count) {
+  if (count <= values.capacity()) return;
+  values.reserve(count);
+  request_huge_pages(std::as_bytes(std::span(values.data(), count)));
+}
+
 /// A fixed-size, move-only array of trivial values whose elements start uninitialized.
 ///
 /// Skipping initialization avoids writing hundreds of megabytes twice, and lets the thread that

@@ -15,6 +15,32 @@ void ByteWriter::long_varint(std::uint64_t value) {
   u8(static_cast<std::uint8_t>(value));
 }
 
+// Without spare room after a large array, the next small field would copy that array again.
+void ByteWriter::grow(std::size_t bytes) {
+  const std::size_t needed = out_.size() + bytes;
+  reserve_large(out_, std::max(2 * out_.capacity(), needed + needed / 16));
+}
+
+ByteReader::ByteReader(std::span<const Bytes> chunks) : later_chunks_(chunks) {
+  for (const Bytes& chunk : chunks) later_bytes_ += chunk.size();
+}
+
+void ByteReader::read(std::span<std::byte> out) {
+  if (out.size() > remaining()) return fail();
+
+  while (!out.empty()) {
+    while (in_.empty()) {
+      in_ = later_chunks_.front();
+      later_chunks_ = later_chunks_.subspan(1);
+      later_bytes_ -= in_.size();
+    }
+    const std::size_t count = std::min(out.size(), in_.size());
+    std::memcpy(out.data(), in_.data(), count);
+    in_ = in_.subspan(count);
+    out = out.subspan(count);
+  }
+}
+
 std::uint64_t ByteReader::long_varint() {
   std::uint64_t value = 0;
   for (unsigned shift = 0; shift < 64; shift += 7) {
@@ -48,7 +74,10 @@ bool ByteReader::try_small_varints(unsigned count, std::array<std::uint8_t, 16>&
 }
 
 bool ByteReader::has_only_zeros_left() const {
-  return std::all_of(in_.begin(), in_.end(), [](std::byte byte) { return byte == std::byte{0}; });
+  const auto has_only_zeros = [](std::span<const std::byte> bytes) {
+    return std::ranges::all_of(bytes, [](std::byte byte) { return byte == std::byte{0}; });
+  };
+  return has_only_zeros(in_) && std::ranges::all_of(later_chunks_, has_only_zeros);
 }
 
 }  // namespace hogwild::sgd

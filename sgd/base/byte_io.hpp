@@ -7,6 +7,8 @@
 #include <span>
 #include <vector>
 
+#include "sgd/base/array.hpp"
+
 namespace hogwild::sgd {
 
 /// An owned buffer of raw bytes, such as an encoded message.
@@ -37,13 +39,20 @@ class ByteWriter {
   template <typename T>
   void raw(std::span<const T> values) {
     const auto bytes = std::as_bytes(values);
+    reserve(bytes.size());
     out_.insert(out_.end(), bytes.begin(), bytes.end());
+  }
+  /// Makes room for `bytes` more bytes. Call it before several large arrays, so that the buffer is
+  /// not copied between them.
+  void reserve(std::size_t bytes) {
+    if (bytes > out_.capacity() - out_.size()) grow(bytes);
   }
   /// Returns the size of the whole output buffer in bytes.
   [[nodiscard]] std::size_t size() const { return out_.size(); }
 
  private:
   void long_varint(std::uint64_t value);
+  void grow(std::size_t bytes);
 
   Bytes& out_;
 };
@@ -56,6 +65,8 @@ class ByteReader {
  public:
   /// Creates a reader at the start of `in`, which must outlive it.
   explicit ByteReader(std::span<const std::byte> in) : in_(in) {}
+  /// Creates a reader of the concatenation of `chunks`, which must outlive it.
+  explicit ByteReader(std::span<const Bytes> chunks);
 
   /// Reads one byte. At the end of the input, returns 0 and makes ok() false.
   [[nodiscard]] std::uint8_t u8() { return fixed<std::uint8_t>(); }
@@ -76,7 +87,7 @@ class ByteReader {
   }
   /// Reads `count` nonzero one-byte varints at once into the front of `out` (a fast path for
   /// deltas). Returns false and consumes nothing if any of them is zero or longer, or if fewer than
-  /// 16 bytes remain. REQUIRES: 1 <= count <= 16.
+  /// 16 bytes remain in the current chunk. REQUIRES: 1 <= count <= 16.
   [[nodiscard]] bool try_small_varints(unsigned count, std::array<std::uint8_t, 16>& out);
   /// Returns true if all unread bytes are zero.
   [[nodiscard]] bool has_only_zeros_left() const;
@@ -86,45 +97,51 @@ class ByteReader {
   T fixed() {
     T value{};
     if (in_.size() < sizeof value) {
-      fail();
+      read(std::as_writable_bytes(std::span(&value, 1)));
       return value;
     }
     std::memcpy(&value, in_.data(), sizeof value);
     in_ = in_.subspan(sizeof value);
     return value;
   }
+  /// Fills `out`. If too few bytes remain, leaves it unchanged and makes ok() false.
+  void read(std::span<std::byte> out);
   /// Reads `count` elements into a new vector or string. If the input is too short, returns an
   /// empty one and makes ok() false before allocating, so a forged count cannot exhaust memory.
   template <typename Values>
   [[nodiscard]] Values raw(std::uint64_t count) {
     constexpr std::size_t kWidth = sizeof(typename Values::value_type);
-    if (count > in_.size() / kWidth) {
+    if (count > remaining() / kWidth) {
       fail();
       return {};
     }
     Values values;
+    reserve_large(values, count);
     values.resize(count);
-    if (count > 0) std::memcpy(values.data(), in_.data(), count * kWidth);
-    in_ = in_.subspan(count * kWidth);
+    read(std::as_writable_bytes(std::span(values)));
     return values;
   }
 
   /// Returns true if no read has failed.
   [[nodiscard]] bool ok() const { return ok_; }
   /// Returns true if the whole input was consumed and no read failed.
-  [[nodiscard]] bool done() const { return ok_ && in_.empty(); }
+  [[nodiscard]] bool done() const { return ok_ && remaining() == 0; }
   /// Returns the number of unread bytes.
-  [[nodiscard]] std::size_t remaining() const { return in_.size(); }
+  [[nodiscard]] std::size_t remaining() const { return in_.size() + later_bytes_; }
   /// Puts the reader in the failed state and discards the unread bytes.
   void fail() {
     ok_ = false;
     in_ = {};
+    later_chunks_ = {};
+    later_bytes_ = 0;
   }
 
  private:
   std::uint64_t long_varint();
 
-  std::span<const std::byte> in_;
+  std::span<const std::byte> in_;  ///< The unread part of the current chunk.
+  std::span<const Bytes> later_chunks_;
+  std::size_t later_bytes_ = 0;  ///< The total size of `later_chunks_`.
   bool ok_ = true;
 };
 

@@ -96,11 +96,18 @@ class Codec {
   }
   /// Writes or reads a length-prefixed vector or string of at most `max` trivial elements.
   void array(auto& values, std::uint64_t max) { raw(values, code_size(values, max)); }
-  /// Writes `values` as array() would. REQUIRES: !is_reading().
+  /// Writes `values`, or reads as many into them, without a length prefix.
   template <typename T>
-  void write_array(std::span<const T> values) {
-    code_size(values, kAnySize);
-    writer_->raw(values);
+  void elements(std::span<T> values) {
+    if (!is_reading()) return writer_->raw(std::span<const T>(values));
+    reader_->read(std::as_writable_bytes(values));
+  }
+  /// Rejects an input that has fewer than `bytes` bytes left. A reader calls this before it
+  /// allocates memory for elements(), so that a forged size cannot exhaust the memory.
+  void expect(std::uint64_t bytes) { require(!is_reading() || bytes <= reader_->remaining()); }
+  /// Tells a writer that about `bytes` bytes follow; see ByteWriter::reserve().
+  void reserve(std::size_t bytes) {
+    if (!is_reading()) writer_->reserve(bytes);
   }
   /// Writes or reads a length-prefixed vector of at most `max` records, each through
   /// `code(*this, element, context...)`.
@@ -161,11 +168,11 @@ template <typename Record>
   return bytes;
 }
 
-/// Deserializes a record from untrusted `bytes` with its `code()` function. Returns nullopt unless
-/// the bytes are exactly one valid record. `context` is passed on to that function.
-template <typename Record>
-[[nodiscard]] std::optional<Record> decode(std::span<const std::byte> bytes,
-                                           const auto&... context) {
+/// Deserializes a record with its `code()` function from untrusted `bytes`, which are one buffer or
+/// a list of chunks. Returns nullopt unless the bytes are exactly one valid record. `context` is
+/// passed on to that function.
+template <typename Record, typename Input = std::span<const std::byte>>
+[[nodiscard]] std::optional<Record> decode(const Input& bytes, const auto&... context) {
   ByteReader reader(bytes);
   Codec codec(reader);
   Record record;

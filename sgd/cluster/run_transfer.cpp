@@ -92,7 +92,7 @@ void Run::fetch_missing_state(Instant now, RunOutbox& out) {
 }
 
 void Run::on_job(FetchResult fetched, Instant now, RunOutbox& out) {
-  auto received = decode<Job>(concatenate(std::move(fetched.chunks)));
+  auto received = decode<Job>(fetched.chunks);
   if (!received || !received->is_stated)
     return local_.peers().record_response(fetched.from, false, now);
   local_.load_rows(std::move(*received), out);
@@ -101,7 +101,7 @@ void Run::on_job(FetchResult fetched, Instant now, RunOutbox& out) {
 void Run::on_snapshot(FetchResult fetched, Instant now, RunOutbox& out) {
   if (!fetched.is_complete) return on_snapshot_failed(fetched.from, now);
   auto read = [chunks = std::move(fetched.chunks)]() mutable {
-    return decode<Snapshot>(concatenate(std::move(chunks)));
+    return decode<Snapshot>(std::exchange(chunks, {}));
   };
   const auto use = [this, from = fetched.from, bytes = fetched.bytes](
                        std::optional<Snapshot> snapshot, Instant at, RunOutbox& later) {
@@ -138,7 +138,7 @@ void Run::catch_up(Snapshot& snapshot, PeerId from, Instant now, RunOutbox& out)
 void Run::on_report(TransferKind kind, FetchResult fetched, Instant now, RunOutbox& out) {
   auto read = [chunks = std::move(fetched.chunks), spec = run_->shared_spec(),
                known = run_->finish().finished_model()]() mutable {
-    return decode<RunReport>(concatenate(std::move(chunks)), *spec, known);
+    return decode<RunReport>(std::exchange(chunks, {}), *spec, known);
   };
   const auto use = [this, kind, from = fetched.from](std::optional<RunReport> report, Instant at,
                                                      RunOutbox& later) {

@@ -258,11 +258,14 @@ DataSummary summarize_earlier_rows(const InitialModel& initial, const DataSummar
   return summary;
 }
 
+bool keeps_slopes(const RunSpec& spec) {
+  return is_small_model(spec.layout().features(), spec.layout().outputs()) || spec.settings.l1 > 0;
+}
+
 TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
   const RunConstants& constants = spec.constants;
   std::vector<float> scales;
-  if (!is_small_model(spec.layout().features(), spec.layout().outputs()) && spec.settings.l1 == 0) {
-    expansion.slopes = std::vector<float>();
+  if (!keeps_slopes(spec)) {
     scales = {1.0F};
     if (constants.is_standardized()) {
       const auto first = constants.feature_scale.begin();

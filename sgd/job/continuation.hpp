@@ -21,7 +21,11 @@ namespace hogwild::sgd {
                                                  const DataSummary& new_rows,
                                                  const SharedRecipe& recipe);
 
+/// Returns false if the model of `spec` omits the slopes of its LossExpansion, because they are
+/// many and follow from the weights; see TrainingState::scales.
+[[nodiscard]] bool keeps_slopes(const RunSpec& spec);
 /// Converts the `expansion` of the run `spec` to the units of the input.
+/// REQUIRES: it has slopes if and only if keeps_slopes(spec).
 [[nodiscard]] TrainingState export_state(LossExpansion expansion, const RunSpec& spec);
 
 // The functions below require that `spec` has an initial model.

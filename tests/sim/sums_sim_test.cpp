@@ -176,7 +176,7 @@ BOOST_AUTO_TEST_CASE(the_finished_model_reaches_each_member_once) {
   };
   const auto model = require_finish(cluster).solution;
   const std::size_t head_bytes = sizeof(double) * model->expansion->head.size();
-  BOOST_TEST(std::ranges::max(bytes) <= 24 * model->weights.w.size() + head_bytes);
+  BOOST_TEST(std::ranges::max(bytes) <= 14 * model->weights.w.size() + head_bytes);
 }
 
 BOOST_AUTO_TEST_CASE(a_successor_continues_the_finish_of_a_hinge) {

@@ -63,7 +63,6 @@ struct NodeContext {
   bool is_closed = false;                ///< True after shutdown. Scheduled actions no longer run.
   /// True once sums should make no exact pass and load no rows. Any thread may read it.
   std::atomic<bool> cancels_finish{false};
-  sgd::ArrayPool pass_vectors{};  ///< Serves the solver and all passes of this node.
   // Five threads, so that a long evaluation or a slow disk delays no joiner and no prediction.
   boost::asio::thread_pool background{1};       ///< Evaluates and writes the model.
   boost::asio::thread_pool reduce_thread{1};    ///< Computes this node's part of each sum.

@@ -18,7 +18,7 @@ namespace hogwild::daemon {
 ///
 /// File format (little-endian):
 ///
-///     9 bytes  "hwckpt18\n"
+///     9 bytes  "hwckpt19\n"
 ///     u64      checksum of all following bytes (sgd/base/block_hash.hpp)
 ///     u64      length of the cluster's name, followed by the name
 ///     ...      content

@@ -148,8 +148,9 @@ void RunResults::write_model(sgd::ModelState state) {
       [state = std::move(state), spec = run.shared_spec(), history = context_.run().history(),
        rule = run.rule(), outcome = *context_.run().outcome(), options = context_.options,
        result = context_.run().final_record()->result, earlier = earlier_files_,
-       has_files = out_.has_value(), &log = context_.log,
+       has_files = out_.has_value(), pool = run.pass_vectors(), &log = context_.log,
        &is_leaving = context_.is_leaving]() mutable {
+        pool.release();
         if (!has_files) options.out.clear();  // An idle node has no other outputs.
         const auto warn = [&](const std::string& reason) {
           const std::string hint = fmt::format(

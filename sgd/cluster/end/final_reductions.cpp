@@ -7,7 +7,7 @@ namespace hogwild::sgd {
 
 FinalReductions::FinalReductions(RunContext& run, ReduceCollector& collector)
     : run_(run), collector_(collector) {
-  collector.reset({run.shared_spec(), run.rule()}, ReduceOwners(run.local(), run.spec()));
+  collector.reset(run.reduce_format(), ReduceOwners(run.local(), run.spec()));
 }
 
 void FinalReductions::start(ReduceRequest request, Instant now) {

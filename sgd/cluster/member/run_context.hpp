@@ -86,6 +86,9 @@ class RunContext {
   [[nodiscard]] const std::shared_ptr<const RunSpec>& shared_spec() const { return spec_; }
   /// Returns the rule that computes the model's weights from the replica's sums.
   [[nodiscard]] const std::shared_ptr<const UpdateRule>& rule() const { return rule_; }
+  /// Returns the pool that serves the solver, and all passes and their messages on this member.
+  [[nodiscard]] const ArrayPool& pass_vectors() const { return pass_vectors_; }
+  [[nodiscard]] ReduceFormat reduce_format() const { return {spec_, rule_, pass_vectors_}; }
   [[nodiscard]] Replica& replica() { return *replica_; }
   [[nodiscard]] const Replica& replica() const { return *replica_; }
   [[nodiscard]] Evaluator& evaluator() { return evaluator_; }
@@ -266,6 +269,7 @@ class RunContext {
   /// The evaluation that waits for try_copy_sums().
   std::optional<EvaluationKind> wanted_evaluation_;
   FinishProgress finish_;
+  ArrayPool pass_vectors_;
   std::uint64_t finish_bytes_ = estimate_finish_bytes(*spec_);
 };
 

@@ -13,19 +13,6 @@ Body make_body(Bytes first, std::shared_ptr<const Bytes> shared) {
   };
 }
 
-Bytes concatenate(std::vector<Bytes> chunks) {
-  if (chunks.size() == 1) return std::move(chunks.front());
-  std::size_t size = 0;
-  for (const Bytes& chunk : chunks) size += chunk.size();
-  Bytes whole;
-  whole.reserve(size);
-  for (Bytes& chunk : chunks) {
-    whole.insert(whole.end(), chunk.begin(), chunk.end());
-    chunk = Bytes();
-  }
-  return whole;
-}
-
 void Exchange::send(Body body, std::uint64_t offset) {
   assert(!has_body());
   body_ = std::move(body);

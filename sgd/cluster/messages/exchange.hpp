@@ -20,9 +20,6 @@ using Body = std::function<std::span<const std::byte>(std::uint64_t offset)>;
 
 /// Returns the Body that consists of `first`, followed by `shared` if that is not null.
 [[nodiscard]] Body make_body(Bytes first, std::shared_ptr<const Bytes> shared = nullptr);
-/// Joins `chunks` into one buffer. Frees each chunk once it is copied, so that the bytes are never
-/// in memory twice. Takes linear time, so keep large bodies off the network thread.
-[[nodiscard]] Bytes concatenate(std::vector<Bytes> chunks);
 
 /// One end of a TCP request and its response. Each end sends one Body and receives one, of any size
 /// and at any time.

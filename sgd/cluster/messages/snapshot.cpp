@@ -5,9 +5,12 @@
 #include <numeric>
 
 #include "sgd/base/block_hash.hpp"
+#include "sgd/base/finite.hpp"
 #include "sgd/base/mix64.hpp"
+#include "sgd/base/sparse_floats.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/fitting/table_evidence.hpp"
+#include "sgd/job/continuation.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "sgd/model/model_file.hpp"
 
@@ -144,32 +147,59 @@ static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
   codec.check([&] { return matches_labels(metrics, spec); });
 }
 
-static void code(Codec& codec, LossExpansion& expansion, std::size_t parameters) {
+static void code(Codec& codec, LossExpansion& expansion, const RunSpec& spec) {
+  const std::size_t parameters = measure_problem(spec).parameters();
+  const bool has_slopes = keeps_slopes(spec);
   codec.fixed(expansion.unit, expansion.width, expansion.loss, expansion.squared_slope,
               expansion.head_size);
-  for (auto* values : {&expansion.slopes, &expansion.spreads, &expansion.centres})
-    codec.raw(*values, parameters);
+  code_sparse(codec, expansion.slopes, has_slopes ? parameters : 0);
+  code_sparse(codec, expansion.spreads, parameters);
+  code_sparse(codec, expansion.centres, parameters);
   codec.array(expansion.head, Codec::kAnySize);
   codec.array(expansion.penalty_scales, kMaxFeatures);
-  codec.check([&] { return expansion.is_valid(parameters); });
+  codec.check([&] {
+    return has_slopes ? expansion.is_valid(parameters)
+                      : expansion.is_valid_except_slopes(parameters);
+  });
+}
+
+// The solver of a large model computes floats, and multiplies them by the unit of the targets. Such
+// weights travel as these floats, and any others as doubles, so all arrive with the same bits.
+static void code(Codec& codec, Weights& weights, const RunSpec& spec) {
+  const SumsLayout layout = spec.layout();
+  double factor = spec.target().unit;
+  std::optional<std::vector<float>> floats;
+  if (!codec.is_reading()) floats = try_narrow(weights.w, factor);
+
+  codec.flags(floats);
+  if (floats) {
+    codec.fixed(factor);
+    code_sparse(codec, *floats, layout.sum_count());
+    if (codec.is_reading()) weights.w = widen(*floats, factor);
+  } else {
+    codec.raw(weights.w, layout.sum_count());
+  }
+
+  codec.raw(weights.bias, layout.outputs());
+  codec.fixed(weights.unit);
+  codec.check([&] {
+    return are_finite(weights.w) && are_finite(weights.bias) && weights.unit > 0 &&
+           std::isfinite(weights.unit);
+  });
 }
 
 static void code(Codec& codec, Solution& solution, const RunSpec& spec) {
-  Weights& weights = solution.weights;
-  codec.raw(weights.w, spec.layout().sum_count());
-  codec.raw(weights.bias, spec.layout().outputs());
-  codec.fixed(weights.unit, solution.lambda_ratio);
+  codec.reserve(3 * sizeof(float) * solution.weights.w.size());  // Weights, spreads and centres.
+  code(codec, solution.weights, spec);
+  codec.fixed(solution.lambda_ratio);
   codec.counter(solution.passes);
   codec.flags(solution.gap, solution.has_converged, solution.is_cancelled,
               solution.is_lambda_at_bound, solution.expansion);
-  if (solution.expansion) code(codec, *solution.expansion, measure_problem(spec).parameters());
+  if (solution.expansion) code(codec, *solution.expansion, spec);
   if (solution.gap) codec.fixed(*solution.gap);
   codec.check([&] {
-    const auto is_finite = [](double value) { return std::isfinite(value); };
-    return std::ranges::all_of(weights.w, is_finite) &&
-           std::ranges::all_of(weights.bias, is_finite) && weights.unit > 0 &&
-           is_finite(weights.unit) && solution.gap.value_or(0) >= 0 &&
-           solution.gap.value_or(0) < 1 && is_storable_lambda(spec.final_lambda(&solution));
+    return solution.gap.value_or(0) >= 0 && solution.gap.value_or(0) < 1 &&
+           is_storable_lambda(spec.final_lambda(&solution));
   });
 }
 
@@ -311,7 +341,7 @@ void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
   }
   const RunSpec& spec = *format.spec;
   if (request.kind == ReduceKind::kPass) {
-    code(codec, request.pass);
+    code(codec, request.pass, measure_problem(spec), format.pool);
     codec.check([&] {
       return spec.settings.finish != Finish::kNone &&
              is_valid(*request.pass, make_problem(spec, *format.rule));
@@ -335,7 +365,7 @@ void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
       codec.list(answer.summaries, kMaxInitialMembers);
       break;
     case ReduceKind::kPass:
-      code(codec, answer.pass, request.pass->request, measure_problem(*format.spec));
+      code(codec, answer.pass, request.pass->request, measure_problem(*format.spec), format.pool);
       break;
     case ReduceKind::kMetrics:
       TrainingSums& sums = answer.training;
@@ -376,7 +406,7 @@ void code(Codec& codec, Snapshot& snapshot) {
 
 Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state, const SumsSnapshot& sums) {
   Bytes bytes;
-  bytes.reserve(16 * spec.constants.preconditioner.size() + 4 * sums.sums.size());
+  ByteWriter(bytes).reserve(16 * spec.constants.preconditioner.size() + 4 * sums.sums.size());
   if (!encode_into(bytes, spec) || !encode_into(bytes, state, spec) ||
       !encode_into(bytes, sums, spec, state.replica.digest)) {
     return {};

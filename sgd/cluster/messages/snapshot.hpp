@@ -62,10 +62,11 @@ struct PartitionSet {
 };
 
 /// The run whose model a sum concerns, which determines the shape of requests and answers. Both
-/// fields are null before a run, when the only kinds are kReading and kStatistics.
+/// pointers are null before a run, when the only kinds are kReading and kStatistics.
 struct ReduceFormat {
   std::shared_ptr<const RunSpec> spec{};
   std::shared_ptr<const UpdateRule> rule{};
+  ArrayPool pool{};  ///< Provides the vectors of decoded requests and answers.
 
   [[nodiscard]] RunId run() const { return spec ? spec->id : 0; }
 };

@@ -57,7 +57,7 @@ void ReduceServer::enter_run(RunContext& run) {
   drop_all();
   computing_.reset();
   run_ = &run;
-  format_ = {run.shared_spec(), run.rule()};
+  format_ = run.reduce_format();
 }
 
 void ReduceServer::accept(PeerId parent, std::shared_ptr<Exchange> exchange, Instant now) {
@@ -101,7 +101,10 @@ void ReduceServer::on_tick(Instant now, RunOutbox& out) {
 void ReduceServer::decode_task(PeerId parent, RunOutbox& out) {
   const std::shared_ptr<Task>& task = tasks_.at(parent);
   auto read = [chunks = task->exchange->take_chunks(), format = format_]() mutable {
-    return decode<ReduceTask>(concatenate(std::move(chunks)), format);
+    auto decoded = decode<ReduceTask>(std::exchange(chunks, {}), format);
+    // Only a further pass can reuse the spare vectors. The finished model needs their memory.
+    if (!decoded || decoded->request.kind != ReduceKind::kPass) format.pool.release();
+    return decoded;
   };
   const auto start = [this, parent, weak = std::weak_ptr(task)](std::optional<ReduceTask> decoded,
                                                                 Instant now, RunOutbox& later) {

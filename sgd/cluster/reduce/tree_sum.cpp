@@ -68,10 +68,13 @@ struct TreeSum::State {
 
   /// Adds `answer` to the total if it is valid, and covers only whole shares of its branch.
   BranchResult add(BranchAnswer answer) {
-    auto sum = answer.own
-                   ? PartialSum{answer.shares.front().partitions, std::move(*answer.own)}
-                   : decode<PartialSum>(concatenate(std::move(answer.chunks)), *request, format);
-    if (!sum) return {{}, answer.shares};
+    auto sum = answer.own ? PartialSum{answer.shares.front().partitions, std::move(*answer.own)}
+                          : decode<PartialSum>(std::exchange(answer.chunks, {}), *request, format);
+    if (!sum) {
+      format.pool.release();  // The pool would keep vectors of a wrong size for good.
+      return {{}, answer.shares};
+    }
+
     BranchResult result;
     std::vector<std::uint32_t> covered;
     for (const Share& share : answer.shares) {

@@ -77,6 +77,10 @@ class Finalizer {
         solve(problem, std::move(start), sum_pass,
               {saved.pass.get(), options_.resources.threads, options_.resources.pool});
     options_.resources.pool.release();
+    if (solution.expansion && !keeps_slopes(spec_)) {
+      solution.expansion->slopes = std::vector<float>();
+    }
+
     // Half an update could neither be continued nor repeated.
     if (spec_.initial && !solution.expansion) return nullptr;
     return solution.passes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;

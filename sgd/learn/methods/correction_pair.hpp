@@ -22,7 +22,7 @@ inline constexpr std::size_t kMaxCorrectionPairs = 10;
 /// Encodes or decodes a `pair` of a model with so many `parameters`.
 inline void code(Codec& codec, CorrectionPair& pair, std::size_t parameters) {
   for (PassVector* vector : {&pair.step, &pair.change}) {
-    code(codec, *vector);
+    code(codec, *vector, parameters, ArrayPool());
     codec.check([&] { return vector->has_floats() && vector->size() == parameters; });
   }
   codec.fixed(pair.l2);

@@ -1,7 +1,6 @@
 #include "sgd/learn/passes/pass_request.hpp"
 
 #include <algorithm>
-#include <array>
 #include <cmath>
 #include <numeric>
 #include <utility>
@@ -42,8 +41,7 @@ SumCounts count_sums(const PassRequest& request, const ProblemSize& size) {
 void PassSums::add(const PassSums& other) {
   if (other.scalars.empty()) return;
   if (scalars.empty()) return void(*this = other);
-  for (std::size_t i = 0; i < vectors.size(); ++i)
-    vectors[i] = add_vectors(std::array{vectors[i], other.vectors[i]}, vectors[i].has_floats());
+  for (std::size_t i = 0; i < vectors.size(); ++i) vectors[i].add(other.vectors[i]);
   std::ranges::transform(scalars, other.scalars, scalars.begin(), std::plus{});
 }
 
@@ -59,19 +57,24 @@ void code(Codec& codec, LossFunction& function) {
   codec.fixed(function.width);
 }
 
-void code(Codec& codec, PassRequest& request) {
+void code(Codec& codec, PassRequest& request, const ProblemSize& size, const ArrayPool& pool) {
   codec.bounded(request.kind, PassKind::kCensus);
   code(codec, request.function);
   codec.flags(request.computes_in_floats, request.is_second_sample);
   codec.bounded(request.hessian.head_columns, kMaxSmallModelParameters);
   codec.counter(request.hessian.head_rows, request.hessian.diagonal_rows);
-  code(codec, request.parameters);
-  code(codec, request.directions);
+  code(codec, request.parameters, size.parameters(), pool);
+  const bool has_directions = request.kind == PassKind::kCovariance;
+  code(codec, request.directions, has_directions ? kMaxDirections * size.features : 0, pool);
 }
 
-void code(Codec& codec, PassSums& sums, const PassRequest& request, const ProblemSize& size) {
+void code(Codec& codec, PassSums& sums, const PassRequest& request, const ProblemSize& size,
+          const ArrayPool& pool) {
   const SumCounts counts = count_sums(request, size);
-  codec.list(sums.vectors, counts.vectors.size());
+  codec.reserve(sizeof(float) * std::reduce(counts.vectors.begin(), counts.vectors.end()) +
+                sizeof(double) * counts.scalars);
+  const std::size_t max_size = counts.vectors.empty() ? 0 : std::ranges::max(counts.vectors);
+  codec.list(sums.vectors, counts.vectors.size(), max_size, pool);
   codec.raw(sums.scalars, counts.scalars);
   codec.check([&] {
     return std::ranges::equal(sums.vectors, counts.vectors, [&](const PassVector& sum, auto count) {

@@ -85,10 +85,12 @@ struct PassSums {
 
 /// Encodes or decodes `function`. A decoded one must also pass is_valid().
 void code(Codec& codec, LossFunction& function);
-/// Encodes or decodes `request`. A decoded one must also pass is_valid().
-void code(Codec& codec, PassRequest& request);
-/// Encodes or decodes the `sums` that answer `request`, and checks their sizes.
-void code(Codec& codec, PassSums& sums, const PassRequest& request, const ProblemSize& size);
+/// Encodes or decodes `request`, with vectors from `pool`. A decoded one must also pass is_valid().
+void code(Codec& codec, PassRequest& request, const ProblemSize& size, const ArrayPool& pool);
+/// Encodes or decodes the `sums` that answer `request`, with vectors from `pool`, and checks their
+/// sizes.
+void code(Codec& codec, PassSums& sums, const PassRequest& request, const ProblemSize& size,
+          const ArrayPool& pool);
 
 /// Returns true if `function` can be measured on the rows of `problem`.
 [[nodiscard]] bool is_valid(const LossFunction& function, const Problem& problem);

@@ -1,10 +1,13 @@
 #include "sgd/learn/passes/pass_vector.hpp"
 
 #include <algorithm>
+#include <array>
+#include <cassert>
 #include <cmath>
 
+#include "sgd/base/finite.hpp"
 #include "sgd/base/parallel.hpp"
-#include "sgd/learn/losses/vector_math.hpp"
+#include "sgd/base/sparse_floats.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -36,11 +39,8 @@ PassVector add_vectors_as(std::span<const PassVector> terms, const ArrayPool& po
 }
 
 template <class T>
-void code_elements(Codec& codec, PassVector& vector) {
-  if (!codec.is_reading()) return codec.write_array(vector.view<T>());
-  std::vector<T> values;
-  codec.array(values, Codec::kAnySize);
-  vector = PassVector(std::move(values));
+void add_in_place(const T* __restrict term, T* __restrict total, std::size_t size) {
+  for (std::size_t i = 0; i < size; ++i) total[i] += term[i];
 }
 
 }  // namespace
@@ -50,15 +50,37 @@ PassVector PassVector::convert(bool to_floats, const ArrayPool& pool) const {
 }
 
 bool PassVector::is_finite() const {
-  return visit([](auto values) {  // Only a finite number times 0 is 0.
-    return vector_math::sum(values.size(), [&](std::size_t i) { return values[i] * 0; }) == 0;
-  });
+  return visit([](auto values) { return are_finite(values); });
 }
 
-void code(Codec& codec, PassVector& vector) {
+void PassVector::add(const PassVector& term) {
+  assert(term.size() == size());
+  if (owner_.use_count() > 1) {
+    *this = add_vectors(std::array{*this, term}, has_floats());
+    return;
+  }
+  const auto add_to = [&]<class T>(std::span<T> total) {
+    add_in_place(term.view<T>().data(), total.data(), total.size());
+  };
+  std::visit(add_to, values_);
+}
+
+void code(Codec& codec, PassVector& vector, std::size_t max_size, const ArrayPool& pool) {
   bool has_floats = vector.has_floats();
+  std::uint64_t size = vector.size();
   codec.flags(has_floats);
-  has_floats ? code_elements<float>(codec, vector) : code_elements<double>(codec, vector);
+  codec.bounded(size, max_size);
+  codec.expect(has_floats ? size / 8 : size * sizeof(double));  // A float may take a single bit.
+  if (!codec.ok()) return;
+
+  if (has_floats) {
+    if (codec.is_reading()) vector = PassVector(pool.take<float>(size));
+    codec.reserve(size * sizeof(float));
+    code_sparse(codec, std::get<std::span<float>>(vector.values_));
+  } else {
+    if (codec.is_reading()) vector = PassVector(pool.take<double>(size));
+    codec.elements(std::get<std::span<double>>(vector.values_));
+  }
 }
 
 PassVector add_vectors(std::span<const PassVector> terms, bool to_floats, const ArrayPool& pool,

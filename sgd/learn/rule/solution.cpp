@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <cmath>
 
+#include "sgd/base/finite.hpp"
+
 namespace hogwild::sgd {
 namespace {
 
 template <class Number>
 bool has_finite_values(const std::vector<Number>& values, std::size_t count) {
-  return values.size() == count &&
-         std::ranges::all_of(values, [](Number value) { return std::isfinite(value); });
+  return values.size() == count && are_finite(values);
 }
 
 }  // namespace

@@ -28,8 +28,8 @@ struct LossExpansion {
   double unit = 1.0;   ///< Divides the parameters and the residuals of a regression.
   double width = 1.0;  ///< The width of a Huber loss, or of the corners of a hinge.
   double loss = 0.0;
-  double squared_slope = 0.0;  ///< The mean of ℓ′² of the first output.
-  std::vector<float> slopes{};
+  double squared_slope = 0.0;   ///< The mean of ℓ′² of the first output.
+  std::vector<float> slopes{};  ///< May be left empty if they follow from the weights.
   std::vector<float> spreads{};
   std::vector<float> centres{};
   std::uint32_t head_size = 0;  ///< The number of leading parameters that `head` covers.
@@ -40,7 +40,7 @@ struct LossExpansion {
 
   /// Returns true if all numbers are finite, and the sizes suit a model with so many `parameters`.
   [[nodiscard]] bool is_valid(std::size_t parameters) const;
-  /// Checks all other fields like is_valid(), for a model file that omits `slopes`.
+  /// Checks all other fields like is_valid(), for an expansion that omits `slopes`.
   [[nodiscard]] bool is_valid_except_slopes(std::size_t parameters) const;
   friend bool operator==(const LossExpansion&, const LossExpansion&) = default;
 };

@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <cassert>
 #include <cmath>
+#include <limits>
 #include <type_traits>
+
+#include "sgd/base/array.hpp"
 
 namespace hogwild::sgd {
 
@@ -26,6 +29,7 @@ Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule) {
     const double bias = scalar(SumsLayout::bias_cell(c)) * kBiasUnit / gradient_norm[c];
     weights.bias[c] = rule.target.centre + rule.target.unit * bias;
   }
+  reserve_large(weights.w, snapshot.sums.size());
   weights.w.resize(rule.preconditioner.size() * outputs);
   // A compile-time number of outputs lets the compiler vectorize the single-output case.
   const auto compute = [&, unit = rule.target.unit](auto width) {
@@ -43,6 +47,27 @@ Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule) {
   constexpr std::integral_constant<std::size_t, 1> kOne;
   outputs == 1 ? compute(kOne) : compute(outputs);
   return weights;
+}
+
+std::vector<double> widen(std::span<const float> values, double factor) {
+  std::vector<double> products;
+  reserve_large(products, values.size());
+  products.assign(values.begin(), values.end());
+  for (double& product : products) product *= factor;
+  return products;
+}
+
+std::optional<std::vector<float>> try_narrow(std::span<const double> values, double factor) {
+  constexpr double kMax = std::numeric_limits<float>::max();
+  const double inverse = 1.0 / factor;
+  std::vector<float> floats;
+  reserve_large(floats, values.size());
+  for (const double value : values) {
+    const auto narrowed = static_cast<float>(std::clamp(value * inverse, -kMax, kMax));
+    if (narrowed * factor != value) return std::nullopt;
+    floats.push_back(narrowed);
+  }
+  return floats;
 }
 
 }  // namespace hogwild::sgd

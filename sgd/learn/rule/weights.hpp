@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <span>
 #include <vector>
 
 #include "sgd/learn/rule/shared_sums.hpp"
@@ -31,5 +33,12 @@ struct Weights {
 /// operations, and is compiled once for all CPUs, without fused multiply-add.
 /// REQUIRES: `snapshot` has rule.feature_count() sums per output.
 [[nodiscard]] Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule);
+
+/// Returns `factor` times each of `values`.
+[[nodiscard]] std::vector<double> widen(std::span<const float> values, double factor);
+/// Returns the floats from which widen() restores exactly `values`, or nullopt if there are none.
+/// REQUIRES: factor > 0.
+[[nodiscard]] std::optional<std::vector<float>> try_narrow(std::span<const double> values,
+                                                           double factor);
 
 }  // namespace hogwild::sgd

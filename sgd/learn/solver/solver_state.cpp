@@ -32,7 +32,7 @@ static void code(Codec& codec, AcceptedScales& accepted) {
   codec.check([&] { return std::ranges::all_of(accepted.scales, is_penalty_scale); });
 }
 
-void code(Codec& codec, SolverPass& pass) {
+void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPool& pool) {
   SolverState& state = pass.state;
   codec.bounded(state.stage, SolverStage::kLastSteps);
   codec.counter(state.passes);
@@ -48,7 +48,7 @@ void code(Codec& codec, SolverPass& pass) {
         state.folds, [](double step) { return std::abs(step) <= LambdaSearch::kMaxStep; });
   });
   code(codec, state.minimizer);
-  code(codec, pass.request);
+  code(codec, pass.request, size, pool);
 }
 
 static bool has_valid_stage(const SolverState& state, const Problem& problem,

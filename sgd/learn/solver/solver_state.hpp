@@ -76,8 +76,8 @@ struct SolverPass {
   CorrectionPairs pairs{};  ///< Not encoded: they are large, and a solver can resume without them.
 };
 
-/// Encodes or decodes `pass`. A decoded one must also pass is_valid().
-void code(Codec& codec, SolverPass& pass);
+/// Encodes or decodes `pass`, with vectors from `pool`. A decoded one must also pass is_valid().
+void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPool& pool = {});
 /// Returns true if `pass` is safe to pass to sum_rows() and to solve().
 [[nodiscard]] bool is_valid(const SolverPass& pass, const Problem& problem);
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "tests/http/raw_sockets.hpp"
+#include "tests/support/chunks.hpp"
 #include "tests/support/labels.hpp"
 #include "tests/support/stopped_clock.hpp"
 

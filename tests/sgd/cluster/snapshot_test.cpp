@@ -1,13 +1,17 @@
 #include "sgd/cluster/messages/snapshot.hpp"
 
+#include <algorithm>
+#include <bit>
 #include <boost/test/unit_test.hpp>
 #include <limits>
 #include <memory>
 #include <numeric>
+#include <string>
 #include <vector>
 
 #include "sgd/learn/passes/pass_layout.hpp"
 #include "tests/sgd/replica/decoding.hpp"
+#include "tests/support/fuzz.hpp"
 #include "tests/support/print_ids.hpp"
 
 namespace hogwild::sgd {
@@ -93,6 +97,56 @@ Solution make_solution() {
       .expansion = LossExpansion{2, 0.5, 0.3, 0.1, values, values, values, 2, {1, 0.5, 1}}};
 }
 
+Bytes encode_vector(const PassVector& vector) { return encode(vector, vector.size(), ArrayPool()); }
+
+std::optional<PassVector> decode_vector(const auto& bytes, const ArrayPool& pool = {}) {
+  return decode<PassVector>(bytes, /*max_size=*/std::size_t{10'000}, pool);
+}
+
+/// Returns random floats, in runs that are all zeros, mixed, or without zeros.
+std::vector<float> draw_sparse_floats(FuzzRandom& random, std::size_t count) {
+  std::vector<float> values;
+  while (values.size() < count) {
+    const std::size_t quarters = random.below(5);
+    for (std::size_t run = random.below(300); run > 0; --run) {
+      const auto any = std::bit_cast<float>(static_cast<std::uint32_t>(random.bits()));
+      values.push_back(random.below(4) < quarters ? random.one_of({any, 1.5F, -0.0F}) : 0.0F);
+    }
+  }
+  values.resize(count);
+  return values;
+}
+
+/// Cuts `bytes` into chunks of random sizes, some of which are empty.
+std::vector<Bytes> cut_into_chunks(FuzzRandom& random, std::span<const std::byte> bytes) {
+  std::vector<Bytes> chunks;
+  while (!bytes.empty()) {
+    const auto chunk = bytes.first(std::min(bytes.size(), random.below(random.one_of({4U, 900U}))));
+    chunks.emplace_back(chunk.begin(), chunk.end());
+    bytes = bytes.subspan(chunk.size());
+  }
+  return chunks;
+}
+
+/// Damages the encoding of `record`. Returns a message unless the decoder treats the bytes alike in
+/// one piece and in chunks, and accepts only a record that can be passed on.
+template <class Record>
+std::string check_damaged(FuzzRandom& random, const Record& record, const auto&... context) {
+  const Bytes valid = encode(record, context...);
+  if (valid.empty()) return "the undamaged record is invalid";
+  std::string text(reinterpret_cast<const char*>(valid.data()), valid.size());
+  mutate(random, {"\xff\xff\xff\xff\x7f", "\x80", "\x01"}, text);
+
+  const auto bytes = std::as_bytes(std::span(text));
+  const auto whole = decode<Record>(bytes, context...);
+  const auto chunked = decode<Record>(cut_into_chunks(random, bytes), context...);
+  if (whole.has_value() != chunked.has_value()) return "chunks change the verdict";
+  if (!whole) return "";
+  const Bytes passed_on = encode(*whole, context...);
+  if (passed_on.empty()) return "an accepted record cannot be encoded";
+  return passed_on == encode(*chunked, context...) ? "" : "chunks change the record";
+}
+
 /// Returns `solution` as a member receives it in a final record, or null if that is rejected.
 std::shared_ptr<const Solution> transfer_solution(const Solution& solution) {
   Snapshot snapshot = full_snapshot();
@@ -167,9 +221,76 @@ BOOST_AUTO_TEST_CASE(the_messages_of_a_sum_must_fit_the_run_and_the_request) {
 BOOST_AUTO_TEST_CASE(a_vector_travels_in_its_own_precision) {
   const PassVector doubles(std::vector(1000, 0.1));
   const PassVector floats = doubles.convert(/*to_floats=*/true);
-  BOOST_TEST(encode(floats).size() == encode(doubles).size() - 4000);
-  BOOST_TEST(decode<PassVector>(encode(doubles)).value().view<double>()[999] == 0.1);
-  BOOST_TEST(decode<PassVector>(encode(floats)).value().view<float>()[999] == 0.1F);
+  BOOST_TEST(encode_vector(floats).size() ==
+             encode_vector(doubles).size() - 4000 + 128);  // With its bitmap.
+  BOOST_TEST(decode_vector(encode_vector(doubles)).value().view<double>()[999] == 0.1);
+  BOOST_TEST(decode_vector(encode_vector(floats)).value().view<float>()[999] == 0.1F);
+}
+
+BOOST_AUTO_TEST_CASE(a_zero_takes_one_bit_and_no_bit_may_lie_beyond_the_vector) {
+  std::vector<float> values(100);
+  values[99] = 2.0F;
+  Bytes bytes = encode_vector(PassVector(values));
+  BOOST_TEST_REQUIRE(bytes.size() == 2 + 16 + sizeof(float));
+  bytes[2 + 99 / 8] <<= 1;
+  BOOST_TEST(!decode_vector(bytes));
+}
+
+BOOST_AUTO_TEST_CASE(a_vector_that_is_too_long_for_the_run_is_rejected_before_it_takes_memory) {
+  const ArrayPool pool;
+  BOOST_TEST(!decode_vector(encode_vector(PassVector(std::vector<float>(10'001))), pool));
+  BOOST_TEST(pool.allocation_count() == 0U);
+}
+
+BOOST_AUTO_TEST_CASE(received_vectors_reuse_their_memory_and_add_up_in_place) {
+  const ArrayPool pool;
+  const Bytes bytes = encode_vector(PassVector(std::vector{0.0F, 1.5F}));
+  PassVector total = decode_vector(bytes, pool).value();
+  const float* const memory = total.view<float>().data();
+  for (int i = 0; i < 3; ++i) total.add(decode_vector(bytes, pool).value());
+  BOOST_TEST((total[1] == 6.0 && total.view<float>().data() == memory));
+  BOOST_TEST(pool.allocation_count() == 2U);
+
+  const PassVector copy = total;
+  total.add(copy);
+  BOOST_TEST((total[1] == 12.0 && copy[1] == 6.0));
+}
+
+BOOST_AUTO_TEST_CASE(fuzzed_vectors_arrive_bit_for_bit_or_are_rejected) {
+  fuzz(500, [](FuzzRandom& random) -> std::string {
+    const std::size_t size = random.one_of({0U, 60U, 200U, 4'092U, 9'000U}) + random.below(8);
+    const std::vector<float> values = draw_sparse_floats(random, size);
+    const PassVector sent(values);
+    const PassVector got = decode_vector(cut_into_chunks(random, encode_vector(sent))).value();
+    if (!std::ranges::equal(std::as_bytes(got.view<float>()), std::as_bytes(std::span(values)))) {
+      return "the bits have changed";
+    }
+    if (got.is_finite() != std::ranges::all_of(values, [](float x) { return std::isfinite(x); })) {
+      return "is_finite() is wrong";
+    }
+    return check_damaged(random, sent.convert(/*to_floats=*/!random.one_in(4)), size, ArrayPool());
+  });
+}
+
+BOOST_AUTO_TEST_CASE(fuzzed_models_are_valid_or_rejected) {
+  fuzz(2'000, [](FuzzRandom& random) {
+    Solution model = make_solution();
+    if (!random.one_in(4)) model.weights.w = {0.5, -2, 0, 3, 0, 0, 6, -0.0, 8};
+    Snapshot snapshot = full_snapshot();
+    EvaluationReport& result = snapshot.state.final_record->result;
+    result.solution = std::make_shared<const Solution>(model);
+    return random.one_in(2) ? check_damaged(random, snapshot)
+                            : check_damaged(random, result, snapshot.spec);
+  });
+}
+
+BOOST_AUTO_TEST_CASE(weights_are_narrowed_only_if_that_changes_no_bit) {
+  const std::vector floats{0.1F, -3e38F, 0.0F, 1e-42F};
+  std::vector<double> weights = widen(floats, 1.0 / 3);
+  BOOST_CHECK(try_narrow(weights, 1.0 / 3) == floats);
+  weights[0] = std::nextafter(weights[0], 1.0);
+  BOOST_TEST(!try_narrow(weights, 1.0 / 3));
+  BOOST_TEST(!try_narrow(std::vector{1e300}, 1.0));
 }
 
 BOOST_AUTO_TEST_CASE(metric_sums_arrive_unchanged_unless_they_do_not_fit_the_run) {

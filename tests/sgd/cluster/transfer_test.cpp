@@ -3,6 +3,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "tests/sgd/cluster/toy_member.hpp"
+#include "tests/support/chunks.hpp"
 #include "tests/support/print_ids.hpp"
 
 namespace hogwild::sgd {

@@ -98,7 +98,7 @@ struct LocalProblem {
     PassSums total;
     for (const RowSpan& span : partitions) {
       const PassSums sums = sum_rows(request, problem, rows, {&span, 1}, resources);
-      BOOST_TEST_REQUIRE(!encode(sums, request, problem.size).empty());
+      BOOST_TEST_REQUIRE(!encode(sums, request, problem.size, ArrayPool()).empty());
       total.add(sums);
     }
     return total;
@@ -106,7 +106,7 @@ struct LocalProblem {
 
   std::optional<PassSums> answer_pass(const SolverPass& pass) {
     BOOST_TEST_REQUIRE(is_valid(pass, problem));
-    last_pass = encode(pass);
+    last_pass = encode(pass, problem.size);
     if (pass.state.passes > max_passes) return std::nullopt;
     return sum_partitions(pass.request);
   }

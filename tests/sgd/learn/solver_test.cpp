@@ -459,7 +459,7 @@ BOOST_AUTO_TEST_CASE(a_solver_resumes_from_any_request_with_at_most_ten_more_pas
     for (std::uint64_t passes = 0; passes < whole.passes; ++passes) {
       local.max_passes = passes;
       local.solve_from_zero();
-      const SolverPass last = decode<SolverPass>(local.last_pass).value();
+      const SolverPass last = decode<SolverPass>(local.last_pass, local.problem.size).value();
       local.max_passes = whole.passes + 10;
       const Solution resumed = local.solve_from_zero(&last);
       BOOST_TEST(resumed.has_converged, features << " features, after " << passes);
@@ -479,7 +479,7 @@ BOOST_AUTO_TEST_CASE(the_penalties_of_groups_survive_a_resume_from_any_request) 
   for (std::uint64_t passes = 0; passes < whole.passes; ++passes) {
     local.max_passes = passes;
     local.solve_from_zero();
-    const SolverPass last = decode<SolverPass>(local.last_pass).value();
+    const SolverPass last = decode<SolverPass>(local.last_pass, local.problem.size).value();
     local.max_passes = whole.passes + 10;
     const Solution resumed = local.solve_from_zero(&last);
     BOOST_TEST(resumed.has_converged);
@@ -506,7 +506,7 @@ BOOST_AUTO_TEST_CASE(the_ratios_of_wide_groups_survive_a_resume_from_each_of_the
   for (std::uint64_t passes = whole.passes - 1;; --passes) {
     local.max_passes = passes;
     local.solve_from_zero();
-    const SolverPass last = decode<SolverPass>(local.last_pass).value();
+    const SolverPass last = decode<SolverPass>(local.last_pass, local.problem.size).value();
     BOOST_TEST_REQUIRE(is_valid(last, local.problem));
     if (last.state.stage < SolverStage::kPenaltyRatios) break;
     local.max_passes = 2 * whole.passes;
