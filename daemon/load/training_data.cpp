@@ -78,8 +78,9 @@ sgd::Result<void> validate_known_labels(const sgd::Batches& batches,
 
 }  // namespace
 
-std::uint64_t make_download_id(const sgd::RunConstants& constants, sgd::DataSplit split) {
-  return sgd::mix64(sgd::hash_encoding(constants) +
+std::uint64_t make_download_id(const sgd::RunConstants& constants, std::uint64_t encoding_key,
+                               sgd::DataSplit split) {
+  return sgd::mix64(encoding_key +
                     (split == sgd::DataSplit::kTest ? constants.test_fingerprint : 0)) |
          1U;
 }
@@ -552,7 +553,8 @@ DataResult<void> RowLoader::add_download(const std::string& path, sgd::DataSplit
                                          const sgd::RunSpec& spec) {
   const sgd::RunConstants& constants = spec.constants;
   const auto source =
-      sgd::open_row_file(path, /*is_divided=*/false, make_download_id(constants, split));
+      sgd::open_row_file(path, /*is_divided=*/false,
+                         make_download_id(constants, sgd::hash_encoding(constants), split));
   if (!source) return bad_data(source.error());
   sgd::RowStore store = sgd::RowStore(limits_).share(choose_memory_share(split));
   auto batches = sgd::read_all_rows(**source, path, store, {learn_.threads, context_.progress});

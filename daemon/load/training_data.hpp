@@ -54,9 +54,10 @@ struct TrainingData {
   return {data.train ? &*data.train : nullptr, data.test ? &*data.test : nullptr};
 }
 
-/// Returns the RowFileHeader::encoded_id of the `split` of a run with these `constants`.
+/// Returns the RowFileHeader::encoded_id of the `split` of a run with these `constants`, whose
+/// hash_encoding() is `encoding_key`.
 [[nodiscard]] std::uint64_t make_download_id(const sgd::RunConstants& constants,
-                                             sgd::DataSplit split);
+                                             std::uint64_t encoding_key, sgd::DataSplit split);
 
 /// Holds the parameters of a RowLoader that do not belong to the job.
 struct LoadContext {

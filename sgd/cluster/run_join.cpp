@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sgd/cluster/run.hpp"
+#include "sgd/cluster/start/compatibility.hpp"
 #include "sgd/cluster/train/async_mode.hpp"
 
 namespace hogwild::sgd {
@@ -15,7 +16,7 @@ namespace {
 /// Returns the approximate size of the first snapshot that is built from `plan`.
 std::size_t estimate_snapshot_bytes(const RunPlan& plan) {
   constexpr std::size_t kBytesPerCell = 12;
-  std::size_t cells = 0;
+  std::size_t cells = plan.data->initial ? plan.data->initial->model.weight.size() : 0;
   for (const auto& summary : plan.summaries)
     cells +=
         summary->columns.features.size() * std::max<std::size_t>(1, summary->labels.classes.size());
@@ -163,6 +164,7 @@ void Run::on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, R
   if (id != lifecycle().target_run()) return;  // This member has left, or its own run has ended.
   if (source == SnapshotSource::kDonor) {
     auto valid = bootstrap_.validate_run(*run.spec, run.state);
+    if (valid) valid = validate_downloaded_rows(local_, run.encoding_key);
     if (!valid) {  // A member without a run is refused once it has tried all runs.
       bootstrap_.reject_run(id, std::move(valid.error()));
       return local_.lifecycle().drop_target(now);

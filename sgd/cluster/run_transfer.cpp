@@ -1,11 +1,20 @@
 // The TCP transfers of Run, which fetch and serve snapshots, reports and row files. Large objects
 // are encoded and decoded in a RunJob.
+#include <algorithm>
 #include <cassert>
 #include <utility>
 
 #include "sgd/cluster/run.hpp"
 
 namespace hogwild::sgd {
+namespace {
+
+/// Returns the size of one 32-bit number for each weight of the run `spec`.
+std::size_t count_model_bytes(const RunSpec& spec) {
+  return sizeof(std::int32_t) * spec.layout().sum_count();
+}
+
+}  // namespace
 
 // ── Fetching rows ──
 
@@ -156,7 +165,9 @@ void Run::on_report(TransferKind kind, FetchResult fetched, Instant now, RunOutb
     run_->stop_rules.copy_rows(0, report->history, at, later);
     run_->finish().save(std::move(report->finish));
   };
-  start_input_job(fetched.bytes, make_job(std::move(read), use), now, out);
+  // Even a short report can take long, because it names a model by its hash or omits its zeros.
+  const std::size_t bytes = std::max<std::size_t>(fetched.bytes, count_model_bytes(run_->spec()));
+  start_input_job(bytes, make_job(std::move(read), use), now, out);
 }
 
 // ── Serving ──
@@ -233,7 +244,7 @@ void Run::start_encoding(TransferKind kind, bool has_model, std::function<Bytes(
     }
     if (run == run_->spec().id) donors_[kind].set_copy(std::move(bytes), at);
   };
-  const std::size_t model_bytes = sizeof(std::int32_t) * run_->spec().layout().sum_count();
+  const std::size_t model_bytes = count_model_bytes(run_->spec());
   if (!has_model || model_bytes <= options().max_inline_bytes) return send(encoder(), now, out);
   donors_[kind].expect_copy();
   local_.start_job(make_job(std::move(encoder), send), out);

@@ -205,7 +205,8 @@ bool DataLoader::is_fetching() const {
 }
 
 void DataLoader::start_download(sgd::DataSplit split) {
-  const std::uint64_t id = make_download_id(context_.run().spec()->constants, split);
+  const sgd::RunContext& run = *context_.run().joined();
+  const std::uint64_t id = make_download_id(run.spec().constants, run.encoding_key(), split);
   SplitDownload& download = downloads_[static_cast<std::size_t>(split)].emplace(SplitDownload{});
   std::string name;
   if (!context_.options.state.empty()) {  // A restarted node can reuse a file in --state.
@@ -312,8 +313,9 @@ void DataLoader::exchange_rows() {
 
 void DataLoader::offer(sgd::DataSplit split, const sgd::TrainingRows& rows) {
   const auto spec = context_.run().joined()->shared_spec();
-  const auto make_offer = [split, rows, spec] {
-    const std::uint64_t id = make_download_id(spec->constants, split);
+  const std::uint64_t id =
+      make_download_id(spec->constants, context_.run().joined()->encoding_key(), split);
+  const auto make_offer = [id, rows, spec] {
     const auto image = std::make_shared<const sgd::RowFileImage>(rows, spec->constants.labels, id);
     return sgd::Body([image, buffer = sgd::Bytes()](std::uint64_t offset) mutable {
       constexpr std::uint64_t kMaxReadBytes = 1U << 20U;

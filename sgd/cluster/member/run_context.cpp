@@ -31,11 +31,15 @@ PreparedRun prepare_run(Snapshot snapshot, OriginId origin, std::size_t delta_lo
       spec->id, origin, spec->layout(), delta_log_bytes,
       spec->settings.is_sync() ? ApplyMode::kOnCommit : ApplyMode::kImmediate,
       BlockCounts(spec->block_count()));
-  const bool is_installed = replica->install(snapshot.state.replica);
+  std::vector<std::int64_t> scalars = snapshot.state.replica.sums.scalars;
+  const bool is_installed = replica->install(std::exchange(snapshot.state.replica, {}));
   assert(is_installed);
-  snapshot.state.replica.sums.sums = std::vector<std::int32_t>();
+  snapshot.state.replica.sums.scalars = std::move(scalars);
+
   auto rule = std::make_shared<const UpdateRule>(spec->rule());
-  return {std::move(spec), std::move(rule), std::move(replica), std::move(snapshot.state)};
+  const std::uint64_t encoding_key = hash_encoding(spec->constants);
+  return {std::move(spec), std::move(rule), std::move(replica), std::move(snapshot.state),
+          encoding_key};
 }
 
 RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource source, Instant now)
@@ -43,6 +47,7 @@ RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource sour
       spec_(run.spec),
       rule_(run.rule),
       job_key_(compute_job_key(*spec_)),
+      encoding_key_(run.encoding_key),
       replica_(std::move(run.replica)),
       evaluator_(*spec_, now),
       attendance_(local.options().name, run.state.members),

@@ -40,7 +40,8 @@ struct PreparedRun {
   std::shared_ptr<const RunSpec> spec;
   std::shared_ptr<const UpdateRule> rule;
   std::unique_ptr<Replica> replica;
-  StateSnapshot state;  ///< Its gradient sums have been moved into `replica`.
+  StateSnapshot state;             ///< Of its own replica, only the scalars are left.
+  std::uint64_t encoding_key = 0;  ///< The hash_encoding() of the run.
 };
 
 /// Builds the replica and the update rule of `snapshot`. The replica publishes as `origin`, and
@@ -246,7 +247,7 @@ class RunContext {
   std::shared_ptr<const RunSpec> spec_;
   std::shared_ptr<const UpdateRule> rule_;
   std::uint64_t job_key_;
-  std::uint64_t encoding_key_ = hash_encoding(spec_->constants);
+  std::uint64_t encoding_key_;
   std::vector<Partition> partitions_ = spec_->partitions();
   std::unique_ptr<Replica> replica_;
   Evaluator evaluator_;

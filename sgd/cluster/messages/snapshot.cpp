@@ -4,7 +4,6 @@
 #include <cmath>
 #include <numeric>
 
-#include "sgd/base/block_hash.hpp"
 #include "sgd/base/finite.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/base/sparse_floats.hpp"
@@ -253,7 +252,17 @@ static void code(Codec& codec, FinalRecord& record, const RunSpec& spec,
 
 static void code(Codec& codec, SumsSnapshot& sums, const RunSpec& spec, std::uint64_t digest) {
   codec.raw(sums.scalars, spec.layout().scalar_count());
-  codec.raw(sums.sums, spec.layout().sum_count());
+
+  // With room for the padding, SharedSums::install() can adopt the vector without a copy.
+  const std::size_t count = spec.layout().sum_count();
+  codec.expect(count * sizeof(std::int32_t));
+  if (codec.is_reading() && codec.ok()) {
+    reserve_large(sums.sums, spec.layout().padded_sum_count());
+    sums.sums.resize(count);
+  }
+  codec.check([&] { return sums.sums.size() == count; });
+  codec.elements(std::span(sums.sums));
+
   codec.check(
       [&] { return compute_digest(sums) == digest && sums.updates() <= ByteReader::kMaxCounter; });
 }
@@ -306,8 +315,7 @@ void code(Codec& codec, RunReport& report, const RunSpec& spec,
   codec.flags(report.final_record);
   if (report.final_record) {
     code(codec, *report.final_record, spec, known);
-    if (known && report.final_record->result.solution == known)
-      codec.tag(hash_chunk(encode(*known, spec)));
+    if (known && report.final_record->result.solution == known) codec.tag(hash_solution(*known));
   }
   code_finish(codec, report.finish, spec);
 }

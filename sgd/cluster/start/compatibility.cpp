@@ -22,16 +22,20 @@ std::expected<void, std::string> validate_compatibility(const LocalMember& local
   assert(local.data());
   if (const auto conflict = find_run_conflict(local.job(), spec, state.final_record.has_value()))
     return std::unexpected(conflict->describe("in the run"));
-  const LocalData& data = *local.data();
-  const bool has_downloaded = data.has_train && !local.options().names_training_data;
-  if (has_downloaded && data.encoding_key != hash_encoding(spec.constants))
-    return std::unexpected("this node has the rows of another run");
-  const auto shard = data.shard;
+  const auto shard = local.data()->shard;
   if (!shard || std::ranges::binary_search(spec.constants.shards, *shard)) return {};
   return std::unexpected(
       "the run began without this shard, and takes no other rows; if files were added or changed, "
       "give --train a pattern that matches only the original files; for a new run, remove any "
       "checkpoints, and set --expect to the number of shards");
+}
+
+std::expected<void, std::string> validate_downloaded_rows(const LocalMember& local,
+                                                          std::uint64_t encoding_key) {
+  const LocalData& data = *local.data();
+  const bool has_downloaded = data.has_train && !local.options().names_training_data;
+  if (!has_downloaded || data.encoding_key == encoding_key) return {};
+  return std::unexpected("this node has the rows of another run");
 }
 
 std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,

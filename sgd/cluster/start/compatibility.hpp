@@ -27,4 +27,9 @@ namespace hogwild::sgd {
 [[nodiscard]] std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
                                                                   const RunSpec& spec);
 
+/// Checks that the rows that `local` has downloaded, if any, are encoded for the run whose
+/// hash_encoding() is `encoding_key`. REQUIRES: local.data() is set.
+[[nodiscard]] std::expected<void, std::string> validate_downloaded_rows(const LocalMember& local,
+                                                                        std::uint64_t encoding_key);
+
 }  // namespace hogwild::sgd

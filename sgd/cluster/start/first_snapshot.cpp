@@ -40,6 +40,7 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   }
   ReplicaSnapshot& replica = snapshot.state.replica;
   replica.sums.scalars.resize(snapshot.spec.layout().scalar_count());
+  reserve_large(replica.sums.sums, snapshot.spec.layout().padded_sum_count());
   replica.sums.sums.resize(snapshot.spec.layout().sum_count());
   return snapshot;
 }

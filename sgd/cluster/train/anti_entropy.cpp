@@ -204,8 +204,7 @@ std::vector<PeerId> AntiEntropy::donors() const {
 
 // A member whose log still has all deltas that the snapshot is missing ends up with the union of
 // both states. If neither member can do that in time, the member with fewer updates yields.
-bool AntiEntropy::try_install(const StateSnapshot& state, PeerId donor, Instant now,
-                              RunOutbox& out) {
+bool AntiEntropy::try_install(StateSnapshot& state, PeerId donor, Instant now, RunOutbox& out) {
   Replica& replica = run_.replica();
   needs_snapshot_ = false;
   // A final state replaces the local one, unless Termination is going to reject its record.
@@ -227,7 +226,7 @@ bool AntiEntropy::try_install(const StateSnapshot& state, PeerId donor, Instant 
     }
   }
   behind_since_.reset();
-  if (!replica.install(state.replica)) {
+  if (!replica.install(std::move(state.replica))) {
     run_.peers().record_rejection(Rejection::kBadSnapshot);
     return false;
   }

@@ -55,8 +55,8 @@ class AntiEntropy {
   /// deltas that it is missing. Returns false if the snapshot is invalid, has no new deltas, or
   /// would lose local deltas. After 4 seconds without a lossless snapshot, the member with fewer
   /// updates accepts the loss. Lost deltas of this member are reported in `out` as a warning.
-  [[nodiscard]] bool try_install(const StateSnapshot& state, PeerId donor, Instant now,
-                                 RunOutbox& out);
+  /// Installing moves `state.replica` away.
+  [[nodiscard]] bool try_install(StateSnapshot& state, PeerId donor, Instant now, RunOutbox& out);
 
  private:
   [[nodiscard]] PeerId choose_repair_source(const RepairRequest& request, Instant now);

@@ -31,6 +31,8 @@ constexpr std::uint64_t kMaxBatchesPerWindow = 2;
 constexpr double kBatchingFraction = 0.01;
 /// Members divide the rest of an epoch by the blocks in each other's deltas, so they need several.
 constexpr double kMinDeltasPerEpoch = 16;
+/// The network thread publishes about this many sums per turn, which takes a few milliseconds.
+constexpr std::size_t kMaxSumsPerTurn = 1 << 18;
 
 std::uint64_t count_unpublished_rows(const PendingDelta& pending) {
   return static_cast<std::uint64_t>(
@@ -78,7 +80,11 @@ double AsyncMode::batching_time_s(Instant now) const {
 Instant AsyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant now,
                          RunOutbox& out) {
   const bool wants_rows = workers.control.wants_rows.load(std::memory_order_relaxed);
-  if (now >= next_publish_at_ || (is_blocked_ && wants_rows)) {
+  const auto can_continue = [&] { return workers.pending.is_partly_drained() && link.can_send(); };
+  if (can_continue()) {
+    publish(workers.pending, now, out);
+    feed(workers, now);
+  } else if (now >= next_publish_at_ || (is_blocked_ && wants_rows)) {
     next_publish_at_ = now + broadcast_interval();
     const Interval& interval = run_.spec().settings.broadcast_interval;
     const bool is_due = interval.in_updates
@@ -93,17 +99,21 @@ Instant AsyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant 
   const bool awaits_acks = workers.queue.popped() == workers.queue.pushed() &&
                            count_unpublished_rows(workers.pending) == 0;
   is_waiting_ = is_blocked_ && (awaits_acks || !link.can_send());
-  return std::min(next_publish_at_, next_feed_at_);
+  return can_continue() ? now : std::min(next_publish_at_, next_feed_at_);
 }
 
 void AsyncMode::publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) {
   is_waiting_ = false;
-  publish(pending, now, out);
+  // A drain that is under way has passed stripes that the workers have changed since.
+  while (pending.is_partly_drained()) publish(pending, now, out);
+  do {
+    publish(pending, now, out);
+  } while (pending.is_partly_drained());
 }
 
 void AsyncMode::publish(PendingDelta& pending, Instant now, RunOutbox& out) {
   std::vector<CellDelta> entries;
-  pending.collect(run_.replica().sums(), entries);
+  pending.collect(run_.replica().sums(), entries, kMaxSumsPerTurn);
   feeder_.measure_rate(pending, now);
   if (entries.empty()) return;
   published_at_ = now;

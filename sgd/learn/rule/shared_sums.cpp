@@ -5,6 +5,8 @@
 #include <optional>
 #include <utility>
 
+#include "sgd/base/array.hpp"
+
 namespace hogwild::sgd {
 
 std::uint64_t compute_digest(const SumsSnapshot& snapshot) {
@@ -19,17 +21,17 @@ std::uint64_t compute_digest(const SumsSnapshot& snapshot) {
   return digest;
 }
 
-SharedSums::SharedSums(SumsLayout layout)
-    : layout_(layout),
-      scalars_(layout.scalar_count()),
-      sums_(layout.padded_sum_count()),
-      version_(layout.tile_count()) {}
+SharedSums::SharedSums(SumsLayout layout) : layout_(layout), scalars_(layout.scalar_count()) {
+  reserve_large(gradients_->sums_, layout.padded_sum_count());
+  gradients_->sums_.resize(layout.padded_sum_count());
+  gradients_->versions_.resize(layout.tile_count());
+}
 
 void SharedSums::add(std::span<const CellDelta> deltas) {
   // The cells of a wide model are far apart. Loading them first lets the cache misses overlap.
   for (const CellDelta& delta : deltas) {
     if (delta.cell >= layout_.scalar_count())
-      __builtin_prefetch(&sums_[delta.cell - layout_.scalar_count()], 1);
+      __builtin_prefetch(gradients_->data(delta.cell - layout_.scalar_count()), 1);
   }
   std::uint64_t digest = 0;
   std::optional<std::uint32_t> tile;  // a changed tile whose version is not yet incremented
@@ -52,13 +54,13 @@ std::optional<SumsSnapshot> SharedSums::try_snapshot(std::size_t max_bytes) {
   const std::size_t count = layout_.sum_count();
   const std::size_t begin = partial_copy_.size();
   const std::size_t end = std::min(count, begin + 1 + max_bytes / sizeof(std::int32_t));
-  partial_copy_.reserve(count);
-  partial_copy_.insert(partial_copy_.end(), sums_.data() + begin, sums_.data() + end);
+  reserve_large(partial_copy_, count);
+  partial_copy_.insert(partial_copy_.end(), gradients_->data(0) + begin, gradients_->data(0) + end);
   if (end < count) return std::nullopt;
   return SumsSnapshot{scalars_, std::exchange(partial_copy_, {})};
 }
 
-void SharedSums::install(const SumsSnapshot& snapshot, std::uint64_t digest) {
+void SharedSums::install(SumsSnapshot snapshot, std::uint64_t digest) {
   assert(snapshot.scalars.size() == scalars_.size());
   assert(snapshot.sums.size() == layout_.sum_count());
   digest_ = digest;
@@ -68,10 +70,15 @@ void SharedSums::install(const SumsSnapshot& snapshot, std::uint64_t digest) {
   for (std::uint32_t cell = 0; cell < layout_.scalar_count(); ++cell) {
     std::atomic_ref(scalars_[cell]).store(snapshot.scalars[cell], std::memory_order_relaxed);
   }
-  for (std::uint32_t index = 0; index < layout_.sum_count(); ++index) {
-    std::atomic_ref(sums_[index]).store(snapshot.sums[index], std::memory_order_relaxed);
-  }
-  for (std::uint32_t tile = 0; tile < layout_.tile_count(); ++tile) increment_version(tile);
+
+  // A worker may still read the old sums. The new versions make it rebuild every tile afterwards.
+  auto gradients = std::make_shared<GradientSums>();
+  gradients->sums_ = std::move(snapshot.sums);
+  gradients->sums_.resize(layout_.padded_sum_count());
+  gradients->versions_ = gradients_->versions_;
+  for (std::uint32_t& version : gradients->versions_) ++version;
+  const std::lock_guard lock(mutex_);
+  gradients_.swap(gradients);
 }
 
 }  // namespace hogwild::sgd

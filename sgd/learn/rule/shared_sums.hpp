@@ -2,6 +2,8 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
+#include <mutex>
 #include <optional>
 #include <span>
 #include <vector>
@@ -34,13 +36,34 @@ struct SumsSnapshot {
 /// Returns the checksum that SharedSums::digest() has when its cells equal `snapshot`.
 [[nodiscard]] std::uint64_t compute_digest(const SumsSnapshot& snapshot);
 
+/// The gradient sums of a SharedSums, as other threads read them while the network thread adds to
+/// them. SharedSums::install() replaces this object, so a reader should not keep it for long.
+class GradientSums {
+ public:
+  /// Returns a counter that increases after each change to `tile`, a group of kTileSize consecutive
+  /// gradient sums. Sums that are read after this call are at least as recent as the counter.
+  [[nodiscard]] std::uint32_t version(std::uint32_t tile) const {
+    return std::atomic_ref(versions_[tile]).load(std::memory_order_acquire);
+  }
+  /// Returns a pointer to the sums from `index` on, for vector loads in the kernels. Each sum may
+  /// change at any time. REQUIRES: index < SumsLayout::sum_count().
+  [[nodiscard]] const std::int32_t* data(std::uint32_t index) const { return sums_.data() + index; }
+
+ private:
+  friend class SharedSums;
+
+  std::vector<std::int32_t> sums_;  ///< Padded to whole tiles.
+  /// One per tile. It is mutable because std::atomic_ref cannot refer to a const object.
+  mutable std::vector<std::uint32_t> versions_;
+};
+
 /// Holds the replicated state of a run: integer gradient sums, intercepts and counters.
 ///
 /// Integer addition commutes, so nodes that applied the same deltas hold the same cells and the
 /// same digest, in any order of arrival. compute_weights() derives the model from the cells.
 ///
 /// Thread safety: only the network thread may modify the sums or read the digest. Any thread may
-/// call scalar(), sum(), updates() and version(). The result may be stale, which has the same
+/// call scalar(), updates() and gradient_sums(). The result may be stale, which has the same
 /// effect as a delayed message. Source: dual averaging for sparse data (Duchi, Jordan and McMahan
 /// 2013).
 class SharedSums {
@@ -64,25 +87,17 @@ class SharedSums {
   [[nodiscard]] std::int64_t scalar(std::uint32_t cell) const {
     return std::atomic_ref(scalars_[cell]).load(std::memory_order_relaxed);
   }
-  /// Returns the gradient sum at `index` = feature·outputs + output, in units of kSumUnit. It may
-  /// be stale. REQUIRES: index < layout().sum_count().
-  [[nodiscard]] std::int32_t sum(std::uint32_t index) const {
-    return std::atomic_ref(sums_[index]).load(std::memory_order_relaxed);
-  }
+  /// Returns the gradient sum at `index` = feature·outputs + output, in units of kSumUnit.
+  /// Network thread only. REQUIRES: index < layout().sum_count().
+  [[nodiscard]] std::int32_t sum(std::uint32_t index) const { return gradients_->sums_[index]; }
   /// Returns the number of training rows that the sums include, from all nodes. It may be stale.
   [[nodiscard]] std::uint64_t updates() const {
     return static_cast<std::uint64_t>(scalar(SumsLayout::kUpdatesCell));
   }
-  /// Returns a counter that increases after each change to `tile`, a group of kTileSize consecutive
-  /// gradient sums. Sums that are read after this call are at least as recent as the counter. Any
-  /// thread may call it.
-  [[nodiscard]] std::uint32_t version(std::uint32_t tile) const {
-    return std::atomic_ref(version_[tile]).load(std::memory_order_acquire);
-  }
-  /// Returns a pointer to the gradient sums from `index` on, for vector loads in the kernels. The
-  /// network thread may change each sum at any time. REQUIRES: index < layout().sum_count().
-  [[nodiscard]] const std::int32_t* raw_sums(std::uint32_t index) const {
-    return sums_.data() + index;
+  /// Returns the gradient sums for one exchange of a worker.
+  [[nodiscard]] std::shared_ptr<const GradientSums> gradient_sums() const {
+    const std::lock_guard lock(mutex_);
+    return gradients_;
   }
 
   /// Returns a checksum of all cells, Σ digest_weight(cell)·value mod 2⁶⁴. It is linear, so it does
@@ -95,15 +110,16 @@ class SharedSums {
   [[nodiscard]] std::vector<std::int64_t> copy_scalars() const { return scalars_; }
   /// Returns a copy of all cells. Network thread only.
   [[nodiscard]] SumsSnapshot snapshot() const {
-    return {scalars_, {sums_.begin(), sums_.begin() + layout_.sum_count()}};
+    return {scalars_, {gradients_->data(0), gradients_->data(0) + layout_.sum_count()}};
   }
   /// Like snapshot(), but copies only about `max_bytes` per call, and returns nullopt until the
   /// copy is complete. Additions between the calls also update the part that is already copied, so
   /// the result equals the cells at the time of the last call. Network thread only.
   [[nodiscard]] std::optional<SumsSnapshot> try_snapshot(std::size_t max_bytes);
-  /// Replaces all cells with `snapshot`. Network thread only.
+  /// Replaces all cells with `snapshot`. Copies no gradient sum if their vector has the capacity
+  /// SumsLayout::padded_sum_count(). Network thread only.
   /// REQUIRES: `snapshot` has the sizes of layout(), and `digest` is compute_digest(snapshot).
-  void install(const SumsSnapshot& snapshot, std::uint64_t digest);
+  void install(SumsSnapshot snapshot, std::uint64_t digest);
 
  private:
   // There is only one writer, so a load and a store suffice and no locked instruction is needed.
@@ -114,7 +130,7 @@ class SharedSums {
     ref.store(static_cast<std::int64_t>(sum), std::memory_order_relaxed);
   }
   void add_sum(std::uint32_t index, std::int64_t value) {
-    const std::atomic_ref ref(sums_[index]);
+    const std::atomic_ref ref(gradients_->sums_[index]);
     const auto sum =
         static_cast<std::int32_t>(static_cast<std::uint32_t>(ref.load(std::memory_order_relaxed)) +
                                   static_cast<std::uint32_t>(value));
@@ -124,17 +140,17 @@ class SharedSums {
   }
   // Release: a thread that reads the new version also sees the new sums.
   void increment_version(std::uint32_t tile) {
-    const std::atomic_ref ref(version_[tile]);
+    const std::atomic_ref ref(gradients_->versions_[tile]);
     ref.store(ref.load(std::memory_order_relaxed) + 1, std::memory_order_release);
   }
 
   // Fixed after construction.
   SumsLayout layout_;
-  // Written by the network thread and read by any thread. They are mutable because std::atomic_ref
-  // cannot refer to a const object before C++26.
+  // Written by the network thread and read by any thread. The scalars are mutable because
+  // std::atomic_ref cannot refer to a const object before C++26.
   mutable std::vector<std::int64_t> scalars_;
-  mutable std::vector<std::int32_t> sums_;      ///< Padded to whole tiles.
-  mutable std::vector<std::uint32_t> version_;  ///< One per tile.
+  std::shared_ptr<GradientSums> gradients_ = std::make_shared<GradientSums>();
+  mutable std::mutex mutex_;  ///< Held to replace `gradients_`, and by other threads to copy it.
   // Network thread only.
   std::uint64_t digest_ = 0;
   std::int64_t overflowed_index_ = -1;

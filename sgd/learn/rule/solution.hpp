@@ -62,4 +62,7 @@ struct Solution {
   std::optional<LossExpansion> expansion{};  ///< Around `weights`. Unset if it is cancelled.
 };
 
+/// Returns a hash of all fields of `solution`. Takes O(weights) time, but copies nothing.
+[[nodiscard]] std::uint64_t hash_solution(const Solution& solution);
+
 }  // namespace hogwild::sgd

@@ -90,6 +90,7 @@ std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shar
     repeated_rho_[i] = factors.rho[i % layout_.outputs()];
   }
 
+  const std::shared_ptr<const GradientSums> sums = shared.gradient_sums();
   const StripeOrder order(pending.stripe_count(), first_stripe, slice);
   has_unmerged_ = order.covered_count() < pending.stripe_count();
   std::uint32_t skipped = 0;
@@ -99,7 +100,7 @@ std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shar
                                               ? pending.lock_stripe(stripe)
                                               : pending.try_lock_stripe(stripe);
     if (lock) {
-      exchange_stripe(stripe, pending, shared);
+      exchange_stripe(stripe, pending, *sums);
     } else {
       if (tracker_.must_rebuild) rescale_stripe(stripe, pending);
       has_unmerged_ = true;
@@ -137,7 +138,7 @@ bool LocalModel::FactorTracker::is_stale(const TileState& state) const {
 }
 
 void LocalModel::exchange_stripe(std::uint32_t stripe, PendingDelta& pending,
-                                 const SharedSums& shared) {
+                                 const GradientSums& shared) {
   const std::span<std::uint32_t> pending_versions = pending.versions(stripe);
   const std::uint32_t first = stripe * PendingDelta::kTilesPerStripe;
   const std::uint32_t end = std::min(first + PendingDelta::kTilesPerStripe, layout_.tile_count());
@@ -165,7 +166,7 @@ void LocalModel::exchange_stripe(std::uint32_t stripe, PendingDelta& pending,
 }
 
 TileResult LocalModel::rebuild(std::uint32_t tile, PendingDelta& pending, std::uint32_t stripe,
-                               const SharedSums& shared) {
+                               const GradientSums& shared) {
   const std::uint32_t begin = tile * kTileSize;
   const std::uint32_t offset = begin - pending.stripe_begin(stripe);
   return kernels_.exchange_tile({.u = u_.data() + begin,
@@ -174,7 +175,7 @@ TileResult LocalModel::rebuild(std::uint32_t tile, PendingDelta& pending, std::u
                                  .preconditioner = tile_preconditioner(begin),
                                  .rho = repeated_rho_.data() + begin % layout_.outputs(),
                                  .unsent = pending.unsent(stripe).data() + offset,
-                                 .shared = shared.raw_sums(begin),
+                                 .shared = shared.data(begin),
                                  .built_lookahead = tracker_.built_lookahead,
                                  .lookahead = tracker_.factors.lookahead,
                                  .cluster_lookahead = tracker_.factors.cluster_lookahead});

@@ -105,9 +105,9 @@ class LocalModel {
 
   /// Fills the arrays. It runs in the first exchange, so that the workers do this in parallel.
   void initialize();
-  void exchange_stripe(std::uint32_t stripe, PendingDelta& pending, const SharedSums& shared);
+  void exchange_stripe(std::uint32_t stripe, PendingDelta& pending, const GradientSums& shared);
   [[nodiscard]] TileResult rebuild(std::uint32_t tile, PendingDelta& pending, std::uint32_t stripe,
-                                   const SharedSums& shared);
+                                   const GradientSums& shared);
   /// Returns the preconditioner of the kTileSize positions from `begin`, valid until the next call.
   [[nodiscard]] const float* tile_preconditioner(std::uint32_t begin);
   void rescale_stripe(std::uint32_t stripe, const PendingDelta& pending);

@@ -25,11 +25,12 @@ std::span<std::int32_t> PendingDelta::unsent(std::uint32_t stripe) {
   return std::span(unsent_).subspan(stripe_begin(stripe), stripe_size(stripe));
 }
 
-void PendingDelta::collect(SharedSums& shared, std::vector<CellDelta>& out) {
-  drain([&](std::span<const CellDelta> deltas) {
+void PendingDelta::collect(SharedSums& shared, std::vector<CellDelta>& out, std::size_t max_sums) {
+  const auto consume = [&](std::span<const CellDelta> deltas) {
     shared.add(deltas);
     out.insert(out.end(), deltas.begin(), deltas.end());
-  });
+  };
+  drain(consume, max_sums);
 }
 
 void PendingDelta::take(std::vector<CellDelta>& out) {
@@ -43,19 +44,27 @@ void PendingDelta::publish_to(SharedSums& shared) {
 }
 
 template <class Consumer>
-void PendingDelta::drain(const Consumer& consume) {
-  for (std::uint32_t cell = 0; cell < layout_.scalar_count(); ++cell) {
+void PendingDelta::drain(const Consumer& consume, std::size_t max_sums) {
+  const std::uint32_t first_stripe = std::exchange(next_stripe_, 0);
+  for (std::uint32_t cell = 0; first_stripe == 0 && cell < layout_.scalar_count(); ++cell) {
     const CellDelta delta{cell, unsent_scalar(cell)};
     if (delta.value == 0) continue;
     sent_scalars_[cell].fetch_add(delta.value, std::memory_order_relaxed);
     consume({&delta, 1});
   }
+
   // A worker visits the stripes in the same order. If this thread waited for each busy one, it
   // would follow the worker through its whole exchange.
   constexpr std::uint32_t kMaxWaits = 8;
   std::uint32_t waits = 0;
-  for (std::uint32_t stripe = 0; stripe < stripe_count_; ++stripe) {
+  std::size_t drained = 0;
+  for (std::uint32_t stripe = first_stripe; stripe < stripe_count_; ++stripe) {
     if (!may_have_changed_[stripe].load(std::memory_order_relaxed)) continue;
+    if (drained >= max_sums) {
+      next_stripe_ = stripe;
+      return;
+    }
+
     StripeLock lock(mutexes_[stripe], std::try_to_lock);
     if (!lock && ++waits <= kMaxWaits)
       lock = StripeLock(mutexes_[stripe], std::chrono::milliseconds(1));
@@ -65,7 +74,9 @@ void PendingDelta::drain(const Consumer& consume) {
     for (std::uint32_t b = stripe * kTilesPerStripe; b < (stripe + 1) * kTilesPerStripe; ++b) {
       if (version_[b] == collected_version_[b]) continue;
       collected_version_[b] = version_[b];
-      consume(take_tile(b));
+      const std::span<const CellDelta> deltas = take_tile(b);
+      drained += deltas.size();
+      consume(deltas);
     }
   }
 }

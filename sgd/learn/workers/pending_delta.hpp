@@ -90,7 +90,12 @@ class PendingDelta {
   /// matters for small data sets, which get hundreds of epochs between two calls: old sums combined
   /// with new counters would give a different model. Network thread only. Reads only the tiles that
   /// have changed.
-  void collect(SharedSums& shared, std::vector<CellDelta>& out);
+  ///
+  /// Pauses at the end of a stripe once it has drained `max_sums` gradient sums. The next call then
+  /// continues with the remaining stripes only.
+  void collect(SharedSums& shared, std::vector<CellDelta>& out, std::size_t max_sums = SIZE_MAX);
+  /// Returns true if the last collect() has paused before the last stripe. Network thread only.
+  [[nodiscard]] bool is_partly_drained() const { return next_stripe_ > 0; }
   /// Drains all pending values and appends them to `out` in cell order. Unlike collect(), it leaves
   /// the shared sums unchanged, as a synchronous round needs until its commit. Network thread only.
   void take(std::vector<CellDelta>& out);
@@ -100,7 +105,7 @@ class PendingDelta {
 
  private:
   template <class Consumer>
-  void drain(const Consumer& consume);
+  void drain(const Consumer& consume, std::size_t max_sums = SIZE_MAX);
   [[nodiscard]] std::span<const CellDelta> take_tile(std::uint32_t tile);
 
   // Fixed after construction.
@@ -118,6 +123,7 @@ class PendingDelta {
   // Written by the network thread and read by any thread, relaxed.
   std::unique_ptr<std::atomic<std::int64_t>[]> sent_scalars_;
   // Network thread only.
+  std::uint32_t next_stripe_ = 0;                 ///< The stripe at which the next drain begins.
   std::vector<std::uint32_t> collected_version_;  ///< The values of version_ at the last drain.
   std::array<CellDelta, kTileSize> tile_deltas_;  ///< The buffer of take_tile().
 };

@@ -393,20 +393,28 @@ BOOST_AUTO_TEST_CASE(a_run_report_round_trips) {
 
 BOOST_AUTO_TEST_CASE(a_brief_report_is_accepted_only_with_the_model_that_it_refers_to) {
   const auto [spec, state] = full_snapshot();
-  Solution model;
-  model.weights.w.assign(spec.layout().sum_count(), 0.5);
-  model.weights.bias.resize(spec.layout().outputs());
+  const Solution model = make_solution();
   RunReport sent{state.history, state.final_record};
   const auto& original = sent.final_record.value().result.solution =
       std::make_shared<Solution>(model);
   const Bytes brief = encode(sent, spec, original);
   BOOST_TEST(brief.size() < encode(sent, spec).size());
 
-  const auto copy = std::make_shared<const Solution>(model);
+  const auto copy = transfer_solution(model);
   BOOST_TEST((decode<RunReport>(brief, spec, copy).value().final_record->result.solution == copy));
   BOOST_TEST(!decode<RunReport>(brief, spec));
-  model.weights.w.back() = 0.25;
-  BOOST_TEST(!decode<RunReport>(brief, spec, std::make_shared<const Solution>(model)));
+
+  std::vector others(7, model);
+  others[0].weights.w.back() = 0.25;
+  others[1].weights.bias.back() = 0.25;
+  others[2].lambda_ratio = 1;
+  others[3].has_converged = false;
+  others[4].expansion->centres.back() = 0;
+  others[5].expansion->head.back() = 2;
+  others[6].expansion.reset();
+  for (const Solution& other : others) {
+    BOOST_TEST(!decode<RunReport>(brief, spec, std::make_shared<const Solution>(other)));
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_snapshot_holds_the_largest_values_that_options_and_data_can_give) {

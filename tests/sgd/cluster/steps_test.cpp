@@ -199,7 +199,8 @@ BOOST_FIXTURE_TEST_CASE(a_snapshot_is_installed_if_no_work_is_lost, Cluster) {
   train(30, 2, 5);
   BOOST_TEST(!anti_entropy.try_install(state, 3, now, out));  // The snapshot has no new deltas.
   state.replica.version_vector.push_back({40, 1, {}});
-  BOOST_TEST(anti_entropy.try_install(state, 3, now, out));
+  StateSnapshot installed = state;
+  BOOST_TEST(anti_entropy.try_install(installed, 3, now, out));
   BOOST_TEST(run.updates() == 10U);  // the delta that the snapshot is missing is still in the log
   run.replica().discard_up_to(30, 2);
   state.replica.version_vector.push_back({50, 1, {}});

@@ -147,6 +147,27 @@ BOOST_AUTO_TEST_CASE(concurrent_merges_and_collects_lose_nothing) {
   BOOST_TEST(shared.updates() == static_cast<std::uint64_t>(kRounds * kWorkers));
 }
 
+BOOST_AUTO_TEST_CASE(a_limited_drain_continues_where_it_has_paused) {
+  constexpr std::uint32_t kStripes = 3;
+  const SumsLayout layout(kStripes * PendingDelta::kStripeSize, 1);
+  PendingDelta pending(layout);
+  SharedSums shared(layout);
+
+  // The stripes keep changing, which must not keep the last one from its turn.
+  for (std::uint32_t turn = 0; turn < kStripes; ++turn) {
+    for (std::uint32_t stripe = 0; stripe < kStripes; ++stripe) {
+      const auto lock = pending.lock_stripe(stripe);
+      ++pending.unsent(stripe)[0];
+      ++pending.versions(stripe)[0];
+    }
+    std::vector<CellDelta> deltas;
+    pending.collect(shared, deltas, /*max_sums=*/1);
+    const CellDelta expected{layout.scalar_count() + pending.stripe_begin(turn), turn + 1};
+    BOOST_CHECK(deltas == std::vector{expected});
+    BOOST_TEST(pending.is_partly_drained() == (turn + 1 < kStripes));
+  }
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sgd

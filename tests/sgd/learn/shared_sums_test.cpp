@@ -26,7 +26,8 @@ BOOST_AUTO_TEST_CASE(adding_a_span_equals_adding_its_deltas_one_by_one) {
       deltas.push_back({cell, static_cast<std::int64_t>(random() % 200'001) - 100'000});
     }
     std::vector<std::uint32_t> before;
-    for (std::uint32_t b = 0; b < kLayout.tile_count(); ++b) before.push_back(many.version(b));
+    for (std::uint32_t b = 0; b < kLayout.tile_count(); ++b)
+      before.push_back(many.gradient_sums()->version(b));
     for (const CellDelta& delta : deltas) one.add(delta);
     many.add(deltas);
     BOOST_TEST(one.digest() == many.digest());
@@ -40,7 +41,7 @@ BOOST_AUTO_TEST_CASE(adding_a_span_equals_adding_its_deltas_one_by_one) {
       has_changed[(delta.cell - kLayout.scalar_count()) / kTileSize] = true;
     }
     for (std::uint32_t b = 0; b < kLayout.tile_count(); ++b) {
-      BOOST_TEST((many.version(b) != before[b]) == has_changed[b]);
+      BOOST_TEST((many.gradient_sums()->version(b) != before[b]) == has_changed[b]);
     }
   }
   many.add(std::vector<CellDelta>{});
@@ -99,6 +100,23 @@ BOOST_AUTO_TEST_CASE(a_copy_in_slices_starts_over_when_a_snapshot_is_installed) 
   BOOST_TEST(!sums.try_snapshot(100));
   sums.install(other.snapshot(), other.digest());
   BOOST_TEST(compute_digest(sums.try_snapshot(1U << 20U).value()) == other.digest());
+}
+
+BOOST_AUTO_TEST_CASE(a_snapshot_is_installed_without_a_copy_while_a_worker_reads_the_old_sums) {
+  SharedSums sums(kLayout);
+  sums.add({kLayout.scalar_count(), 5});
+  const auto old = sums.gradient_sums();
+
+  SumsSnapshot snapshot = sums.snapshot();
+  snapshot.sums[0] = 7;
+  snapshot.sums.reserve(kLayout.padded_sum_count());
+  const std::int32_t* const memory = snapshot.sums.data();
+  const std::uint64_t digest = compute_digest(snapshot);
+  sums.install(std::move(snapshot), digest);
+
+  BOOST_TEST(*old->data(0) == 5);
+  BOOST_TEST((sums.gradient_sums()->data(0) == memory && sums.sum(0) == 7));
+  BOOST_TEST(sums.gradient_sums()->version(0) > old->version(0));
 }
 
 BOOST_AUTO_TEST_SUITE_END()
