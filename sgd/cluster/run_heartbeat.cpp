@@ -181,6 +181,7 @@ Heartbeat Run::build_heartbeat(Instant now) const {
                         .is_finish_cancelled = run_->final_reductions.is_cancelled(),
                         .finish_pass = run_->finish().last_pass(),
                         .saved_pass = run_->finish().saved_pass(),
+                        .led_pass = run_->final_reductions.led_pass(),
                         .final_record_id = final_record() ? final_record()->id() : 0};
   }
   return heartbeat;

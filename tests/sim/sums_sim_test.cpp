@@ -274,6 +274,32 @@ BOOST_AUTO_TEST_CASE(a_coordinator_with_an_old_checkpoint_continues_from_a_newer
   require_finish(cluster);
 }
 
+BOOST_AUTO_TEST_CASE(of_two_equally_fast_coordinators_after_a_restart_only_one_goes_on) {
+  SimOptions options = make_long_finish(2);
+  options.sum_time = 1s;
+  StartedCluster cluster(options);
+  await_sum(cluster, 5);
+  sgd::Snapshot checkpoint = cluster.checkpoint(0);
+  for (const std::size_t node : cluster.up_nodes()) cluster.crash(node);
+
+  // Both resume alone, and meet when each has begun.
+  checkpoint.state.members.clear();
+  checkpoint.spec.settings.expect = 1;
+  checkpoint.spec.job.options.expect = cluster.options().expect = 1;
+  const std::size_t older = cluster.start({}, /*has_data=*/true, checkpoint);
+  cluster.run_for(10ms);
+  const std::size_t younger = cluster.start({}, /*has_data=*/true, checkpoint);
+  const auto leads = [&](std::size_t node) {
+    return cluster.run(node).joined() != nullptr && cluster.run(node).joined()->is_evaluating();
+  };
+  require_within(cluster, 20s, [&] { return leads(older) && leads(younger); });
+  cluster.join(younger, older);
+
+  cluster.run_for(5s);
+  BOOST_TEST((leads(older) && !leads(younger)));
+  require_finish(cluster);
+}
+
 BOOST_AUTO_TEST_CASE(the_model_so_far_of_a_follower_has_the_passes_of_the_coordinator) {
   StartedCluster cluster(make_long_finish(2));
   await_sum(cluster, 20);

@@ -13,6 +13,7 @@ FinalReductions::FinalReductions(RunContext& run, ReduceCollector& collector)
 void FinalReductions::start(ReduceRequest request, Instant now) {
   reduction_ = {
       .is_pass = request.kind == ReduceKind::kPass, .pass = request.passes(), .started_at = now};
+  led_pass_ = reduction_->pass;
   if (!first_started_at_) first_started_at_ = now;
   const auto shared = std::make_shared<const ReduceRequest>(std::move(request));
   run_.finish().note_request(shared);
@@ -31,8 +32,9 @@ std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
   // A checkpoint or another coordinator may have got further.
   const bool is_overtaken =
       run_.finish().saved_pass() >= reduction_->pass + FinishProgress::kMaxLag;
-  if (reduction_->is_pass && (is_overtaken || try_step_down())) {
+  if (reduction_->is_pass && (is_overtaken || has_better_rival() || try_step_down())) {
     // Termination decides anew who continues from the saved pass.
+    rival_passes_.clear();
     run_.evaluator().cancel();
     abandon(out);
   } else if (should_interrupt(now)) {
@@ -48,6 +50,19 @@ std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
     abandon(out);
   }
   return std::nullopt;
+}
+
+// After a restart of all members, each may rank first for a moment, and begin. A coordinator that
+// this member has replaced because it was stuck does not get the finish back.
+bool FinalReductions::has_better_rival() {
+  const PeerId first = run_.ranking().coordinator();
+  const Peer* const rival = run_.peers().find(first);
+  if (rival == nullptr || !rival->heartbeat.ending || run_.has_bypassed(first)) return false;
+
+  const std::uint64_t pass = rival->heartbeat.ending->led_pass;
+  if (pass == 0) return false;
+  const std::uint64_t first_seen_pass = rival_passes_.try_emplace(first, pass).first->second;
+  return may_wait_ && pass > first_seen_pass;
 }
 
 // A slow coordinator delays each pass even without rows, because it runs the solver and adds all

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <optional>
 
 #include "sgd/cluster/reduce/collector.hpp"
@@ -36,6 +37,8 @@ class FinalReductions {
   /// Interrupts the finish at a user's request. Heartbeats pass that on to whichever member leads.
   void cancel(Instant now);
   [[nodiscard]] bool is_cancelled() const { return cancelled_at_.has_value(); }
+  /// Returns the last pass that this member has started as a coordinator, or 0.
+  [[nodiscard]] std::uint64_t led_pass() const { return led_pass_; }
   /// Returns true if --max-time has ended the finish.
   [[nodiscard]] bool has_run_out_of_time() const { return has_run_out_of_time_; }
 
@@ -48,6 +51,8 @@ class FinalReductions {
 
   /// Returns true if this member has just found itself slow, and another should lead from now on.
   [[nodiscard]] bool try_step_down();
+  /// Returns true if the first member in the ranking coordinates the same finish, and gets on.
+  [[nodiscard]] bool has_better_rival();
   [[nodiscard]] bool is_out_of_time(Instant now) const;
   [[nodiscard]] bool should_interrupt(Instant now);
   [[nodiscard]] bool awaits_owners(Instant now) const;
@@ -59,6 +64,9 @@ class FinalReductions {
   ReduceCollector& collector_;
   std::optional<CurrentReduction> reduction_;
   bool may_wait_ = true;
+  std::uint64_t led_pass_ = 0;
+  /// For each member that has ranked first while this one led, its led_pass() at that time.
+  std::map<PeerId, std::uint64_t> rival_passes_;
   std::optional<Instant> first_started_at_;  ///< The time of the first start().
   std::optional<Instant> cancelled_at_;
   bool has_run_out_of_time_ = false;

@@ -126,6 +126,8 @@ class RunContext {
   /// order of succession (by available data, then by age) have been inactive for a timeout each. It
   /// then adds a warning to `out`, once per coordinator.
   [[nodiscard]] bool try_take_task(Instant now, RunOutbox& out);
+  /// Returns true if `member` is the last coordinator from which try_take_task() has taken a task.
+  [[nodiscard]] bool has_bypassed(PeerId member) const { return member == bypassed_coordinator_; }
   /// Restarts the wait of try_take_task(), because another member has done the task.
   void note_task_done(Instant now) { takeover_timer_.restart(now); }
 

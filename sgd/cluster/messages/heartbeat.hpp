@@ -116,6 +116,7 @@ struct EndingSection {
   bool is_finish_cancelled = false;   ///< See FinalReductions::cancel().
   std::uint64_t finish_pass = 0;      ///< See FinishProgress::last_pass().
   std::uint64_t saved_pass = 0;       ///< See FinishProgress::saved_pass().
+  std::uint64_t led_pass = 0;         ///< See FinalReductions::led_pass().
   std::uint64_t final_record_id = 0;  ///< FinalRecord::id(), or 0 without a final record.
 };
 
