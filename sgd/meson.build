@@ -97,7 +97,7 @@ sgd_control_sources = files(
   'data/io/line_reader.cpp', 'data/io/storage_call.cpp',
   'data/parquet/parquet_table.cpp', 'data/parquet/python_process.cpp',
   'job/defaults.cpp', 'job/exact_finish.cpp', 'job/hyperparameters.cpp',
-  'job/stages/outcome.cpp', 'job/outlier_warning.cpp',
+  'job/memory_estimate.cpp', 'job/stages/outcome.cpp', 'job/outlier_warning.cpp',
   'job/repeated_work.cpp', 'job/run_spec.cpp',
   'job/options/job.cpp', 'job/options/job_options.cpp', 'job/options/setting_values.cpp', 'job/options/settings.cpp',
   'job/stages/advice.cpp', 'job/stages/finalize.cpp', 'job/stages/divergence.cpp', 'job/stages/plan.cpp',

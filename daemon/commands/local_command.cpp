@@ -195,10 +195,12 @@ class LocalCluster {
     ::malloc_trim(0);  // Each node would otherwise inherit the loader's free buffers.
 
     constexpr std::uint64_t kBaseBytes = 12U << 20U;
-    const std::uint64_t features = data->train->feature_count();
-    const std::uint64_t bytes_per_node =
-        kBaseBytes +
-        sgd::estimate_learner_bytes(features, data->train->output_count(), thread_count(0));
+    const std::uint32_t features = data->train->feature_count();
+    const sgd::ModelShape model{{features, data->train->output_count()},
+                                data->description.recipe != nullptr};
+    const std::uint64_t bytes_per_node = kBaseBytes + sgd::estimate_joining_bytes(model) +
+                                         sgd::estimate_learner_bytes(model, thread_count(0)) +
+                                         sgd::estimate_file_bytes(model, options_.optional_files());
     const auto valid = validate_memory(
         fmt::format("{} with {} features", format_count(nodes_.size(), "node"), features),
         nodes_.size() * bytes_per_node, available_memory_bytes());

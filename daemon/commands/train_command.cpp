@@ -274,7 +274,10 @@ StageResult load_data(TrainJob& job) {
   if (!inputs) return std::unexpected(inputs.error());
   LoadDisplay display;
   RowLoader loader(job.learn, std::move(*inputs),
-                   {.progress = display.progress(), .fold = job.fold, .needs_fingerprint = false});
+                   {.progress = display.progress(),
+                    .fold = job.fold,
+                    .needs_fingerprint = false,
+                    .files = job.options.optional_files()});
   auto spec = loader.open();
   if (!spec) return std::unexpected(spec.error());
   job.spec = std::move(spec->value());

@@ -30,8 +30,9 @@ sgd::StorageLimits find_split_limits(const ReadHandlers& handlers) {
 class SplitSegments::Encoder {
  public:
   Encoder(std::shared_ptr<SplitSegments> files, const sgd::RunSpec& spec,
-          std::shared_ptr<const sgd::Encoding> encoding)
+          std::shared_ptr<const sgd::Encoding> encoding, std::uint64_t memory_bytes)
       : files_(std::move(files)),
+        store_(files_->store_.limit_to(memory_bytes)),
         encoding_(std::move(encoding)),
         slots_(spec.constants.segments.size()) {
     if (spec.settings.holdout > 0) holdout_ = spec.settings.holdout;
@@ -50,7 +51,7 @@ class SplitSegments::Encoder {
     if (!batches) return std::unexpected(batches.error());
     // A segment gets its share of the memory, because this node may have to take over all others,
     // or share its host with their nodes.
-    sgd::RowStore store = files_->store_.share(files_->compute_share({&slot.summary.index, 1}));
+    sgd::RowStore store = store_.share(files_->compute_share({&slot.summary.index, 1}));
     auto encoded = sgd::encode_rows(std::move(*batches), *encoding_, store,
                                     {.holdout = holdout_, .first_row = slot.first_row});
     if (!encoded) return encoded;
@@ -72,6 +73,7 @@ class SplitSegments::Encoder {
   };
 
   std::shared_ptr<SplitSegments> files_;
+  sgd::RowStore store_;  ///< Has the memory for the encoded rows of all segments.
   std::shared_ptr<const sgd::Encoding> encoding_;
   std::optional<sgd::Holdout> holdout_;
   std::vector<Slot> slots_;
@@ -238,7 +240,8 @@ sgd::Result<sgd::Batches> SplitSegments::read_verified(const sgd::SegmentSummary
 }
 
 sgd::Result<sgd::EncodedRows> SplitSegments::encode(const sgd::RunSpec& spec,
-                                                    std::shared_ptr<const sgd::Encoding> encoding) {
+                                                    std::shared_ptr<const sgd::Encoding> encoding,
+                                                    std::uint64_t memory_bytes) {
   const std::vector<sgd::SegmentSummary>& segments = spec.constants.segments;
   if (!std::ranges::equal(segments,
                           std::views::iota(std::size_t{0}, source_->segment_bytes().size()), {},
@@ -246,7 +249,8 @@ sgd::Result<sgd::EncodedRows> SplitSegments::encode(const sgd::RunSpec& spec,
     return mismatch_error({});
   sgd::RowStore unlimited;
   const sgd::EncodedRows empty = sgd::encode_rows({}, *encoding, unlimited).value();
-  const auto encoder = std::make_shared<Encoder>(shared_from_this(), spec, std::move(encoding));
+  const auto encoder =
+      std::make_shared<Encoder>(shared_from_this(), spec, std::move(encoding), memory_bytes);
   const auto make_lazy = [&](auto split, auto count, std::uint64_t nonzeros) {
     std::vector<std::uint64_t> rows(segments.size());
     std::ranges::transform(segments, rows.begin(), count);

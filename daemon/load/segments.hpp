@@ -46,8 +46,10 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
                                                         sgd::LabelKind kind,
                                                         sgd::LoadProgress* progress);
   /// Returns the rows of all segments in the run `spec`, which are loaded on first access.
+  /// They take at most `memory_bytes` of memory, and the rest goes to disk.
   [[nodiscard]] sgd::Result<sgd::EncodedRows> encode(const sgd::RunSpec& spec,
-                                                     std::shared_ptr<const sgd::Encoding> encoding);
+                                                     std::shared_ptr<const sgd::Encoding> encoding,
+                                                     std::uint64_t memory_bytes);
 
  private:
   class Encoder;

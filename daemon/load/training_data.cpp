@@ -76,6 +76,23 @@ sgd::Result<void> validate_known_labels(const sgd::Batches& batches,
                   sgd::kRegressionHint));
 }
 
+/// Returns the memory that this process will need for the run `spec`, beside its rows.
+std::uint64_t estimate_model_bytes(const sgd::RunSpec& spec, unsigned threads,
+                                   const LoadContext& context) {
+  const sgd::ModelShape model = spec.model_shape();
+  // A node with all rows encodes them by a spec of its own, before there is a run.
+  const bool is_node_without_run = context.handlers && spec.id == 0;
+  return sgd::estimate_learner_bytes(model, threads) +
+         sgd::estimate_file_bytes(model, context.files) +
+         (is_node_without_run ? sgd::estimate_joining_bytes(model) : 0);
+}
+
+/// Returns the memory that rows may take if they are loaded after the memory check, which has found
+/// room for `model_bytes`.
+std::uint64_t find_spare_memory(std::uint64_t model_bytes) {
+  return std::max(available_memory_bytes(), model_bytes) - model_bytes;
+}
+
 }  // namespace
 
 std::uint64_t make_download_id(const sgd::RunConstants& constants, std::uint64_t encoding_key,
@@ -463,8 +480,7 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
     const auto fits = validate_memory(
         fmt::format("training on {} with {} features and {} threads",
                     data_.train ? learn_.train : "the run's data", features, learn_.threads),
-        sgd::estimate_learner_bytes(features, constants.labels.output_count(), learn_.threads),
-        available_memory_bytes());
+        estimate_model_bytes(spec, learn_.threads, context_), available_memory_bytes());
     if (!fits) return data_failure(kFailed, fits.error() + "; use fewer threads or features");
   }
   description_.encoding_key = key;
@@ -481,9 +497,10 @@ DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec
   }
   sgd::RowStore store(limits_);
   const auto holdout = find_holdout(spec.settings);
+  const std::uint64_t model_bytes = estimate_model_bytes(spec, learn_.threads, context_);
   auto encoded =
       segments_
-          ? segments_->encode(spec, data_.encoding)
+          ? segments_->encode(spec, data_.encoding, find_spare_memory(model_bytes))
           : sgd::encode_rows(
                 std::exchange(train_, {}), *data_.encoding, store,
                 {.holdout = holdout, .threads = learn_.threads, .progress = context_.progress});
@@ -556,7 +573,10 @@ DataResult<void> RowLoader::add_download(const std::string& path, sgd::DataSplit
       sgd::open_row_file(path, /*is_divided=*/false,
                          make_download_id(constants, sgd::hash_encoding(constants), split));
   if (!source) return bad_data(source.error());
-  sgd::RowStore store = sgd::RowStore(limits_).share(choose_memory_share(split));
+  const std::uint64_t spare_bytes =
+      find_spare_memory(estimate_model_bytes(spec, learn_.threads, context_));
+  sgd::RowStore store =
+      sgd::RowStore(limits_).limit_to(spare_bytes).share(choose_memory_share(split));
   auto batches = sgd::read_all_rows(**source, path, store, {learn_.threads, context_.progress});
   if (!batches) return bad_data(batches.error());
   // This encoding changes nothing, but makes sure that all indices and labels are those of the run.

@@ -66,6 +66,7 @@ struct LoadContext {
   std::optional<ReadHandlers> handlers{};
   std::optional<sgd::Fold> fold{};  ///< If set, these are the test rows, whatever --test says.
   bool needs_fingerprint = true;    ///< False if no other process will compare its rows with these.
+  sgd::OptionalFiles files{};       ///< The memory check leaves room for these.
 };
 
 /// Takes the rows that a command line names from their source to the learner.

@@ -130,7 +130,9 @@ class EventHandler {
     services_.trainer.start(services_.loader.loaded());
   }
   void handle(const sgd::command::StopWorkers&) { services_.trainer.stop(); }
-  void handle(const sgd::command::ExportModel&) { services_.results.export_model(); }
+  void handle(const sgd::command::ExportModel&) {
+    services_.results.export_model(services_.loader.feature_order());
+  }
 
   std::shared_ptr<const TrainingData> encoded_data() const {
     return context_.run().joined()->has_encoded_rows() ? services_.loader.loaded() : nullptr;

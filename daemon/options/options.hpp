@@ -36,6 +36,7 @@
 #include "sgd/base/ids.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/features/recipe.hpp"
+#include "sgd/job/memory_estimate.hpp"
 #include "sgd/job/options/job_options.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/losses/loss.hpp"
@@ -150,6 +151,9 @@ struct NodeOptions {
   std::filesystem::path report;   ///< An extra path for the report; may be empty.
   std::filesystem::path state;    ///< The checkpoint directory; nothing is saved if empty.
   Duration checkpoint_interval{};
+  [[nodiscard]] sgd::OptionalFiles optional_files() const {
+    return {.has_checkpoints = !state.empty(), .has_weights_csv = !weights.empty()};
+  }
   /// The http:// or https:// URL to upload results to, without a trailing slash; may be empty.
   std::string upload;
   bool upload_model = false;  ///< True to upload the model as well as statistics and logs.

@@ -117,8 +117,9 @@ std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
   // The penalties of a table's terms: their scales before and after a change, and the shares.
   const std::uint64_t scales =
       spec.recipe && spec.recipe->term_count() > 1 ? 4 * sizeof(double) : 0;
+  // The names of the features do not count, because they come after the solver has ended.
   return estimate_solver_bytes(problem) + (messages + prior + scales) * size.parameters() +
-         estimate_learner_bytes(size.features, size.outputs, /*threads=*/1);
+         estimate_learner_bytes({spec.layout()}, /*threads=*/1);
 }
 
 std::string describe_finish(const RunSpec& spec, const Solution& solution) {

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "sgd/base/array.hpp"
 #include "sgd/base/parallel.hpp"
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/job/continuation.hpp"
@@ -94,8 +95,8 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
   // The rare features at the end all have the same scale, which saves millions of lookups.
   const std::size_t first_uniform = constants.find_uniform_tail();
   const double unit = constants.total_scale(first_uniform);
-  model.feature.reserve(features.size());  // untouched pages cost no memory
-  model.weight.reserve(features.size() * outputs);
+  reserve_large(model.feature, features.size());  // untouched pages cost no memory
+  reserve_large(model.weight, features.size() * outputs);
   const auto add_chunk = [&](std::size_t chunk_index, std::size_t /*last*/, OrderedTicket& turn) {
     constexpr std::size_t kPrefetchDistance = 32;  // in features
     const auto indices = features.list_partition(chunk_index, kChunks);

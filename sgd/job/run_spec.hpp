@@ -34,6 +34,7 @@
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/rare_features.hpp"
 #include "sgd/data/training/standardization.hpp"
+#include "sgd/job/memory_estimate.hpp"
 #include "sgd/job/options/job.hpp"
 #include "sgd/learn/metrics/probability.hpp"
 #include "sgd/learn/rule/solution.hpp"
@@ -214,6 +215,7 @@ struct RunSpec {
     return {static_cast<std::uint32_t>(constants.preconditioner.size()),
             constants.labels.output_count()};
   }
+  [[nodiscard]] ModelShape model_shape() const { return {layout(), recipe != nullptr}; }
   /// Returns the weights of the positive and negative rows of each output. An empty result means
   /// that all weights are 1.
   [[nodiscard]] std::vector<ClassWeight> class_weights() const;

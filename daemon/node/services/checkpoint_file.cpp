@@ -3,12 +3,12 @@
 #include <fmt/format.h>
 
 #include <cstdint>
-#include <cstring>
 #include <system_error>
 
 #include "daemon/os/output_file.hpp"
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/byte_io.hpp"
+#include "sgd/base/mix64.hpp"
 #include "sgd/data/io/input_file.hpp"
 
 namespace hogwild::daemon {
@@ -17,11 +17,14 @@ namespace {
 constexpr std::string_view kMagic = "hwckpt19\n";
 /// The prefix of the magic number in all versions of the format.
 constexpr std::string_view kMagicPrefix = "hwckpt";
-constexpr std::size_t kChecksumStart = kMagic.size() + sizeof(std::uint64_t);
-constexpr std::size_t kHeaderBytes = kChecksumStart + sizeof(std::uint64_t);
+constexpr std::size_t kHeaderBytes = kMagic.size() + 2 * sizeof(std::uint64_t);
 
-std::uint64_t compute_checksum(std::string_view text) {
-  return sgd::hash_chunk(std::as_bytes(std::span(text)).subspan(kChecksumStart));
+std::uint64_t compute_checksum(std::string_view cluster, std::span<const std::byte> content) {
+  return sgd::mix64(sgd::hash_chunk(cluster)) + sgd::hash_chunk(content);
+}
+
+std::string_view view_as_chars(std::span<const std::byte> bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
 }  // namespace
@@ -34,16 +37,23 @@ std::expected<std::size_t, std::string> write_checkpoint(const std::filesystem::
                                                          std::string_view cluster,
                                                          std::span<const std::byte> content) {
   if (content.empty()) return std::unexpected("the state of the run cannot be encoded");
-  std::string text(kMagic);
-  text.resize(kHeaderBytes);
-  text.append(cluster).append(reinterpret_cast<const char*>(content.data()), content.size());
-  const auto put_word = [&text](std::size_t at, std::uint64_t word) {
-    std::memcpy(text.data() + at, &word, sizeof word);  // Every supported machine is little-endian.
-  };
-  put_word(kChecksumStart, cluster.size());
-  put_word(kMagic.size(), compute_checksum(text));
-  if (auto written = write_file(path, text); !written) return std::unexpected(written.error());
-  return text.size();
+
+  sgd::Bytes header;
+  sgd::ByteWriter writer(header);
+  writer.raw(std::span(kMagic));
+  writer.fixed(compute_checksum(cluster, content));
+  writer.fixed(std::uint64_t{cluster.size()});
+  writer.raw(std::span(cluster));
+
+  // The content is as large as the model, so it is not copied behind the header.
+  std::error_code ignored;
+  std::filesystem::create_directories(path.parent_path(), ignored);
+  const auto file = OutputFile::open(path);
+  if (!file) return std::unexpected(file.error());
+  auto written = (*file)->write(view_as_chars(header));
+  if (written) written = (*file)->commit(view_as_chars(content));
+  if (!written) return std::unexpected(written.error());
+  return header.size() + content.size();
 }
 
 sgd::Result<std::optional<CheckpointFile>> read_checkpoint(const std::filesystem::path& path) {
@@ -69,10 +79,11 @@ sgd::Result<std::optional<CheckpointFile>> read_checkpoint(const std::filesystem
   sgd::ByteReader reader(std::as_bytes(std::span(text)).subspan(kMagic.size()));
   const std::uint64_t checksum = reader.fixed<std::uint64_t>();
   const auto cluster = reader.raw<std::string>(reader.fixed<std::uint64_t>());
-  if (!reader.ok() || checksum != compute_checksum(text)) {
+  auto content = reader.raw<sgd::Bytes>(reader.remaining());
+  if (!reader.ok() || checksum != compute_checksum(cluster, content)) {
     return corrupt(fmt::format("damaged: its {} bytes do not match its checksum", text.size()));
   }
-  return CheckpointFile{cluster, reader.raw<sgd::Bytes>(reader.remaining())};
+  return CheckpointFile{cluster, std::move(content)};
 }
 
 }  // namespace hogwild::daemon

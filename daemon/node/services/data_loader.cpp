@@ -37,10 +37,12 @@ void DataLoader::load(const sgd::JobOptions& job) {
   data_.reset();
   // With training data, this looks at their files, which the network thread must not do.
   auto create_loader = [this, job, own = context_.options.learn, inputs = inputs_,
+                        files = context_.options.optional_files(),
                         handlers = read_monitor_.make_handlers()]() mutable -> DataResult<void> {
     const auto learn = adopt_reading_options(job, own, inputs, handlers);
     if (!learn) return std::unexpected(learn.error());
-    rows_.emplace(*learn, inputs, LoadContext{&progress_, handlers});
+    rows_.emplace(*learn, inputs,
+                  LoadContext{.progress = &progress_, .handlers = handlers, .files = files});
     return {};
   };
   if (context_.options.learn.train.empty() || context_.options.mode == NodeMode::kIdle) {

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <malloc.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -119,7 +120,7 @@ void RunResults::record_member_change(MemberChange change) {
   if (member_changes_.size() < kMaxMemberChanges) member_changes_.push_back(std::move(change));
 }
 
-void RunResults::export_model() {
+void RunResults::export_model(std::shared_ptr<const sgd::FeatureIndex> order) {
   const sgd::Run& run = context_.run();
   context_.log.event(LogLevel::kMembership, "run_finished",
                      {{"digest", sgd::hex(run.replica()->digest())},
@@ -138,19 +139,25 @@ void RunResults::export_model() {
       fail_export("--out " + locked.error());
     }
   }
-  context_.copy_model([this](sgd::ModelState state) { write_model(std::move(state)); });
+  context_.copy_model(
+      [this, order](sgd::ModelState state) { write_model(std::move(state), order); });
 }
 
-void RunResults::write_model(sgd::ModelState state) {
+void RunResults::write_model(sgd::ModelState state,
+                             std::shared_ptr<const sgd::FeatureIndex> order) {
   const sgd::RunContext& run = *context_.run().joined();
   context_.run_on(
       context_.background,
-      [state = std::move(state), spec = run.shared_spec(), history = context_.run().history(),
-       rule = run.rule(), outcome = *context_.run().outcome(), options = context_.options,
-       result = context_.run().final_record()->result, earlier = earlier_files_,
-       has_files = out_.has_value(), pool = run.pass_vectors(), &log = context_.log,
-       &is_leaving = context_.is_leaving]() mutable {
+      [state = std::move(state), order = std::move(order), spec = run.shared_spec(),
+       history = context_.run().history(), rule = run.rule(), outcome = *context_.run().outcome(),
+       options = context_.options, result = context_.run().final_record()->result,
+       earlier = earlier_files_, has_files = out_.has_value(), pool = run.pass_vectors(),
+       &log = context_.log, &is_leaving = context_.is_leaving]() mutable {
+        // Writing takes the most memory of the run, and its arrays may not fit into the gaps that
+        // the buffers of SGD and the passes have left.
         pool.release();
+        ::malloc_trim(0);
+
         if (!has_files) options.out.clear();  // An idle node has no other outputs.
         const auto warn = [&](const std::string& reason) {
           const std::string hint = fmt::format(
@@ -162,8 +169,8 @@ void RunResults::write_model(sgd::ModelState state) {
           std::error_code absent;
           return last_write_time(path, absent) != earlier[path] && !absent;
         };
-        const sgd::LinearModel model = sgd::to_linear_model(
-            std::move(state), *spec, *rule, /*order=*/nullptr, options.learn.threads);
+        const sgd::LinearModel model = sgd::to_linear_model(std::move(state), *spec, *rule,
+                                                            order.get(), options.learn.threads);
         ResultWriter writer(options, {warn, [&] { return !is_leaving; }});
         writer.write_model(model, *spec, result, outcome, is_newer);
         writer.write_statistics(make_history_rows(*spec, history));

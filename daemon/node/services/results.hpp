@@ -3,6 +3,7 @@
 #include <expected>
 #include <filesystem>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "daemon/report/run_files.hpp"
 #include "daemon/report/run_report.hpp"
 #include "http/client/uploader.hpp"
+#include "sgd/data/training/feature_index.hpp"
 
 namespace hogwild::daemon {
 
@@ -42,7 +44,8 @@ class RunResults {
   void record_member_change(MemberChange change);
   /// Writes the final model and the statistics in the background. REQUIRES: the run has finished,
   /// or this node has ended it as the last one out.
-  void export_model();
+  /// `order` is the index of the run's features, or null if this node has not built it.
+  void export_model(std::shared_ptr<const sgd::FeatureIndex> order);
   /// Writes the reports, with the results so far if there is no model.
   void write_report();
   /// Logs the result and its warnings. REQUIRES: kExported.
@@ -78,7 +81,7 @@ class RunResults {
   [[nodiscard]] const http::UploadOutcome& upload() const { return upload_; }
 
  private:
-  void write_model(sgd::ModelState state);
+  void write_model(sgd::ModelState state, std::shared_ptr<const sgd::FeatureIndex> order);
   void fail_export(const std::string& reason);
   void choose_uploader();
   void on_upload_finished(http::UploadOutcome outcome);

@@ -413,8 +413,14 @@ void code(Codec& codec, Snapshot& snapshot) {
 }
 
 Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state, const SumsSnapshot& sums) {
+  // Growing the buffer would hold the snapshot in memory twice. It has four constants per feature,
+  // and several vectors of the size of the model: the sums, and those of the finish.
+  std::size_t vectors = state.finish || state.final_record ? 5 : 1;
+  if (state.finish && state.finish->pass) vectors = 2 + 2 * state.finish->pass->pairs.size();
   Bytes bytes;
-  ByteWriter(bytes).reserve(16 * spec.constants.preconditioner.size() + 4 * sums.sums.size());
+  ByteWriter(bytes).reserve(
+      sizeof(float) * (4 * std::size_t{spec.layout().features()} + vectors * sums.sums.size()));
+
   if (!encode_into(bytes, spec) || !encode_into(bytes, state, spec) ||
       !encode_into(bytes, sums, spec, state.replica.digest)) {
     return {};

@@ -98,6 +98,10 @@ RowStore::RowStore(StorageLimits limits)
 
 RowStore RowStore::share(double fraction) const { return {arena_, fraction * memory_bytes_}; }
 
+RowStore RowStore::limit_to(std::uint64_t bytes) const {
+  return {arena_, std::min(memory_bytes_, static_cast<double>(bytes))};
+}
+
 std::shared_ptr<void> RowStore::allocate_bytes(std::size_t bytes) {
   constexpr std::uint64_t kMaxHeapBytes = 2 << 20;  // Fewer rows would not fill a huge page.
   const std::uint64_t total = allocated_bytes_ += bytes;

@@ -10,6 +10,7 @@
 #include <cstring>
 #include <limits>
 
+#include "sgd/base/array.hpp"
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
@@ -87,7 +88,7 @@ Archive::~Archive() = default;
 
 std::string Archive::to_file() && {
   std::string file = fmt::format("{}{}\n", kArchiveFirstLine, boost::json::serialize(tree_->root));
-  file.reserve(file.size() + copied_bytes_ + kCrcBytes);
+  reserve_large(file, file.size() + copied_bytes_ + kCrcBytes);
   for (std::string& array : written_arrays_) file += std::string(std::move(array));
   file += compute_crc(file);
   return file;
@@ -202,7 +203,10 @@ void Archive::transfer_array(std::vector<Number>& numbers, std::string_view dtyp
       next += sizeof(Stored);
     }
   } else {
-    char* next = written_arrays_.emplace_back(count * sizeof(Stored), '\0').data();
+    std::string& array = written_arrays_.emplace_back();
+    reserve_large(array, count * sizeof(Stored));
+    array.resize(count * sizeof(Stored));
+    char* next = array.data();
     for (const Number number : numbers) {
       const auto stored = static_cast<Stored>(number);
       std::memcpy(next, &stored, sizeof(Stored));

@@ -87,19 +87,4 @@ class SumsLayout {
   std::uint32_t outputs_;
 };
 
-/// Peak memory of a node per feature and output, without its workers. The peak occurs while the
-/// model is written: shared and pending sums (4 bytes each), two copies of the preconditioner and
-/// the feature ids (4 each), Weights (8), LinearModel (12) and the file (17, doubled while its
-/// buffer grows). A measurement with 7.5 million features gave 69 bytes.
-inline constexpr std::uint64_t kSharedBytesPerCell = 72;
-/// Memory of one worker per feature and output: three floats, plus its state for each tile.
-inline constexpr std::uint64_t kWorkerBytesPerCell = 16;
-
-/// Returns the peak memory in bytes that training with `threads` workers needs, without the rows.
-[[nodiscard]] constexpr std::uint64_t estimate_learner_bytes(std::uint64_t features,
-                                                             std::uint64_t outputs,
-                                                             std::uint64_t threads) {
-  return features * outputs * (kSharedBytesPerCell + kWorkerBytesPerCell * threads);
-}
-
 }  // namespace hogwild::sgd

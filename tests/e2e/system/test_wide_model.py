@@ -1,4 +1,4 @@
-"""With 2²⁴ features, nodes stay responsive and within the memory rule of docs/reference/deployment.md."""
+"""With millions of weights, nodes stay responsive and within the memory rules of docs/reference/data.md."""
 
 import concurrent.futures
 import contextlib
@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from support import LIMIT_SECONDS, SGD, hogwild
+from support import LIMIT_SECONDS, SGD, hogwild, memory_limit, wait_until
 
 FEATURES = 1 << 24
 ROW_ENTRIES = 128
@@ -88,3 +88,63 @@ def test_evaluations_joins_downloads_and_predictions_do_not_stall_a_node(swarm):
     assert max(waits) < MAX_WAIT_SECONDS
     assert not re.search("event=member_(suspect|failed)", first.log + second.log)
     assert max(map(peak_memory, [first, second])) < MODEL_BYTES + FIXED_BYTES + row_file.stat().st_size
+
+
+def write_rare_features(swarm, features, classes=2, is_text=False):
+    """Writes rows with one feature that mostly names the class, and 50 that occur nowhere else."""
+    lines = []
+    for row in range(features // 50):
+        label = (row + (row % 7 == 0)) % classes
+        ids = [row % classes + 1, *range(classes + 50 * row + 1, classes + 50 * row + 51)]
+        entries = (f"w{number}" if is_text else f"{number}:1" for number in ids)
+        lines.append(f"{label}\t{' '.join(entries)}\n")
+    return swarm.write("rows.txt" if is_text else "rows.svm", lines)
+
+
+@pytest.mark.timing
+def test_the_exact_finish_and_the_final_model_do_not_stall_a_node(swarm):
+    data = ["--train", write_rare_features(swarm, 60_000, classes=100), "--split"]
+    nodes = swarm.start_swarm(2, "--loss", "logistic", "--lambda", 1, "--epochs", 1, "--on-finish", "serve", data=data)
+    waits = []
+    with probing(nodes[0], waits), probing(nodes[1], waits):
+        digests = {node.await_finished()["result"]["digest"] for node in nodes}
+    assert len(digests) == 1
+    assert max(waits) < MAX_WAIT_SECONDS
+
+
+@pytest.mark.parametrize(
+    ("shape", "job", "files"),
+    [
+        pytest.param({"features": 1_500_000}, ["--split"], [], id="split"),
+        pytest.param({"features": 1_500_000}, ["--l1", 1e-7], [], id="copied"),
+        pytest.param({"features": 1_000_000}, ["--split"], ["--state", "--weights-csv"], id="files"),
+        pytest.param({"features": 50_000, "classes": 20}, ["--split", "--threads", 2], [], id="classes"),
+        pytest.param(
+            {"features": 1_000_000, "is_text": True}, ["--from", "text", "--hash", 22, "--ngrams", 1], [], id="text"
+        ),
+    ],
+)
+def test_a_member_that_passes_the_memory_check_finishes(swarm, shape, job, files):
+    """Raises the limit of one member until the check lets it train."""
+    job = [write_rare_features(swarm, **shape), *job, "--loss", "logistic", "--lambda", 1e-3, "--epochs", 1]
+    job += ["--expect", 2, "--log-level", 2]
+
+    def start_cluster(limit_mib):
+        own = [word for flag in files for word in (flag, swarm.directory / f"{limit_mib}{flag}")]
+        enter = swarm.enter(memory_limit(limit_mib << 20))
+        large = swarm.start("large", *job)
+        small = swarm.start("small", *job, *own, "--join", large.gossip, preexec_fn=enter)
+        wait_until(lambda: small.process.poll() is not None, "the end of the small member")
+        return large, small
+
+    limit_mib = 100
+    large, small = start_cluster(limit_mib)
+    assert "event=data_loaded" not in small.log
+    while "event=data_loaded" not in small.log:
+        large.process.kill()
+        small.assert_ends(1, "memory")
+        refusal = re.search(r"needs (\d+) MiB of memory, and (\d+) MiB are available", small.log)
+        limit_mib += int(refusal[1]) - int(refusal[2]) + 2 if refusal else 30
+        large, small = start_cluster(limit_mib)
+
+    assert swarm.assert_same_result([large, small], accuracy=None)["result"]["outcome"] == "complete"

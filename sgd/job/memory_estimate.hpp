@@ -1,0 +1,33 @@
+#pragma once
+
+// Estimates of the memory that a process needs for its model, from the time when it has loaded its
+// rows. A process that has less is refused before it trains. The one that leads the exact finish
+// needs more; see estimate_finish_bytes().
+
+#include <cstdint>
+
+#include "sgd/learn/rule/sums_layout.hpp"
+
+namespace hogwild::sgd {
+
+/// The properties of a model that determine its memory.
+struct ModelShape {
+  SumsLayout layout;
+  bool has_recipe = false;  ///< True for tables and text, whose features get names in the reports.
+};
+
+/// The optional files of a process that grow with the model. Each is built in memory.
+struct OptionalFiles {
+  bool has_checkpoints = false;
+  bool has_weights_csv = false;
+};
+
+/// Returns the peak memory in bytes to train with `threads` threads, to answer the passes of the
+/// exact finish, and to write the model.
+[[nodiscard]] std::uint64_t estimate_learner_bytes(const ModelShape& model, std::uint64_t threads);
+/// Returns the bytes that `files` add to that peak.
+[[nodiscard]] std::uint64_t estimate_file_bytes(const ModelShape& model, OptionalFiles files);
+/// Returns the bytes that a node adds to that peak if it has not entered its run yet.
+[[nodiscard]] std::uint64_t estimate_joining_bytes(const ModelShape& model);
+
+}  // namespace hogwild::sgd
