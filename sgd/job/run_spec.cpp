@@ -229,6 +229,23 @@ static void code(Codec& codec, std::shared_ptr<const InitialModel>& initial) {
   if (model) initial = std::make_shared<InitialModel>(InitialModel{std::move(*model), max_weight});
 }
 
+/// Codes a constant of each of `count` features. The rare features come last and mostly have equal
+/// constants, so the repetitions of the last value are left out.
+static void code_feature_constants(Codec& codec, std::vector<float>& values, std::size_t count) {
+  const auto to_bits = [](float value) { return std::bit_cast<std::uint32_t>(value); };
+  std::size_t sent = values.size();
+  while (sent > 1 && to_bits(values[sent - 2]) == to_bits(values.back())) --sent;
+  codec.bounded(sent, count);
+  codec.check([&] { return sent > 0 && (codec.is_reading() || values.size() == count); });
+  if (!codec.ok()) return;
+  if (!codec.is_reading()) return codec.elements(std::span(values).first(sent));
+
+  reserve_large(values, count);
+  values.resize(sent);
+  codec.elements(std::span(values));
+  values.resize(count, values.back());
+}
+
 static void code(Codec& codec, RunConstants& constants) {
   codec.bounded(constants.rows, kMaxRunRows);
   codec.zigzag(constants.scale_exponent, kMaxScaleExponent);
@@ -239,14 +256,16 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.raw(constants.positive_shares, constants.labels.output_count());
   code(codec, constants.target_stats);
   codec.fixed(constants.labels.offset, constants.mean_weight, constants.mean_squared_weight);
-  codec.array(constants.preconditioner, kMaxFeatures);
-  const std::size_t features = constants.preconditioner.size();
-  codec.raw(constants.feature_ids, features);
+  codec.array(constants.feature_ids, kMaxFeatures);
+  const std::size_t features = constants.feature_ids.size();
+  code_feature_constants(codec, constants.preconditioner, features);
   codec.bounded(constants.array_columns, kMaxFeatures);
   bool is_standardized = constants.is_standardized();
   codec.flags(is_standardized);
-  codec.raw(constants.feature_scale, is_standardized ? features : 0);
-  codec.raw(constants.feature_mean, is_standardized ? features : 0);
+  if (is_standardized) {
+    code_feature_constants(codec, constants.feature_scale, features);
+    code_feature_constants(codec, constants.feature_mean, features);
+  }
   codec.list(constants.outliers, features);
   codec.counter(constants.files_id);
   codec.list(constants.segments, kMaxSegments);

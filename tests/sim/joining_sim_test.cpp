@@ -100,7 +100,7 @@ BOOST_AUTO_TEST_CASE(a_large_state_is_transferred_despite_a_link_failure) {
   cluster.heal();
   require_within(cluster, 60s, [&] { return cluster.run(1).spec() != nullptr; });
   BOOST_TEST(cluster.run(1).replica()->digest() == digest);
-  BOOST_TEST(chunks == 4 * (mebibytes + 8));  // The run's constants add 8. No chunk is sent twice.
+  BOOST_TEST(chunks == 4 * (mebibytes + 4));  // The feature ids add 4. No chunk is sent twice.
 }
 
 // A node that joins without --train gets the run's settings and data from its peers.

@@ -3,11 +3,27 @@
 #include <algorithm>
 #include <cassert>
 #include <optional>
+#include <type_traits>
 #include <utility>
 
 #include "sgd/base/array.hpp"
 
 namespace hogwild::sgd {
+namespace {
+
+/// Adds `value` to `cell` with wraparound, and returns the sum. Other threads may read the cell,
+/// but only this one writes it, so a load and a store suffice and no locked instruction is needed.
+template <class Integer>
+Integer add_as_only_writer(Integer& cell, std::int64_t value) {
+  using Unsigned = std::make_unsigned_t<Integer>;
+  const std::atomic_ref ref(cell);
+  const auto sum = static_cast<Integer>(static_cast<Unsigned>(ref.load(std::memory_order_relaxed)) +
+                                        static_cast<Unsigned>(value));
+  ref.store(sum, std::memory_order_relaxed);
+  return sum;
+}
+
+}  // namespace
 
 std::uint64_t compute_digest(const SumsSnapshot& snapshot) {
   std::uint64_t digest = 0;
@@ -28,26 +44,38 @@ SharedSums::SharedSums(SumsLayout layout) : layout_(layout), scalars_(layout.sca
 }
 
 void SharedSums::add(std::span<const CellDelta> deltas) {
+  // The compiler would load these members again after each atomic store.
+  const std::uint32_t scalar_count = layout_.scalar_count();
+  std::int32_t* const sums = gradients_->sums_.data();
+  std::uint32_t* const versions = gradients_->versions_.data();
+  const std::span copied(partial_copy_);
+
   // The cells of a wide model are far apart. Loading them first lets the cache misses overlap.
-  for (const CellDelta& delta : deltas) {
-    if (delta.cell >= layout_.scalar_count())
-      __builtin_prefetch(gradients_->data(delta.cell - layout_.scalar_count()), 1);
+  std::uint64_t digest = digest_;
+  for (const auto [cell, value] : deltas) {
+    if (cell >= scalar_count) __builtin_prefetch(&sums[cell - scalar_count], 1);
+    digest += digest_weight(cell) * static_cast<std::uint64_t>(value);
   }
-  std::uint64_t digest = 0;
-  std::optional<std::uint32_t> tile;  // a changed tile whose version is not yet incremented
-  for (const CellDelta& delta : deltas) {
-    digest += digest_weight(delta.cell) * static_cast<std::uint64_t>(delta.value);
-    if (delta.cell < layout_.scalar_count()) {
-      add_scalar(delta.cell, delta.value);
+  digest_ = digest;
+
+  for (const auto [cell, value] : deltas) {
+    if (cell < scalar_count) {
+      add_as_only_writer(scalars_[cell], value);
       continue;
     }
-    const std::uint32_t index = delta.cell - layout_.scalar_count();
-    if (tile && *tile != index / kTileSize) increment_version(*tile);
-    tile = index / kTileSize;
-    add_sum(index, delta.value);
+    const std::uint32_t index = cell - scalar_count;
+    const std::int32_t sum = add_as_only_writer(sums[index], value);
+    if (index < copied.size()) copied[index] = sum;
+    if (sum > kMaxSum || sum < -kMaxSum) overflowed_index_ = index;
   }
-  if (tile) increment_version(*tile);
-  digest_ += digest;
+
+  // Release: a thread that reads the new version of a tile also sees its new sums.
+  const std::uint32_t version = ++last_version_;
+  for (const CellDelta& delta : deltas) {
+    if (delta.cell < scalar_count) continue;
+    const std::uint32_t tile = (delta.cell - scalar_count) / kTileSize;
+    std::atomic_ref(versions[tile]).store(version, std::memory_order_release);
+  }
 }
 
 std::optional<SumsSnapshot> SharedSums::try_snapshot(std::size_t max_bytes) {
@@ -75,8 +103,7 @@ void SharedSums::install(SumsSnapshot snapshot, std::uint64_t digest) {
   auto gradients = std::make_shared<GradientSums>();
   gradients->sums_ = std::move(snapshot.sums);
   gradients->sums_.resize(layout_.padded_sum_count());
-  gradients->versions_ = gradients_->versions_;
-  for (std::uint32_t& version : gradients->versions_) ++version;
+  gradients->versions_.assign(layout_.tile_count(), ++last_version_);
   const std::lock_guard lock(mutex_);
   gradients_.swap(gradients);
 }

@@ -122,28 +122,6 @@ class SharedSums {
   void install(SumsSnapshot snapshot, std::uint64_t digest);
 
  private:
-  // There is only one writer, so a load and a store suffice and no locked instruction is needed.
-  void add_scalar(std::uint32_t cell, std::int64_t value) {
-    const std::atomic_ref ref(scalars_[cell]);
-    const auto sum = static_cast<std::uint64_t>(ref.load(std::memory_order_relaxed)) +
-                     static_cast<std::uint64_t>(value);
-    ref.store(static_cast<std::int64_t>(sum), std::memory_order_relaxed);
-  }
-  void add_sum(std::uint32_t index, std::int64_t value) {
-    const std::atomic_ref ref(gradients_->sums_[index]);
-    const auto sum =
-        static_cast<std::int32_t>(static_cast<std::uint32_t>(ref.load(std::memory_order_relaxed)) +
-                                  static_cast<std::uint32_t>(value));
-    ref.store(sum, std::memory_order_relaxed);
-    if (index < partial_copy_.size()) partial_copy_[index] = sum;
-    if (sum > kMaxSum || sum < -kMaxSum) overflowed_index_ = index;
-  }
-  // Release: a thread that reads the new version also sees the new sums.
-  void increment_version(std::uint32_t tile) {
-    const std::atomic_ref ref(gradients_->versions_[tile]);
-    ref.store(ref.load(std::memory_order_relaxed) + 1, std::memory_order_release);
-  }
-
   // Fixed after construction.
   SumsLayout layout_;
   // Written by the network thread and read by any thread. The scalars are mutable because
@@ -153,6 +131,7 @@ class SharedSums {
   mutable std::mutex mutex_;  ///< Held to replace `gradients_`, and by other threads to copy it.
   // Network thread only.
   std::uint64_t digest_ = 0;
+  std::uint32_t last_version_ = 0;  ///< The version of the tiles that have changed last.
   std::int64_t overflowed_index_ = -1;
   std::vector<std::int32_t> partial_copy_;  ///< The first sums, which try_snapshot() has copied.
 };

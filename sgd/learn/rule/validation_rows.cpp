@@ -4,6 +4,7 @@
 #include <bit>
 #include <cmath>
 
+#include "sgd/base/array.hpp"
 #include "sgd/base/mix64.hpp"
 
 namespace hogwild::sgd {
@@ -19,10 +20,10 @@ ValidationRows::ValidationRows(double share, std::size_t feature_count)
     : share_(share),
       fold_arcs_(static_cast<unsigned>(std::lround(share * kArcs))),
       frequency_bits_(std::max(12, 22 - static_cast<int>(std::bit_width(feature_count)))) {
-  scales_.reserve(feature_count);
-  offsets_.reserve(feature_count);
-  frequencies_.reserve(feature_count);
-  zero_hashes_.reserve(feature_count);
+  reserve_large(scales_, feature_count);
+  reserve_large(offsets_, feature_count);
+  reserve_large(frequencies_, feature_count);
+  reserve_large(zero_hashes_, feature_count);
 }
 
 inline std::uint32_t ValidationRows::hash_value(std::size_t index, float value) const {

@@ -4,18 +4,22 @@
 #include <chrono>
 #include <utility>
 
+#include "sgd/base/array.hpp"
+
 namespace hogwild::sgd {
 
 PendingDelta::PendingDelta(SumsLayout layout)
     : layout_(layout),
       stripe_count_((layout.sum_count() + kStripeSize - 1) / kStripeSize),
-      unsent_(layout.padded_sum_count()),
       version_(std::size_t{stripe_count_} * kTilesPerStripe),
       mutexes_(std::make_unique<std::timed_mutex[]>(stripe_count_)),
       may_have_changed_(stripe_count_),
       merged_scalars_(std::make_unique<std::atomic<std::int64_t>[]>(layout.scalar_count())),
       sent_scalars_(std::make_unique<std::atomic<std::int64_t>[]>(layout.scalar_count())),
-      collected_version_(version_.size()) {}
+      collected_version_(version_.size()) {
+  reserve_large(unsent_, layout.padded_sum_count());
+  unsent_.resize(layout.padded_sum_count());
+}
 
 std::uint32_t PendingDelta::stripe_size(std::uint32_t stripe) const {
   return std::min(kStripeSize, layout_.sum_count() - stripe_begin(stripe));
@@ -86,11 +90,15 @@ void PendingDelta::drain(const Consumer& consume, std::size_t max_sums) {
 std::span<const CellDelta> PendingDelta::take_tile(std::uint32_t tile) {
   const std::uint32_t begin = tile * kTileSize;
   const std::uint32_t end = std::min(begin + kTileSize, layout_.sum_count());
+  const std::uint32_t first_cell = layout_.scalar_count();
+  std::int32_t* const unsent = unsent_.data();
   std::size_t count = 0;
   for (std::uint32_t i = begin; i < end; ++i) {
-    tile_deltas_[count] = {layout_.scalar_count() + i, std::exchange(unsent_[i], 0)};
-    count += tile_deltas_[count].value != 0 ? 1U : 0U;
+    const std::int32_t value = unsent[i];
+    tile_deltas_[count] = {first_cell + i, value};
+    count += value != 0 ? 1U : 0U;
   }
+  std::fill(unsent + begin, unsent + end, 0);
   return std::span(tile_deltas_).first(count);
 }
 

@@ -334,6 +334,14 @@ BOOST_AUTO_TEST_CASE(a_snapshot_round_trips) {
   BOOST_TEST(got.spec.layout().outputs() == 3U);
 }
 
+BOOST_AUTO_TEST_CASE(the_equal_constants_of_the_last_features_are_sent_once) {
+  Snapshot sent = full_snapshot();
+  sent.spec.constants.feature_scale = {4.0F, 1.0F, 1.0F};
+  sent.spec.constants.feature_mean = {0.0F, 0.0F, 0.0F};
+  BOOST_TEST(encoded(sent).size() == encoded(full_snapshot()).size() - 3 * sizeof(float));
+  BOOST_CHECK(checked_decode<Snapshot>(encoded(sent)).spec.constants == sent.spec.constants);
+}
+
 BOOST_AUTO_TEST_CASE(the_solution_of_a_final_record_round_trips) {
   for (const bool has_gap : {true, false}) {
     Solution sent = make_solution();
