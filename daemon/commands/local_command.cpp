@@ -197,7 +197,8 @@ class LocalCluster {
     constexpr std::uint64_t kBaseBytes = 12U << 20U;
     const std::uint32_t features = data->train->feature_count();
     const sgd::ModelShape model{{features, data->train->output_count()},
-                                data->description.recipe != nullptr};
+                                data->description.recipe != nullptr,
+                                inputs->initial != nullptr};
     const std::uint64_t bytes_per_node = kBaseBytes + sgd::estimate_joining_bytes(model) +
                                          sgd::estimate_learner_bytes(model, thread_count(0)) +
                                          sgd::estimate_file_bytes(model, options_.optional_files());

@@ -84,7 +84,7 @@ LossExpansion restore_expansion(const LinearModel& model) {
   LossExpansion expansion = state.expansion;
   if (state.scales.empty()) return expansion;
   const std::size_t outputs = model.output_count();
-  const auto rows = FeatureIndex::from_features(model.feature).to_indices(state.features);
+  const auto rows = FeatureIndex::make_compact(model.feature).to_indices(state.features);
   expansion.slopes.resize(expansion.spreads.size());
   const std::vector<double>& penalty_scales = expansion.penalty_scales;
   const auto groups = model.recipe ? find_penalty_groups(*model.recipe, state.features)
@@ -108,7 +108,7 @@ void import_expansion(const LossExpansion& saved, const RunSpec& spec, double un
   const RunConstants& constants = spec.constants;
   const LinearModel& model = spec.initial->model;
   const std::size_t outputs = constants.labels.output_count();
-  const auto indices = FeatureIndex::from_features(constants.feature_ids)
+  const auto indices = FeatureIndex::make_compact(constants.feature_ids)
                            .to_indices(to_present_ids(model.state->features, model, spec.recipe));
   const double ratio = saved.unit / unit;
   prior.is_measured = true;
@@ -301,7 +301,7 @@ Weights import_weights(const RunSpec& spec) {
                   spec.target().unit};
   weights.bias.resize(outputs);
   weights.bias[0] = model.orientation() * weights.bias[0] - constants.labels.offset;
-  const auto indices = FeatureIndex::from_features(constants.feature_ids)
+  const auto indices = FeatureIndex::make_compact(constants.feature_ids)
                            .to_indices(to_present_ids(model.feature, model, spec.recipe));
   for (std::size_t i = 0; i < model.weight.size(); ++i) {
     const std::uint32_t j = indices[i / outputs];

@@ -171,7 +171,7 @@ FeatureInfo make_feature_info(const LinearModel& model, const RunSpec& spec) {
   FeatureInfo info = make_feature_info(model, spec.feature_names);
   if (info.features.empty()) return info;
   const RunConstants& constants = spec.constants;
-  const auto order = FeatureIndex::from_features(constants.feature_ids);
+  const auto order = FeatureIndex::make_compact(constants.feature_ids);
   for (std::size_t i = 0; i < model.feature.size(); ++i) {
     const std::uint32_t index = order.to_index(model.feature[i]);
     if (index == FeatureIndex::kNoIndex) return make_feature_info(model);  // A forged spec.

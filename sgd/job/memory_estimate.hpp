@@ -14,6 +14,7 @@ namespace hogwild::sgd {
 struct ModelShape {
   SumsLayout layout;
   bool has_recipe = false;  ///< True for tables and text, whose features get names in the reports.
+  bool is_update = false;   ///< True if the run holds the model of --init as well.
 };
 
 /// The optional files of a process that grow with the model. Each is built in memory.

@@ -215,7 +215,9 @@ struct RunSpec {
     return {static_cast<std::uint32_t>(constants.preconditioner.size()),
             constants.labels.output_count()};
   }
-  [[nodiscard]] ModelShape model_shape() const { return {layout(), recipe != nullptr}; }
+  [[nodiscard]] ModelShape model_shape() const {
+    return {layout(), recipe != nullptr, !settings.init.empty()};
+  }
   /// Returns the weights of the positive and negative rows of each output. An empty result means
   /// that all weights are 1.
   [[nodiscard]] std::vector<ClassWeight> class_weights() const;

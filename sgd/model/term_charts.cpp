@@ -47,7 +47,7 @@ class ChartEvaluator {
  public:
   /// `model` and `info` must outlive this object.
   ChartEvaluator(const LinearModel& model, const FeatureInfo& info)
-      : model_(model), info_(info), index_(FeatureIndex::from_features(model.feature)) {}
+      : model_(model), info_(info), index_(FeatureIndex::make_compact(model.feature)) {}
 
   /// Returns the cells of `plan` at the levels that matter most.
   [[nodiscard]] ChartGrid make_grid(const ChartPlan& plan) const {

@@ -417,6 +417,7 @@ Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state, const Sum
   // and several vectors of the size of the model: the sums, and those of the finish.
   std::size_t vectors = state.finish || state.final_record ? 5 : 1;
   if (state.finish && state.finish->pass) vectors = 2 + 2 * state.finish->pass->pairs.size();
+  if (spec.initial) vectors += 6;  // Its file has the finished model, and two lists of features.
   Bytes bytes;
   ByteWriter(bytes).reserve(
       sizeof(float) * (4 * std::size_t{spec.layout().features()} + vectors * sums.sums.size()));

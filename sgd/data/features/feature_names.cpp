@@ -1,6 +1,7 @@
 #include "sgd/data/features/feature_names.hpp"
 
 #include <algorithm>
+#include <boost/unordered/unordered_flat_map.hpp>
 
 #include "sgd/base/text_buffer.hpp"
 
@@ -51,9 +52,10 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
   for (std::size_t i = 0; i < recipe.crosses.size(); ++i)
     crosses.emplace_back(recipe.crosses[i], recipe.columns, layout.crosses[i], recipe.hash_bits);
   const std::vector<FeatureDescription> of_columns = list_column_features(recipe);
-  const std::size_t buckets = names.features.empty() ? 0 : std::size_t{1} << recipe.hash_bits;
-  constexpr std::uint32_t kAbsent = ~std::uint32_t{0};
-  std::vector<std::uint32_t> positions(buckets, kAbsent);
+
+  // The position of each hashed feature. A table over all buckets could dwarf the model.
+  boost::unordered_flat_map<std::uint32_t, std::uint32_t> positions;
+  if (!names.features.empty()) positions.reserve(features.size());
   std::vector<FeatureDescription> described(features.size());
   for (std::uint32_t i = 0; i < features.size(); ++i) {
     if (features[i] < layout.first_cell) {
@@ -62,17 +64,18 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
       const auto next =
           std::ranges::upper_bound(layout.crosses, features[i], {}, &CrossFeatures::first);
       described[i] = crosses.begin()[next - layout.crosses.begin() - 1].describe(features[i]);
-    } else if (features[i] - layout.first_hashed < buckets) {
-      positions[features[i] - layout.first_hashed] = i;
+    } else if (!names.features.empty()) {
+      positions[features[i]] = i;
     }
   }
+
   std::string_view rest = names.joined;
   for (std::size_t i = 0; i < names.features.size(); ++i) {
     const std::string_view name = take_until(rest, '\0');
-    const std::size_t bucket = names.features[i] - layout.first_hashed;
     const std::uint32_t term = names.terms[i];
-    if (bucket >= buckets || positions[bucket] == kAbsent || term >= recipe.term_count()) continue;
-    described[positions[bucket]] = {
+    const auto position = positions.find(names.features[i]);
+    if (position == positions.end() || term >= recipe.term_count()) continue;
+    described[position->second] = {
         std::string(name), recipe.find_hashed_role(term).value_or(FeatureRole::kWord), term};
   }
   return described;

@@ -8,25 +8,26 @@
 #include "sgd/base/parallel.hpp"
 
 namespace hogwild::sgd {
-namespace {
 
-/// A dense table of up to this many ids (16 MiB) is always acceptable.
-constexpr std::size_t kSmallTable = std::size_t{1} << 22U;
-/// The largest mean distances between ids for a table and for a bitmap. At these limits, both take
-/// 128 bytes per feature.
-constexpr std::size_t kMaxTableSpacing = 32;
-constexpr std::size_t kMaxBitmapSpacing = 512;
+FeatureIndex FeatureIndex::from_features(Features features, unsigned threads) {
+  constexpr std::size_t kMaxBytesPerFeature = 128;
+  constexpr std::size_t kAlwaysAcceptableBytes = std::size_t{16} << 20U;
+  return build(features, std::max(kAlwaysAcceptableBytes, kMaxBytesPerFeature * features.size()),
+               threads);
+}
 
-}  // namespace
+FeatureIndex FeatureIndex::make_compact(Features features) {
+  constexpr std::size_t kMaxBytesPerFeature = 16;
+  return build(features, kMaxBytesPerFeature * features.size(), /*threads=*/1);
+}
 
-FeatureIndex FeatureIndex::from_features(std::span<const std::uint32_t> features,
-                                         unsigned threads) {
+FeatureIndex FeatureIndex::build(Features features, std::size_t max_bytes, unsigned threads) {
   FeatureIndex result;
   result.features_ = Array<std::uint32_t>::copy_of(features);
   const std::size_t table_size = features.empty() ? 0 : std::size_t{std::ranges::max(features)} + 1;
-  if (table_size <= std::max(kSmallTable, kMaxTableSpacing * features.size())) {
+  if (table_size * sizeof(std::uint32_t) <= max_bytes) {
     result.build_table(table_size, threads);
-  } else if (table_size <= kMaxBitmapSpacing * features.size()) {
+  } else if (table_size / kWordBits * sizeof(BitmapWord) <= max_bytes) {
     result.build_bitmap(table_size);
   } else {
     result.build_ranges(table_size);

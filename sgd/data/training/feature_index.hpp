@@ -26,6 +26,10 @@ class FeatureIndex {
 
   /// Returns the mapping in which features[i] has index i. REQUIRES: they are distinct.
   [[nodiscard]] static FeatureIndex from_features(Features features, unsigned threads = 1);
+  /// Returns the same mapping as from_features(), for a caller that looks up each feature about
+  /// once. It takes at most 32 bytes per feature instead of 144, but may be slower for scattered
+  /// ids.
+  [[nodiscard]] static FeatureIndex make_compact(Features features);
 
   /// Returns the number of features that have an index.
   [[nodiscard]] std::uint32_t size() const { return static_cast<std::uint32_t>(features_.size()); }
@@ -60,6 +64,10 @@ class FeatureIndex {
     std::uint32_t bits;
     std::uint32_t first_slot;
   };
+
+  /// Builds the fastest layout whose table or bitmap takes at most `max_bytes`.
+  [[nodiscard]] static FeatureIndex build(Features features, std::size_t max_bytes,
+                                          unsigned threads);
 
   // Each function builds one layout for features_, whose ids are below `table_size`. A table suits
   // dense ids, a bitmap hashed ones, and a binary search within ranges the sparsest.

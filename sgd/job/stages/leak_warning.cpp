@@ -24,7 +24,7 @@ std::vector<std::uint32_t> find_leading_features(const LinearModel& model,
                                                  const RunConstants& constants,
                                                  std::size_t max_count) {
   const std::size_t outputs = model.output_count();
-  const auto rows = FeatureIndex::from_features(model.feature).to_indices(constants.feature_ids);
+  const auto rows = FeatureIndex::make_compact(model.feature).to_indices(constants.feature_ids);
 
   // This heap keeps the largest variances so far, and has the smallest of them at its front.
   std::vector<std::pair<double, std::uint32_t>> largest;

@@ -90,14 +90,13 @@ def test_evaluations_joins_downloads_and_predictions_do_not_stall_a_node(swarm):
     assert max(map(peak_memory, [first, second])) < MODEL_BYTES + FIXED_BYTES + row_file.stat().st_size
 
 
-def write_rare_features(swarm, features, classes=2, is_text=False):
-    """Writes rows with one feature that mostly names the class, and 50 that occur nowhere else."""
+def write_rare_features(swarm, features, classes=2, is_text=False, spacing=1):
+    """Writes rows with one feature that names the class, and 50 that occur nowhere else."""
     lines = []
     for row in range(features // 50):
-        label = (row + (row % 7 == 0)) % classes
         ids = [row % classes + 1, *range(classes + 50 * row + 1, classes + 50 * row + 51)]
-        entries = (f"w{number}" if is_text else f"{number}:1" for number in ids)
-        lines.append(f"{label}\t{' '.join(entries)}\n")
+        entries = (f"w{number}" if is_text else f"{spacing * number}:1" for number in ids)
+        lines.append(f"{row % classes}\t{' '.join(entries)}\n")
     return swarm.write("rows.txt" if is_text else "rows.svm", lines)
 
 
@@ -118,6 +117,8 @@ def test_the_exact_finish_and_the_final_model_do_not_stall_a_node(swarm):
         pytest.param({"features": 1_500_000}, ["--split"], [], id="split"),
         pytest.param({"features": 1_500_000}, ["--l1", 1e-7], [], id="copied"),
         pytest.param({"features": 1_000_000}, ["--split"], ["--state", "--weights-csv"], id="files"),
+        pytest.param({"features": 700_000, "spacing": 30}, ["--split"], [], id="scattered"),
+        pytest.param({"features": 700_000}, ["--split", "--init"], ["--state"], id="update"),
         pytest.param({"features": 50_000, "classes": 20}, ["--split", "--threads", 2], [], id="classes"),
         pytest.param(
             {"features": 1_000_000, "is_text": True}, ["--from", "text", "--hash", 22, "--ngrams", 1], [], id="text"
@@ -126,8 +127,11 @@ def test_the_exact_finish_and_the_final_model_do_not_stall_a_node(swarm):
 )
 def test_a_member_that_passes_the_memory_check_finishes(swarm, shape, job, files):
     """Raises the limit of one member until the check lets it train."""
-    job = [write_rare_features(swarm, **shape), *job, "--loss", "logistic", "--lambda", 1e-3, "--epochs", 1]
-    job += ["--expect", 2, "--log-level", 2]
+    common = [write_rare_features(swarm, **shape), "--loss", "logistic", "--lambda", 1e-3, "--epochs", 1]
+    if job[-1] == "--init":
+        job = [*job, swarm.directory / "initial.bin"]
+        hogwild("train", *common, "--model", job[-1])
+    job = [*common, *job, "--expect", 2, "--log-level", 2]
 
     def start_cluster(limit_mib):
         own = [word for flag in files for word in (flag, swarm.directory / f"{limit_mib}{flag}")]
