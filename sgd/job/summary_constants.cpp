@@ -315,7 +315,10 @@ std::expected<RunConstants, std::string> merge_summaries(
                       &FeatureSize::id);
   }
 
-  valid = apply_min_count(settings.min_count, all.columns, constants);
+  // A joiner without the --init model cannot tell which features an update keeps. Its constants are
+  // provisional anyway.
+  const bool lacks_initial_model = !settings.init.empty() && initial == nullptr;
+  if (!lacks_initial_model) valid = apply_min_count(settings.min_count, all.columns, constants);
   if (!valid) return std::unexpected(valid.error());
   const auto encoding = choose_encoding(all, settings, recipe, kind);
   if (!encoding) return std::unexpected(encoding.error());

@@ -104,8 +104,7 @@ JobOptions JobOptions::reading_options() const {
           .init = init,
           .is_split = is_split,
           .holdout = holdout,
-          // Without the --init model, a joiner cannot tell which features an update keeps.
-          .min_count = init ? std::nullopt : min_count,
+          .min_count = min_count,
           .table = table};
 }
 

@@ -142,6 +142,13 @@ def test_an_update_keeps_the_features_of_its_model(swarm, solver, new_rows, feat
     assert list(train(swarm, swarm.write("new.svm", new_rows), "--init", initial, *DROP)) == features
 
 
+def test_a_joiner_may_repeat_the_count_of_an_update_whose_new_features_are_all_rare(swarm):
+    train(swarm, swarm.write("old.svm", "5 1:1\n1 2:1\n"))
+    data = "--train", swarm.write("new.svm", "4 3:1\n1 4:1\n"), *DROP
+    nodes = swarm.start_together([*data, *JOB, "--init", swarm.directory / "model"], data)
+    assert list(await_weights(swarm, nodes)) == [1, 2]
+
+
 def test_dropping_all_features_is_an_error_also_in_a_fold(swarm):
     rows = swarm.write("rows.svm", "1 1:1\n2 1:2\n3 1:4\n4 1:3\n")
     message = "drops all features, because the most frequent one occurs in {} training rows"
