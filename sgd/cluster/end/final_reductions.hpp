@@ -51,7 +51,8 @@ class FinalReductions {
 
   /// Returns true if this member has just found itself slow, and another should lead from now on.
   [[nodiscard]] bool try_step_down();
-  /// Returns true if the first member in the ranking coordinates the same finish, and gets on.
+  /// Returns true if the first member in the ranking coordinates the same finish, and has started
+  /// another pass since this member first saw that.
   [[nodiscard]] bool has_better_rival();
   [[nodiscard]] bool is_out_of_time(Instant now) const;
   [[nodiscard]] bool should_interrupt(Instant now);

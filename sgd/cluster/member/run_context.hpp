@@ -40,7 +40,7 @@ struct PreparedRun {
   std::shared_ptr<const RunSpec> spec;
   std::shared_ptr<const UpdateRule> rule;
   std::unique_ptr<Replica> replica;
-  StateSnapshot state;             ///< Of its own replica, only the scalars are left.
+  StateSnapshot state;  ///< `state.replica` was moved into `replica`, except for its scalars.
   std::uint64_t encoding_key = 0;  ///< The hash_encoding() of the run.
 };
 

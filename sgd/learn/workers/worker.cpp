@@ -159,7 +159,8 @@ double Worker::count_new_cluster_updates() const {
 }
 
 // Returns the fraction of the rare weights that the next exchange should cover. One sweep over them
-// costs about as much as training on one nonzero per feature, so that much training pays for it.
+// costs about as much as training on one nonzero per feature, so a worker can afford one sweep for
+// every feature_count() nonzeros.
 double Worker::choose_slice_size() const {
   const TrainingRows& rows = context_.rows;
   const bool has_rare_features =
