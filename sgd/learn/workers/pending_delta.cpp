@@ -88,7 +88,8 @@ void PendingDelta::drain(const Consumer& consume, std::size_t max_sums) {
 /// Moves the nonzero sums of `tile` into tile_deltas_ and returns them. The loop has no branch on
 /// the values, because zeros are unpredictable.
 std::span<const CellDelta> PendingDelta::take_tile(std::uint32_t tile) {
-  const std::uint32_t begin = tile * kTileSize;
+  // The last stripe may have counters for tiles beyond the model.
+  const std::uint32_t begin = std::min(tile * kTileSize, layout_.sum_count());
   const std::uint32_t end = std::min(begin + kTileSize, layout_.sum_count());
   const std::uint32_t first_cell = layout_.scalar_count();
   std::int32_t* const unsent = unsent_.data();

@@ -49,23 +49,25 @@ class PendingDelta {
   /// if another thread holds the lock.
   /// REQUIRES: the caller does not hold this lock.
   [[nodiscard]] StripeLock try_lock_stripe(std::uint32_t stripe) {
-    return {mutexes_[stripe], std::try_to_lock};
+    StripeLock lock(mutexes_[stripe], std::try_to_lock);
+    if (lock) may_have_changed_[stripe].store(true, std::memory_order_relaxed);
+    return lock;
   }
   /// Locks the range of gradient sums number `stripe`, and blocks until that is possible.
   /// REQUIRES: the caller holds no stripe lock.
   [[nodiscard]] StripeLock lock_stripe(std::uint32_t stripe) {
-    return StripeLock(mutexes_[stripe]);
+    StripeLock lock(mutexes_[stripe]);
+    may_have_changed_[stripe].store(true, std::memory_order_relaxed);
+    return lock;
   }
   /// Returns the unpublished gradient sums of `stripe`, a separately locked range of sums.
   /// REQUIRES: the caller holds its lock.
   [[nodiscard]] std::span<std::int32_t> unsent(std::uint32_t stripe);
 
   /// Returns one change counter for each tile (kTileSize sums) of the locked range `stripe`.
-  /// Increment a tile's counter after adding to unsent(), or the tile is not published. The next
-  /// drain looks only at the stripes whose counters were requested.
+  /// Increment a tile's counter after adding to unsent(), or the tile is not published.
   /// REQUIRES: the caller holds the stripe's lock.
   [[nodiscard]] std::span<std::uint32_t> versions(std::uint32_t stripe) {
-    may_have_changed_[stripe].store(true, std::memory_order_relaxed);
     return std::span(version_).subspan(std::size_t{stripe} * kTilesPerStripe, kTilesPerStripe);
   }
 
