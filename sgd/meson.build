@@ -8,7 +8,7 @@ vectorize_args = meson.get_compiler('cpp').get_supported_arguments('-fvect-cost-
 
 # The code that reads, converts, predicts and replicates, once for each row or delta.
 sgd_rows_sources = files(
-  'base/block_hash.cpp', 'base/byte_io.cpp', 'base/decimal.cpp', 'base/finite.cpp', 'base/sparse_floats.cpp',
+  'base/block_hash.cpp', 'base/byte_io.cpp', 'base/decimal.cpp',
   'base/spline.cpp', 'base/text_buffer.cpp',
   'data/dataset/row_batch.cpp', 'data/dataset/row_selection.cpp', 'data/dataset/labels.cpp',
   'data/dataset/row_matrix.cpp',
@@ -32,6 +32,7 @@ sgd_rows_sources = files(
   'job/data_summary.cpp', 'job/export_model.cpp', 'job/summarize_rows.cpp', 'job/summary_constants.cpp',
   'job/stages/leak_warning.cpp',
   'model/contributions.cpp', 'model/predictor.cpp',
+  'learn/passes/sparse_floats.cpp', 'learn/rule/finite.cpp',
   'replica/delta.cpp', 'replica/delta_log.cpp', 'replica/replica.cpp', 'replica/seq_window.cpp',
   'sampling/block_counts.cpp')
 

@@ -4,12 +4,12 @@
 #include <cmath>
 #include <numeric>
 
-#include "sgd/base/finite.hpp"
 #include "sgd/base/mix64.hpp"
-#include "sgd/base/sparse_floats.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/fitting/table_evidence.hpp"
 #include "sgd/job/continuation.hpp"
+#include "sgd/learn/passes/sparse_floats.hpp"
+#include "sgd/learn/rule/finite.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "sgd/model/model_file.hpp"
 

@@ -5,9 +5,9 @@
 #include <cassert>
 #include <cmath>
 
-#include "sgd/base/finite.hpp"
 #include "sgd/base/parallel.hpp"
-#include "sgd/base/sparse_floats.hpp"
+#include "sgd/learn/passes/sparse_floats.hpp"
+#include "sgd/learn/rule/finite.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -64,7 +64,7 @@ class PassVector {
 
 /// Encodes or decodes `vector`, with its precision. `max_size` must come from the run, because a
 /// short message can describe a long vector. Floats, which only large models use, travel without
-/// their zeros (sgd/base/sparse_floats.hpp). A decoded vector takes its memory from `pool`.
+/// their zeros (sgd/learn/passes/sparse_floats.hpp). A decoded vector takes its memory from `pool`.
 void code(Codec& codec, PassVector& vector, std::size_t max_size, const ArrayPool& pool);
 
 /// Returns the element-wise sum of `terms`, as floats or as doubles. Adds doubles in the order of

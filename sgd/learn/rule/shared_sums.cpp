@@ -41,6 +41,7 @@ SharedSums::SharedSums(SumsLayout layout) : layout_(layout), scalars_(layout.sca
   reserve_large(gradients_->sums_, layout.padded_sum_count());
   gradients_->sums_.resize(layout.padded_sum_count());
   gradients_->versions_.resize(layout.tile_count());
+  published_.store(gradients_);
 }
 
 void SharedSums::add(std::span<const CellDelta> deltas) {
@@ -100,12 +101,12 @@ void SharedSums::install(SumsSnapshot snapshot, std::uint64_t digest) {
   }
 
   // A worker may still read the old sums. The new versions make it rebuild every tile afterwards.
-  auto gradients = std::make_shared<GradientSums>();
+  auto gradients = boost::make_shared<GradientSums>();
   gradients->sums_ = std::move(snapshot.sums);
   gradients->sums_.resize(layout_.padded_sum_count());
   gradients->versions_.assign(layout_.tile_count(), ++last_version_);
-  const std::lock_guard lock(mutex_);
-  gradients_.swap(gradients);
+  gradients_ = std::move(gradients);
+  published_.store(gradients_);
 }
 
 }  // namespace hogwild::sgd

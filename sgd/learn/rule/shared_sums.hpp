@@ -1,9 +1,10 @@
 #pragma once
 
 #include <atomic>
+#include <boost/smart_ptr/atomic_shared_ptr.hpp>
+#include <boost/smart_ptr/make_shared.hpp>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <span>
 #include <vector>
@@ -95,9 +96,8 @@ class SharedSums {
     return static_cast<std::uint64_t>(scalar(SumsLayout::kUpdatesCell));
   }
   /// Returns the gradient sums for one exchange of a worker.
-  [[nodiscard]] std::shared_ptr<const GradientSums> gradient_sums() const {
-    const std::lock_guard lock(mutex_);
-    return gradients_;
+  [[nodiscard]] boost::shared_ptr<const GradientSums> gradient_sums() const {
+    return published_.load();
   }
 
   /// Returns a checksum of all cells, Σ digest_weight(cell)·value mod 2⁶⁴. It is linear, so it does
@@ -127,9 +127,9 @@ class SharedSums {
   // Written by the network thread and read by any thread. The scalars are mutable because
   // std::atomic_ref cannot refer to a const object before C++26.
   mutable std::vector<std::int64_t> scalars_;
-  std::shared_ptr<GradientSums> gradients_ = std::make_shared<GradientSums>();
-  mutable std::mutex mutex_;  ///< Held to replace `gradients_`, and by other threads to copy it.
+  boost::atomic_shared_ptr<const GradientSums> published_;  ///< Equals `gradients_`.
   // Network thread only.
+  boost::shared_ptr<GradientSums> gradients_ = boost::make_shared<GradientSums>();
   std::uint64_t digest_ = 0;
   std::uint32_t last_version_ = 0;  ///< The version of the tiles that have changed last.
   std::int64_t overflowed_index_ = -1;

@@ -6,8 +6,8 @@
 #include <span>
 
 #include "sgd/base/block_hash.hpp"
-#include "sgd/base/finite.hpp"
 #include "sgd/base/mix64.hpp"
+#include "sgd/learn/rule/finite.hpp"
 
 namespace hogwild::sgd {
 namespace {

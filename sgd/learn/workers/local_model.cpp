@@ -90,7 +90,7 @@ std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shar
     repeated_rho_[i] = factors.rho[i % layout_.outputs()];
   }
 
-  const std::shared_ptr<const GradientSums> sums = shared.gradient_sums();
+  const boost::shared_ptr<const GradientSums> sums = shared.gradient_sums();
   const StripeOrder order(pending.stripe_count(), first_stripe, slice);
   has_unmerged_ = order.covered_count() < pending.stripe_count();
   std::uint32_t skipped = 0;

@@ -1,4 +1,4 @@
-#include "sgd/base/finite.hpp"
+#include "sgd/learn/rule/finite.hpp"
 
 #include <bit>
 #include <cstdint>

@@ -1,4 +1,4 @@
-#include "sgd/base/sparse_floats.hpp"
+#include "sgd/learn/passes/sparse_floats.hpp"
 
 #include <algorithm>
 #include <array>
