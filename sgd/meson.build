@@ -31,15 +31,15 @@ sgd_rows_sources = files(
   'data/training/column_summary.cpp', 'data/training/rare_features.cpp', 'data/training/value_sketch.cpp',
   'job/data_summary.cpp', 'job/export_model.cpp', 'job/summarize_rows.cpp', 'job/summary_constants.cpp',
   'job/stages/leak_warning.cpp',
-  'model/contributions.cpp', 'model/predictor.cpp',
   'learn/passes/sparse_floats.cpp', 'learn/rule/finite.cpp',
+  'model/contributions.cpp', 'model/decomposition.cpp', 'model/predictor.cpp', 'model/term_layout.cpp',
   'replica/delta.cpp', 'replica/delta_log.cpp', 'replica/replica.cpp', 'replica/seq_window.cpp',
   'sampling/block_counts.cpp')
 
 # The learner, and everything else that needs Eigen.
 sgd_learn_sources = files(
   'data/formats/npy_array.cpp',
-  'job/continuation.cpp', 'job/stages/column_shares.cpp',
+  'job/continuation.cpp', 'job/stages/column_shares.cpp', 'job/stages/term_means.cpp',
   'learn/kernels/block_loss.cpp', 'learn/kernels/dense_products.cpp', 'learn/kernels/kernels.cpp',
   'learn/kernels/row_block.cpp',
   'learn/losses/loss.cpp',
@@ -85,7 +85,7 @@ sgd_control_sources = files(
   'base/array.cpp', 'base/array_pool.cpp', 'base/parallel.cpp', 'base/strings.cpp',
   'data/data_source.cpp', 'data/table_source.cpp',
   'data/dataset/row_store.cpp', 'data/dataset/source.cpp',
-  'data/columns/column.cpp', 'data/crosses/cross_charts.cpp',
+  'data/columns/column.cpp',
   'data/features/frame_file.cpp', 'data/features/input_schema.cpp', 'data/features/recipe.cpp',
   'data/features/row_converter.cpp', 'data/features/table_file.cpp', 'data/features/table_notes.cpp',
   'data/features/table_stream.cpp', 'data/features/text_table.cpp',

@@ -48,8 +48,8 @@ NodeReport make_prediction_report(const Options& options, const sgd::Predictor& 
   if (!report.result.measures) return report;
   report.result.test_accuracy = if_finite(metrics.accuracy());
   report.result.test_rmse = report.result.measures->rmse;
-  report.data = explain_model(model, {}, /*shares=*/{}, metrics);
-  if (is_html_path(options.report)) explain_terms(model, {}, /*shares=*/{}, *report.data);
+  report.data = explain_model(model, {}, metrics);
+  if (is_html_path(options.report)) explain_terms(model, {}, *report.data);
   report.data->classes = classes;
   report.data->model = options.model;
   report.data->test = options.data;

@@ -26,6 +26,6 @@ constexpr std::string_view enum_name(AxisKind kind) {
 BOOST_DESCRIBE_STRUCT(ChartLevel, (), (name, position))
 BOOST_DESCRIBE_STRUCT(ChartAxis, (), (name, kind, unit, levels, omitted))
 BOOST_DESCRIBE_STRUCT(ChartSeries, (), (label, scores))
-BOOST_DESCRIBE_STRUCT(TermChart, (), (term, axes, series))
+BOOST_DESCRIBE_STRUCT(TermChart, (), (term, axes, series, unseen_cells))
 
 }  // namespace hogwild::sgd

@@ -103,9 +103,9 @@ void add_times(std::span<const sgd::HistoryPoint> history, http::ResultInfo& res
 }  // namespace
 
 DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& info,
-                        std::span<const sgd::ColumnShare> shares, const sgd::Metrics& metrics) {
+                        const sgd::Metrics& metrics) {
   DataNames names{.classes = model.class_names};
-  for (const auto& [name, label, effect] : sgd::rank_features(model, info, shares))
+  for (const auto& [name, label, effect] : sgd::rank_features(model, info))
     names.effects.push_back({name, label, effect});
   for (const auto& [actual, predicted] : metrics.predictions)
     names.predictions.push_back({actual, predicted});
@@ -116,10 +116,9 @@ DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& i
   return names;
 }
 
-void explain_terms(const sgd::LinearModel& model, const sgd::FeatureInfo& info,
-                   std::span<const sgd::ColumnShare> shares, DataNames& names) {
+void explain_terms(const sgd::LinearModel& model, const sgd::FeatureInfo& info, DataNames& names) {
   if (!model.recipe) return;
-  names.charts = sgd::compute_term_charts(model, info, shares);
+  names.charts = sgd::compute_term_charts(model, info);
   for (const auto& [name, label, effect] : sgd::rank_words(model, info))
     names.words.push_back({name, label, effect});
 }

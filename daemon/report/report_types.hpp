@@ -111,11 +111,9 @@ BOOST_DESCRIBE_STRUCT(DataNames, (),
 /// Returns the parts of DataNames on `model` and its test `metrics`, without the names of files
 /// and the results of explain_terms().
 [[nodiscard]] DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& info,
-                                      std::span<const sgd::ColumnShare> shares,
                                       const sgd::Metrics& metrics);
 /// Adds the charts and the words of `model` to `names`. Only report files show them.
-void explain_terms(const sgd::LinearModel& model, const sgd::FeatureInfo& info,
-                   std::span<const sgd::ColumnShare> shares, DataNames& names);
+void explain_terms(const sgd::LinearModel& model, const sgd::FeatureInfo& info, DataNames& names);
 
 /// Identifies the node that wrote a report. This is the `node` object of report.json.
 struct ReportingNode {

@@ -47,9 +47,9 @@ void ResultWriter::write_model(const sgd::LinearModel& model, const sgd::RunSpec
                                const sgd::EvaluationReport& evaluation, const sgd::Outcome& outcome,
                                const PathPredicate& is_newer) {
   const sgd::FeatureInfo features = sgd::make_feature_info(model, spec);
-  result_.names = explain_model(model, features, evaluation.column_shares, evaluation.metrics);
+  result_.names = explain_model(model, features, evaluation.metrics);
   if (!options_.report.empty() || !options_.out.empty())
-    explain_terms(model, features, evaluation.column_shares, result_.names);
+    explain_terms(model, features, result_.names);
   result_.names.leak_warning = sgd::describe_leak(spec, model, evaluation);
   // The explanation has released its copy of the weights before the file takes as much memory.
   const sgd::SerializedModel bytes = sgd::serialize_model(model);

@@ -76,10 +76,16 @@ function makeTermAxis(axis, hasBars) {
   return {name, min, max, ...placeTicks(() => [min, (min + max) / 2, max]), formatTick};
 }
 
+/// Returns the scores of `output`, with null for each combination that no training row had.
+function listSeenScores({series, unseen_cells: unseenCells = []}, output) {
+  const scores = [...series[output].scores];
+  for (const cell of unseenCells) scores[cell] = null;
+  return scores;
+}
+
 /// Returns a chart as a table with one row of `scores` per level of the axis `down`, which is
 /// undefined unless the chart is a pair. The axis with the most ordered levels runs `across`.
-function arrangeCells({axes: [first, second], series}, output) {
-  const {scores} = series[output];
+function arrangeCells({axes: [first, second]}, scores) {
   if (!second) return {across: first, rows: [{scores}]};
   const rank = (axis) => (axis.kind === "categories" ? -axis.levels.length : axis.levels.length);
   const getScore = (i, j) => scores[i * second.levels.length + j];
@@ -117,10 +123,11 @@ function createHeatMap({across, down, rows}, {format, range: [min, max]}) {
   const columnStep = Math.ceil(names.length / kMaxNames);
   const createRow = ({name, scores}, row) => [
     element("span", {class: "row-name", title: name}, row % rowStep === 0 && getTickName(down, down.levels[row])),
-    ...scores.map((score, column) => element("span", {"--colour": paint(score), title: `${names[column]}, ${name}: ${format(score)}`})),
+    ...scores.map((score, column) => element("span", {class: isKnown(score) ? "" : "unseen", "--colour": paint(score), title: `${names[column]}, ${name}: ${format(score)}`})),
   ];
   const cells = rows.map(createRow);
   if (down.kind !== "categories") cells.reverse();  // Numbers grow upwards.
+  const hasUnseenCells = rows.some(({scores}) => scores.includes(null));
   const legend = [...new Set([...findRange(rows.flatMap(({scores}) => scores)), 0])].sort((a, b) => a - b);
   return [
     element("p", {class: "axis-name"}, getAxisName(down)),
@@ -128,7 +135,8 @@ function createHeatMap({across, down, rows}, {format, range: [min, max]}) {
       cells.flat(), element("span"),
       names.map((name, column) => element("span", {class: `column-name${isCrowded ? " upright" : ""}`, title: name}, column % columnStep === 0 && ticks[column]))),
     element("p", {class: "axis-name across"}, getAxisName(across)),
-    element("ul", {class: "legend"}, legend.map((score) => element("li", {}, element("span", {class: "swatch", "--colour": paint(score)}), format(score)))),
+    element("ul", {class: "legend"}, legend.map((score) => element("li", {}, element("span", {class: "swatch", "--colour": paint(score)}), format(score))),
+      hasUnseenCells && element("li", {}, element("span", {class: "swatch unseen"}), format(null))),
   ];
 }
 
@@ -136,7 +144,7 @@ function createHeatMap({across, down, rows}, {format, range: [min, max]}) {
 function plotRows(figure, title, {across, down, rows}, {format, formatTick, listTicks, range: [min, max]}) {
   const hasBars = !down && !isContinuous(across);
   const toPoints = (scores) => across.levels.flatMap(({name, position}, index) =>
-    (isKnown(position) ? [{x: isContinuous(across) ? position : index, y: scores[index], name}] : []));
+    (isKnown(position) && isKnown(scores[index]) ? [{x: isContinuous(across) ? position : index, y: scores[index], name}] : []));
   const style = hasBars ? {type: "bar", categoryPercentage: 1, backgroundColor: ({raw}) => getColour(chooseColour(raw?.y))}
                         : {borderWidth: 2, pointRadius: isContinuous(across) ? 0 : 1.5, clip: 4};
   const colours = [kRaisingColour, kLoweringColour, "node-4", "node-3", "node-2"];
@@ -160,10 +168,12 @@ const createOmissionNote = (text) => element("p", {class: "soft"}, `Not shown: $
 /// Draws `output` of `chart` into the empty `figure`. Its scale includes the scores `minRange`.
 function drawTermChart(figure, chart, output, unit, minRange) {
   const kMaxListedSteps = 12;
-  const cells = arrangeCells(chart, output);
+  const scores = listSeenScores(chart, output);
+  const cells = arrangeCells(chart, scores);
   const {across, down, rows} = cells;
-  const scale = {...unit, range: findRange([...minRange, ...chart.series[output].scores])};
-  const title = chart.axes.map(({name}) => name).join(" × ");
+  const format = (score) => (isKnown(score) ? unit.format(score) : "no rows");
+  const scale = {...unit, format, range: findRange([...minRange, ...scores])};
+  const title = chart.axes.map(({name}) => name).join(":");
   const points = across.levels.filter(({position}) => isKnown(position)).length;
   const suitsPlot = down ? rows.length <= kMaxPairLines : isContinuous(across) || points > kMaxListedSteps;
   if (canDrawCharts && points > 1 && suitsPlot) plotRows(figure, title, cells, scale);
@@ -195,8 +205,8 @@ function renderTermCharts(report) {
     const unit = chooseUnit(report, classNames[output]);
     // A weak term should look flat beside the first. Only the shorter side of the first counts, because
     // the tail of a skewed column would flatten all other terms.
-    const reach = Math.min(...findRange(charts[0].series[output].scores).map(Math.abs)) / 2;
-    setContent(caption, `${unit.caption}, with the other terms fixed`);
+    const reach = Math.min(...findRange(listSeenScores(charts[0], output)).map(Math.abs)) / 2;
+    setContent(caption, `${unit.caption}, beside the average row. A pair A:B comes on top of A and B`);
     removeCharts(figures);
     for (const chart of charts) drawTermChart(figures.appendChild(element("figure")), chart, output, unit, [-reach, reach]);
   };

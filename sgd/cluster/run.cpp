@@ -97,7 +97,10 @@ RunStatus Run::status(Instant now) const {
 std::optional<ModelState> Run::try_copy_model() {
   assert(joined());
   ModelState model;
-  if (phase() >= Phase::kConfirmed) model.solution = final_record()->result.solution;
+  if (phase() >= Phase::kConfirmed) {
+    model.solution = final_record()->result.solution;
+    model.terms = final_record()->result.terms;
+  }
   if (!model.solution) model.sums = run_->try_copy_sums();
   return model.solution || model.sums ? std::optional(std::move(model)) : std::nullopt;
 }

@@ -343,4 +343,24 @@ void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& prob
   problem.new_share = compute_new_share(spec);
 }
 
+void add_earlier_moments(const RunSpec& spec, RowMoments& moments) {
+  const LinearModel& model = spec.initial->model;
+  if (!model.state) return;
+  const RowMoments& earlier = model.state->moments;
+  if (earlier.features.empty() || earlier.pairs.size() != moments.pairs.size()) return;
+
+  const auto indices = FeatureIndex::make_compact(spec.constants.feature_ids)
+                           .to_indices(to_present_ids(model.state->features, model, spec.recipe));
+  std::vector<float> reordered(moments.features.size());
+  for (std::size_t i = 0; i < earlier.features.size(); ++i) {
+    if (indices[i] != FeatureIndex::kNoIndex) reordered[indices[i]] = earlier.features[i];
+  }
+
+  const auto mix = [share = compute_new_share(spec)](double before, double now) {
+    return to_finite_float(std::lerp(before, now, share));
+  };
+  std::ranges::transform(reordered, moments.features, moments.features.begin(), mix);
+  std::ranges::transform(earlier.pairs, moments.pairs, moments.pairs.begin(), mix);
+}
+
 }  // namespace hogwild::sgd

@@ -38,5 +38,8 @@ namespace hogwild::sgd {
 /// Unless the evidence chooses an automatic λ, the groups of `problem` also keep their relative
 /// penalties.
 void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& problem);
+/// Turns the `moments` of the new rows into those of all rows. If the initial model has none, its
+/// rows are taken to resemble the new ones.
+void add_earlier_moments(const RunSpec& spec, RowMoments& moments);
 
 }  // namespace hogwild::sgd

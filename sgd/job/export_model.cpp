@@ -58,12 +58,23 @@ std::vector<double> unstandardize_intercepts(const Weights& weights, const RunCo
 }
 
 /// Returns the recipe of `model` with the run's features that got no weight, so that prediction can
-/// tell them from unknown categories.
-SharedRecipe list_unweighted_features(const LinearModel& model, const RunConstants& constants) {
-  if (!model.recipe->has_column(&ColumnTraits::lists_values)) return model.recipe;
+/// tell them from unknown values. It leaves out the indices `unseen`.
+SharedRecipe list_unweighted_features(const LinearModel& model, const RunConstants& constants,
+                                      std::span<const std::uint32_t> unseen) {
+  if (model.recipe->format == InputFormat::kText) return model.recipe;
   const auto recipe = std::make_shared<Recipe>(*model.recipe);
+
+  // Of the hashed features, only categories are ever looked up.
+  const bool lists_hashed = recipe->has_column(&ColumnTraits::lists_values);
+  const std::uint32_t first_hashed = FeatureLayout(*recipe).first_hashed;
   std::vector<std::uint32_t>& features = recipe->unweighted_features;
-  features.insert(features.end(), constants.feature_ids.begin(), constants.feature_ids.end());
+  for (std::uint32_t index = 0; index < constants.feature_ids.size(); ++index) {
+    const std::uint32_t id = constants.feature_ids[index];
+    if ((lists_hashed || id < first_hashed) && !std::ranges::binary_search(unseen, index)) {
+      features.push_back(id);
+    }
+  }
+
   std::vector<bool> is_weighted(model.feature_count);
   for (const std::uint32_t feature : model.feature) is_weighted[feature] = true;
   std::erase_if(features, [&](std::uint32_t feature) {
@@ -77,7 +88,7 @@ SharedRecipe list_unweighted_features(const LinearModel& model, const RunConstan
 }  // namespace
 
 LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const FeatureIndex* order,
-                            unsigned threads) {
+                            unsigned threads, const TermStatistics& terms) {
   const RunConstants& constants = spec.constants;
   LinearModel model = make_empty_model(constants.labels, constants.positive);
   model.loss = spec.settings.loss;
@@ -128,13 +139,18 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
     return Result<void>();
   };
   parallel_for_ranges_ordered(kChunks, 1, threads, add_chunk).value();
+
+  model.term_means = terms.means;
+  model.column_shares = terms.shares;
   if (constants.positive == 0) {
-    for (auto* numbers : {&model.weight, &model.intercept})
+    for (auto* numbers : {&model.weight, &model.intercept, &model.term_means})
       std::ranges::transform(*numbers, numbers->begin(), std::negate());
   }
   model.threshold = spec.settings.threshold;
   model.recipe = spec.recipe;
-  if (model.recipe) model.recipe = list_unweighted_features(model, constants);
+  if (model.recipe) {
+    model.recipe = list_unweighted_features(model, constants, terms.unseen_features);
+  }
   if (spec.settings.bias) model.intercept[0] += constants.labels.offset;
   if (spec.initial && !model.recipe) model.class_names = spec.initial->model.class_names;
   model.rows =
@@ -151,17 +167,19 @@ Weights ModelState::weights(const RunSpec& spec, const UpdateRule& rule) const {
 
 LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateRule& rule,
                             const FeatureIndex* order, unsigned threads) {
+  if (!state.terms) state.terms = std::make_shared<const TermStatistics>();
   if (!state.solution) {
     if (spec.initial) return spec.initial->model;
     const Weights weights = compute_weights(*state.sums, rule);
     state.sums.reset();
-    return to_linear_model(weights, spec, order, threads);
+    return to_linear_model(weights, spec, order, threads, *state.terms);
   }
   const Solution& solution = *state.solution;
-  LinearModel model = to_linear_model(solution.weights, spec, order, threads);
+  LinearModel model = to_linear_model(solution.weights, spec, order, threads, *state.terms);
   model.settings->lambda = spec.final_lambda(&solution);
   if (solution.expansion) {
     model.state = export_state(*solution.expansion, spec);
+    model.state->moments = state.terms->moments;
     model.state->profile.weight = spec.learned_weight();  // Segments count held-out rows too.
   }
   return model;

@@ -17,14 +17,15 @@ namespace hogwild::sgd {
 /// run's feature order avoids rebuilding it. The weights of a model that is not small are rounded
 /// to floats.
 [[nodiscard]] LinearModel to_linear_model(const Weights& weights, const RunSpec& spec,
-                                          const FeatureIndex* order = nullptr,
-                                          unsigned threads = 1);
+                                          const FeatureIndex* order = nullptr, unsigned threads = 1,
+                                          const TermStatistics& terms = {});
 
 /// A copy of a node's model, which is cheap to take on the network thread and can be exported on
 /// another one.
 struct ModelState {
-  std::shared_ptr<const SumsSnapshot> sums{};  ///< Unused if there is a solution.
-  std::shared_ptr<const Solution> solution{};  ///< The result of the exact finish, or null.
+  std::shared_ptr<const SumsSnapshot> sums{};     ///< Unused if there is a solution.
+  std::shared_ptr<const Solution> solution{};     ///< The result of the exact finish, or null.
+  std::shared_ptr<const TermStatistics> terms{};  ///< Those of the final evaluation, or null.
 
   /// Returns the weights of the model in the run `spec`, whose update rule is `rule`.
   [[nodiscard]] Weights weights(const RunSpec& spec, const UpdateRule& rule) const;

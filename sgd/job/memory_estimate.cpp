@@ -18,8 +18,9 @@ std::uint64_t estimate_learner_bytes(const ModelShape& model, std::uint64_t thre
   constexpr std::uint64_t kBytesPerWeight = 72;
   // A thread has a LocalModel during SGD, and up to two vectors of doubles during a pass.
   constexpr std::uint64_t kBytesPerWeightAndThread = 16;
-  // The reports need a FeatureInfo (64 bytes), and rank the features.
-  constexpr std::uint64_t kBytesPerNamedFeature = 80;
+  // The reports need a FeatureInfo (64 bytes), and rank the features (16). The RowMoments are in
+  // the final record, in the model and in the file (12).
+  constexpr std::uint64_t kBytesPerNamedFeature = 92;
 
   const std::uint64_t features = model.layout.features();
   const std::uint64_t weights = features * model.layout.outputs();

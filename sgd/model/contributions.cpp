@@ -1,6 +1,8 @@
 #include "sgd/model/contributions.hpp"
 
+#include <algorithm>
 #include <cmath>
+#include <functional>
 #include <set>
 #include <utility>
 
@@ -15,41 +17,132 @@ std::expected<void, std::string> validate_contribution_support(const LinearModel
       "its value times its weight, which hogwild export lists");
 }
 
-ScoreSplitter::ScoreSplitter(const LinearModel& model, const FeatureIndex& index)
-    : model_(model), index_(index) {
-  if (!model.recipe) return;
-  const Recipe& recipe = *model.recipe;
+ModelTerms::ModelTerms(const LinearModel& model, const FeatureIndex& index)
+    : model_(model),
+      index_(index),
+      decomposition_(layout_, model.term_means, outputs_,
+                     std::bind_front(&ModelTerms::find_weight, this)) {
+  name_contributions();
+  if (!model.term_means.empty() && can_impute(*model.recipe)) assign_marks();
+
+  const std::size_t count = names_.size();
+  const std::size_t intercept = count - 1;
+  constants_.resize(outputs_ * count);
+  for (std::size_t c = 0; c < model.intercept.size(); ++c) {
+    constants_[c * count + intercept] = model.intercept[c];
+  }
+  decomposition_.list_means([&](std::size_t term, std::size_t c, double mean) {
+    constants_[c * count + positions_[term]] -= mean;
+    constants_[c * count + intercept] += mean;
+  });
+}
+
+void ModelTerms::name_contributions() {
+  const Recipe& recipe = layout_.recipe();
   std::set<std::string> taken;
   const auto add_name = [&](std::string name) {
     while (!taken.insert(name).second) name += '_';
     names_.push_back(std::move(name));
   };
+
+  positions_.resize(recipe.term_count());
   for (std::size_t term = 0; term < recipe.term_count(); ++term) {
-    if (term < recipe.columns.size() && !recipe.columns[term].traits().has_features()) continue;
-    terms_.push_back(term);
-    add_name(recipe.format == InputFormat::kText ? "text" : recipe.term_name(term));
+    if (const std::size_t owner = layout_.find_owner(term); owner != term) {
+      positions_[term] = positions_[owner];
+    } else if (term >= recipe.columns.size() || recipe.columns[term].traits().has_features()) {
+      positions_[term] = names_.size();
+      add_name(recipe.format == InputFormat::kText ? "text" : recipe.term_name(term));
+    }
   }
+
   if (recipe.has_column(&ColumnTraits::needs_counts)) add_name("exposure");
   add_name("intercept");
 }
 
-void ScoreSplitter::split(const RowBatch& rows, std::size_t row,
-                          std::vector<double>& contributions) const {
-  const std::size_t outputs = model_.output_count();
-  const std::size_t count = names_.size();
-  contributions.assign(outputs * count, 0.0);
-  for (std::size_t i = 0; i < terms_.size(); ++i) {
-    for (const auto [feature, value] : (*rows.term_entries)[terms_[i]].row(row)) {
+// Decoding every row would slow prediction down. A known category has the mark 1, so the sum shows
+// if one is absent. A new missing number has a mark that exceeds all of them together.
+void ModelTerms::assign_marks() {
+  const Recipe& recipe = layout_.recipe();
+  usual_marks_ =
+      static_cast<std::uint32_t>(std::ranges::count_if(recipe.columns, averages_unseen_categories));
+  marks_.resize(layout_.features().first_cell + 1);
+
+  for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
+    const Column& column = recipe.columns[i];
+    const ColumnFeatures& first = layout_.features().columns[i];
+    if (averages_unseen_categories(column)) {
+      const std::uint32_t end = first.listed + column.count_features().listed;
+      for (std::uint32_t id = first.listed; id < end; ++id) marks_[id] = is_known(id) ? 1 : 0;
+    } else if (column.scale() != nullptr && !is_known(first.missing)) {
+      const bool has_levels = !recipe.crosses.empty() || layout_.count_lanes(i) > 1;
+      if (has_levels) marks_[first.missing] = usual_marks_ + 1;
+    }
+  }
+}
+
+double ModelTerms::find_weight(std::uint32_t feature, std::size_t output) const {
+  const std::uint32_t index = index_.to_index(feature);
+  return index == FeatureIndex::kNoIndex ? 0.0 : model_.weight[index * outputs_ + output];
+}
+
+bool ModelTerms::is_known(std::uint32_t feature) const {
+  return index_.to_index(feature) != FeatureIndex::kNoIndex ||
+         std::ranges::binary_search(layout_.recipe().unweighted_features, feature);
+}
+
+bool ModelTerms::may_have_unseen_value(const RowMatrix& rows, std::size_t row) const {
+  if (marks_.empty()) return false;
+
+  const std::size_t last = marks_.size() - 1;
+  std::uint64_t sum = 0;
+  rows.for_each_nonzero(
+      row, [&](std::size_t feature, float /*value*/) { sum += marks_[std::min(feature, last)]; });
+  return sum != usual_marks_;
+}
+
+void ModelTerms::decode(const RowMatrix& rows, std::size_t row, DecodedRow& decoded) const {
+  decoded.clear();
+  rows.for_each_nonzero(row, [&](std::uint32_t feature, float value) {
+    if (value != 0.0F && is_known(feature)) decoded.add(layout_.locate(feature), value);
+  });
+}
+
+void ModelTerms::impute(const RowMatrix& rows, std::size_t row, DecodedRow& scratch,
+                        std::span<double> scores) const {
+  if (!may_have_unseen_value(rows, row)) return;
+
+  decode(rows, row, scratch);
+  decomposition_.impute(scratch, [scores](std::size_t /*term*/, std::size_t c, double amount) {
+    scores[c] += amount;
+  });
+}
+
+void ModelTerms::split(const RowBatch& rows, std::size_t row, DecodedRow& scratch,
+                       std::vector<double>& contributions) const {
+  const auto add = [&](std::size_t term, std::size_t c, double amount) {
+    contributions[c * names_.size() + positions_[term]] += amount;
+  };
+
+  contributions = constants_;
+  for (std::size_t term = 0; term < positions_.size(); ++term) {
+    const EntryLists& entries = (*rows.term_entries)[term];
+    if (entries.ends.empty()) continue;  // The column was not read.
+    for (const auto [feature, value] : entries.row(row)) {
       const std::uint32_t index = index_.to_index(feature);
       if (index == FeatureIndex::kNoIndex) continue;
-      for (std::size_t c = 0; c < outputs; ++c)
-        contributions[c * count + i] += double{value} * model_.weight[index * outputs + c];
+      for (std::size_t c = 0; c < outputs_; ++c) {
+        add(term, c, double{value} * model_.weight[index * outputs_ + c]);
+      }
     }
   }
   // A model of counts has one output.
-  if (!rows.exposure.empty()) contributions[terms_.size()] = std::log(rows.exposure[row]);
-  for (std::size_t c = 0; c < model_.intercept.size(); ++c)
-    contributions[(c + 1) * count - 1] = model_.intercept[c];
+  if (!rows.exposure.empty()) contributions[names_.size() - 2] = std::log(rows.exposure[row]);
+
+  const bool should_impute = may_have_unseen_value(rows.rows, row);
+  if (!should_impute && layout_.pair_moment_count() == 0) return;
+  decode(rows.rows, row, scratch);
+  if (should_impute) decomposition_.impute(scratch, add);
+  decomposition_.move_effects(scratch, add);
 }
 
 }  // namespace hogwild::sgd

@@ -2,11 +2,13 @@
 
 #include <cstddef>
 #include <expected>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/data/training/feature_index.hpp"
+#include "sgd/model/decomposition.hpp"
 #include "sgd/model/model_file.hpp"
 
 namespace hogwild::sgd {
@@ -15,28 +17,54 @@ namespace hogwild::sgd {
 [[nodiscard]] std::expected<void, std::string> validate_contribution_support(
     const LinearModel& model);
 
-/// Splits the scores of a row into *contributions*: one for each term of the recipe that has
-/// features, then the logarithm of the exposure if the recipe has one, and last the intercept.
+/// Presents a model with a recipe as the sum of its terms, by the rule of decomposition.hpp.
 ///
-/// A hash bucket may be shared by several terms, so a row's features do not tell their terms. The
-/// contributions therefore come from RowBatch::term_entries.
-/// Thread safety: all methods are const, and may be called concurrently.
-class ScoreSplitter {
+/// The score of a row has one *contribution* for each column with features and for each pair, then
+/// the logarithm of the exposure if the recipe has one, and last the intercept.
+/// Thread safety: all methods are const, and may be called concurrently with separate `scratch`.
+class ModelTerms {
  public:
-  /// Creates a splitter for `model`, whose features `index` has. Both must outlive it.
-  ScoreSplitter(const LinearModel& model, const FeatureIndex& index);
+  /// `index` has the features of `model`. Both must outlive this object.
+  ModelTerms(const LinearModel& model, const FeatureIndex& index);
+  ModelTerms(const ModelTerms&) = delete;  // The decomposition refers to this object.
 
-  /// Returns the distinct names of the contributions, or none if the model has no recipe.
+  [[nodiscard]] const TermLayout& layout() const { return layout_; }
+  [[nodiscard]] const Decomposition& decomposition() const { return decomposition_; }
+  /// Returns the distinct names of the contributions.
   [[nodiscard]] const std::vector<std::string>& names() const { return names_; }
+  /// Returns the weight of `feature` for `output`, or 0 if it has none.
+  [[nodiscard]] double find_weight(std::uint32_t feature, std::size_t output) const;
+  /// Returns true if `feature` occurred in training.
+  [[nodiscard]] bool is_known(std::uint32_t feature) const;
+
+  /// Adds the result of Decomposition::impute() for `row` to its `scores`, one per output.
+  void impute(const RowMatrix& rows, std::size_t row, DecodedRow& scratch,
+              std::span<double> scores) const;
   /// Sets `contributions` to those of `row`, row-major with the shape [outputs, names].
-  /// REQUIRES: `rows` have the RowBatch::term_entries of the model's recipe.
-  void split(const RowBatch& rows, std::size_t row, std::vector<double>& contributions) const;
+  /// REQUIRES: `rows` have RowBatch::term_entries, because a hash bucket does not tell its term.
+  void split(const RowBatch& rows, std::size_t row, DecodedRow& scratch,
+             std::vector<double>& contributions) const;
 
  private:
+  void name_contributions();
+  void assign_marks();
+  [[nodiscard]] bool may_have_unseen_value(const RowMatrix& rows, std::size_t row) const;
+  void decode(const RowMatrix& rows, std::size_t row, DecodedRow& decoded) const;
+
   const LinearModel& model_;
   const FeatureIndex& index_;
-  std::vector<std::size_t> terms_;  ///< The terms of the leading names.
+  const std::size_t outputs_ = model_.output_count();
+  const TermLayout layout_{*model_.recipe};
+  const Decomposition decomposition_;
+
   std::vector<std::string> names_;
+  std::vector<std::size_t> positions_;  ///< For each term with features, an index of `names_`.
+  std::vector<double> constants_;       ///< The contributions of a row without features.
+
+  /// A number for each feature of a column, and a last one for all others. In a row of known
+  /// values, they add up to `usual_marks_`. It is empty if the model imputes nothing.
+  std::vector<std::uint32_t> marks_;
+  std::uint32_t usual_marks_ = 0;
 };
 
 }  // namespace hogwild::sgd

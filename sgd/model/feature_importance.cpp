@@ -12,6 +12,7 @@
 #include "sgd/base/decimal.hpp"
 #include "sgd/data/features/csv_reader.hpp"
 #include "sgd/data/features/feature_names.hpp"
+#include "sgd/model/term_layout.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -48,6 +49,7 @@ class EffectMatrix {
         effects_(info.features.size() * outputs_) {
     if (info.spread.empty()) return;
     std::copy_n(model.weight.data(), effects_.size(), effects_.data());
+    if (!model.term_means.empty()) add_effects_of_pairs(model);
     centre_categories();
     const std::vector<double> spreads = cap_word_spreads();
     for (std::size_t i = 0; i < info.features.size(); ++i) {
@@ -83,6 +85,29 @@ class EffectMatrix {
   }
 
  private:
+  /// Adds the average effects of each pair to the features of its columns, as far as these have the
+  /// same levels. The weight of a category alone may even have the wrong sign.
+  void add_effects_of_pairs(const LinearModel& model) {
+    const TermLayout layout(*recipe_);
+    for (std::size_t i = 0; i < info_.features.size(); ++i) {
+      if (model.feature[i] >= layout.features().first_cell) break;
+      const auto [kind, lane, column, position] = layout.locate(model.feature[i]);
+      if (kind != FeatureOrigin::Kind::kNumber && kind != FeatureOrigin::Kind::kIndicator) continue;
+
+      for (const CrossTable& table : layout.tables()) {
+        if (!table.is_pair()) continue;
+        for (const TableSide& side : table.sides) {
+          if (side.column() != column || side.lane != lane || side.factor->has_points()) continue;
+          const SideLevel level = side.find_level({.position = static_cast<double>(position)});
+          for (std::size_t c = 0; c < outputs_; ++c) {
+            effects_[i * outputs_ + c] +=
+                model.term_means[side.level_slot(level.index) * outputs_ + c];
+          }
+        }
+      }
+    }
+  }
+
   void centre_categories() {
     std::map<std::optional<std::uint32_t>, std::vector<std::size_t>> categories;
     for (std::size_t i = 0; i < info_.features.size(); ++i) {
@@ -246,10 +271,14 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
       append_lines(feature + 1, zeros.data(), numbers[feature]->name,
                    info.spread.empty() ? nullptr : zeros.data(), numbers[feature]);
   }
-  const FeatureLayout layout(*model.recipe);
-  for (std::size_t i = 0; i < layout.columns.size(); ++i) {
+  const TermLayout layout(*model.recipe);
+  for (std::size_t i = 0; i < model.recipe->columns.size(); ++i) {
     const Column& column = model.recipe->columns[i];
-    for (const ScoreLine& line : column.list_score_lines(layout.columns[i]))
+    if (!model.term_means.empty() && averages_unseen_categories(column)) {
+      append_lines(std::nullopt, &model.term_means[layout.first_slot(i) * outputs],
+                   column.name + "@unseen", nullptr, nullptr);
+    }
+    for (const ScoreLine& line : column.list_score_lines(layout.features().columns[i]))
       append_lines(std::nullopt, compute_scores(model, line).data(), column.name + line.suffix,
                    nullptr, nullptr);
   }
@@ -263,11 +292,15 @@ std::size_t count_unnamed_features(const LinearModel& model) {
                                   std::ranges::lower_bound(model.feature, first_hashed));
 }
 
-std::vector<FeatureImportance> rank_features(const LinearModel& model, const FeatureInfo& info,
-                                             std::span<const ColumnShare> shares) {
+std::vector<FeatureImportance> rank_features(const LinearModel& model, const FeatureInfo& info) {
+  constexpr std::size_t kMaxListedShares = 10;
+  constexpr double kMinListedShare = 0.005;
   std::vector<FeatureImportance> effects;
-  for (const ColumnShare& column : shares)
+  for (const ColumnShare& column : model.column_shares) {
+    if (effects.size() == kMaxListedShares || column.share < kMinListedShare) break;
     effects.push_back({.name = to_display_name(column.name), .effect = column.share});
+  }
+
   std::ranges::move(list_largest_effects(model, info, std::nullopt), std::back_inserter(effects));
   return effects;
 }

@@ -57,12 +57,12 @@ struct FeatureImportance {
   friend bool operator==(const FeatureImportance&, const FeatureImportance&) = default;
 };
 
-/// Returns the `shares` of the columns, followed by the features with the largest effects on
+/// Returns the largest shares of the columns, followed by the features with the largest effects on
 /// each label: up to 10 per label, and fewer if there are more than two labels. `model` supplies
-/// the weights, and `info` the features' names and spreads. Returns an empty vector if `info` has
-/// no feature names.
-[[nodiscard]] std::vector<FeatureImportance> rank_features(
-    const LinearModel& model, const FeatureInfo& info, std::span<const ColumnShare> shares = {});
+/// the weights, and `info` the features' names and spreads. Lists no features if `info` has
+/// no names.
+[[nodiscard]] std::vector<FeatureImportance> rank_features(const LinearModel& model,
+                                                           const FeatureInfo& info);
 /// Returns the words of texts with the largest effects on each label, as rank_features() does.
 [[nodiscard]] std::vector<FeatureImportance> rank_words(const LinearModel& model,
                                                         const FeatureInfo& info);

@@ -8,7 +8,8 @@
 //   Predictor           scores a batch of rows, and writes one line per row. If the
 //                       rows have labels, it also returns PredictionStats.
 //   predict_source()    streams the rows of any Source through a Predictor.
-//   ScoreSplitter       splits the score of a row into the contributions of the terms.
+//   ModelTerms          splits the score of a row into the contributions of the terms.
+//   Decomposition       is the rule by which it does so, on the parts of a TermLayout.
 //   TermChart           shows the contribution of a term for all of its values.
 //   FeatureImportance   describes the features and columns that affect predictions most.
 //
@@ -19,6 +20,7 @@
 #include <cstdint>
 #include <expected>
 #include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -61,7 +63,7 @@ struct RowPrediction {
   std::span<const std::uint32_t> labels;
   std::span<const double> scores;         ///< One per output; for regression, the prediction.
   std::span<const double> probabilities;  ///< One per label; empty unless requested and known.
-  /// The result of ScoreSplitter::split(); empty unless the rows have RowBatch::term_entries.
+  /// The result of ModelTerms::split(); empty unless the rows have RowBatch::term_entries.
   std::span<const double> contributions;
 };
 
@@ -77,7 +79,8 @@ struct RowPrediction {
 /// in the model's label order. The lines of a multilabel model are valid svmlight text.
 /// Any contributions follow as TERM:NUMBER, or with several outputs as LABEL:TERM:NUMBER.
 ///
-/// Unknown features are ignored. A row counts as correct if its set of labels equals the predicted
+/// Unknown features are ignored, apart from Decomposition::impute().
+/// A row counts as correct if its set of labels equals the predicted
 /// set, so a row with an unknown label is always wrong.
 /// Thread safety: all methods are const, and may be called concurrently.
 class Predictor {
@@ -88,7 +91,7 @@ class Predictor {
   /// Creates a predictor for `model`, which must outlive it. The labels 1, 2, … are written as
   /// `names`, if these are given.
   explicit Predictor(const LinearModel& model, std::span<const std::string> names = {});
-  Predictor(const Predictor&) = delete;  // The splitter refers to a member.
+  Predictor(const Predictor&) = delete;  // `terms_` refers to a member.
 
   /// Predicts `rows` on the calling thread, and compares the results with their labels. Fails if
   /// the rows do not fit the model, or if a weight or a count is invalid. Takes O(nonzeros·outputs)
@@ -108,7 +111,7 @@ class Predictor {
   }
   /// Returns the names of the contributions to each score.
   [[nodiscard]] const std::vector<std::string>& contribution_names() const {
-    return splitter_.names();
+    return contribution_names_;
   }
   /// Returns a name for each of RowPrediction::contributions. If there are several outputs, it
   /// starts with the label and `separator`.
@@ -121,7 +124,8 @@ class Predictor {
   FeatureIndex index_;                    ///< Maps a feature to its position in model_.feature.
   std::vector<std::string> label_names_;  ///< The text of each label of the model.
   LabelEncoding ascending_;               ///< The model's labels in ascending order.
-  ScoreSplitter splitter_{model_, index_};
+  std::optional<ModelTerms> terms_;       ///< Unset without a recipe.
+  std::vector<std::string> contribution_names_;
 };
 
 }  // namespace hogwild::sgd

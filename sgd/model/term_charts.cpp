@@ -3,12 +3,13 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <functional>
 #include <limits>
+#include <set>
 #include <tuple>
 #include <utility>
 
-#include "sgd/data/crosses/cross_charts.hpp"
-#include "sgd/data/training/feature_index.hpp"
+#include "sgd/model/contributions.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -19,6 +20,215 @@ constexpr std::size_t kMaxCharts = 40;
 constexpr std::size_t kMaxChartScores = 50'000;
 constexpr std::size_t kMaxChartOutputs = 100;
 
+// ── All that a chart could show ──
+
+/// A chart with all levels of its axes. Its cells have level i of the first axis and level j of the
+/// second. With one axis, j is 0.
+struct FullChart {
+  std::size_t term = 0;
+  std::vector<ChartAxis> axes{};
+  std::function<double(std::size_t i, std::size_t j, std::size_t output)> score{};
+  /// Returns how common a cell is beside the others, or 0 if no training row had it.
+  std::function<double(std::size_t i, std::size_t j)> frequency{};
+};
+
+/// The axis of one side of a pair.
+struct SideAxis {
+  ChartAxis axis{};
+  std::vector<SideLevel> levels{};  ///< Parallel to ChartAxis::levels.
+  std::optional<double>
+      missing_frequency{};  ///< Set if the last level is missing, and has no cells.
+
+  [[nodiscard]] std::optional<double> find_own_frequency(std::size_t i) const {
+    return i + 1 == levels.size() ? missing_frequency : std::nullopt;
+  }
+};
+
+/// Returns the axis of a `factor` with bins or values. The position of a bin is its start.
+SideAxis make_point_axis(const Factor& factor, const Column& source, bool has_missing) {
+  std::vector<double> positions = factor.points;
+  if (factor.view == FactorView::kBins) {
+    const double min = source.scale()->find_chart_range().min;
+    positions.insert(positions.begin(), positions.empty() ? min : std::min(min, positions.front()));
+  }
+
+  SideAxis result{{factor.format(source), AxisKind::kSteps}};
+  const std::vector<std::string> names = factor.list_levels(source);
+  for (std::uint32_t i = 0; i < (has_missing ? names.size() : positions.size()); ++i) {
+    result.axis.levels.push_back(i < positions.size() ? ChartLevel{names[i], positions[i]}
+                                                      : ChartLevel());
+    result.levels.push_back({i, 1.0});
+  }
+  return result;
+}
+
+/// Adds the points on both sides of each of the `edges` of bins to the `corners` of a line.
+void add_steps(const std::set<double>& edges, std::set<double>& corners) {
+  corners.insert(edges.begin(), edges.end());
+
+  // Between two integers, such as hours, the line would show values that no row has.
+  const bool are_integers =
+      std::ranges::all_of(corners, [](double number) { return number == std::floor(number); });
+  for (const double edge : edges) {
+    const auto found = corners.find(edge);
+    if (found == corners.begin()) continue;
+    corners.insert(are_integers ? edge - 1.0 : std::lerp(*std::prev(found), edge, 0.9999));
+  }
+}
+
+/// Lists the charts of a model. They refer to this object.
+class ChartPlanner {
+ public:
+  /// `model` and `info` must outlive this object.
+  ChartPlanner(const LinearModel& model, const FeatureInfo& info)
+      : info_(info), index_(FeatureIndex::make_compact(model.feature)), terms_(model, index_) {}
+
+  /// Calls `visit` with the chart of each lane of each column, and then with that of each pair.
+  void for_each_chart(const std::function<void(FullChart)>& visit) const {
+    for (std::size_t column = 0; column < columns_.size(); ++column) {
+      std::vector<ChartPlan> plans = plan_column(column, list_chart_numbers(column));
+      for (std::size_t lane = 0; lane < plans.size(); ++lane) {
+        visit(make_column_chart(column, lane, std::move(plans[lane])));
+      }
+    }
+    for (const CrossTable& table : layout_.tables()) {
+      if (table.is_pair()) visit(make_pair_chart(table));
+    }
+  }
+
+ private:
+  [[nodiscard]] std::vector<ChartPlan> plan_column(std::size_t column,
+                                                   std::span<const double> numbers) const {
+    return columns_[column].plan_charts(layout_.features().columns[column], numbers);
+  }
+
+  /// Returns the numbers between which the contribution of `column` is a straight line. If its
+  /// values have weights of their own, the numbers between them mean nothing.
+  [[nodiscard]] std::vector<double> list_chart_numbers(std::size_t column) const {
+    constexpr int kParabolaSegments = 32;
+    const NumberScale* const scale = columns_[column].scale();
+    if (scale == nullptr) return {};
+
+    const auto [min, max] = scale->find_chart_range();
+    std::set<double> corners{min, max};
+    for (const double knot : columns_[column].list_knots()) corners.insert(knot);
+
+    std::set<double> edges;
+    for (const CrossTable& table : layout_.tables()) {
+      int slopes = 0;
+      for (const TableSide& side : table.sides) {
+        if (side.column() != column) continue;
+        const std::vector<double>& points = side.factor->points;
+        if (side.factor->view == FactorView::kValues && points.size() > 1) return points;
+        edges.insert(points.begin(), points.end());
+        slopes += side.is_slope ? 1 : 0;
+      }
+      for (int i = 1; slopes == 2 && i < kParabolaSegments; ++i) {
+        corners.insert(std::lerp(min, max, static_cast<double>(i) / kParabolaSegments));
+      }
+    }
+    add_steps(edges, corners);
+    return {corners.begin(), corners.end()};
+  }
+
+  [[nodiscard]] double find_frequency(std::uint32_t feature) const {
+    constexpr double kMinFrequency = 1e-12;
+    if (!terms_.is_known(feature)) return 0.0;
+    if (info_.frequency.empty()) return 1.0;
+
+    const std::uint32_t index = index_.to_index(feature);
+    if (index == FeatureIndex::kNoIndex) return kMinFrequency;
+    return std::max(kMinFrequency, std::abs(info_.frequency[index]));
+  }
+
+  [[nodiscard]] double score_point(std::size_t column, std::size_t lane, const ColumnPoint& point,
+                                   std::size_t output) const {
+    double score = decomposition_.sum_cross_effects(column, lane, point.value, output) -
+                   decomposition_.mean(layout_.first_slot(column) + lane, output);
+    for (const auto [feature, value] : point.features) {
+      score += value * terms_.find_weight(feature, output);
+    }
+
+    // The charts of the calendar have no level for a missing date.
+    if (lane == 0 && std::isnan(point.value.position)) {
+      for (std::size_t other = 1; other < layout_.count_lanes(column); ++other) {
+        score += score_point(column, other, {}, output);
+      }
+    }
+    return score;
+  }
+
+  [[nodiscard]] FullChart make_column_chart(std::size_t column, std::size_t lane,
+                                            ChartPlan plan) const {
+    const bool has_numbers = columns_[column].scale() != nullptr;
+    std::vector<double> frequencies;
+    for (std::size_t i = 0; i < plan.points.size(); ++i) {
+      const bool is_number = has_numbers && plan.axis.levels[i].position;
+      frequencies.push_back(is_number ? 1.0 : find_frequency(plan.points[i].features[0].feature));
+    }
+
+    FullChart chart{.term = column, .axes = {std::move(plan.axis)}};
+    chart.score = [=, this, points = std::move(plan.points)](std::size_t i, std::size_t /*j*/,
+                                                             std::size_t output) {
+      return score_point(column, lane, points[i], output);
+    };
+    chart.frequency = [frequencies](std::size_t i, std::size_t /*j*/) { return frequencies[i]; };
+    return chart;
+  }
+
+  [[nodiscard]] SideAxis make_side_axis(const TableSide& side) const {
+    const Column& source = columns_[side.column()];
+    const double missing = source.scale() != nullptr
+                               ? find_frequency(layout_.features().columns[side.column()].missing)
+                               : 0.0;
+    if (side.factor->has_points()) return make_point_axis(*side.factor, source, missing > 0.0);
+
+    const NumberRange range = side.is_slope ? source.scale()->find_chart_range() : NumberRange();
+    const ChartPlan plan = plan_column(side.column(), std::array{range.min, range.max})[side.lane];
+    SideAxis result{{plan.axis.name, plan.axis.kind, plan.axis.unit}};
+    for (std::size_t i = 0; i < plan.points.size(); ++i) {
+      if (std::isnan(plan.points[i].value.position)) continue;
+      result.axis.levels.push_back(plan.axis.levels[i]);
+      result.levels.push_back(side.find_level(plan.points[i].value));
+    }
+
+    // A missing number has no cells, but the pair still takes back the effects of its sides.
+    if (missing > 0.0) {
+      result.missing_frequency = missing;
+      result.axis.levels.emplace_back();
+      result.levels.emplace_back();
+    }
+    return result;
+  }
+
+  [[nodiscard]] FullChart make_pair_chart(const CrossTable& table) const {
+    const SideAxis down = make_side_axis(table.sides[0]);
+    const SideAxis across = make_side_axis(table.sides[1]);
+
+    FullChart chart{layout_.find_owner(table.features.term), {down.axis, across.axis}};
+    chart.score = [this, &table, a = down.levels, b = across.levels](std::size_t i, std::size_t j,
+                                                                     std::size_t output) {
+      return decomposition_.compute_rest(table, {a[i], b[j]}, output);
+    };
+    chart.frequency = [this, &table, down, across](std::size_t i, std::size_t j) {
+      const std::optional<double> a = down.find_own_frequency(i);
+      const std::optional<double> b = across.find_own_frequency(j);
+      if (a || b) return a.value_or(1.0) * b.value_or(1.0);
+      return find_frequency(table.find_feature(down.levels[i].index, across.levels[j].index));
+    };
+    return chart;
+  }
+
+  const FeatureInfo& info_;
+  const FeatureIndex index_;
+  const ModelTerms terms_;
+  const TermLayout& layout_ = terms_.layout();
+  const Decomposition& decomposition_ = terms_.decomposition();
+  const std::vector<Column>& columns_ = layout_.recipe().columns;
+};
+
+// ── What a report has room for ──
+
 /// Returns how many levels of an axis a reader can take in, if the other axis has `other_levels`.
 std::size_t count_readable_levels(AxisKind kind, std::size_t other_levels) {
   constexpr std::size_t kMaxShownCategories = 16;
@@ -28,10 +238,113 @@ std::size_t count_readable_levels(AxisKind kind, std::size_t other_levels) {
   return std::max(kMaxHeatMapLevels, kMaxLinePoints / std::max(other_levels, 1UZ));
 }
 
+/// Returns the levels of each axis that training has seen. Those that add most to the variance of
+/// the scores come first.
+std::array<std::vector<std::size_t>, 2> rank_levels(const FullChart& chart, std::size_t outputs) {
+  std::array<std::vector<std::optional<double>>, 2> variances;
+  variances[0].resize(chart.axes[0].levels.size());
+  variances[1].resize(chart.axes.size() == 2 ? chart.axes[1].levels.size() : 1);
+  for (std::size_t i = 0; i < variances[0].size(); ++i) {
+    for (std::size_t j = 0; j < variances[1].size(); ++j) {
+      const double frequency = chart.frequency(i, j);
+      if (frequency == 0.0) continue;
+
+      double squares = 0.0;
+      for (std::size_t c = 0; c < outputs; ++c) squares += std::pow(chart.score(i, j, c), 2);
+      if (std::isnan(squares)) continue;  // The model has diverged.
+      variances[0][i] = variances[0][i].value_or(0.0) + frequency * squares;
+      variances[1][j] = variances[1][j].value_or(0.0) + frequency * squares;
+    }
+  }
+
+  std::array<std::vector<std::size_t>, 2> ranked;
+  for (std::size_t a = 0; a < ranked.size(); ++a) {
+    for (std::size_t i = 0; i < variances[a].size(); ++i) {
+      if (variances[a][i]) ranked[a].push_back(i);
+    }
+    std::ranges::sort(ranked[a], {},
+                      [&](std::size_t i) { return std::pair(-*variances[a][i], i); });
+  }
+  return ranked;
+}
+
+/// Keeps `count` of the `ranked` levels of `axis`, in the order in which a chart shows them.
+void choose_levels(const ChartAxis& axis, std::size_t count, std::vector<std::size_t>& ranked) {
+  const bool is_line = axis.kind != AxisKind::kCategories && axis.kind != AxisKind::kSteps;
+  if (!is_line) ranked.resize(count);
+  std::ranges::sort(ranked, {}, [&](std::size_t i) {
+    return std::pair(axis.levels[i].position.value_or(std::numeric_limits<double>::max()), i);
+  });
+
+  // A line keeps its shape only if it is thinned evenly.
+  for (std::size_t i = 1; i < count; ++i) ranked[i] = ranked[i * (ranked.size() - 1) / (count - 1)];
+  ranked.resize(count);
+}
+
 /// A chart whose levels have been chosen.
-struct ChartGrid {
-  std::vector<ChartAxis> axes{};
-  std::vector<ChartPlan::Parts> cells{};  ///< In row-major order.
+class ChartGrid {
+ public:
+  ChartGrid(FullChart chart, std::size_t outputs) {
+    std::array<std::vector<std::size_t>, 2> levels = rank_levels(chart, outputs);
+    const std::array seen{levels[0].size(), levels[1].size()};
+    for (std::size_t a = 0; a < chart.axes.size(); ++a) {
+      const ChartAxis& axis = chart.axes[a];
+      const std::size_t count = std::min(seen[a], count_readable_levels(axis.kind, seen[1 - a]));
+      choose_levels(axis, count, levels[a]);
+
+      ChartAxis& shown = axes_.emplace_back(shorten_name(axis.name), axis.kind, axis.unit);
+      shown.omitted = seen[a] - count;
+      for (const std::size_t i : levels[a]) {
+        shown.levels.push_back({shorten_name(axis.levels[i].name), axis.levels[i].position});
+      }
+    }
+
+    for (const std::size_t i : levels[0]) {
+      for (const std::size_t j : levels[1]) cells_.push_back({i, j, chart.frequency(i, j) > 0.0});
+    }
+    score_ = std::move(chart.score);
+  }
+
+  [[nodiscard]] std::size_t cell_count() const { return cells_.size(); }
+
+  /// Returns the largest difference between the scores of two seen cells for the same output.
+  [[nodiscard]] double measure_height(std::size_t outputs) const {
+    double height = 0.0;
+    for (std::size_t c = 0; c < outputs; ++c) {
+      NumberRange range = kEmptyRange;
+      for (const auto [i, j, is_seen] : cells_) {
+        if (!is_seen) continue;
+        const double score = score_(i, j, c);
+        range.merge({score, score});
+      }
+      height = std::max(height, range.max - range.min);
+    }
+    return height;
+  }
+
+  /// Returns the chart of `term`, with a series for each of the `labels` of the leading outputs.
+  [[nodiscard]] TermChart draw(std::string term, std::span<const std::string> labels) const {
+    TermChart chart{.term = std::move(term), .axes = axes_};
+    for (std::size_t c = 0; c < labels.size(); ++c) {
+      ChartSeries& series = chart.series.emplace_back(labels[c]);
+      for (const Cell& cell : cells_) series.scores.push_back(score_(cell.i, cell.j, c));
+    }
+    for (std::size_t cell = 0; cell < cells_.size(); ++cell) {
+      if (!cells_[cell].is_seen) chart.unseen_cells.push_back(cell);
+    }
+    return chart;
+  }
+
+ private:
+  struct Cell {
+    std::size_t i;
+    std::size_t j;
+    bool is_seen;
+  };
+
+  std::vector<ChartAxis> axes_;
+  std::vector<Cell> cells_;  ///< In row-major order.
+  decltype(FullChart::score) score_;
 };
 
 /// The charts of one term, with the keys that order the terms.
@@ -42,140 +355,33 @@ struct RankedTerm {
   std::vector<ChartGrid> grids{};
 };
 
-/// Applies the weights of a model to the plans of charts.
-class ChartEvaluator {
- public:
-  /// `model` and `info` must outlive this object.
-  ChartEvaluator(const LinearModel& model, const FeatureInfo& info)
-      : model_(model), info_(info), index_(FeatureIndex::make_compact(model.feature)) {}
-
-  /// Returns the cells of `plan` at the levels that matter most.
-  [[nodiscard]] ChartGrid make_grid(const ChartPlan& plan) const {
-    const auto importance = weigh_levels(plan);
-    std::array<std::vector<std::size_t>, 2> chosen{{{0}, {0}}};
-    ChartGrid grid;
-    for (std::size_t a = 0; a < plan.axes.size(); ++a) {
-      const ChartAxis& axis = plan.axes[a];
-      ChartAxis& shown = grid.axes.emplace_back(shorten_name(axis.name), axis.kind, axis.unit);
-      chosen[a] = rank_levels(axis, importance[a]);
-      const std::size_t count =
-          std::min(chosen[a].size(), count_readable_levels(axis.kind, importance[1 - a].size()));
-      shown.omitted = chosen[a].size() - count;
-      chosen[a].resize(count);
-      std::ranges::sort(chosen[a], {}, [&](std::size_t i) {
-        return std::pair(axis.levels[i].position.value_or(std::numeric_limits<double>::max()), i);
-      });
-      for (const std::size_t i : chosen[a])
-        shown.levels.push_back({shorten_name(axis.levels[i].name), axis.levels[i].position});
-    }
-    for (const std::size_t i : chosen[0]) {
-      for (const std::size_t j : chosen[1]) grid.cells.push_back(plan.list_parts(i, j));
-    }
-    return grid;
-  }
-
-  /// Returns the score of each cell of `grid` for `output`.
-  [[nodiscard]] std::vector<double> score_cells(const ChartGrid& grid, std::size_t output) const {
-    std::vector<double> scores;
-    for (const ChartPlan::Parts& cell : grid.cells) scores.push_back(score_cell(cell, output));
-    return scores;
-  }
-
-  /// Returns the largest difference between two scores of `grid` for the same output.
-  [[nodiscard]] double measure_height(const ChartGrid& grid) const {
-    double height = 0.0;
-    for (std::size_t c = 0; c < outputs_ && !grid.cells.empty(); ++c) {
-      const auto [low, high] = std::ranges::minmax(score_cells(grid, c));
-      height = std::max(height, high - low);
-    }
-    return height;
-  }
-
- private:
-  [[nodiscard]] double score_cell(const ChartPlan::Parts& cell, std::size_t output) const {
-    double score = 0.0;
-    for (const auto [feature, value] : cell) {
-      const std::uint32_t index = index_.to_index(feature);
-      if (index != FeatureIndex::kNoIndex)
-        score += value * model_.weight[index * outputs_ + output];
-    }
-    return score;
-  }
-
-  /// Returns the squared scores of `cell` times its frequency, or 0 if its indicator has no weight.
-  [[nodiscard]] double weigh_cell(const ChartPlan::Parts& cell) const {
-    const std::uint32_t index =
-        cell.empty() ? FeatureIndex::kNoIndex : index_.to_index(cell.front().feature);
-    if (index == FeatureIndex::kNoIndex) return 0.0;
-    double squares = 0.0;
-    for (std::size_t c = 0; c < outputs_; ++c) squares += std::pow(score_cell(cell, c), 2);
-    if (!info_.frequency.empty()) squares *= std::abs(info_.frequency[index]);
-    return std::isnan(squares) ? 0.0 : squares;  // The model may have diverged.
-  }
-
-  /// Returns the sum of weigh_cell() for each level of each axis.
-  [[nodiscard]] std::array<std::vector<double>, 2> weigh_levels(const ChartPlan& plan) const {
-    std::vector<double> first(plan.axes[0].levels.size());
-    std::vector<double> second(plan.axes.size() == 2 ? plan.axes[1].levels.size() : 1);
-    for (std::size_t i = 0; i < first.size(); ++i) {
-      for (std::size_t j = 0; j < second.size(); ++j) {
-        const double importance = weigh_cell(plan.list_parts(i, j));
-        first[i] += importance;
-        second[j] += importance;
-      }
-    }
-    return {std::move(first), std::move(second)};
-  }
-
-  /// Returns the levels of `axis` by descending `importance`, less an unused missing value.
-  static std::vector<std::size_t> rank_levels(const ChartAxis& axis,
-                                              std::span<const double> importance) {
-    std::vector<std::size_t> levels;
-    for (std::size_t i = 0; i < importance.size(); ++i) {
-      if (importance[i] > 0.0 || !axis.levels[i].name.empty()) levels.push_back(i);
-    }
-    std::ranges::sort(levels, {}, [&](std::size_t i) { return std::pair(-importance[i], i); });
-    return levels;
-  }
-
-  const LinearModel& model_;
-  const FeatureInfo& info_;
-  const FeatureIndex index_;
-  const std::size_t outputs_ = model_.output_count();
-};
-
-std::vector<ChartPlan> plan_term_charts(const Recipe& recipe, const FeatureLayout& layout,
-                                        std::size_t term) {
-  if (term < recipe.columns.size()) return recipe.columns[term].plan_charts(layout.columns[term]);
-  const std::size_t cross = term - recipe.columns.size();
-  return plan_cross_charts(recipe.crosses[cross], recipe.columns, layout.crosses[cross]);
-}
-
 /// Returns the terms that get charts, the most important first.
-std::vector<RankedTerm> select_terms(const Recipe& recipe, const ChartEvaluator& evaluator,
-                                     std::span<const ColumnShare> shares) {
-  const FeatureLayout layout(recipe);
+std::vector<RankedTerm> select_terms(const LinearModel& model, const ChartPlanner& planner) {
+  const std::vector<ColumnShare>& shares = model.column_shares;
   std::vector<RankedTerm> terms;
-  for (std::size_t term = 0; term < recipe.term_count(); ++term) {
+  for (std::size_t term = 0; term < model.recipe->term_count(); ++term) {
     const auto share = std::ranges::find_if(shares, [term](const ColumnShare& group) {
       return std::ranges::count(group.terms, term) > 0;
     });
-    RankedTerm ranked{term, static_cast<std::size_t>(share - shares.begin())};
-    for (const ChartPlan& plan : plan_term_charts(recipe, layout, term)) {
-      ChartGrid grid = evaluator.make_grid(plan);
-      const double height = evaluator.measure_height(grid);
-      if (height == 0.0 || !std::isfinite(height)) continue;
-      ranked.height += height;
-      ranked.grids.push_back(std::move(grid));
-    }
-    if (!ranked.grids.empty()) terms.push_back(std::move(ranked));
+    terms.push_back({term, static_cast<std::size_t>(share - shares.begin())});
   }
+
+  planner.for_each_chart([&](FullChart chart) {
+    RankedTerm& ranked = terms[chart.term];
+    ChartGrid grid(std::move(chart), model.output_count());
+    const double height = grid.measure_height(model.output_count());
+    if (height == 0.0 || !std::isfinite(height)) return;
+    ranked.height += height;
+    ranked.grids.push_back(std::move(grid));
+  });
+
   std::ranges::sort(terms, {}, [](const RankedTerm& each) {
     return std::tuple(each.rank, -each.height, each.term);
   });
   std::size_t kept = 0;
-  for (std::size_t charts = 0; kept < terms.size() && charts < kMaxCharts; ++kept)
+  for (std::size_t charts = 0; kept < terms.size() && charts < kMaxCharts; ++kept) {
     charts += terms[kept].grids.size();
+  }
   terms.resize(kept);
   return terms;
 }
@@ -184,29 +390,28 @@ std::vector<RankedTerm> select_terms(const Recipe& recipe, const ChartEvaluator&
 std::size_t count_fitting_outputs(std::span<const RankedTerm> terms) {
   std::size_t cells = 0;
   for (const RankedTerm& term : terms) {
-    for (const ChartGrid& grid : term.grids) cells += grid.cells.size();
+    for (const ChartGrid& grid : term.grids) cells += grid.cell_count();
   }
   return std::clamp(kMaxChartScores / std::max(cells, 1UZ), 1UZ, kMaxChartOutputs);
 }
 
 }  // namespace
 
-std::vector<TermChart> compute_term_charts(const LinearModel& model, const FeatureInfo& info,
-                                           std::span<const ColumnShare> shares) {
+std::vector<TermChart> compute_term_charts(const LinearModel& model, const FeatureInfo& info) {
   const Recipe& recipe = *model.recipe;
-  const ChartEvaluator evaluator(model, info);
-  const std::vector<RankedTerm> terms = select_terms(recipe, evaluator, shares);
-  const auto outputs = std::min<std::size_t>(model.output_count(), count_fitting_outputs(terms));
+  const ChartPlanner planner(model, info);
+  const std::vector<RankedTerm> terms = select_terms(model, planner);
+
+  std::vector<std::string> labels(
+      std::min<std::size_t>(model.output_count(), count_fitting_outputs(terms)));
+  for (std::size_t c = 0; c < labels.size() && !model.is_regression(); ++c) {
+    labels[c] = format_label(model.labels[c], recipe.classes);
+  }
+
   std::vector<TermChart> charts;
-  for (const auto& [term, rank, height, grids] : terms) {
-    for (const ChartGrid& grid : grids) {
-      TermChart chart{.term = recipe.term_name(term), .axes = grid.axes};
-      for (std::size_t c = 0; c < outputs; ++c) {
-        chart.series.push_back(
-            {model.is_regression() ? "" : format_label(model.labels[c], recipe.classes),
-             evaluator.score_cells(grid, c)});
-      }
-      charts.push_back(std::move(chart));
+  for (const RankedTerm& ranked : terms) {
+    for (const ChartGrid& grid : ranked.grids) {
+      charts.push_back(grid.draw(recipe.term_name(ranked.term), labels));
     }
   }
   return charts;

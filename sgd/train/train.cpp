@@ -28,6 +28,7 @@ class Training {
     trained_.stop_reason = stop_reason_.value_or(StopReason::kEpochs);
     trained_.rule = trainer_.rule();
     trained_.state.solution = trained_.evaluation.solution;
+    trained_.state.terms = trained_.evaluation.terms;
     if (trained_.state.solution) {
       trained_.history.push_back(
           make_history_point(trained_.evaluation, trainer_.elapsed_s(), progress.updates));

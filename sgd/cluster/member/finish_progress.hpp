@@ -19,6 +19,8 @@ class FinishProgress {
 
   /// Records a request that this member has made or answered.
   void note_request(std::shared_ptr<const ReduceRequest> request) {
+    if (request->kind == ReduceKind::kMoments) return;  // It has nothing to resume from.
+
     const bool is_pass = request->kind == ReduceKind::kPass;
     if (!is_pass && !request->model->is_cancelled) save(request);
     if (is_pass && last_ && last_->pass &&

@@ -7,7 +7,9 @@
 #include "sgd/base/mix64.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/fitting/table_evidence.hpp"
+#include "sgd/data/io/archive.hpp"
 #include "sgd/job/continuation.hpp"
+#include "sgd/job/stages/term_means.hpp"
 #include "sgd/learn/passes/sparse_floats.hpp"
 #include "sgd/learn/rule/finite.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
@@ -64,6 +66,7 @@ bool has_finite_sums(const ReduceAnswer& answer) {
   const TrainingSums& training = answer.training;
   double total = add_all(training.metrics) + training.zero_loss + add_all(answer.private_test);
   for (const double sum : training.column_moments) total += sum;
+  for (const float sum : answer.moments) total += sum;
   for (const auto& summary : answer.summaries) {  // Its code() checks the other numbers.
     total += summary->columns.mean_squared_weight + static_cast<double>(summary->columns.max_norm);
   }
@@ -122,6 +125,34 @@ static void code(Codec& codec, ColumnShare& column) {
   codec.array(column.name, Codec::kAnySize);
   codec.fixed(column.share);
   codec.array(column.terms, Codec::kAnySize);
+}
+
+static bool is_valid(const TermStatistics& terms, const RunSpec& spec) {
+  const TermLayout layout(*spec.recipe);
+  const std::size_t features = spec.constants.feature_ids.size();
+  const auto fits = [](const auto& numbers, std::size_t count) {
+    return numbers.size() == count && are_finite(numbers);
+  };
+  const auto is_share = [&](const ColumnShare& share) {
+    return share.is_valid(spec.recipe->term_count());
+  };
+
+  const auto& [means, unseen, shares, moments] = terms;
+  const bool has_valid_moments =
+      moments == RowMoments() ||
+      (fits(moments.features, features) && fits(moments.pairs, layout.pair_moment_count()));
+  return fits(means, layout.slot_count() * spec.constants.labels.output_count()) &&
+         is_sorted_and_unique(unseen) && (unseen.empty() || unseen.back() < features) &&
+         std::ranges::all_of(shares, is_share) && has_valid_moments;
+}
+
+static void code(Codec& codec, TermStatistics& terms, const RunSpec& spec) {
+  codec.array(terms.means, Codec::kAnySize);
+  codec.array(terms.unseen_features, Codec::kAnySize);
+  codec.list(terms.shares, kMaxColumnShares);
+  codec.array(terms.moments.features, Codec::kAnySize);
+  codec.array(terms.moments.pairs, Codec::kAnySize);
+  codec.check([&] { return is_valid(terms, spec); });
 }
 
 static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
@@ -208,6 +239,14 @@ static void code(Codec& codec, std::shared_ptr<const Record>& shared, const auto
   code(codec, const_cast<Record&>(*shared), context...);  // A writing Codec only reads it.
 }
 
+static void code_terms(Codec& codec, std::shared_ptr<const TermStatistics>& terms,
+                       const RunSpec& spec) {
+  if (!spec.recipe) return;
+  bool is_present = terms != nullptr;
+  codec.flags(is_present);
+  if (is_present) code(codec, terms, spec);
+}
+
 void code(Codec& codec, EvaluationReport& result, const RunSpec& spec,
           const std::shared_ptr<const Solution>& known) {
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.test_rmse,
@@ -222,7 +261,7 @@ void code(Codec& codec, EvaluationReport& result, const RunSpec& spec,
   if (has_known_model && codec.is_reading()) result.solution = known;
   if (has_other_model) code(codec, result.solution, spec);
   code(codec, result.metrics, spec);
-  codec.list(result.column_shares, kMaxColumnShares);
+  code_terms(codec, result.terms, spec);
 }
 
 static void code(Codec& codec, ShardResult& result) {
@@ -286,6 +325,7 @@ static void code_finish(Codec& codec, std::shared_ptr<const ReduceRequest>& save
   if (!is_present || !codec.ok()) return;
   const std::shared_ptr<const RunSpec> borrowed(std::shared_ptr<void>(), &spec);
   code(codec, saved, ReduceFormat{borrowed, std::make_shared<const UpdateRule>(spec.rule())});
+  codec.check([&] { return saved->kind != ReduceKind::kMoments; });
 }
 
 static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
@@ -354,8 +394,11 @@ void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
       return spec.settings.finish != Finish::kNone &&
              is_valid(*request.pass, make_problem(spec, *format.rule));
     });
+  } else if (request.kind == ReduceKind::kMoments) {
+    codec.check([&] { return spec.recipe != nullptr; });
   } else {
     code(codec, request.model, spec);
+    code_terms(codec, request.terms, spec);
   }
 }
 
@@ -374,6 +417,9 @@ void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
       break;
     case ReduceKind::kPass:
       code(codec, answer.pass, request.pass->request, measure_problem(*format.spec), format.pool);
+      break;
+    case ReduceKind::kMoments:
+      codec.raw(answer.moments, MomentSummer::count_sums(*format.spec));
       break;
     case ReduceKind::kMetrics:
       TrainingSums& sums = answer.training;

@@ -60,7 +60,7 @@ class CategoricalEncoder final : public ColumnEncoder {
   CategoricalEncoder(const CategoricalColumn& column, const EncoderSetup& setup)
       : column_(column), setup_(setup), table_(column.categories) {
     for (std::uint32_t i = 0; setup.weighted_features && i < column.categories.size(); ++i)
-      is_novel_.push_back(!is_known(setup.features.listed + i));
+      is_novel_.push_back(setup.is_unseen(setup.features.listed + i));
   }
 
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
@@ -129,15 +129,8 @@ class CategoricalEncoder final : public ColumnEncoder {
     const std::uint32_t bucket = hash_to_bucket(key, setup_.hash_bits, seed_);
     input.count_unlisted(row);
     if (names.needs_name(bucket)) names.add(bucket, setup_.index, {setup_.name, "=", key});
-    if (setup_.weighted_features && !is_known(setup_.first_hashed + bucket))
-      input.count(&UnexpectedValues::novel, row);
+    if (setup_.is_unseen(setup_.first_hashed + bucket)) input.count(&UnexpectedValues::novel, row);
     return bucket;
-  }
-
-  /// Returns true if `feature` occurred in training.
-  [[nodiscard]] bool is_known(std::uint32_t feature) const {
-    return std::ranges::binary_search(*setup_.weighted_features, feature) ||
-           std::ranges::binary_search(setup_.unweighted_features, feature);
   }
 
   const CategoricalColumn& column_;
@@ -175,6 +168,7 @@ void CategoricalColumn::fit(const ColumnSample& sample, std::uint64_t /*document
 
 void CategoricalColumn::archive(Archive& archive) {
   archive.field("has_all_categories", has_all_categories);
+  archive.field("is_thinned", is_thinned);
   archive.field("categories", categories);
   archive.check(categories.size() <= kMaxCategories && is_sorted_and_unique(categories));
 }
@@ -186,13 +180,13 @@ void CategoricalColumn::describe_features(const std::string& name, const ColumnF
 }
 
 std::vector<ChartPlan> CategoricalColumn::plan_charts(const std::string& name,
-                                                      const ColumnFeatures& first) const {
-  const auto list_parts = [first](std::size_t i, std::size_t /*j*/) {
-    return ChartPlan::Parts{{first.listed + static_cast<std::uint32_t>(i), 1.0}};
-  };
-  std::vector<ChartPlan> plans{{.list_parts = list_parts}};
-  plans[0].axes.push_back(make_category_axis(name, categories));
-  return plans;
+                                                      const ColumnFeatures& first,
+                                                      std::span<const double> /*numbers*/) const {
+  ChartPlan plan{make_category_axis(name, categories)};
+  for (std::uint32_t i = 0; i < categories.size(); ++i) {
+    plan.points.push_back({{{first.listed + i, 1.0}}, {static_cast<double>(i), 1.0F}});
+  }
+  return {plan};
 }
 
 std::string CategoricalColumn::describe_novel(const std::string& name, const ColumnStats& stats) {

@@ -19,6 +19,9 @@ struct CategoricalColumn {
   std::vector<std::string> categories{};
   /// True if training is known to have had no other values, which then need not be hashed.
   bool has_all_categories = false;
+  /// True if --min-count has dropped some values. Training has then fitted the weight 0 to their
+  /// rows.
+  bool is_thinned = false;
 
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;
   void fit(const ColumnSample& sample, std::uint64_t documents);
@@ -26,8 +29,10 @@ struct CategoricalColumn {
   [[nodiscard]] std::optional<ObservedRange> find_range() const {
     return has_all_categories ? std::nullopt : std::optional(ObservedRange());
   }
-  void widen(const ObservedRange& /*seen*/) { forget_range(); }
-  void forget_range() { has_all_categories = false; }
+  void widen(const ObservedRange& /*seen*/) { has_all_categories = false; }
+  void forget_range() { has_all_categories = is_thinned = false; }
+  void note_dropped_categories() { is_thinned = true; }
+  [[nodiscard]] bool has_dropped_categories() const { return is_thinned; }
   void archive(Archive& archive);
 
   [[nodiscard]] FeatureCounts count_features() const {
@@ -40,7 +45,8 @@ struct CategoricalColumn {
                          std::span<FeatureDescription> features) const;
   [[nodiscard]] std::vector<std::string> list_levels() const { return categories; }
   [[nodiscard]] std::vector<ChartPlan> plan_charts(const std::string& name,
-                                                   const ColumnFeatures& first) const;
+                                                   const ColumnFeatures& first,
+                                                   std::span<const double> numbers) const;
   [[nodiscard]] static std::string describe_novel(const std::string& name,
                                                   const ColumnStats& stats);
   [[nodiscard]] std::string format_example() const;

@@ -90,6 +90,12 @@ void Column::widen(const ObservedRange& seen) {
   HOGWILD_CALL_IF_PRESENT(void, widen, seen);
 }
 
+void Column::note_dropped_categories() { HOGWILD_CALL_IF_PRESENT(void, note_dropped_categories); }
+
+bool Column::has_dropped_categories() const {
+  return HOGWILD_CALL_IF_PRESENT(bool, has_dropped_categories);
+}
+
 void Column::forget_range() {
   if (NumberScale* const own = scale()) own->range.reset();
   HOGWILD_CALL_IF_PRESENT(void, forget_range);
@@ -122,8 +128,13 @@ std::vector<ScoreLine> Column::list_score_lines(const ColumnFeatures& first) con
   return HOGWILD_CALL_IF_PRESENT(std::vector<ScoreLine>, list_score_lines, first);
 }
 
-std::vector<ChartPlan> Column::plan_charts(const ColumnFeatures& first) const {
-  return HOGWILD_CALL_IF_PRESENT(std::vector<ChartPlan>, plan_charts, name, first);
+std::vector<ChartPlan> Column::plan_charts(const ColumnFeatures& first,
+                                           std::span<const double> numbers) const {
+  return HOGWILD_CALL_IF_PRESENT(std::vector<ChartPlan>, plan_charts, name, first, numbers);
+}
+
+std::vector<double> Column::list_knots() const {
+  return HOGWILD_CALL_IF_PRESENT(std::vector<double>, list_knots);
 }
 
 std::vector<std::string> Column::describe_invalid(const ColumnStats& stats) const {

@@ -99,6 +99,9 @@ struct Column {
   [[nodiscard]] std::optional<ObservedRange> find_range() const;
   /// Adds what further training rows have `seen`. A column without a range keeps none.
   void widen(const ObservedRange& seen);
+  /// Records that --min-count has dropped some of the listed categories.
+  void note_dropped_categories();
+  [[nodiscard]] bool has_dropped_categories() const;
   /// Forgets what record() has recorded, so that no value is clamped or dropped.
   void forget_range();
   /// Forgets the parameters that come from the machine, and not from the data.
@@ -120,8 +123,11 @@ struct Column {
   /// Returns the lines that a weight table needs besides the weights, to reproduce the scores.
   [[nodiscard]] std::vector<ScoreLine> list_score_lines(const ColumnFeatures& first) const;
   /// Returns the charts whose sum is the column's contribution, one for each of its lanes of
-  /// CrossValue and in their order. They refer to this column.
-  [[nodiscard]] std::vector<ChartPlan> plan_charts(const ColumnFeatures& first) const;
+  /// CrossValue and in their order. A column with a scale() is shown at the ascending `numbers`.
+  [[nodiscard]] std::vector<ChartPlan> plan_charts(const ColumnFeatures& first,
+                                                   std::span<const double> numbers) const;
+  /// Returns the corners of the column's curve, if it has one.
+  [[nodiscard]] std::vector<double> list_knots() const;
   /// Returns one line for the user for each sort of value in `stats` that did not parse.
   [[nodiscard]] std::vector<std::string> describe_invalid(const ColumnStats& stats) const;
   /// Returns a line on the novel values in `stats`. REQUIRES: there are some.

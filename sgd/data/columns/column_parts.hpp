@@ -2,10 +2,10 @@
 
 // The types in which a kind of column describes itself; see column.hpp.
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -116,15 +116,16 @@ struct ChartAxis {
   std::uint64_t omitted = 0;  ///< The number of further levels for which the chart has no room.
 };
 
-/// Describes a chart as a grid of cells, each of which is a weighted sum of features.
-/// compute_term_charts() applies the weights of a model to it.
-struct ChartPlan {
-  using Parts = std::vector<ScoreLine::Part>;
+/// What a column gives to a row that has one level of an axis.
+struct ColumnPoint {
+  std::vector<ScoreLine::Part> features{};  ///< The indicator or the standardized number is first.
+  CrossValue value{};
+};
 
-  std::vector<ChartAxis> axes{};  ///< One or two.
-  /// Returns the features of a row that has level `i` of the first axis and level `j` of the
-  /// second. With one axis, `j` is 0. The cell's indicator or standardized number comes first.
-  std::function<Parts(std::size_t i, std::size_t j)> list_parts{};
+/// Describes the chart of one lane of a column. compute_term_charts() applies a model to it.
+struct ChartPlan {
+  ChartAxis axis{};
+  std::vector<ColumnPoint> points{};  ///< Parallel to ChartAxis::levels.
 };
 
 /// The numbers or dates that some training rows have in one column. For a categorical column, it
@@ -174,9 +175,15 @@ struct EncoderSetup {
   bool collects_numbers;   ///< If true, ColumnEncoder::observe() collects numbers.
   const TermWeights& term_weights;
   /// In prediction, the ascending features of the model that have a weight, and those that occurred
-  /// in training without getting one. If they are set, novel categories are reported.
+  /// in training without getting one. If they are set, novel values are reported.
   std::optional<std::span<const std::uint32_t>> weighted_features;
   std::span<const std::uint32_t> unweighted_features;
+
+  /// Returns true if the rows are predicted by a model whose training rows lacked `feature`.
+  [[nodiscard]] bool is_unseen(std::uint32_t feature) const {
+    return weighted_features && !std::ranges::binary_search(*weighted_features, feature) &&
+           !std::ranges::binary_search(unweighted_features, feature);
+  }
 };
 
 /// Converts the values of one column. It has the tables that a column computes once per recipe.

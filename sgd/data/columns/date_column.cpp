@@ -38,15 +38,15 @@ void archive_zone(Archive& archive, TimeZone& zone) {
 }
 
 ChartPlan plan_trend_chart(const DateColumn& column, const std::string& name,
-                           const ColumnFeatures& first) {
-  ChartAxis axis{name, column.is_time_of_day ? AxisKind::kTimes : AxisKind::kDates};
-  const auto [min, max] = column.scale.find_chart_range();
-  for (const double days : {min, max}) axis.levels.push_back({column.format_exactly(days), days});
-  axis.levels.emplace_back();
-  const auto list_parts = [&column, first, levels = axis.levels](std::size_t i, std::size_t /*j*/) {
-    return ChartPlan::Parts{column.scale.make_part(first, levels[i].position)};
-  };
-  return {{axis}, list_parts};
+                           const ColumnFeatures& first, std::span<const double> days) {
+  ChartPlan plan{{name, column.is_time_of_day ? AxisKind::kTimes : AxisKind::kDates}};
+  for (const double day : days) plan.axis.levels.push_back({column.format_exactly(day), day});
+  plan.axis.levels.emplace_back();
+
+  for (const ChartLevel& level : plan.axis.levels) {
+    plan.points.push_back(column.scale.make_point(first, level.position));
+  }
+  return plan;
 }
 
 /// Returns the chart of the values of kCalendarParts[part] that the training dates may have had.
@@ -54,15 +54,15 @@ ChartPlan plan_calendar_chart(const DateColumn& column, const std::string& name,
                               const ColumnFeatures& first, std::size_t part) {
   constexpr std::array kPartNames{"hour", "weekday", "month"};
   ChartAxis axis{name + '@' + kPartNames[part], AxisKind::kSteps};
-  std::vector<ChartPlan::Parts> cells;
+  std::vector<ColumnPoint> points;
   for (unsigned i = 0; i < kCalendarParts[part].count; ++i) {
     const unsigned value = kCalendarParts[part].first + i;
     if (column.scale.range && !has_bit(column.calendar, value)) continue;
     axis.levels.push_back({part == 0 ? std::to_string(i) : format_calendar_value(value), i});
-    cells.push_back(
-        {{first.calendar + value, has_bit(column.calendar_baseline, value) ? 0.0 : 1.0}});
+    const ColumnPoint point{{{first.calendar + value, 1.0}}, {static_cast<double>(value), 1.0F}};
+    points.push_back(has_bit(column.calendar_baseline, value) ? ColumnPoint() : point);
   }
-  return {{axis}, [cells](std::size_t i, std::size_t /*j*/) { return cells[i]; }};
+  return {axis, points};
 }
 
 class DateEncoder final : public ColumnEncoder {
@@ -273,9 +273,9 @@ std::vector<ScoreLine> DateColumn::list_score_lines(const ColumnFeatures& first)
   return lines;
 }
 
-std::vector<ChartPlan> DateColumn::plan_charts(const std::string& name,
-                                               const ColumnFeatures& first) const {
-  std::vector<ChartPlan> plans{plan_trend_chart(*this, name, first)};
+std::vector<ChartPlan> DateColumn::plan_charts(const std::string& name, const ColumnFeatures& first,
+                                               std::span<const double> numbers) const {
+  std::vector<ChartPlan> plans{plan_trend_chart(*this, name, first, numbers)};
   for (std::size_t part = 0; part < kCalendarParts.size(); ++part)
     plans.push_back(plan_calendar_chart(*this, name, first, part));
   return plans;

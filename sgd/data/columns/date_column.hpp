@@ -51,7 +51,8 @@ struct DateColumn {
   [[nodiscard]] static std::vector<std::string> list_levels();
   [[nodiscard]] std::vector<ScoreLine> list_score_lines(const ColumnFeatures& first) const;
   [[nodiscard]] std::vector<ChartPlan> plan_charts(const std::string& name,
-                                                   const ColumnFeatures& first) const;
+                                                   const ColumnFeatures& first,
+                                                   std::span<const double> numbers) const;
   [[nodiscard]] NumberScale::Expectation describe_expectation(const std::string& name) const;
   [[nodiscard]] std::vector<std::string> describe_invalid(const std::string& name,
                                                           const ColumnStats& stats) const;

@@ -96,9 +96,14 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
       crossed[row] = {numbers[row], values[row].value};
   }
   if (irregular == 0) return;
+
+  const bool is_missing_unseen = setup.is_unseen(setup.features.missing);
   const std::span<FeatureEntry> missing = block.add_lane(setup.features.missing);
   for (std::size_t row = 0; row < numbers.size(); ++row) {
     missing[row] = {setup.features.missing, std::isnan(numbers[row]) ? 1.0F : 0.0F};
+    if (is_missing_unseen && std::isnan(numbers[row])) {
+      input.count(&UnexpectedValues::novel_missing, row);
+    }
     // Fitting corrects the deviation, and converts the table again.
     if (std::abs(scale.standardize(numbers[row])) > kMaxStandardized &&
         input.use() != TableUse::kFit)

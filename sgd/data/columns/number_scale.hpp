@@ -28,11 +28,12 @@ struct NumberScale {
   /// Returns the number that divides each value. A constant column may vary in further training.
   [[nodiscard]] double divisor() const { return deviation > 0.0 ? deviation : 1.0; }
   [[nodiscard]] double standardize(double number) const { return (number - mean) / divisor(); }
-  /// Returns the feature of `number`, or of a missing value, in a column that starts at `first`.
-  [[nodiscard]] ScoreLine::Part make_part(const ColumnFeatures& first,
-                                          std::optional<double> number) const {
-    return number ? ScoreLine::Part{first.value, standardize(*number)}
-                  : ScoreLine::Part{first.missing, 1.0};
+  /// Returns the point of `number`, or of a missing value, in a column that starts at `first`.
+  [[nodiscard]] ColumnPoint make_point(const ColumnFeatures& first,
+                                       std::optional<double> number) const {
+    if (!number) return {.features = {{first.missing, 1.0}}};
+    const double standardized = standardize(*number);
+    return {{{first.value, standardized}}, {*number, static_cast<float>(standardized)}};
   }
   /// Returns the values that a chart spans: the range, or else two deviations around the mean.
   [[nodiscard]] NumberRange find_chart_range() const {

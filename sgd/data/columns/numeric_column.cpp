@@ -19,15 +19,16 @@ double choose_centre(const NumberStats& numbers, bool has_intercept) {
   return !has_intercept || 2 * numbers.zeros > numbers.count ? 0.0 : numbers.mean;
 }
 
-/// Returns the features that `column` gives to `number`, or to a missing value.
-ChartPlan::Parts list_number_parts(const NumericColumn& column, const ColumnFeatures& first,
-                                   std::optional<double> number) {
-  ChartPlan::Parts parts{column.scale.make_part(first, number)};
-  if (column.knots.empty()) return parts;
+/// Returns what `column` gives to `number`, or to a missing value.
+ColumnPoint make_number_point(const NumericColumn& column, const ColumnFeatures& first,
+                              std::optional<double> number) {
+  ColumnPoint point = column.scale.make_point(first, number);
+  if (column.knots.empty()) return point;
   for (const auto [index, value] :
-       evaluate_spline_basis(column.knots, number.value_or(column.scale.mean)))
-    parts.push_back({first.listed + index, value});
-  return parts;
+       evaluate_spline_basis(column.knots, number.value_or(column.scale.mean))) {
+    point.features.push_back({first.listed + index, value});
+  }
+  return point;
 }
 
 class NumericEncoder final : public ColumnEncoder {
@@ -36,10 +37,15 @@ class NumericEncoder final : public ColumnEncoder {
       : column_(column), setup_(setup), expected_(column.describe_expectation(setup.name)) {}
 
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& /*names*/) const override {
-    const std::span<const double> numbers = read(input);
+    std::span<const double> numbers = read(input);
+    const bool has_curve = !column_.knots.empty();
+    if (column_.scale.range) {
+      if (input.use() == TableUse::kPredict) count_novel(numbers, input);
+      if (has_curve && !is_training(input.use())) numbers = clamp(numbers, input);
+    }
+
     column_.scale.encode(numbers, setup_, expected_, input, block);
-    if (!column_.knots.empty()) add_curve(numbers, block);
-    if (input.use() == TableUse::kPredict && column_.scale.range) count_novel(numbers, input);
+    if (has_curve) add_curve(numbers, block);
   }
 
   void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
@@ -72,6 +78,18 @@ class NumericEncoder final : public ColumnEncoder {
     return numbers;
   }
 
+  /// Returns `numbers` within the training range. Beyond it, only the linear weight of a curve
+  /// would go on, and that need not even have the direction of the curve at its end.
+  std::span<const double> clamp(std::span<const double> numbers, ColumnInput& input) const {
+    const NumberRange range = *column_.scale.range;
+    const std::span<double> clamped = input.make_numbers();  // It may be `numbers` itself.
+    for (std::size_t row = 0; row < numbers.size(); ++row) {
+      const double number = numbers[row];
+      clamped[row] = std::isfinite(number) ? std::clamp(number, range.min, range.max) : number;
+    }
+    return clamped;
+  }
+
   void add_curve(std::span<const double> numbers, FeatureBlock& block) const {
     const std::uint32_t first = setup_.features.listed;
     std::array<std::span<FeatureEntry>, kSplineLevels + 1> lanes;
@@ -90,21 +108,11 @@ class NumericEncoder final : public ColumnEncoder {
     const NumberRange range = *column_.scale.range;
     const double margin = range.min < range.max ? kNovelRangeWidths * (range.max - range.min)
                                                 : std::numeric_limits<double>::infinity();
-    const bool is_missing_novel = is_imputed_badly(range);
     for (std::size_t row = 0; row < numbers.size(); ++row) {
-      const double number = numbers[row];
-      if (number < range.min - margin || number > range.max + margin ||
-          (is_missing_novel && std::isnan(number)))
+      if (numbers[row] < range.min - margin || numbers[row] > range.max + margin) {
         input.count(&UnexpectedValues::novel, row);
+      }
     }
-  }
-
-  /// Returns true if a missing value counts as a number outside of the training `range`, and the
-  /// model has no weight for its indicator that would make up for that.
-  [[nodiscard]] bool is_imputed_badly(NumberRange range) const {
-    const double mean = column_.scale.mean;
-    return setup_.weighted_features && (mean < range.min || mean > range.max) &&
-           !std::ranges::binary_search(*setup_.weighted_features, setup_.features.missing);
   }
 
   const NumericColumn& column_;
@@ -154,26 +162,32 @@ void NumericColumn::describe_features(const std::string& name, const ColumnFeatu
     features[first.listed + i] = {name + '~' + std::to_string(i), FeatureRole::kCurve};
 }
 
-// Each knot gets the height of the curve there, including the linear term.
+// Each knot, and each end of the range, gets the height of the curve there, including the linear
+// term.
 std::vector<ScoreLine> NumericColumn::list_score_lines(const ColumnFeatures& first) const {
+  if (knots.empty()) return {};
+  std::set<double> corners(knots.begin(), knots.end());
+  if (scale.range) corners.insert({scale.range->min, scale.range->max});
+
   std::vector<ScoreLine> lines;
-  for (const double knot : knots)
-    lines.push_back({'@' + sgd::format_number(knot), list_number_parts(*this, first, knot)});
+  for (const double corner : corners) {
+    lines.push_back(
+        {'@' + sgd::format_number(corner), make_number_point(*this, first, corner).features});
+  }
   return lines;
 }
 
 std::vector<ChartPlan> NumericColumn::plan_charts(const std::string& name,
-                                                  const ColumnFeatures& first) const {
-  const auto [min, max] = scale.find_chart_range();
-  std::set<double> corners{min, max};
-  corners.insert(knots.begin(), knots.end());
-  ChartAxis axis{name, AxisKind::kNumbers, is_duration ? "seconds" : unit};
-  for (const double number : corners) axis.levels.push_back({format_number(number), number});
-  axis.levels.emplace_back();
-  const auto list_parts = [this, first, levels = axis.levels](std::size_t i, std::size_t /*j*/) {
-    return list_number_parts(*this, first, levels[i].position);
-  };
-  return {{{axis}, list_parts}};
+                                                  const ColumnFeatures& first,
+                                                  std::span<const double> numbers) const {
+  ChartPlan plan{{name, AxisKind::kNumbers, is_duration ? "seconds" : unit}};
+  for (const double number : numbers) plan.axis.levels.push_back({format_number(number), number});
+  plan.axis.levels.emplace_back();
+
+  for (const ChartLevel& level : plan.axis.levels) {
+    plan.points.push_back(make_number_point(*this, first, level.position));
+  }
+  return {plan};
 }
 
 NumberScale::Expectation NumericColumn::describe_expectation(const std::string& name) const {
@@ -193,7 +207,7 @@ std::string NumericColumn::describe_novel(const std::string& name, const ColumnS
   const std::string problem = fmt::format("are far outside the training range of {:.7g} to {:.7g}",
                                           scale.range->min, scale.range->max);
   return describe_values(name, novel, stats.rows, problem) +
-         (is_missing(novel.value) ? "; a missing value counts as 0 here, so fill it in" : "");
+         (knots.empty() ? "" : "; they are clamped, so the curve does not continue");
 }
 
 std::string NumericColumn::format_number(double number) const {

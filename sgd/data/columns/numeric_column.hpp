@@ -12,7 +12,8 @@
 namespace hogwild::sgd {
 
 /// A column of numbers, booleans or durations. It has the features of a NumberScale. With knots it
-/// also has evaluate_spline_basis() of the value, or of the mean if the value is missing.
+/// also has evaluate_spline_basis() of the value, or of the mean if the value is missing. After
+/// training, such a value is clamped to the training range.
 /// Column describes the members.
 struct NumericColumn {
   static constexpr ColumnTraits kTraits{
@@ -43,7 +44,9 @@ struct NumericColumn {
                          std::span<FeatureDescription> features) const;
   [[nodiscard]] std::vector<ScoreLine> list_score_lines(const ColumnFeatures& first) const;
   [[nodiscard]] std::vector<ChartPlan> plan_charts(const std::string& name,
-                                                   const ColumnFeatures& first) const;
+                                                   const ColumnFeatures& first,
+                                                   std::span<const double> numbers) const;
+  [[nodiscard]] std::vector<double> list_knots() const { return knots; }
   [[nodiscard]] NumberScale::Expectation describe_expectation(const std::string& name) const;
   [[nodiscard]] std::vector<std::string> describe_invalid(const std::string& name,
                                                           const ColumnStats& stats) const;

@@ -99,6 +99,8 @@ struct UnexpectedValues {
   MissingSpellings missing{};           ///< Only while fitting.
   /// In prediction: numbers far outside the training range, clamped dates, and new categories.
   Occurrences novel{};
+  /// In prediction: missing numbers or dates in a column that had none in training.
+  Occurrences novel_missing{};
   /// Local times whose offset is not the one that their column has in place of a named zone.
   Occurrences other_offset{};
 

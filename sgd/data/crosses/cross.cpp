@@ -100,8 +100,8 @@ CrossEncoder::CrossEncoder(const Cross& cross, std::span<const Column> columns,
                            CrossFeatures features, unsigned hash_bits)
     : features_(features),
       hash_bits_(hash_bits),
-      name_(cross.format(columns, '*')),
-      seed_(murmur3(name_)) {
+      name_(cross.format(columns)),
+      seed_(murmur3(cross.format(columns, '*'))) {
   for (std::size_t i = 0; const Factor& factor : cross.factors) {
     const Column& column = columns[factor.column];
     sides_[i++] = {&factor, factor.has_slope(column), factor.list_levels(column)};

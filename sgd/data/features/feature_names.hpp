@@ -21,7 +21,7 @@ namespace hogwild::sgd {
     const Recipe& recipe, std::span<const std::uint32_t> features, const HashedNames& names = {});
 
 /// Finds readable names for the hashed features while the training rows are converted:
-/// `COLUMN=VALUE`, `COLUMN:term`, `term`, or `A*B=VALUE` for a cross.
+/// `COLUMN=VALUE`, `COLUMN:term`, `term`, or `A:B=VALUE` for a cross.
 ///
 /// If several names hash to one feature, a majority vote (Boyer and Moore) over its first few
 /// occurrences picks one. Only the first 2^20 hashed features get names, of at most 100 bytes.

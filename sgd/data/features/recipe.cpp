@@ -145,7 +145,7 @@ bool Recipe::has_column(bool ColumnTraits::*trait) const {
 
 std::string Recipe::term_name(std::size_t term) const {
   if (term < columns.size()) return columns[term].name;
-  return crosses[term - columns.size()].format(columns, '*');
+  return crosses[term - columns.size()].format(columns);
 }
 
 std::optional<FeatureRole> Recipe::find_hashed_role(std::size_t term) const {

@@ -127,7 +127,7 @@ struct Recipe {
   std::uint64_t document_count = 0;  ///< The number of sampled training rows.
   DocumentFrequencies document_frequency{};
   /// In a model, the ascending features that occurred in training but have no weight. It tells a
-  /// useless category from an unknown one.
+  /// useless value from an unknown one.
   std::vector<std::uint32_t> unweighted_features{};
 
   /// Returns true if all features are the unchanged values of numeric columns.
@@ -135,7 +135,7 @@ struct Recipe {
   /// Returns true if some column has the `trait`.
   [[nodiscard]] bool has_column(bool ColumnTraits::*trait) const;
   [[nodiscard]] std::size_t term_count() const { return columns.size() + crosses.size(); }
-  /// Returns the name of a column, or `A*B` for a cross; see FeatureDescription::term.
+  /// Returns the name of a column, or `A:B` for a cross; see FeatureDescription::term.
   [[nodiscard]] std::string term_name(std::size_t term) const;
   /// Returns the role of the hashed features of `term`, or nullopt if it has none.
   [[nodiscard]] std::optional<FeatureRole> find_hashed_role(std::size_t term) const;

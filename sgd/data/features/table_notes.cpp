@@ -55,8 +55,14 @@ std::vector<std::string> describe_invalid_values(const Recipe& recipe, const Tab
 std::vector<std::string> describe_novel_values(const Recipe& recipe, const TableStats& stats) {
   std::vector<std::string> notes;
   for (const auto& [index, values] : stats.unexpected) {
-    if (values.novel.count > 0)
-      notes.push_back(recipe.columns[index].describe_novel(stats.column(index)));
+    const Column& column = recipe.columns[index];
+    if (values.novel.count > 0) notes.push_back(column.describe_novel(stats.column(index)));
+    if (values.novel_missing.count > 0) {
+      notes.push_back(fmt::format(
+          "{}; the model has learnt nothing about missing values there, so they count as {}",
+          describe_values(column.name, values.novel_missing, stats.rows, "are missing"),
+          column.format_number(column.scale()->mean)));
+    }
   }
   if (stats.labels.empty()) return notes;
   std::uint64_t count = 0;

@@ -7,15 +7,14 @@
 #include <algorithm>
 #include <cmath>
 #include <numeric>
+#include <set>
 #include <utility>
-
-#include "sgd/data/features/feature_names.hpp"
 
 namespace hogwild::sgd {
 namespace {
 
-/// The time per row grows with the square of this number.
-constexpr std::size_t kMaxMeasuredColumns = 128;
+/// All other columns get one share together.
+constexpr std::size_t kMaxMeasuredColumns = kMaxColumnShares - 1;
 
 /// The column of a table from which each feature of a run comes.
 struct FeatureColumns {
@@ -31,28 +30,24 @@ std::string format_group_name(std::span<const std::string> names) {
   return fmt::format("{}, {} and {} more", names[0], names[1], names.size() - 2);
 }
 
-/// Adds the last of FeatureColumns::names, and returns the index for hashed features that have no
-/// name, as with divided rows. If only one column is hashed, they are known to come from it.
-std::size_t add_hashed_group(const Recipe& recipe, std::vector<std::string>& names) {
-  std::vector<std::string> hashed;
-  std::size_t last = 0;
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    if (!recipe.find_hashed_role(i)) continue;
-    hashed.push_back(names[i]);
-    last = i;
-  }
-  names.push_back("hashed values of " + format_group_name(hashed));
-  return hashed.size() == 1 ? last : names.size() - 1;
-}
-
-/// Returns the column of each feature of `spec`.
-FeatureColumns find_feature_columns(const RunSpec& spec, const Recipe& recipe) {
+/// Returns the column or the pair of each feature of a run.
+FeatureColumns find_feature_columns(const RunTerms& terms) {
+  const Recipe& recipe = terms.layout().recipe();
   FeatureColumns found;
-  for (std::size_t i = 0; i < recipe.term_count(); ++i) found.names.push_back(recipe.term_name(i));
-  const std::size_t unnamed = add_hashed_group(recipe, found.names);
-  const std::vector<std::uint32_t>& ids = spec.constants.feature_ids;
-  for (const FeatureDescription& feature : describe_features(recipe, ids, spec.feature_names))
-    found.column.push_back(feature.term ? *feature.term : unnamed);
+  std::set<std::size_t> hashed;
+  for (std::size_t term = 0; term < recipe.term_count(); ++term) {
+    found.names.push_back(recipe.term_name(term));
+    if (recipe.find_hashed_role(term)) hashed.insert(terms.layout().find_owner(term));
+  }
+
+  std::vector<std::string> hashed_names;
+  for (const std::size_t term : hashed) hashed_names.push_back(found.names[term]);
+  found.names.push_back("hashed values of " + format_group_name(hashed_names));
+
+  for (const std::uint32_t term : terms.list_feature_terms()) {
+    found.column.push_back(term == RunTerms::kUnknownTerm ? recipe.term_count()
+                                                          : terms.layout().find_owner(term));
+  }
   return found;
 }
 
@@ -178,7 +173,6 @@ class Redundancy {
 std::vector<ColumnShare> rank_columns(std::span<const std::string> names,
                                       std::span<const std::optional<std::uint32_t>> terms,
                                       const Eigen::MatrixXd& covariance) {
-  constexpr double kMinListedShare = 0.005;
   if (!covariance.allFinite() || covariance.sum() <= 0.0) return {};
   const Redundancy redundancy(covariance);
   std::vector<ColumnShare> shares;
@@ -194,20 +188,21 @@ std::vector<ColumnShare> rank_columns(std::span<const std::string> names,
     total += shares.back().share;
   }
   for (ColumnShare& column : shares) column.share /= total;
-  std::erase_if(shares,
-                [](const ColumnShare& column) { return !(column.share >= kMinListedShare); });
+  std::erase_if(shares, [](const ColumnShare& column) { return !(column.share > 0.0); });
   std::ranges::sort(shares, std::ranges::greater{}, &ColumnShare::share);
-  shares.resize(std::min(shares.size(), kMaxColumnShares));
   return shares;
 }
 
 }  // namespace
 
-ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& weights)
+ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& weights,
+                                         const TermStatistics* statistics)
     : weights_(weights) {
   const SharedRecipe& recipe = spec.recipe;
-  if (!recipe || recipe->term_count() < 2) return;
-  const FeatureColumns columns = find_feature_columns(spec, *recipe);
+  if (statistics == nullptr || recipe->term_count() < 2) return;
+  const TermLayout& layout = run_terms_.emplace(spec, weights, *statistics).layout();
+
+  const FeatureColumns columns = find_feature_columns(*run_terms_);
   const std::size_t outputs = weights.output_count();
   std::vector<double> squares(columns.names.size());
   for (std::size_t index = 0; index < columns.column.size(); ++index) {
@@ -215,6 +210,12 @@ ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& wei
     for (const double weight : std::span(weights.w).subspan(index * outputs, outputs))
       squares[columns.column[index]] += weight * spread * weight * spread;
   }
+  // A column may have all of its effect in a pair.
+  for (const CrossTable& table : layout.tables()) {
+    for (const TableSide& side : table.sides)
+      squares[side.column()] += squares[table.features.term];
+  }
+
   std::vector<std::pair<double, std::size_t>> largest;
   for (std::size_t i = 0; i < columns.names.size(); ++i) {
     if (squares[i] > 0.0) largest.emplace_back(-squares[i], i);
@@ -231,6 +232,10 @@ ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& wei
   names_.emplace_back("(the other features)");
   terms_.emplace_back();
   for (const std::size_t i : columns.column) column_.push_back(position[i]);
+  for (std::size_t term = 0; term < recipe->term_count(); ++term) {
+    positions_.push_back(position[layout.find_owner(term)]);
+  }
+
   constexpr std::uint64_t kCheapProducts = 20'000'000;  // a few milliseconds
   const auto cheap_rows = std::clamp<std::uint64_t>(
       kCheapProducts / (names_.size() * names_.size() * outputs), 500, 10'000);
@@ -258,6 +263,11 @@ void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
       contributions[c * columns + column_[index]] +=
           weights_.w[index * outputs + c] * double{value};
   };
+  const Decomposition::Sink add_effect = [&](std::size_t term, std::size_t c, double effect) {
+    contributions[c * columns + positions_[term]] += effect;
+  };
+
+  RunRowDecoder::Buffer buffer{DecodedRow(run_terms_->layout())};
   for (std::uint64_t row = span.first; row < span.first + span.count(); ++row) {
     if (rows.weight(row) == 0.0) continue;
     // A row is sampled if the shuffle put it in the first places. Heavier rows get more of them.
@@ -267,6 +277,8 @@ void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
     if (static_cast<double>(row - span.first) >= places) continue;
     std::ranges::fill(contributions, 0.0);
     rows.for_each_nonzero(row, add_feature);
+    run_terms_->move_effects(rows, row, buffer, add_effect);
+
     const double weight = rows.weight(row) * count / places;
     total.weight += weight;
     for (std::size_t first = 0; first < contributions.size(); first += columns) {

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "sgd/job/run_spec.hpp"
+#include "sgd/job/stages/term_means.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 
 namespace hogwild::sgd {
@@ -27,8 +28,10 @@ namespace hogwild::sgd {
 /// Splits the scores of a model into the contributions of the columns.
 class ColumnContributions {
  public:
-  /// `weights` are those of the run `spec`, and must outlive this object. Takes O(weights) time.
-  ColumnContributions(const RunSpec& spec, const Weights& weights);
+  /// `weights` and `statistics` are those of the run `spec`. All must outlive this object. Without
+  /// `statistics`, it measures nothing. Takes O(weights) time.
+  ColumnContributions(const RunSpec& spec, const Weights& weights,
+                      const TermStatistics* statistics);
 
   /// Returns the number of sums in the moments, or 0 unless the run has two or more named columns.
   [[nodiscard]] std::size_t moment_count() const;
@@ -36,15 +39,17 @@ class ColumnContributions {
   /// `moments`. All rows of the run together give one sample, however they are divided.
   /// REQUIRES: `rows` are loaded, and `moments` has moment_count() elements.
   void add_moments(const TrainingRows& rows, RowSpan span, std::span<double> moments) const;
-  /// Returns the largest shares in descending order, or none if `moments` do not fit this model.
+  /// Returns the shares in descending order, or none if `moments` do not fit this model.
   [[nodiscard]] std::vector<ColumnShare> compute_shares(std::span<const double> moments) const;
 
  private:
   const Weights& weights_;
+  std::optional<RunTerms> run_terms_;
   std::vector<std::string> names_;  ///< The measured columns. The last stands for all others.
   std::vector<std::optional<std::uint32_t>> terms_;  ///< For each of names_, its term if it is one.
-  std::vector<std::uint32_t> column_;  ///< For each feature index, an index of names_.
-  std::uint64_t stride_ = 0;           ///< The number of rows for which one sampled row stands.
+  std::vector<std::uint32_t> column_;     ///< For each feature index, an index of names_.
+  std::vector<std::uint32_t> positions_;  ///< For each term, an index of names_.
+  std::uint64_t stride_ = 0;              ///< The number of rows for which one sampled row stands.
 };
 
 }  // namespace hogwild::sgd

@@ -9,6 +9,7 @@
 #include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/column_shares.hpp"
 #include "sgd/job/stages/divergence.hpp"
+#include "sgd/job/stages/term_means.hpp"
 #include "sgd/job/stages/update_check.hpp"
 
 namespace hogwild::sgd {
@@ -39,7 +40,7 @@ class Finalizer {
     if (rows_.test != nullptr && !spec_.has_private_test()) {
       set_test_results(
           sum_test_metrics(model_->weights, spec_, rule_, *rows_.test, /*partitions=*/{},
-                           /*is_final=*/true, options_.resources.threads),
+                           /*is_final=*/true, options_.resources.threads, report_.terms.get()),
           report_, spec_.constants.positive);
     }
     return std::move(report_);
@@ -118,15 +119,35 @@ class Finalizer {
     return has_diverged(model, baseline, spec_);
   }
 
+  /// Returns the total of kMetrics for a model with a recipe, and reports its TermStatistics.
+  [[nodiscard]] std::optional<ReduceAnswer> sum_metrics_and_terms() {
+    const auto sums = sum({.kind = ReduceKind::kMoments});
+    if (!sums) return std::nullopt;
+    TermStatistics terms = measure_terms(spec_, model_->weights, sums->moments);
+
+    // The moments are as many as the features, and the members do not need them yet.
+    RowMoments moments = std::exchange(terms.moments, {});
+    auto total = sum({.kind = ReduceKind::kMetrics,
+                      .model = model_,
+                      .terms = std::make_shared<const TermStatistics>(terms)});
+    if (!total) return std::nullopt;
+
+    terms.shares = ColumnContributions(spec_, model_->weights, &terms)
+                       .compute_shares(total->training.column_moments);
+    if (model_->expansion) terms.moments = std::move(moments);
+    report_.terms = std::make_shared<const TermStatistics>(std::move(terms));
+    return total;
+  }
+
   void measure_all_partitions() {
-    const auto total = sum({.kind = ReduceKind::kMetrics, .model = model_});
+    const auto total = spec_.recipe ? sum_metrics_and_terms()
+                                    : sum({.kind = ReduceKind::kMetrics, .model = model_});
     if (!total) return;
+
     const TrainingSums& training = total->training;
     const Metrics metrics = compute_metrics(training.metrics);
     set_test_results(total->private_test, report_, spec_.constants.positive);
     report_.train_loss = metrics.mean_loss;
-    report_.column_shares =
-        ColumnContributions(spec_, model_->weights).compute_shares(training.column_moments);
     report_.objective = compute_penalty() + report_.train_loss;
     report_.train_accuracy = metrics.accuracy();
     if (metrics.is_regression()) report_.train_rmse = metrics.regression.rmse;

@@ -105,8 +105,8 @@ std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel&
   return fmt::format(
       "the labels are predicted almost perfectly{}; check for a leak, and leave out any input that "
       "is unknown at prediction time{}{}",
-      name_sources(result.column_shares, features),
-      result.column_shares.empty() ? "" : " (--columns NAME=ignored)",
+      name_sources(model.column_shares, features),
+      model.column_shares.empty() ? "" : " (--columns NAME=ignored)",
       may_have_groups ? "; if several rows are from one subject, name it with --columns NAME=group"
                       : "");
 }

@@ -5,8 +5,26 @@
 
 #include "sgd/data/features/recipe.hpp"
 #include "sgd/job/defaults.hpp"
+#include "sgd/model/term_layout.hpp"
 
 namespace hogwild::sgd {
+namespace {
+
+/// Marks the columns of `recipe` whose listed categories are not all among the `kept` features.
+void note_dropped_categories(std::span<const std::uint32_t> kept, Recipe& recipe) {
+  const TermLayout layout(recipe);
+  std::vector<std::uint32_t> counts(recipe.columns.size());
+  for (const std::uint32_t feature : kept) {
+    if (feature < layout.features().first_cell) ++counts[layout.locate(feature).term];
+  }
+
+  for (std::size_t i = 0; i < counts.size(); ++i) {
+    Column& column = recipe.columns[i];
+    if (counts[i] < column.count_features().listed) column.note_dropped_categories();
+  }
+}
+
+}  // namespace
 
 std::expected<RunSpec, std::string> derive_spec(
     const RunSettings& settings, const LocalData& data,
@@ -24,6 +42,10 @@ std::expected<RunSpec, std::string> derive_spec(
   const LabelKind kind = data.guesses_task ? LabelKind::kGuess : to_label_kind(settings.loss);
   auto constants = merge_summaries(parts, settings, recipe, kind, data.initial.get());
   if (!constants) return std::unexpected(constants.error());
+  if (recipe && constants->dropped.features > 0) {
+    note_dropped_categories(constants->feature_ids, *recipe);
+  }
+
   constants->files_id = data.files_id;
   for (SegmentSummary& segment : constants->segments)
     segment.bytes = data.segment_bytes.at(segment.index);

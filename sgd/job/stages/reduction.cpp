@@ -7,6 +7,7 @@
 
 #include "sgd/base/parallel.hpp"
 #include "sgd/job/stages/column_shares.hpp"
+#include "sgd/job/stages/term_means.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -57,7 +58,7 @@ TrainingSums sum_training_metrics(const ReduceRequest& request, const RunSpec& s
   const Weights& weights = request.model->weights;
   UpdateRule zero_rule = rule;
   zero_rule.target.unit = weights.unit;  // The exact finish changes the Huber width.
-  const ColumnContributions columns(spec, weights);
+  const ColumnContributions columns(spec, weights, request.terms.get());
   TrainingSums sums{.column_moments = std::vector<double>(columns.moment_count())};
   const auto add_part = [&](const TrainingRows& segment, RowSpan span) {
     if (is_abandoned && is_abandoned()) return;
@@ -71,8 +72,20 @@ TrainingSums sum_training_metrics(const ReduceRequest& request, const RunSpec& s
   return sums;
 }
 
+std::vector<float> sum_moments(const RunSpec& spec, const TrainingRows& rows,
+                               std::span<const RowSpan> spans, unsigned threads,
+                               const CancelCheck& is_abandoned) {
+  MomentSummer summer(spec);
+  const auto add_part = [&](const TrainingRows& segment, RowSpan span) {
+    if (!is_abandoned || !is_abandoned()) summer.add(segment, span, threads);
+  };
+  for (const RowSpan span : spans) for_each_loaded_part(rows, span, add_part);
+  return summer.sums();
+}
+
 /// Adds `terms` to `sums`, element by element. Missing elements count as 0.
-void add_elements(std::vector<double> terms, std::vector<double>& sums) {
+template <typename Number>
+void add_elements(std::vector<Number> terms, std::vector<Number>& sums) {
   if (sums.size() < terms.size()) sums.swap(terms);
   std::ranges::transform(sums, terms, sums.begin(), std::plus{});
 }
@@ -81,6 +94,7 @@ void add_elements(std::vector<double> terms, std::vector<double>& sums) {
 
 void ReduceAnswer::add(ReduceAnswer other) {
   pass.add(other.pass);
+  add_elements(std::move(other.moments), moments);
   training.metrics += other.training.metrics;
   training.zero_loss += other.training.zero_loss;
   add_elements(std::move(other.training.column_moments), training.column_moments);
@@ -113,12 +127,16 @@ std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const
                              {resources.threads, resources.instruction_set, is_cancelled,
                               resources.pool, spec.settings.is_reproducible()});
       break;
+    case ReduceKind::kMoments:
+      answer.moments = sum_moments(spec, train, spans, resources.threads, is_abandoned);
+      break;
     case ReduceKind::kMetrics:
       answer.training =
           sum_training_metrics(request, spec, rule, train, spans, resources.threads, is_abandoned);
       if (spec.has_private_test() && rows.test != nullptr) {
-        answer.private_test = sum_test_metrics(request.model->weights, spec, rule, *rows.test,
-                                               partitions, /*is_final=*/true, resources.threads);
+        answer.private_test =
+            sum_test_metrics(request.model->weights, spec, rule, *rows.test, partitions,
+                             /*is_final=*/true, resources.threads, request.terms.get());
         answer.private_test.summarize();
       }
       break;
@@ -131,9 +149,14 @@ std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const
 
 MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec, const UpdateRule& rule,
                             const TrainingRows& test, std::span<const Partition> partitions,
-                            bool is_final, unsigned threads) {
-  const MetricOptions options{rule.loss, threads, rule.class_weight, spec.decision_rule(),
-                              is_final};
+                            bool is_final, unsigned threads, const TermStatistics* terms) {
+  MetricOptions options{rule.loss, threads, rule.class_weight, spec.decision_rule(), is_final};
+  std::optional<RunTerms> imputer;
+  if (terms != nullptr) {
+    options.adjust_scores =
+        std::bind_front(&RunTerms::impute, &imputer.emplace(spec, weights, *terms));
+  }
+
   MetricSums sums;
   const auto add = [&](const TrainingRows& segment, RowSpan span) {
     sums += sum_metrics(weights, segment, span, options);

@@ -24,6 +24,7 @@ enum class ReduceKind : std::uint8_t {
   kReading,     ///< Nothing: the members only parse segments, and keep their rows.
   kStatistics,  ///< The DataSummary, from which the job is planned. The loader computes it.
   kPass,        ///< One pass of the exact finish.
+  kMoments,     ///< The sums of a MomentSummer, if the job has a recipe.
   kMetrics,     ///< The TrainingSums, and the results on private test rows.
 };
 
@@ -33,14 +34,20 @@ struct ReduceRequest {
   std::shared_ptr<const SolverPass> pass{};  ///< Only for kPass.
   /// The model that kMetrics measures. It has no passes unless it comes from the finish.
   std::shared_ptr<const Solution> model{};
+  /// For kMetrics, the means and the unseen features of a final model with a recipe. Otherwise
+  /// null.
+  std::shared_ptr<const TermStatistics> terms{};
   /// For kStatistics, what shards that fit a recipe together have told so far.
   std::shared_ptr<const TableEvidence> evidence{};
   /// For kStatistics, the number of the first row of each segment. It is empty unless
   /// RunSettings::needs_segment_starts(), and an earlier reduction has counted the rows.
   std::vector<std::uint64_t> segment_starts{};
 
-  /// Returns the number of passes that the finish has requested so far.
-  [[nodiscard]] std::uint64_t passes() const { return model ? model->passes : pass->state.passes; }
+  /// Returns the number of passes that the finish has requested so far, or 0 for kMoments.
+  [[nodiscard]] std::uint64_t passes() const {
+    if (model) return model->passes;
+    return pass ? pass->state.passes : 0;
+  }
 };
 
 /// The sums from which the objective and the training metrics of a model follow.
@@ -53,6 +60,7 @@ struct TrainingSums {
 /// The answer to a ReduceRequest for some partitions. The fields of the other kinds are empty.
 struct ReduceAnswer {
   PassSums pass{};
+  std::vector<float> moments{};
   TrainingSums training{};
   MetricSums private_test{};
   std::vector<std::shared_ptr<const DataSummary>> summaries{};  ///< They cover disjoint partitions.
@@ -76,10 +84,10 @@ using Reducer = std::function<std::optional<ReduceAnswer>(ReduceRequest)>;
 
 /// Returns the sums of `weights` on the `test` rows. May throw UnreadableRows.
 /// Of rows that segments hold out, only those of `partitions` count. If `is_final`, the sums
-/// include the details.
+/// include the details. With `terms`, new values are imputed as in prediction.
 [[nodiscard]] MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec,
                                           const UpdateRule& rule, const TrainingRows& test,
                                           std::span<const Partition> partitions, bool is_final,
-                                          unsigned threads);
+                                          unsigned threads, const TermStatistics* terms = nullptr);
 
 }  // namespace hogwild::sgd

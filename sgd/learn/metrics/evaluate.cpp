@@ -46,6 +46,7 @@ class ChunkEvaluator {
       const std::size_t count = std::min<std::uint64_t>(block_rows, last - first);
       block.assign(rows_.matrix(), first, count);
       block.score(weights_.w.data(), weights_.bias, scores.data());
+      if (options_.adjust_scores) options_.adjust_scores(rows_, {first, first + count}, scores);
       losses_.evaluate(rows_.labels(), first, count, scores.data());
       for (std::size_t i = 0; i < count; ++i) {
         const double weight = rows_.weight(first + i);

@@ -9,6 +9,8 @@
 //                     penalty() returns the rest of the objective.
 //   probability.hpp   maps scores to probabilities, and decides by a threshold.
 //   history.hpp       HistoryPoint records one evaluation of a run.
+//   term_statistics.hpp
+//                     TermStatistics says what each column of a table is worth to the model.
 //   evaluation_report.hpp
 //                     EvaluationRequest and EvaluationReport, by which a Run (sgd/cluster/) asks
 //                     its caller to evaluate a model, and receives the result.
@@ -17,6 +19,7 @@
 // order. The definitions of the metrics follow scikit-learn.
 
 #include <cstdint>
+#include <functional>
 #include <span>
 
 #include "sgd/data/training/training_rows.hpp"
@@ -44,6 +47,9 @@ struct MetricOptions {
   std::span<const ClassWeight> class_weight{};
   DecisionRule decision{};
   bool is_detailed = false;  ///< If true, also calls MetricSums::add_scores() or add_to_sample().
+  /// If set, may change the scores of some rows, of the shape [rows, outputs]. Threads call it
+  /// concurrently.
+  std::function<void(const TrainingRows&, RowSpan, std::span<double> scores)> adjust_scores{};
 };
 
 /// Returns the sums of `weights` on the rows in `span`. Takes O(nonzeros·outputs) time.

@@ -7,6 +7,7 @@
 
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/metrics/history.hpp"
+#include "sgd/learn/metrics/term_statistics.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/learn/rule/solution.hpp"
 
@@ -23,15 +24,6 @@ struct EvaluationRequest {
   bool skips_finish = false;  ///< True if a final evaluation must make no exact pass.
   bool lacks_memory = false;  ///< True if this process is too small to run the exact finish.
 };
-
-/// The relative cost of leaving out one column of a table, or several that replace each other.
-struct ColumnShare {
-  std::string name{};
-  double share = 0.0;
-  std::vector<std::uint32_t> terms{};  ///< The terms of the recipe that `name` stands for.
-};
-/// The maximum size of EvaluationReport::column_shares.
-inline constexpr std::size_t kMaxColumnShares = 10;
 
 /// The metrics of the --init model on the new rows, before it is trained on them.
 struct UpdateTest {
@@ -62,7 +54,7 @@ struct EvaluationReport {
   double train_loss = kUnknown;
   double train_accuracy = kUnknown;
   double train_rmse = kUnknown;
-  std::vector<ColumnShare> column_shares{};  ///< The largest shares, in descending order.
+  std::shared_ptr<const TermStatistics> terms{};  ///< Null without a recipe.
   /// True if --max-time cut the exact finish short. Other members see that in the stop reason.
   bool is_out_of_time = false;
   bool lacks_memory = false;  ///< True if the exact finish was left undone for lack of memory.

@@ -182,7 +182,7 @@ def test_two_numeric_columns_have_their_own_features_and_a_small_model(tables):
     output, report = tables.train(tables.write_lines("t.csv", "feature_139,feature_266,label", *rows), "--test", "20%")
     assert " 2 features;" in output
     assert report["result"]["test_accuracy"] > 0.97
-    assert tables.model.stat().st_size < 3000
+    assert tables.model.stat().st_size < 3500
 
 
 def test_one_invalid_value_leaves_a_column_numeric(tables):
@@ -360,7 +360,7 @@ def test_scores_computed_from_weights_csv_equal_those_of_predict(swarm, tables):
     predictions = tables.predict(table, "--scores").stdout.splitlines()
     for row, prediction in zip(csv.DictReader(io.StringIO(table.read_text())), predictions, strict=True):
         income = standardize(row, "income")
-        features = {"": 1, "income": income, f"city={row['city']}": 1, f"income*city={row['city']}": income}
+        features = {"": 1, "income": income, f"city={row['city']}": 1, f"income:city={row['city']}": income}
         features |= {"age": standardize(row, "age")} if row["age"] else {"age=": 1}
         score = sum(float(entries[name]["weight"]) * value for name, value in features.items())
         assert score == pytest.approx(float(prediction.split()[1]), abs=1e-4)

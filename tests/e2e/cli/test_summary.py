@@ -102,7 +102,7 @@ def test_each_cross_has_its_own_share(tmp_path, command):
     crosses = ["--columns", "hour=categorical", "--cross", "hour:workday", "--cross", "hour:celsius"]
     bikes = ["--train", REPOSITORY / "docs/examples/bikes.csv", "--label", "rentals"]
     summary = parse_summary(hogwild(*command, *bikes, *crosses, "--out", tmp_path).stdout)
-    assert "hour*workday" in summary["matters"].split(", ")
+    assert "hour:workday" in summary["matters"].split(", ")
     assert "hashed" not in summary["matters"]
 
 

@@ -84,8 +84,7 @@ def test_the_exported_table_gives_the_scores_and_is_served(swarm, model):
     knots, scores = zip(*((float(name[2:]), weight) for name, weight in weights.items() if name.startswith("x@")))
 
     def compute_score(shop, x):
-        beyond = (x - np.clip(x, knots[0], knots[-1])) / float(lines["x"]["deviation"])
-        return weights[""] + weights.get(f"shop={shop}", 0) + np.interp(x, knots, scores) + weights["x"] * beyond
+        return weights[""] + weights.get(f"shop={shop}", weights.get("shop@unseen", 0)) + np.interp(x, knots, scores)
 
     rows = [("shop 3", -1), ("shop 4", 2.2), ("new", 4), ("shop 5", 8)]
     assert predict(swarm, model, rows) == pytest.approx([compute_score(*row) for row in rows], abs=1e-3)

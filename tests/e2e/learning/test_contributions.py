@@ -112,9 +112,10 @@ def test_terms_that_share_hash_buckets_keep_their_own_parts(swarm):
     scores = {(row["a"], row["b"]): float(row["predicted_label"]) for row in rows}
     base = scores["", ""]
     assert len(set(scores.values())) > 4
+    empty = get_parts(rows[-1])
     for row in rows:
-        alone = {"a": scores[row["a"], ""] - base, "b": scores["", row["b"]] - base, "intercept": base}
-        assert get_parts(row) == pytest.approx(alone, abs=1e-5)
+        alone = {"a": scores[row["a"], ""] - base, "b": scores["", row["b"]] - base, "intercept": 0}
+        assert {term: part - empty[term] for term, part in get_parts(row).items()} == pytest.approx(alone, abs=1e-5)
 
 
 def test_the_exposure_contributes_its_logarithm(swarm):

@@ -35,7 +35,7 @@ def train(swarm, *options):
 
 
 def predict_line(swarm, model):
-    return list(map(float, hogwild("predict", model, write_table(swarm, "new.csv", x=[-50, 50, 150])).stdout.split()))
+    return list(map(float, hogwild("predict", model, write_table(swarm, "new.csv", x=[1, 50, 99])).stdout.split()))
 
 
 def read_weights(model, column):
@@ -46,12 +46,12 @@ def read_weights(model, column):
 
 @pytest.mark.parametrize("noise", [0, 0.01, 5])
 @pytest.mark.parametrize("loss", ["squared", "huber"])
-def test_a_needless_curve_is_a_straight_line_beyond_the_data_also_after_updates(swarm, loss, noise):
+def test_a_needless_curve_is_a_straight_line_also_after_updates(swarm, loss, noise):
     model = train(swarm, write_line(swarm, "first.csv", 3000, noise), "--splines", "--loss", loss)
-    assert predict_line(swarm, model) == pytest.approx([-150, 150, 450], abs=1.5)
+    assert predict_line(swarm, model) == pytest.approx([3, 150, 297], abs=0.75)
     for rows in 50, 2000:
         train(swarm, write_line(swarm, "next.csv", rows, noise), "--init", model)
-        assert predict_line(swarm, model) == pytest.approx([-150, 150, 450], abs=1.5)
+        assert predict_line(swarm, model) == pytest.approx([3, 150, 297], abs=0.75)
 
 
 @pytest.mark.parametrize(

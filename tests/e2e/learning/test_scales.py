@@ -114,11 +114,13 @@ def test_a_column_that_floats_blur_is_reported(swarm):
 
 
 @pytest.mark.parametrize("bias", ["true", "false"])
-def test_a_missing_number_that_counts_as_an_unseen_zero_is_reported(swarm, bias):
+def test_a_new_missing_number_is_reported_with_its_substitute(swarm, bias):
     X, model = np.random.default_rng(3).normal(100, 5, (100, 2)), swarm.directory / "model"
     hogwild("train", *write_formats(swarm, X, X[:, 0])[0], f"--bias={bias}", "--model", model)
     notes = hogwild("predict", model, swarm.write("new.csv", ["x0,x1\n,100\n"])).stderr
-    assert ("a missing value counts as 0" in notes) == (bias == "false")
+    assert float(notes.partition("they count as")[2]) == pytest.approx(
+        0 if bias == "false" else X[:, 0].mean(), abs=1e-3
+    )
 
 
 def test_data_info_tells_large_labels_apart(swarm):

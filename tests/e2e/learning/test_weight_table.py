@@ -29,14 +29,14 @@ def compute_score(lines, days, shop, price):
     clamped = min(max(days, first), last)
     trend, price = standardize("day", clamped), standardize("price", price)
     values = {"": 1, "day": trend, "price": price, f"shop={shop}": 1}
-    values |= {f"day*shop={shop}": trend, f"price*shop={shop}": price}
+    values |= {f"day:shop={shop}": trend, f"price:shop={shop}": price}
     for part in "%A", "%B":
         own, nearest = format(to_date(days), part), format(to_date(clamped), part)
         substitute = f"day>{own}" if days > last else f"day<{own}"
         if days != clamped and substitute in lines:
-            values |= {substitute: 1, f"day*shop={nearest}*{shop}": 1}
+            values |= {substitute: 1, f"day:shop={nearest}*{shop}": 1}
         else:
-            values |= {f"day={own}": 1, f"day*shop={own}*{shop}": 1}
+            values |= {f"day={own}": 1, f"day:shop={own}*{shop}": 1}
     return sum(value * float(lines[name]["weight"]) for name, value in values.items() if name in lines)
 
 
@@ -46,7 +46,7 @@ def test_the_table_gives_the_scores_of_any_date_and_of_crosses(swarm, sales, has
     crosses = ["--cross", "day:shop", "--cross", "price:shop", "--hash", hash_bits]
     hogwild("train", sales, *crosses, "--model", model, "--weights-csv", written)
     assert hogwild("export", model, exported).stderr == ""
-    rows = list(itertools.product(range(FIRST_DAY - 400, FIRST_DAY + 600, 10), ["s1", "new"], [5]))
+    rows = list(itertools.product(range(FIRST_DAY - 400, FIRST_DAY + 600, 10), ["s1", "s2"], [5]))
     new = swarm.write("new.csv", ["day,shop,price\n", *(f"{to_date(days)},{shop},{x}\n" for days, shop, x in rows)])
     predicted = hogwild("predict", model, new)
     assert "176 of 200 values are outside the training range of 2025-02-01 to 2025-05-31" in predicted.stderr

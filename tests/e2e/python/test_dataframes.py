@@ -197,7 +197,7 @@ def test_fit_warns_of_a_column_that_leaks_the_label(estimator, table, y):
 def test_crossed_columns_may_have_any_names():
     names = ["a=numeric,c", "b\\,:d"]
     model = HogwildClassifier(crosses=[names]).fit(X[["age", "member"]].set_axis(names, axis=1), Y)
-    assert "*".join(names) in model.coef_names_
+    assert ":".join(names) in model.coef_names_
 
 
 def test_ids_stay_the_same_categories_when_pandas_turns_them_into_floats():
@@ -261,7 +261,8 @@ class TestTableOfNumbers:
         model, gaps = HogwildRegressor().fit(self.table, self.price), self.table.copy()
         gaps.loc[0, "size"] = np.nan
         expected = model.predict(gaps.fillna(self.table.mean()))
-        np.testing.assert_allclose(model.predict(gaps), expected, atol=1e-3)
+        with pytest.warns(HogwildWarning, match="1 of 200 values are missing"):
+            np.testing.assert_allclose(model.predict(gaps), expected, atol=1e-3)
         assert model.partial_fit(gaps, self.price).score(self.table, self.price) > 0.99
 
     def test_stays_sparse(self):
@@ -334,7 +335,7 @@ def test_partial_fit_learns_new_classes_of_the_list_and_new_categories():
 def test_the_parameters_for_tables_reach_the_recipe():
     kinds = {"zip": "ignored", "age": "categorical"}
     model = HogwildClassifier(column_kinds=kinds, crosses=[("plan", "member")], ngrams=2, hash_bits=20).fit(X, Y)
-    assert {"review:great service", "plan*member=pro", "age=40"} <= set(model.coef_names_)
+    assert {"review:great service", "plan:member=pro", "age=40"} <= set(model.coef_names_)
     assert model._model.n_features > 2**19
     assert model.score(X.drop(columns="zip"), Y) > 0.8
 

@@ -284,6 +284,23 @@ BOOST_AUTO_TEST_CASE(fuzzed_models_are_valid_or_rejected) {
   });
 }
 
+BOOST_AUTO_TEST_CASE(fuzzed_term_statistics_fit_the_run_or_are_rejected) {
+  RunSpec spec = full_snapshot().spec;
+  spec.recipe = std::make_shared<const Recipe>(Recipe{.columns = {{"x", NumericColumn()}}});
+  const TermStatistics terms{.means = {1, 2, 3},
+                             .unseen_features = {2},
+                             .shares = {{"x", 1.0, {0}}},
+                             .moments = {.features = {0.5F, 1, 0}}};
+  const EvaluationReport result{.terms = std::make_shared<const TermStatistics>(terms)};
+
+  const Bytes bytes = encode(result, spec);
+  BOOST_CHECK(decode<EvaluationReport>(bytes, spec).value().terms->moments == terms.moments);
+  fuzz(1'000, [&](FuzzRandom& random) { return check_damaged(random, result, spec); });
+
+  spec.recipe = std::make_shared<const Recipe>(Recipe{.columns = {{"x", DateColumn()}}});
+  BOOST_TEST(!decode<EvaluationReport>(bytes, spec));
+}
+
 BOOST_AUTO_TEST_CASE(weights_are_narrowed_only_if_that_changes_no_bit) {
   const std::vector floats{0.1F, -3e38F, 0.0F, 1e-42F};
   std::vector<double> weights = widen(floats, 1.0 / 3);

@@ -50,9 +50,11 @@ BOOST_AUTO_TEST_CASE(categories_are_compared_with_the_average_of_their_column) {
                          .classes = {"stays", "leaves"}};
   const auto recipe = std::make_shared<const Recipe>(
       Recipe{.columns = {{"news", CategoricalColumn()}, {"age", NumericColumn()}}});
-  const auto effects = rank_features(
-      dense({.labels = {2.0F, 1.0F}, .weight = {2.0, 6.0, 3.0, 3.0}, .recipe = recipe}), info,
-      std::vector<ColumnShare>{{"age", 0.75}, {"news", 0.25}});
+  const auto effects = rank_features(dense({.labels = {2.0F, 1.0F},
+                                            .weight = {2.0, 6.0, 3.0, 3.0},
+                                            .recipe = recipe,
+                                            .column_shares = {{"age", 0.75}, {"news", 0.25}}}),
+                                     info);
   BOOST_TEST_REQUIRE(effects.size() == 5U);
   BOOST_TEST(effects[0].name == "age");
   BOOST_TEST(effects[0].label.empty());

@@ -1,0 +1,489 @@
+#include "sgd/job/stages/term_means.hpp"
+
+#include <Eigen/SparseCholesky>
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <numeric>
+#include <utility>
+
+#include "sgd/base/parallel.hpp"
+#include "sgd/job/continuation.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+float to_moment(double value) {
+  // The sums of thousands of members must still add up to a finite float.
+  constexpr double kMax = std::numeric_limits<float>::max() / 0x1p16;
+  return static_cast<float>(std::clamp(value, -kMax, kMax));
+}
+
+std::vector<std::uint32_t> find_feature_terms(const RunSpec& spec, const TermLayout& layout) {
+  const Recipe& recipe = *spec.recipe;
+  std::vector<std::uint32_t> hashed_terms;
+  for (std::uint32_t term = 0; term < recipe.term_count(); ++term) {
+    if (recipe.find_hashed_role(term)) hashed_terms.push_back(term);
+  }
+
+  const std::uint32_t unnamed = hashed_terms.size() == 1 ? hashed_terms[0] : RunTerms::kUnknownTerm;
+  std::vector<std::uint32_t> terms;
+  terms.reserve(spec.constants.feature_ids.size());
+  for (const std::uint32_t id : spec.constants.feature_ids) {
+    terms.push_back(id < layout.features().first_hashed ? layout.locate(id).term : unnamed);
+  }
+
+  const HashedNames& names = spec.feature_names;
+  if (hashed_terms.size() < 2 || names.features.empty()) return terms;
+  const FeatureIndex order = FeatureIndex::make_compact(spec.constants.feature_ids);
+  for (std::size_t i = 0; i < names.features.size(); ++i) {
+    const std::uint32_t index = order.to_index(names.features[i]);
+    if (index != FeatureIndex::kNoIndex && terms[index] == RunTerms::kUnknownTerm &&
+        std::ranges::binary_search(hashed_terms, names.terms[i])) {
+      terms[index] = names.terms[i];
+    }
+  }
+  return terms;
+}
+
+RowMoments average_moment_sums(const RunConstants& constants, std::span<const float> sums) {
+  const double weight = std::max(sums[0], std::numeric_limits<float>::min());
+  const std::size_t features = constants.feature_ids.size();
+
+  RowMoments moments;
+  moments.features.reserve(features);
+  for (std::size_t j = 0; j < features; ++j) {
+    const double centred = sums[1 + j] / weight / constants.total_scale(j);
+    moments.features.push_back(to_moment(centred + constants.subtracted_mean(j)));
+  }
+  for (const float sum : sums.subspan(1 + features)) {
+    moments.pairs.push_back(to_moment(sum / weight));
+  }
+  return moments;
+}
+
+/// Calls visit(i, j, feature index) for each cell of `table` that `order` has.
+void for_each_cell(const CrossTable& table, const FeatureIndex& order, const auto& visit) {
+  const std::uint32_t width = table.sides.size() == 2 ? table.sides[1].level_count : 1;
+  for (std::uint32_t i = 0; i < table.sides[0].level_count; ++i) {
+    for (std::uint32_t j = 0; j < width; ++j) {
+      const std::uint32_t index = order.to_index(table.find_feature(i, j));
+      if (index != FeatureIndex::kNoIndex) visit(i, j, index);
+    }
+  }
+}
+
+/// Computes TermStatistics::means.
+class TermAverager {
+ public:
+  TermAverager(const RunSpec& spec, const Weights& weights, const RowMoments& moments)
+      : spec_(spec), weights_(weights), moments_(moments) {}
+
+  std::vector<double> run() && {
+    average_features();
+
+    if (!layout_.tables().empty()) index_ = FeatureIndex::make_compact(spec_.constants.feature_ids);
+    for (const CrossTable& table : layout_.tables()) {
+      if (table.is_hashed()) continue;
+      for_each_cell(table, index_,
+                    [&](std::uint32_t /*i*/, std::uint32_t /*j*/, std::uint32_t index) {
+                      add_weights(index, moments_.features[index], slot(table.slot));
+                    });
+      if (table.is_pair()) purify(table);
+    }
+    return std::move(means_);
+  }
+
+ private:
+  using RowMajorMatrix = Eigen::Matrix<double, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
+
+  [[nodiscard]] double* slot(std::size_t index) { return &means_[index * outputs_]; }
+
+  /// Adds `factor` times the weights of a feature index, in the units of the input, to `sums`.
+  void add_weights(std::size_t index, double factor, double* sums) const {
+    factor *= spec_.constants.total_scale(index);
+    for (std::size_t c = 0; c < outputs_; ++c) sums[c] += factor * weights_.w[index * outputs_ + c];
+  }
+
+  /// Adds the mean score of each feature to its term, except for the listed cells.
+  void average_features() {
+    const std::vector<std::uint32_t> terms = find_feature_terms(spec_, layout_);
+    std::vector<double> unnamed(outputs_);
+    std::vector<double> listed_shares(spec_.recipe->term_count());
+    for (std::size_t j = 0; j < terms.size(); ++j) {
+      const double mean = moments_.features[j];
+      const FeatureOrigin origin = layout_.locate(spec_.constants.feature_ids[j]);
+      if (origin.kind != FeatureOrigin::Kind::kHashed) listed_shares[origin.term] += mean;
+
+      if (terms[j] == RunTerms::kUnknownTerm) {
+        add_weights(j, mean, unnamed.data());
+      } else if (origin.kind != FeatureOrigin::Kind::kCell) {
+        add_weights(j, mean, slot(layout_.first_slot(terms[j]) + origin.lane));
+      }
+    }
+
+    // Dividing this mean by a guess would give a useless column a large constant contribution.
+    if (const auto term = find_main_hashed_term(listed_shares)) {
+      for (std::size_t c = 0; c < outputs_; ++c) slot(layout_.first_slot(*term))[c] += unnamed[c];
+    }
+  }
+
+  /// Returns the term that gives the rows nearly all of their hashed features, if there is one.
+  /// `listed_shares` are the shares of the rows in which each term has a listed level.
+  [[nodiscard]] std::optional<std::size_t> find_main_hashed_term(
+      std::span<const double> listed_shares) const {
+    constexpr double kUsualWords = 20.0;
+    constexpr double kMinMainShare = 0.9;
+    std::vector<double> counts(listed_shares.size());
+    for (std::size_t term = 0; term < counts.size(); ++term) {
+      const std::optional<FeatureRole> role = spec_.recipe->find_hashed_role(term);
+      if (!role) continue;
+      counts[term] =
+          role == FeatureRole::kWord ? kUsualWords : std::max(0.0, 1.0 - listed_shares[term]);
+    }
+
+    // The cells of a slope are no indicators, and its products have a mean near 0.
+    for (const CrossTable& table : layout_.tables()) {
+      if (std::ranges::any_of(table.sides, &TableSide::is_slope)) counts[table.features.term] = 0.0;
+    }
+
+    const double total = std::accumulate(counts.begin(), counts.end(), 0.0);
+    for (std::size_t term = 0; term < counts.size(); ++term) {
+      if (counts[term] > kMinMainShare * total) return term;
+    }
+    return std::nullopt;
+  }
+
+  [[nodiscard]] double moment(const CrossTable& table, std::size_t i, std::size_t j) const {
+    return moments_.pairs[table.find_moment(i, j)];
+  }
+
+  /// Returns the mean of the moment `i` of one side alone.
+  [[nodiscard]] double margin(const CrossTable& table, std::size_t side, std::size_t i) const {
+    const std::size_t constant = table.sides[1 - side].constant_moment();
+    return side == 0 ? moment(table, i, constant) : moment(table, constant, i);
+  }
+
+  /// Returns true if level `i` of `side` gets an effect. Beside a slope, the effect of a level
+  /// tells the mean number of its rows, so a level of a few rows gets none.
+  [[nodiscard]] bool has_effect(const CrossTable& table, std::size_t side, std::size_t i) const {
+    constexpr double kMinRowsBesideSlope = 4.5;
+    const double square = margin(table, side, table.sides[side].squared_moment(i));
+    if (table.sides[side].is_slope || !table.sides[1 - side].is_slope) return square > 0.0;
+
+    const RunConstants& constants = spec_.constants;
+    return square * spec_.learned_weight() / constants.mean_weight > kMinRowsBesideSlope;
+  }
+
+  /// Returns true if some level has rows, but gets no effect.
+  [[nodiscard]] bool has_withheld_level(const CrossTable& table) const {
+    for (std::size_t side = 0; side < 2; ++side) {
+      for (std::size_t i = 0; i < table.sides[side].level_count; ++i) {
+        if (margin(table, side, i) > 0.0 && !has_effect(table, side, i)) return true;
+      }
+    }
+    return false;
+  }
+
+  /// Numbers the unknowns of purify(). The constant has the number 0.
+  [[nodiscard]] static int find_unknown(const CrossTable& table, std::size_t side, std::size_t i) {
+    return static_cast<int>(1 + (side == 0 ? 0 : table.sides[0].level_count) + i);
+  }
+
+  /// Returns the lower triangle of the mean products of the constant and the levels of both sides.
+  [[nodiscard]] Eigen::SparseMatrix<double> make_gram_matrix(const CrossTable& table) const {
+    // The levels of a side add up to the constant, and columns may be copies, which should get
+    // equal parts. So the matrix needs a ridge, which must exceed the rounding errors of the
+    // moments.
+    // Two similar numbers need a larger one, or they would get large and opposite slopes by chance.
+    const double ridge = std::ranges::all_of(table.sides, &TableSide::is_slope) ? 1e-3 : 1e-5;
+
+    // The constant would act as the effect of the levels that must have none.
+    const bool has_constant = !has_withheld_level(table);
+    std::vector<Eigen::Triplet<double>> entries{{0, 0, 1.0}};
+    for (std::size_t side = 0; side < 2; ++side) {
+      for (std::size_t i = 0; i < table.sides[side].level_count; ++i) {
+        const int unknown = find_unknown(table, side, i);
+        if (!has_effect(table, side, i)) {
+          entries.emplace_back(unknown, unknown, 1.0);
+          continue;
+        }
+        const double square = margin(table, side, table.sides[side].squared_moment(i));
+        if (has_constant) entries.emplace_back(unknown, 0, margin(table, side, i));
+        entries.emplace_back(unknown, unknown, (1.0 + ridge) * square);
+      }
+    }
+
+    for (std::size_t i = 0; i < table.sides[0].level_count; ++i) {
+      for (std::size_t j = 0; j < table.sides[1].level_count; ++j) {
+        const double product = moment(table, i, j);
+        if (product == 0.0 || !has_effect(table, 0, i) || !has_effect(table, 1, j)) continue;
+        entries.emplace_back(find_unknown(table, 1, j), find_unknown(table, 0, i), product);
+      }
+    }
+
+    const int size = find_unknown(table, 1, table.sides[1].level_count);
+    Eigen::SparseMatrix<double> gram(size, size);
+    gram.setFromTriplets(entries.begin(), entries.end());
+    return gram;
+  }
+
+  /// Finds the effects of the two sides of a pair, as the least-squares fit of its scores by a sum
+  /// of one function of each side. The rest then has the mean 0 at each level. Lengerich et al.
+  /// reach the same result by moving means in turn, which is slow if the columns are correlated.
+  void purify(const CrossTable& table) {
+    const Eigen::SparseMatrix<double> gram = make_gram_matrix(table);
+    RowMajorMatrix products = RowMajorMatrix::Zero(gram.rows(), static_cast<int>(outputs_));
+    for_each_cell(table, index_, [&](std::uint32_t i, std::uint32_t j, std::uint32_t index) {
+      add_weights(index, moment(table, i, j), &products(0, 0));
+      add_weights(index, moment(table, table.sides[0].squared_moment(i), j),
+                  &products(find_unknown(table, 0, i), 0));
+      add_weights(index, moment(table, i, table.sides[1].squared_moment(j)),
+                  &products(find_unknown(table, 1, j), 0));
+    });
+
+    const Eigen::SimplicialLDLT<Eigen::SparseMatrix<double>> solver(gram);
+    if (solver.info() != Eigen::Success) return;  // Only forged moments have no solution.
+    const Eigen::MatrixXd effects = solver.solve(Eigen::MatrixXd(products));
+
+    for (std::size_t side = 0; side < 2; ++side) {
+      for (std::size_t i = 0; i < table.sides[side].level_count; ++i) {
+        if (!has_effect(table, side, i)) continue;
+        for (std::size_t c = 0; c < outputs_; ++c) {
+          const double effect = effects(find_unknown(table, side, i), static_cast<int>(c));
+          slot(table.sides[side].level_slot(i))[c] = effect;
+          slot(table.sides[side].slot)[c] += margin(table, side, i) * effect;
+        }
+      }
+    }
+  }
+
+  const RunSpec& spec_;
+  const Weights& weights_;
+  const RowMoments& moments_;
+  const std::size_t outputs_ = weights_.output_count();
+  const TermLayout layout_{*spec_.recipe};
+  FeatureIndex index_;  ///< Empty without crosses.
+  std::vector<double> means_ = std::vector<double>(layout_.slot_count() * outputs_);
+};
+
+}  // namespace
+
+// ── RunRowDecoder ──
+
+RunRowDecoder::RunRowDecoder(const RunConstants& constants, const TermLayout& layout,
+                             std::span<const std::uint32_t> unseen)
+    : constants_(constants), uses_(constants.feature_ids.size(), Use::kScaled) {
+  for (const std::uint32_t index : unseen) uses_[index] = Use::kIgnored;
+
+  origins_.reserve(uses_.size());
+  for (std::uint32_t index = 0; index < uses_.size(); ++index) {
+    origins_.push_back(layout.locate(constants.feature_ids[index]));
+    if (origins_.back().kind == FeatureOrigin::Kind::kCurve) uses_[index] = Use::kIgnored;
+    if (uses_[index] == Use::kIgnored || constants.subtracted_mean(index) == 0.0) continue;
+    uses_[index] = Use::kCentred;
+    centred_.push_back(index);
+  }
+}
+
+void RunRowDecoder::read(const TrainingRows& rows, std::uint64_t row, Buffer& buffer) const {
+  buffer.row.clear();
+  buffer.centred_values.resize(centred_.empty() ? 0 : centred_.back() + 1);
+  rows.for_each_nonzero(row, [&](std::uint32_t index, float value) {
+    if (uses_[index] == Use::kCentred) {
+      buffer.centred_values[index] = value;
+    } else if (uses_[index] == Use::kScaled && value != 0.0F) {
+      buffer.row.add(origins_[index], value / constants_.total_scale(index));
+    }
+  });
+
+  // A centred feature is absent if it has its mean, and a 0 comes back with a rounding error.
+  for (const std::uint32_t index : centred_) {
+    const double mean = constants_.subtracted_mean(index);
+    const double value =
+        mean + std::exchange(buffer.centred_values[index], 0.0F) / constants_.total_scale(index);
+    if (std::abs(value) > 0x1p-20 * std::abs(mean)) buffer.row.add(origins_[index], value);
+  }
+}
+
+// ── MomentSummer ──
+
+MomentSummer::MomentSummer(const RunSpec& spec) : layout_(*spec.recipe), sums_(count_sums(spec)) {
+  if (layout_.pair_moment_count() == 0) return;
+  decoder_.emplace(spec.constants, layout_);
+  index_cells(spec.constants);
+}
+
+void MomentSummer::index_cells(const RunConstants& constants) {
+  const FeatureIndex order = FeatureIndex::make_compact(constants.feature_ids);
+  is_cell_.resize(order.size());
+  cell_moments_.resize(order.size());
+
+  for (const CrossTable& table : layout_.tables()) {
+    if (!table.is_pair()) continue;
+    ++pair_count_;
+    if (std::ranges::any_of(table.sides, &TableSide::is_slope)) continue;
+
+    const auto find = [&](std::size_t i, std::size_t j) {
+      return static_cast<std::uint32_t>(table.find_moment(i, j));
+    };
+    const std::size_t any_i = table.sides[0].constant_moment();
+    const std::size_t any_j = table.sides[1].constant_moment();
+    for_each_cell(table, order, [&](std::uint32_t i, std::uint32_t j, std::uint32_t index) {
+      is_cell_[index] = 1;
+      cell_moments_[index] = {find(i, j), find(i, any_j), find(any_i, j), find(any_i, any_j)};
+    });
+  }
+}
+
+std::size_t MomentSummer::count_sums(const RunSpec& spec) {
+  return 1 + spec.constants.feature_ids.size() + TermLayout(*spec.recipe).pair_moment_count();
+}
+
+void MomentSummer::add(const TrainingRows& rows, RowSpan span, unsigned threads) {
+  const auto add_rows = [&](RowSpan part, std::span<double> sums) {
+    add_features(rows, part, sums);
+    if (decoder_) add_pairs(rows, part, sums.last(layout_.pair_moment_count()));
+  };
+
+  // A chunk has its own sums, so its rows must take much longer than adding these to the total.
+  const std::uint64_t row_length = 1 + rows.nonzero_count() / (1 + rows.row_count());
+  const std::uint64_t step = std::max<std::uint64_t>(8192, 16 * sums_.size() / row_length);
+  if (span.count() <= step) return add_rows(span, sums_);
+
+  const auto add_chunk = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
+    std::vector<double> chunk(sums_.size());
+    add_rows({span.first + first, span.first + last}, chunk);
+    if (turn.wait()) std::ranges::transform(sums_, chunk, sums_.begin(), std::plus());
+    return Result<void>();
+  };
+  parallel_for_ranges_ordered(span.count(), step, threads, add_chunk).value();
+}
+
+void MomentSummer::add_features(const TrainingRows& rows, RowSpan span,
+                                std::span<double> sums) const {
+  double* const totals = sums.data() + 1;
+  for (std::uint64_t row = span.first; row < span.last; ++row) {
+    const double weight = rows.weight(row);
+    sums[0] += weight;
+    const std::uint32_t* index = rows.features(row).data();
+    for (const float value : rows.values(row)) totals[*index++] += weight * value;
+  }
+}
+
+// Most rows have a cell of each pair, which tells both levels. Only the others need decoding.
+void MomentSummer::add_pairs(const TrainingRows& rows, RowSpan span, std::span<double> sums) const {
+  RunRowDecoder::Buffer buffer{DecodedRow(layout_)};
+  std::vector<std::uint32_t> cells;
+  for (std::uint64_t row = span.first; row < span.last; ++row) {
+    const std::span<const std::uint32_t> indices = rows.features(row);
+    const std::span<const float> values = rows.values(row);
+    if (cells.size() < indices.size()) cells.resize(indices.size());
+    std::size_t count = 0;
+    for (std::size_t i = 0; i < indices.size(); ++i) {
+      cells[count] = indices[i];
+      count += is_cell_[indices[i]] & unsigned{values[i] > 0.0F};  // A centred 0 is negative.
+    }
+
+    const double weight = rows.weight(row);
+    if (count == pair_count_) {
+      for (const std::uint32_t cell : std::span(cells).first(count)) {
+        for (const std::uint32_t moment : cell_moments_[cell]) sums[moment] += weight;
+      }
+    } else {
+      decoder_->read(rows, row, buffer);
+      add_decoded_row(buffer.row, weight, sums);
+    }
+  }
+}
+
+void MomentSummer::add_decoded_row(const DecodedRow& row, double weight,
+                                   std::span<double> sums) const {
+  // Calls visit(moment, value) for the moments of `side` that a row with `level` has.
+  const auto for_each_moment = [](const TableSide& side, SideLevel level, const auto& visit) {
+    visit(side.constant_moment(), 1.0);
+    visit(level.index, level.multiplier);
+    if (side.is_slope) visit(side.squared_moment(0), level.multiplier * level.multiplier);
+  };
+
+  for (const CrossTable& table : layout_.tables()) {
+    if (!table.is_pair()) continue;
+    const CellLevels levels = row.find_levels(table);
+    for_each_moment(table.sides[0], levels[0], [&](std::size_t i, double a) {
+      for_each_moment(table.sides[1], levels[1], [&](std::size_t j, double b) {
+        sums[table.find_moment(i, j)] += weight * a * b;
+      });
+    });
+  }
+}
+
+std::vector<float> MomentSummer::sums() const {
+  std::vector<float> rounded(sums_.size());
+  std::ranges::transform(sums_, rounded.begin(), to_moment);
+  return rounded;
+}
+
+// ── The result ──
+
+TermStatistics measure_terms(const RunSpec& spec, const Weights& weights,
+                             std::span<const float> sums) {
+  TermStatistics statistics{.moments = average_moment_sums(spec.constants, sums)};
+  if (spec.initial) add_earlier_moments(spec, statistics.moments);
+  statistics.means = TermAverager(spec, weights, statistics.moments).run();
+  // A model that has diverged must still have a valid file.
+  std::ranges::replace_if(
+      statistics.means, [](double mean) { return !std::isfinite(mean); }, 0.0);
+
+  // The numbers come first. They can have the mean 0 although they occur.
+  const std::size_t numbers = list_number_columns(spec.recipe).size();
+  const std::size_t outputs = weights.output_count();
+  for (std::uint32_t j = 0; j < spec.constants.feature_ids.size(); ++j) {
+    if (statistics.moments.features[j] != 0.0F || spec.constants.feature_ids[j] < numbers) continue;
+    const auto own = std::span(weights.w).subspan(j * outputs, outputs);
+    if (std::ranges::count(own, 0.0) == std::ssize(own)) statistics.unseen_features.push_back(j);
+  }
+  return statistics;
+}
+
+// ── RunTerms ──
+
+RunTerms::RunTerms(const RunSpec& spec, const Weights& weights, const TermStatistics& statistics)
+    : spec_(spec),
+      weights_(weights),
+      decomposition_(layout_, statistics.means, weights.output_count(),
+                     std::bind_front(&RunTerms::find_weight, this)) {
+  const Recipe& recipe = *spec.recipe;
+  if (!recipe.crosses.empty()) index_ = FeatureIndex::make_compact(spec.constants.feature_ids);
+  if (can_impute(recipe)) decoder_.emplace(spec.constants, layout_, statistics.unseen_features);
+}
+
+double RunTerms::find_weight(std::uint32_t feature, std::size_t output) const {
+  const std::size_t index = index_.to_index(feature);
+  if (index == FeatureIndex::kNoIndex) return 0.0;
+  return weights_.w[index * weights_.output_count() + output] * spec_.constants.total_scale(index);
+}
+
+std::vector<std::uint32_t> RunTerms::list_feature_terms() const {
+  return find_feature_terms(spec_, layout_);
+}
+
+void RunTerms::impute(const TrainingRows& rows, RowSpan span, std::span<double> scores) const {
+  if (!decoder_) return;
+
+  RunRowDecoder::Buffer buffer{DecodedRow(layout_)};
+  for (std::uint64_t row = span.first; row < span.last; ++row) {
+    const std::span<double> own = scores.subspan((row - span.first) * weights_.output_count());
+    decoder_->read(rows, row, buffer);
+    decomposition_.impute(buffer.row, [own](std::size_t /*term*/, std::size_t output,
+                                            double amount) { own[output] += amount; });
+  }
+}
+
+void RunTerms::move_effects(const TrainingRows& rows, std::uint64_t row,
+                            RunRowDecoder::Buffer& buffer, const Decomposition::Sink& add) const {
+  if (layout_.pair_moment_count() == 0) return;
+  decoder_->read(rows, row, buffer);
+  decomposition_.move_effects(buffer.row, add);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,118 @@
+#pragma once
+
+// Measures the amounts that the rule of sgd/model/decomposition.hpp moves between the terms:
+//
+//   MomentSummer     sums the features, and the levels of each pair, over the training rows
+//   measure_terms()  applies the final weights to the total, on one node
+//   RunTerms         applies the result to the rows of the run, for the shares and the test metrics
+//
+// The moments do not depend on the weights. So a model keeps them in its TrainingState, and an
+// update centres its new weights on the earlier rows too.
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "sgd/data/training/feature_index.hpp"
+#include "sgd/job/run_spec.hpp"
+#include "sgd/learn/metrics/evaluation_report.hpp"
+#include "sgd/model/decomposition.hpp"
+
+namespace hogwild::sgd {
+
+/// Fills a DecodedRow from the standardized rows of a run.
+/// Thread safety: read() may be called concurrently with separate buffers.
+class RunRowDecoder {
+ public:
+  /// The result of read(), and its working memory.
+  struct Buffer {
+    DecodedRow row;
+    std::vector<float> centred_values{};
+  };
+
+  /// Ignores the features with the indices `unseen`. Takes O(features) time and memory.
+  RunRowDecoder(const RunConstants& constants, const TermLayout& layout,
+                std::span<const std::uint32_t> unseen = {});
+
+  void read(const TrainingRows& rows, std::uint64_t row, Buffer& buffer) const;
+
+ private:
+  enum class Use : std::uint8_t { kIgnored, kScaled, kCentred };
+
+  const RunConstants& constants_;
+  std::vector<FeatureOrigin> origins_;  ///< By feature index.
+  std::vector<Use> uses_;               ///< By feature index.
+  std::vector<std::uint32_t> centred_;  ///< The ascending indices with Use::kCentred.
+};
+
+/// Adds up the weights of rows, their standardized features, and the moments of the pairs, in this
+/// order. Thread safety: not thread-safe.
+class MomentSummer {
+ public:
+  /// `spec` must have a recipe, and must outlive this object.
+  explicit MomentSummer(const RunSpec& spec);
+
+  /// Returns the size of sums() for `spec`.
+  [[nodiscard]] static std::size_t count_sums(const RunSpec& spec);
+
+  /// Adds the loaded `rows` in `span`. The result does not depend on `threads`.
+  void add(const TrainingRows& rows, RowSpan span, unsigned threads);
+  [[nodiscard]] std::vector<float> sums() const;
+
+ private:
+  void index_cells(const RunConstants& constants);
+  void add_features(const TrainingRows& rows, RowSpan span, std::span<double> sums) const;
+  void add_pairs(const TrainingRows& rows, RowSpan span, std::span<double> sums) const;
+  void add_decoded_row(const DecodedRow& row, double weight, std::span<double> sums) const;
+
+  TermLayout layout_;
+  std::optional<RunRowDecoder> decoder_;  ///< Only pairs need it.
+  std::size_t pair_count_ = 0;
+  /// For each feature index, 1 if it is the cell of two indicators, and the moments that it then
+  /// has.
+  std::vector<std::uint8_t> is_cell_;
+  std::vector<std::array<std::uint32_t, 4>> cell_moments_;
+  std::vector<double> sums_;
+};
+
+/// Returns the statistics of the model with these `weights`, apart from the shares. `sums` are the
+/// total of MomentSummer::sums() over all partitions of the run `spec`.
+[[nodiscard]] TermStatistics measure_terms(const RunSpec& spec, const Weights& weights,
+                                           std::span<const float> sums);
+
+/// Presents the weights of a run as the sum of its terms, as ModelTerms does for a saved model.
+/// Thread safety: all methods are const, and may be called concurrently.
+class RunTerms {
+ public:
+  /// The term of a hashed feature that has no name, as with divided rows.
+  static constexpr std::uint32_t kUnknownTerm = ~std::uint32_t{0};
+
+  /// All arguments must outlive this object. REQUIRES: `spec` has a recipe.
+  RunTerms(const RunSpec& spec, const Weights& weights, const TermStatistics& statistics);
+  RunTerms(const RunTerms&) = delete;  // The decomposition refers to this object.
+
+  [[nodiscard]] const TermLayout& layout() const { return layout_; }
+  /// Returns the term of each feature index.
+  [[nodiscard]] std::vector<std::uint32_t> list_feature_terms() const;
+
+  /// Adds Decomposition::impute() to the `scores` of the loaded `rows` in `span`, which have the
+  /// shape [rows, outputs].
+  void impute(const TrainingRows& rows, RowSpan span, std::span<double> scores) const;
+  /// Calls Decomposition::move_effects() for `row`.
+  void move_effects(const TrainingRows& rows, std::uint64_t row, RunRowDecoder::Buffer& buffer,
+                    const Decomposition::Sink& add) const;
+
+ private:
+  [[nodiscard]] double find_weight(std::uint32_t feature, std::size_t output) const;
+
+  const RunSpec& spec_;
+  const Weights& weights_;
+  const TermLayout layout_{*spec_.recipe};
+  FeatureIndex index_;  ///< Empty without crosses.
+  const Decomposition decomposition_;
+  std::optional<RunRowDecoder> decoder_;  ///< Unset if nothing is imputed or moved.
+};
+
+}  // namespace hogwild::sgd
