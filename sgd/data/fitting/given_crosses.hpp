@@ -11,9 +11,6 @@ namespace hogwild::sgd {
 
 /// Returns the crosses that `options` name among the `columns`, each once and without its points.
 /// Returns a message if one is malformed. The caller must still validate them.
-///
-/// With curves, a crossed number should not be limited to a straight line either. So its cross is
-/// followed by one with its bins, unless `options` have another cross of the same columns.
 [[nodiscard]] std::expected<std::vector<Cross>, std::string> list_given_crosses(
     const RecipeOptions& options, std::span<const Column> columns);
 

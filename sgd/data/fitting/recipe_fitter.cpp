@@ -225,14 +225,17 @@ Result<void> RecipeFitter::validate_crosses() const {
       name_, fmt::format("--cross gives {} features; expected at most {}", cells, kMaxRecipeCells));
 }
 
-// Only a small model can tell needless curves from useful ones if they have more weights than there
-// are rows. Test: test_few_rows_of_many_numbers_get_no_curves.
-void RecipeFitter::omit_excess_curves() {
+// Only a small model has a penalty for each curve if they have more weights than there are rows.
+// Test: test_few_rows_of_many_numbers_get_no_curves.
+bool RecipeFitter::has_excess_curves() const {
   std::uint64_t weights = 0;
-  for (const Column& column : recipe_.columns)
+  for (const Column& column : recipe_.columns) {
     weights += column.traits().is_quantity ? column.count_features().listed : 0;
-  if (!is_sample_complete_ || weights <= std::max(kMaxSmallModelParameters, recipe_.document_count))
-    return;
+  }
+  return weights > std::max(kMaxSmallModelParameters, recipe_.document_count);
+}
+
+void RecipeFitter::omit_curves() {
   recipe_.has_splines = false;
   for (std::size_t i = 0; i < samples_.size(); ++i) {
     samples_[i].quantiles.clear();
@@ -243,7 +246,6 @@ void RecipeFitter::omit_excess_curves() {
 Result<void> RecipeFitter::choose_crosses(const TableSample& sample, TableReader& reader,
                                           std::size_t segments, unsigned threads) {
   if (!options_.has_auto_features || !recipe_.has_column(&ColumnTraits::can_cross)) return {};
-  if (options_.may_omit_curves) omit_excess_curves();
   const auto rows = draw_search_sample({sample, reader, segments}, recipe_, conversion_options(),
                                        options_.holdout, threads);
   if (!rows) return std::unexpected(rows.error());
@@ -253,6 +255,11 @@ Result<void> RecipeFitter::choose_crosses(const TableSample& sample, TableReader
       profile_.is_regression ||
       (!options_.needs_labels && recipe_.classes.empty() && has_numbers_to_predict());
   const Loss loss = has_targets ? options_.loss.value_or(Loss::kSquared) : Loss::kLogistic;
+
+  if (options_.may_omit_curves && is_sample_complete_ &&
+      (has_excess_curves() || !are_curves_worthwhile(*rows, recipe_, samples_, loss))) {
+    omit_curves();
+  }
   std::ranges::move(search_crosses(*rows, recipe_, std::exchange(samples_, {}), loss, threads),
                     std::back_inserter(recipe_.crosses));
   return {};

@@ -86,7 +86,8 @@ class RecipeFitter {
   [[nodiscard]] Result<bool> revise_columns();
   [[nodiscard]] Result<void> find_crosses();
   [[nodiscard]] Result<void> validate_crosses() const;
-  void omit_excess_curves();
+  [[nodiscard]] bool has_excess_curves() const;
+  void omit_curves();
   void add_misfit_categories(const Recipe& recipe, SampleSummary& summary) const;
   void fit_parameters(const SampleSummary& summary);
   [[nodiscard]] Result<bool> update_scales(bool is_first);

@@ -69,16 +69,36 @@ class CrossSearch {
         model_(sample, loss) {}
 
   std::vector<Cross> run() && {
-    for (std::size_t i = 0; i < recipe_.columns.size(); ++i) add_column(i);
-    // The model is not fitted yet, so this keeps the axes that say most on their own.
-    if (axes_.size() > kMaxPairedAxes) keep_best(kMaxPairedAxes, axes_);
-    for (const Cross& cross : recipe_.crosses) add_given_cross(cross);
+    add_given_terms(/*has_curves=*/true);
     while (chosen_.size() < kMaxChosenCrosses) {
-      model_.fit();
-      estimator_ = {model_, sample_};
+      fit_model();
       if (!choose_among(list_candidates())) break;
     }
     return std::move(chosen_);
+  }
+
+  /// Returns the nats that steps would add to straight lines, over all columns with a curve.
+  double estimate_gain_of_bends() && {
+    add_given_terms(/*has_curves=*/false);
+    fit_model();
+
+    double total = 0.0;
+    for (std::size_t column = 0; column < columns_.size(); ++column) {
+      if (recipe_.columns[column].list_knots().empty()) continue;
+      double best = 0.0;
+      for (const unsigned bins : {4U, 8U, 16U}) {
+        best = std::max(best, estimate_gain({{get_factor(column, FactorView::kBins, bins)}}));
+      }
+      total += best;
+    }
+    return total / model_.dispersion();
+  }
+
+  /// Returns the fitted model of the columns and the given crosses.
+  AdditiveModel fit_given_terms(bool has_curves) && {
+    add_given_terms(has_curves);
+    model_.fit();
+    return std::move(model_);
   }
 
  private:
@@ -107,7 +127,19 @@ class CrossSearch {
 
   // ── The terms that the real model has anyway ──
 
-  void add_column(std::size_t column) {
+  void add_given_terms(bool has_curves) {
+    for (std::size_t i = 0; i < recipe_.columns.size(); ++i) add_column(i, has_curves);
+    // The model is not fitted yet, so this keeps the axes that say most on their own.
+    if (axes_.size() > kMaxPairedAxes) keep_best(kMaxPairedAxes, axes_);
+    for (const Cross& cross : recipe_.crosses) add_given_cross(cross);
+  }
+
+  void fit_model() {
+    model_.fit();
+    estimator_ = {model_, sample_};
+  }
+
+  void add_column(std::size_t column, bool has_curves) {
     const auto& lanes = sample_.positions[column];
     if (lanes.empty()) return;
     const Column& source = recipe_.columns[column];
@@ -118,7 +150,14 @@ class CrossSearch {
     if (histogram.size() < 2) return;
     std::vector<double> knots;
     for (const WeightedValue quantile : columns_[column].quantiles) knots.push_back(quantile.value);
-    if (knots.empty()) knots = {histogram.front().value, histogram.back().value};
+    if (!source.traits().is_quantity) {
+      knots = {histogram.front().value, histogram.back().value};
+    } else if (knots.empty() || !has_curves) {
+      // The histogram may have merged the extremes of a long tail, where a line must not end.
+      NumberRange range = NumberStats::measure(lanes[0]).range;
+      range.merge({histogram.front().value, histogram.back().value});
+      knots = {range.min, range.max};
+    }
     model_.add_curve(lanes[0], knots);
     constexpr std::size_t kRowsForFineLook = 2'000;
     axes_.push_back(
@@ -224,7 +263,8 @@ class CrossSearch {
   /// Chooses greedily. Only the leading candidate needs a new estimate (Minoux 1978).
   ///
   /// A strong cross has hidden weak ones, and has disturbed the other terms like noise. So once the
-  /// loss has fallen by a fifth, this returns true, for a new fit and new candidates.
+  /// loss has fallen by a fifth, or a pair has had to wait, this returns true, for a new fit and
+  /// new candidates.
   bool choose_among(CrossCandidates candidates) {
     const double loss_for_new_round = 0.8 * model_.reducible_loss();
     while (!candidates.empty() && chosen_.size() < kMaxChosenCrosses) {
@@ -236,12 +276,47 @@ class CrossSearch {
       if (leader->gain <= min_gain ||
           leader != std::ranges::max_element(candidates, {}, &CrossCandidate::gain))
         continue;
-      if (estimator_.measure_significance(leader->make_cells()) >= kMinCrossSignificance)
-        choose(refine_bins(*leader));
+
+      if (estimator_.measure_significance(leader->make_cells()) >= kMinCrossSignificance) {
+        const CrossCandidate best = refine_bins(*leader);
+        if (best.factors.size() == 2 && choose_singles_before(best)) return true;
+        choose(best);
+      }
       if (model_.reducible_loss() < loss_for_new_round) return true;
       candidates.erase(leader);
     }
     return false;
+  }
+
+  /// Returns the best single candidate of each number in `pair`, if it gains more than chance does.
+  CrossCandidates list_singles_of(const CrossCandidate& pair) {
+    CrossCandidates best;
+    for (const auto& axis : pair.list_axes()) {
+      CrossCandidates own = list_single_candidates();
+      std::erase_if(own,
+                    [&](const CrossCandidate& each) { return !each.list_axes().contains(axis); });
+      keep_best(1, own);
+      if (!own.empty() && own[0].gain > kMinCrossGainNats / 2 * model_.dispersion())
+        best.push_back(refine_bins(own[0]));
+    }
+    return best;
+  }
+
+  /// A pair collects what the curves of both of its columns have missed, so it beats either alone
+  /// even if their effects only add up. So if the two together gain about as much as `pair`, this
+  /// chooses them and returns true. The next round scores the pair again. Test:
+  /// test_additive_codes_get_no_pair.
+  bool choose_singles_before(const CrossCandidate& pair) {
+    constexpr double kMinShareOfPair = 0.85;  // It would be 1 if the gains were exact.
+    const CrossCandidates singles = list_singles_of(pair);
+    double gain = 0.0;
+    for (const CrossCandidate& single : singles) gain += single.gain;
+    if (gain < kMinShareOfPair * pair.gain) return false;
+
+    for (const CrossCandidate& single : singles) {
+      if (chosen_.size() < kMaxChosenCrosses) choose(single);
+    }
+    return true;
   }
 
   void choose(const CrossCandidate& candidate) {
@@ -271,6 +346,32 @@ class CrossSearch {
   std::vector<Cross> chosen_;
 };
 
+/// Returns the sum of the squared residuals of the rough model, by cross-validation.
+double cross_validate_terms(const SearchSample& sample, const Recipe& recipe,
+                            std::span<const ColumnSample> columns, Loss loss, bool has_curves) {
+  constexpr std::size_t kFolds = 5;
+  constexpr double kHeldOutWeight = 0x1p-30;  // Such a row has no influence, but still a gradient.
+
+  double squares = 0.0;
+  SearchSample rest = sample;
+  for (std::size_t fold = 0; fold < kFolds; ++fold) {
+    rest.weights = sample.weights;
+    for (std::size_t row = fold; row < sample.row_count(); row += kFolds) {
+      rest.weights[row] *= kHeldOutWeight;
+    }
+
+    const AdditiveModel model =
+        CrossSearch(rest, recipe, columns, loss, 1).fit_given_terms(has_curves);
+    for (std::size_t output = 0; output < model.output_count(); ++output) {
+      for (std::size_t row = fold; row < sample.row_count(); row += kFolds) {
+        const double residual = model.derivatives(output)[row].gradient / rest.weights[row];
+        squares += sample.weights[row] * residual * residual;
+      }
+    }
+  }
+  return squares;
+}
+
 }  // namespace
 
 std::vector<Cross> search_crosses(const SearchSample& sample, const Recipe& recipe,
@@ -278,6 +379,34 @@ std::vector<Cross> search_crosses(const SearchSample& sample, const Recipe& reci
                                   unsigned threads) {
   if (sample.row_count() == 0) return {};
   return CrossSearch(sample, recipe, columns, loss, threads).run();
+}
+
+// Real numbers are seldom straight, and few rows hide their bends. So the lines must pass two
+// tests. Test: test_few_rows_of_straight_effects_lose_little.
+bool are_curves_worthwhile(const SearchSample& sample, const Recipe& recipe,
+                           std::span<const ColumnSample> columns, Loss loss) {
+  // A needless curve costs about one nat in all rows together, which is then 2 % of the RMSE.
+  constexpr std::ptrdiff_t kRowsPerHarmlessCurve = 50;
+  // It also clamps the new values beyond the training range, which are common after fewer rows.
+  constexpr std::ptrdiff_t kRowsForWholeRange = 2000;
+  const auto curves = std::ranges::count_if(
+      recipe.columns, [](const Column& column) { return !column.list_knots().empty(); });
+  const bool is_small =
+      std::ssize(sample.labels) < std::max(kRowsForWholeRange, kRowsPerHarmlessCurve * curves);
+  if (!is_small || curves == 0 || sample.labels.empty()) return true;
+
+  // Steps find about half of what a curve gains, and about one nat by chance.
+  const double gain = CrossSearch(sample, recipe, columns, loss, 1).estimate_gain_of_bends();
+  if (gain > 1.0 + static_cast<double>(curves) / 2) return true;
+
+  // A curve also tames the tail of a skewed column, which only held-out rows show.
+  // The rough curves lack the linear weight of the real ones, so the lines must win clearly.
+  constexpr double kHandicapOfRoughCurves = 1.25;
+  const double with_curves =
+      cross_validate_terms(sample, recipe, columns, loss, /*has_curves=*/true);
+  const double with_lines =
+      cross_validate_terms(sample, recipe, columns, loss, /*has_curves=*/false);
+  return with_curves < kHandicapOfRoughCurves * with_lines;
 }
 
 }  // namespace hogwild::sgd

@@ -22,11 +22,16 @@
 
 namespace hogwild::sgd {
 
-/// Returns up to 16 crosses that improve a model of `recipe` with this `loss` on the rows of
-/// `sample`, the most useful first. `columns` is parallel to Recipe::columns, and has all
-/// NumberUses. The result does not depend on the number of threads.
+/// Returns up to 16 crosses that improve a model of `recipe` with this
+/// `loss` on the rows of `sample`, in the order of their choice. `columns` is parallel to
+/// Recipe::columns, and has all NumberUses. The result does not depend on the number of threads.
 [[nodiscard]] std::vector<Cross> search_crosses(const SearchSample& sample, const Recipe& recipe,
                                                 std::span<const ColumnSample> columns, Loss loss,
                                                 unsigned threads);
+
+/// Returns true if the numbers that have knots in `recipe` are bent enough to pay for their curves.
+/// The arguments are those of search_crosses().
+[[nodiscard]] bool are_curves_worthwhile(const SearchSample& sample, const Recipe& recipe,
+                                         std::span<const ColumnSample> columns, Loss loss);
 
 }  // namespace hogwild::sgd

@@ -189,8 +189,12 @@ def test_the_test_rows_stay_out_of_the_search(swarm, padding):
 # ── Given crosses ──
 
 
-def test_with_curves_a_crossed_number_gets_bins(swarm):
-    assert fit(swarm, make_rides(), "--splines", "--cross", "hour:workday", "--test", "20%").measures["rmse"] < 10.5
+def test_a_cross_has_bins_only_if_it_asks_for_them(swarm):
+    slope, bins = (
+        fit(swarm, make_rides(), "--splines", "--cross", cross, "--test", "20%")
+        for cross in ["hour:workday", RUSH_HOURS]
+    )
+    assert bins.measures["rmse"] < 10.5 < 50 < slope.measures["rmse"]
 
 
 def test_values_that_training_lacked_fall_back_on_their_neighbours_or_their_columns(swarm):
