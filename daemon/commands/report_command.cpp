@@ -7,6 +7,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/output_file.hpp"
+#include "daemon/report/html_report.hpp"
 #include "daemon/report/result_writer.hpp"
 #include "http/util/json.hpp"
 
@@ -51,6 +52,11 @@ int run_report(const Options& options) {
     return report_error("report", file + " is not the report of a run", kBadData);
   }
   auto report = http::from_json<NodeReport>(content);
+  if (!options.report.empty()) {
+    const auto written = write_file(options.report, render_report(options.report, report));
+    if (!written) return report_error("report", written.error(), kFailed);
+  }
+
   if (!options.upload.empty()) return upload_saved_run(options, report);
   print_report(report, options.out);
   return kDone;

@@ -323,7 +323,7 @@ constexpr OptionSpec kOptions[] = {
     {"weights-csv", kOutputFileValue, kLearning, {}, "not written",
      "Write the weights to this CSV file. It names the columns and words of CSV and text input.",
      member_target<&Options::weights>()},
-    {"report", kOutputFileValue, kLearning | kPredictCommand, {}, "not written",
+    {"report", kOutputFileValue, kLearning | kPredictCommand | kReportCommand, {}, "not written",
      "Write a report: JSON, or a page if it ends in .html. It has the metrics and the statistics.",
      member_target<&Options::report>()},
     // Predictions.
@@ -340,7 +340,7 @@ constexpr OptionSpec kOptions[] = {
      "Also print LABEL:PROBABILITY for each class. The model needs the logistic loss.",
      member_target<&Options::probabilities>()},
     {"contributions", {}, kPredictCommand, {}, "off",
-     "Also print each column's part of the score. With the parts of the crosses and the intercept, "
+     "Also print each column's part of the score. With the parts of the pairs and the intercept, "
      "they add up to it. The model must be trained on a table or on text.",
      member_target<&Options::contributions>()},
     {"binary-scores", {}, kPredictCommand, {}, "off",
@@ -377,7 +377,7 @@ constexpr OptionSpec kOptions[] = {
      "membership changes and elections. "
      "3: also rounds, and every send and receive.",
      member_target<&Options::log, &LogOptions::level>(), ValueRange{0, 3}},
-    {"log-format", "FORMAT", kNodeCommand | kTrainCommand | kPredictCommand | kServeCommand | kExportCommand | kDataConvertCommand, "text", {},
+    {"log-format", "FORMAT", kNodeCommand | kTrainCommand | kPredictCommand | kServeCommand | kExportCommand | kDataConvertCommand | kReportCommand, "text", {},
      "Log format: text or json. json prints each event and error as one object per line.",
      member_target<&Options::log, &LogOptions::format>()},
     {"log-file", kOutputFileValue, kLearning | kServeCommand, {}, "standard error",

@@ -5,7 +5,7 @@
 """
 
 import os
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from importlib.util import find_spec
@@ -25,6 +25,8 @@ from ._messages import warn
 from ._model import Model
 from ._model_files import export_feature_names, load_model, read_feature_names, save_model
 from ._prediction import score_matrix, score_table, split_table_scores
+from ._recipe import Term
+from ._report import Report
 from ._training import TrainingResult, train
 from ._validation import Features
 
@@ -131,6 +133,7 @@ class LinearModel(BaseEstimator):
         """Set the fitted attributes. The columns of X, and the classes of a classifier, must have been recorded."""
         self._set_model(result.model, result.feature_names)
         self.n_iter_ = max(1, round(result.epochs))
+        self._report = result.report
 
     def _set_model(self, model: Model, feature_names: dict[int, str]) -> None:
         """Keep `model`, whose labels have no names, and derive the public attributes from it."""
@@ -167,7 +170,7 @@ class LinearModel(BaseEstimator):
         features = self._model.list_coefficient_features(np.shape(self.coef_)[-1]).tolist()
         if self._model.recipe is None:
             return np.array(getattr(self, "feature_names_in_", name_positions(len(features))), dtype=object)
-        numbers = dict(enumerate(column.name for column in self._model.recipe.number_columns))  # also without a weight
+        numbers = self._model.recipe.name_number_features()
         known = self._feature_names | export_feature_names(self._model) | numbers
         counts = Counter(known.values())  # the program truncates long names, so they may repeat
         names = [known[i] if counts[known.get(i, "")] == 1 else f"{known.get(i, '')}#{i + 1}" for i in features]
@@ -190,6 +193,38 @@ class LinearModel(BaseEstimator):
         """The name of the predicted column. None for a model of a matrix."""
         check_is_fitted(self)
         return self._model.recipe.label if self._model.recipe else None
+
+    def _compute_importances(self) -> dict[Term, float]:
+        check_is_fitted(self)
+        if self._model.recipe is None:
+            raise AttributeError("a model of a matrix has no importances; use coef_, or fit it on a DataFrame")
+        return self._get_model().compute_importances()
+
+    @property
+    def term_importances_(self) -> dict[str, float]:
+        """The share of each column and each pair in what the model explains, the largest first."""
+        importances = Counter({term.name: share for term, share in self._compute_importances().items()})
+        return dict(importances.most_common())
+
+    @property
+    def feature_importances_(self) -> np.ndarray:
+        """The share of each column of X, including half of that of each of its pairs."""
+        shares: dict[str, float] = defaultdict(float)
+        for term, share in self._compute_importances().items():
+            for column in term.columns:
+                shares[column] += share / len(term.columns)
+
+        # The recipe has the names without their spaces, and lacks the columns of groups among its inputs.
+        names = getattr(self, "feature_names_in_", [column.name for column in self._model.recipe.input_columns])
+        return np.array([shares[name.strip()] for name in names])
+
+    @property
+    def report_(self) -> Report:
+        """The HTML report of the last training run. A notebook displays it, and its method `save` writes it."""
+        check_is_fitted(self)
+        if "data" not in getattr(self, "_report", {}):
+            raise AttributeError("a loaded model has no report; `hogwild predict --report` makes one for labelled rows")
+        return Report(self._report, self._get_label_names())
 
     def _name_weights(self, weights: np.ndarray) -> dict[str, float]:
         return dict(zip(self.coef_names_.tolist(), weights.tolist()))
@@ -240,10 +275,11 @@ class LinearModel(BaseEstimator):
         return np.exp(scores) if self._model.link == "log" else scores
 
     def predict_contributions(self, X: Features) -> dict[str, np.ndarray]:
-        """Split the score of each sample into the parts of the columns, the crosses and the intercept.
+        """Split the score of each sample into the parts of the columns, the pairs and the intercept.
 
         The parts add up to the result of `decision_function` for a classifier, and of `predict` for a regressor. With
-        the Poisson loss, they add up to its logarithm.
+        the Poisson loss, they add up to its logarithm. A column has its whole average effect, a pair has only the rest,
+        and each has the mean 0 on the training rows (Lengerich et al. 2020).
 
         Parameters
         ----------
@@ -253,7 +289,7 @@ class LinearModel(BaseEstimator):
         Returns
         -------
         contributions : dict of str to ndarray of shape (n_samples,) or (n_samples, n_classes)
-            Part of each column and each cross, then ``"exposure"`` if the model has one, and ``"intercept"``.
+            Part of each column and each pair, then ``"exposure"`` if the model has one, and ``"intercept"``.
             With one score per sample, ``pandas.DataFrame(contributions)`` shows them as a table.
 
         Raises

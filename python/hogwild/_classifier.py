@@ -117,6 +117,13 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         Values of each categorical column that have weights of their own.
     crosses_ : list of tuples of str
         Crosses of the model, including those that `auto_features` chose, as `crosses` takes them for a table.
+    term_importances_ : dict of str to float
+        Share of each column and each pair in what the model explains, the largest first. Only for a table.
+    feature_importances_ : ndarray of shape (n_features_in_,)
+        The same shares by column of X. Each column gets half of the share of its pairs.
+    report_ : object
+        HTML report of the last training run, with a chart of each term. A notebook displays it, and
+        ``report_.save(path)`` writes it.
     label_name_ : str or None
         Name of the predicted column of a table.
     intercept_ : ndarray of shape (1,) or (n_classes,)

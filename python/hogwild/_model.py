@@ -8,7 +8,7 @@ from urllib.parse import unquote
 import numpy as np
 
 from ._archive import escape, read_archive, write_archive
-from ._recipe import Recipe
+from ._recipe import Recipe, Term
 
 
 class Settings(NamedTuple):
@@ -107,6 +107,16 @@ class Model:
         """The names of the labels 1, 2, …, wherever the file stores them."""
         return self.recipe.class_names if self.recipe else self.class_names
 
+    def compute_importances(self) -> dict[Term, float]:
+        """Return the share of each term of the recipe. Terms that have a share together get equal parts of it."""
+        terms = self.recipe.terms
+        if len(terms) == 1:
+            return dict.fromkeys(terms.values(), 1.0)
+
+        groups = read_archive(self.content).get("column_shares") or []
+        shares = {int(term): float(group["share"]) / len(group["terms"]) for group in groups for term in group["terms"]}
+        return {term: shares.get(index, 0.0) for index, term in terms.items()}
+
     def with_label_names(self, names: Sequence[str]) -> "Model":
         """Return the model with ascending `names` for the labels 1, 2, …, or with numeric labels if there are none."""
         if tuple(names) == self.label_names:
@@ -152,11 +162,13 @@ class Model:
         intercept = intercept + means @ weights[: len(means)]
         weights[: len(means)] *= deviations[:, np.newaxis]
         is_used = weights.any(axis=1)
+        has_trained_weights = np.array_equal(coef, self.to_coefficients(coef.shape[1])[0])
         return self.with_fields(
             feature_count=max(self.n_features, int(features[is_used].max(initial=-1)) + 1),
             features=features[is_used].astype("<u4"),
             weights=weights[is_used].astype("<f8"),
             intercepts=np.asarray(intercept if self.intercept is not None or intercept.any() else [], "<f8"),
+            **({} if has_trained_weights else {"term_means": None, "column_shares": None}),
         )
 
     def _get_scales(self) -> tuple[np.ndarray, np.ndarray]:

@@ -14,6 +14,8 @@ import numpy as np
 from ._archive import escape
 
 NUMBER_KINDS = ("numeric", "date")
+_FEATURE_KINDS = (*NUMBER_KINDS, "categorical", "text")
+_CALENDAR_FEATURES = 24 + 7 + 12
 
 
 class Column(NamedTuple):
@@ -24,6 +26,13 @@ class Column(NamedTuple):
     mean: float = 0.0
     deviation: float = 0.0
     is_undecided: bool = False  # it is ignored only until an update brings the evidence
+
+
+class Term(NamedTuple):
+    """A column with features, or a pair of columns."""
+
+    name: str
+    columns: tuple[str, ...]
 
 
 def _read_column(fields: dict[str, Any]) -> Column:
@@ -99,6 +108,35 @@ class Recipe:
     def crosses(self) -> list[tuple[str, ...]]:
         """The factors of each cross, such as ``("hour@24", "workday")``."""
         return [tuple(map(self._format_factor, cross["factors"])) for cross in self.fields["crosses"]]
+
+    @property
+    def terms(self) -> dict[int, Term]:
+        """The terms that have contributions, by their index among all columns and crosses."""
+        terms = {
+            index: Term(column.name or "text", (column.name,))
+            for index, column in enumerate(self.columns)
+            if column.kind in _FEATURE_KINDS
+        }
+        for index, (cross, factors) in enumerate(zip(self.fields["crosses"], self.crosses), len(self.columns)):
+            columns = tuple(self.columns[factor["column"]].name for factor in cross["factors"])
+            if columns[0] != columns[-1]:
+                terms[index] = Term(":".join(factors), columns)
+        return terms
+
+    def name_number_features(self) -> dict[int, str]:
+        """Return the names of the numbers and of the parts of their curves, by zero-based feature."""
+        values = {column.name: feature for feature, column in enumerate(self.number_columns)}
+        names = {feature: name for name, feature in values.items()}
+
+        first = 2 * len(values) + _CALENDAR_FEATURES * sum(column.kind == "date" for column in self.columns)
+        for column, fields in zip(self.columns, self.fields["columns"]):
+            first += len(fields.get("categories", ()))
+            if len(knots := fields.get("knots", ())):
+                parts = ["ramp", *(f"peak at {knot:.12g}" for knot in knots[1:-1])]
+                names[values[column.name]] += "~line"
+                names |= {feature: f"{column.name}~{part}" for feature, part in enumerate(parts, first)}
+                first += len(parts)
+        return names
 
     def _format_factor(self, factor: dict[str, Any]) -> str:
         name = self.columns[factor["column"]].name
