@@ -68,7 +68,7 @@ def capture_terms(hogwild, browser, directory):
     run([hogwild, "train", REPOSITORY / "docs/examples/bikes.csv", *options, "--report", report])
     page = browser.new_page(viewport={"width": WIDTH_PIXELS, "height": 2000}, device_scale_factor=PIXEL_RATIO)
     page.goto(report.as_uri())
-    pair = page.locator("figure", has_text="hour@24 × workday")
+    pair = page.locator("figure", has_text="hour@24:workday")
     row, chart = pair.locator("..").bounding_box(), pair.bounding_box()
     return page.screenshot(clip=row | {"height": chart["height"]})
 
