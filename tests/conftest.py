@@ -30,7 +30,9 @@ def pytest_configure(config):
     if not config.option.markexpr and config.args_source == config.ArgsSource.TESTPATHS:
         config.option.markexpr = "default"
     # A background job ignores SIGINT, and the nodes that tests interrupt would inherit that.
-    signal.signal(signal.SIGINT, signal.default_int_handler)
+    # The workers of xdist inherit this. They may run outside of their main thread, where the call would fail.
+    if not hasattr(config, "workerinput"):
+        signal.signal(signal.SIGINT, signal.default_int_handler)
     os.umask(0o022)  # Debian 13 and Ubuntu give their users 002.
 
 
