@@ -116,7 +116,7 @@ struct ChartAxis {
   std::uint64_t omitted = 0;  ///< The number of further levels for which the chart has no room.
 };
 
-/// What a column gives to a row that has one level of an axis.
+/// Holds the features and the CrossValue that a column has at one level of a chart.
 struct ColumnPoint {
   std::vector<ScoreLine::Part> features{};  ///< The indicator or the standardized number is first.
   CrossValue value{};
