@@ -83,7 +83,7 @@ std::expected<void, std::string> validate_http_files(const NodeOptions& options)
 /// Warns of the options for SGD in a job that has none. They are not refused, so that the first
 /// job and its continuations can share a configuration.
 void warn_of_unused_options(const Options& options) {
-  for (const char* name : {"epochs", "updates", "min-loss", "early-stopping", "rate"}) {
+  for (const char* name : {"epochs", "updates", "min-loss", "rate"}) {
     if (options.learn.init.empty() || !options.sources.contains(name)) continue;
     report_data_warning(
         fmt::format("--{} has no effect with --init, which runs exact passes and no SGD", name));

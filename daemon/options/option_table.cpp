@@ -203,10 +203,6 @@ constexpr OptionSpec kOptions[] = {
      "End SGD when the test loss falls to X. For a regression, X is the RMSE. It needs "
      "--test. If X is not reached, SGD ends after --epochs or their default.",
      job_target<&JobOptions::min_loss>(), ValueRange{0, 1e6}},
-    {"early-stopping", "K", kLearning, {}, "off",
-     "End SGD after K epochs without a better test loss. Better means by a relative 1e-4. It keeps "
-     "its last model. It needs --test. 0 disables early stopping.",
-     job_target<&JobOptions::early_stopping>(), ValueRange{0, 1e9}},
     // Cluster.
     {"name", "NAME", kNodeCommand, {}, "the host name, plus -PORT unless the port is 7420",
      "Name of this node. It must be unique in the cluster.",

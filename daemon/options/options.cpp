@@ -268,9 +268,8 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
 
 void validate_cross_validation(const Options& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
-  for (const auto& [name, is_set] : {std::pair("init", !learn.init.empty()),
-                                     {"min-loss", learn.job.min_loss > 0.0},
-                                     {"early-stopping", learn.job.early_stopping > 0U}}) {
+  for (const auto& [name, is_set] :
+       {std::pair("init", !learn.init.empty()), {"min-loss", learn.job.min_loss > 0.0}}) {
     errors.add_if(
         is_set,
         "--cv and --{}: a model could depend on the rows that test it; use only one of them", name);
@@ -308,11 +307,8 @@ void validate_learning(const Options& options, UsageErrors& errors) {
                 options.option_source("upload"));
   // A joiner gets the test rows from its run.
   const bool states_job = !learn.train.empty() && (options.join.empty() || learn.job.expect);
-  for (const auto& [name, is_set] : {std::pair("min-loss", learn.job.min_loss > 0.0),
-                                     {"early-stopping", learn.job.early_stopping > 0U}}) {
-    errors.add_if(is_set && states_job && learn.test.empty(),
-                  "--{}: it needs a test loss; add --test DATA or --test 10%", name);
-  }
+  errors.add_if(learn.job.min_loss > 0.0 && states_job && learn.test.empty(),
+                "--min-loss: it needs a test loss; add --test DATA or --test 10%");
 }
 
 void validate_network(const Options& options, UsageErrors& errors) {

@@ -201,7 +201,9 @@ BOOST_AUTO_TEST_CASE(every_async_seed_ends_with_identical_states) {
       options.data_bytes = 1 + faults.random_below(3'000'000);
       options.donor_bytes_per_second = 1e6 * static_cast<double>(faults.random_below(5));
     }
-    if (faults.random_below(4) == 0) options.early_stopping = 2 + faults.random_below(5);
+    if (faults.random_below(4) == 0) {
+      options.min_loss = 0.2 * static_cast<double>(1 + faults.random_below(5));
+    }
     SimCluster cluster(options);
     faults.start(cluster, 2 + faults.random_below(6));
     faults.inject(cluster);

@@ -56,11 +56,11 @@ SimProcess make_process(const SimOptions& options, std::size_t index,
          .loss = options.is_regression ? sgd::Loss::kSquared : sgd::Loss::kHinge,
          .lambda = sgd::LambdaOption{1e-4},
          .bias = false,
-         .early_stopping = options.early_stopping,
          .loss_interval =
              sgd::Interval{false, static_cast<std::uint64_t>(options.loss_interval.count())},
          .is_sharded = options.is_sharded,
          .is_split = options.is_split};
+  if (options.min_loss > 0) job.min_loss = options.min_loss;
   if (options.epochs > 0) job.epochs = options.epochs;
   if (seeds.empty() || options.states_job) job.expect = options.expect;
   if (options.has_private_test) job.holdout = 0.1;

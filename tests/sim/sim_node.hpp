@@ -37,7 +37,7 @@ struct SimOptions {
   std::size_t small_nodes = 0;  ///< The first nodes, which have no memory for an exact finish.
   std::uint32_t expect = 1;     ///< `--expect`
   std::size_t delta_log_bytes = std::size_t{64} << 20U;
-  std::uint64_t early_stopping = 0;
+  double min_loss = 0;  ///< `--min-loss`, unless it is 0.
   /// The size of the training data that nodes without data download. 0 disables downloads.
   std::uint64_t data_bytes = 0;
   double donor_bytes_per_second = 0;  ///< Limits each node's TCP bodies, unless it is 0.

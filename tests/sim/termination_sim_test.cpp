@@ -55,18 +55,18 @@ BOOST_AUTO_TEST_CASE(time_sliced_nodes_end_close_to_the_update_limit) {
   BOOST_TEST(updates <= 88'000U);
 }
 
-BOOST_AUTO_TEST_CASE(early_stopping_ends_a_run_that_overfits) {
+BOOST_AUTO_TEST_CASE(a_run_ends_when_its_test_loss_is_low_enough) {
   StartedCluster cluster({.seed = 23,
                           .rows = 500,
                           .epochs = 1000,
                           .updates_per_second = 1'000,
                           .expect = 2,
-                          .early_stopping = 3,
+                          .min_loss = 0.9,
                           .is_learning = true});
   require_consistent_result(cluster, 60s);
   const sgd::Run& run = cluster.run(0);
-  BOOST_TEST(run.stop_order()->text() == "early_stopping");
-  BOOST_TEST(run.spec()->to_epochs(run.history().back().updates) >= 4.0);
+  BOOST_TEST(run.stop_order()->text() == "min_loss");
+  BOOST_TEST(run.history().back().test_loss <= 0.9);
 }
 
 // Only epochs trigger evaluations here, not the clock. The coordinator crashes during an

@@ -25,7 +25,7 @@ class StopRules {
   /// stop events or the Evaluate command to `out`.
   void on_tick(Instant now, RunOutbox& out);
   /// Appends the result of this member's periodic evaluation to the history. Orders the stop if
-  /// --min-loss or --early-stopping is met. Adds HistoryChanged and any stop events to `out`.
+  /// --min-loss is met. Adds HistoryChanged and any stop events to `out`.
   void on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox& out);
   /// Copies new rows of the evaluation history from a heartbeat, and adds HistoryChanged notices to
   /// `out`. Returns false if earlier rows are missing, in which case the caller must fetch a

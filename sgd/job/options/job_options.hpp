@@ -66,7 +66,6 @@ struct JobOptions {
   std::optional<double> max_time_s{};
   std::optional<std::uint64_t> updates{};
   std::optional<double> min_loss{};
-  std::optional<std::uint64_t> early_stopping{};
   std::optional<Interval> loss_interval{};
   std::optional<Interval> broadcast_interval{};
   std::optional<std::uint32_t> expect{};
@@ -100,7 +99,6 @@ void for_each_option(const auto& visit) {
   plain("bias", &JobOptions::bias);
   plain("broadcast-interval", &JobOptions::broadcast_interval);
   plain("class-weight", &JobOptions::class_weight);
-  plain("early-stopping", &JobOptions::early_stopping);
   plain("epochs", &JobOptions::epochs);
   plain("expect", &JobOptions::expect);
   visit("test N%", &JobOptions::holdout, OptionUnit::kPercent);

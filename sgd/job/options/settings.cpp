@@ -32,7 +32,6 @@ void for_each_setting(auto& settings, const auto& visit) {
   visit("max-time", settings.max_time_s);
   visit("updates", settings.updates);
   visit("min-loss", settings.min_loss);
-  visit("early-stopping", settings.early_stopping);
   visit("finish", settings.finish);
   visit("loss-interval", settings.loss_interval);
   visit("broadcast-interval", settings.broadcast_interval);

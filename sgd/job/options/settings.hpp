@@ -73,7 +73,6 @@ struct RunSettings {
   double max_time_s = 0;      ///< stop this long after the run's first update
   std::uint64_t updates = 0;  ///< stop after this many updates on all nodes together
   double min_loss = 0;        ///< stop when the test loss falls below this value
-  std::uint64_t early_stopping = 0;  ///< stop after this many epochs without improvement
   bool is_lambda_automatic = false;  ///< true if apply_defaults() chooses `lambda`
   Finish finish = Finish::kNone;
   /// The period between evaluations.
@@ -102,8 +101,8 @@ struct RunSettings {
   [[nodiscard]] bool has_length() const {
     return epochs > 0 || updates > 0 || (solver == SolverKind::kSgd && max_time_s > 0);
   }
-  /// Returns true if --min-loss or --early-stopping may end SGD before its limit.
-  [[nodiscard]] bool stops_on_test_loss() const { return min_loss > 0 || early_stopping > 0; }
+  /// Returns true if --min-loss may end SGD before its limit.
+  [[nodiscard]] bool stops_on_test_loss() const { return min_loss > 0; }
   /// Returns true if rounds are synchronous and measured in updates instead of time. The same seed
   /// and members then give the same model, bit for bit.
   [[nodiscard]] bool is_reproducible() const { return is_sync() && broadcast_interval.in_updates; }

@@ -19,7 +19,7 @@ bool has_all_steps(const RunSpec& spec, const EvaluationReport& result, StopReas
 bool has_lost_stop_rule(const RunSettings& settings, const EvaluationReport& result,
                         StopReason reason) {
   return settings.stops_on_test_loss() && std::isnan(result.test_loss) &&
-         reason != StopReason::kEarlyStopping && reason != StopReason::kMinLoss;
+         reason != StopReason::kMinLoss;
 }
 
 std::optional<Shortfall> find_shortfall(const RunSpec& spec, const EvaluationReport& result,

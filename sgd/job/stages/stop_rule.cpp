@@ -1,35 +1,12 @@
 #include "sgd/job/stages/stop_rule.hpp"
 
-#include <algorithm>
 #include <array>
-#include <cmath>
 
 namespace hogwild::sgd {
-namespace {
-
-/// Returns the whole epochs since the test loss last improved. Ignores the noisy points before the
-/// end of the first epoch.
-std::uint64_t count_epochs_without_improvement(std::span<const HistoryPoint> history,
-                                               std::uint64_t rows) {
-  constexpr double kMinRelativeImprovement = 1e-4;
-  const HistoryPoint* best = nullptr;
-  std::uint64_t epochs = 0;
-  for (const HistoryPoint& point : history) {
-    if (point.updates < rows || !std::isfinite(point.test_loss)) continue;
-    if (best == nullptr || point.test_loss < (1 - kMinRelativeImprovement) * best->test_loss)
-      best = &point;
-    // After a snapshot was installed, a point may have fewer updates than an earlier point.
-    epochs = (std::max(point.updates, best->updates) - best->updates) / rows;
-  }
-  return epochs;
-}
-
-}  // namespace
 
 std::string_view to_string(StopReason reason) {
-  constexpr std::array kNames{"epochs",      "updates",        "max_time",
-                              "min_loss",    "early_stopping", "overflow",
-                              "interrupted", "data_missing",   "requested"};
+  constexpr std::array kNames{"epochs",   "updates",     "max_time",     "min_loss",
+                              "overflow", "interrupted", "data_missing", "requested"};
   return kNames[static_cast<std::size_t>(reason)];
 }
 
@@ -50,10 +27,6 @@ std::optional<StopReason> find_stop_reason(const RunSpec& spec, const JobProgres
   if (settings.max_time_s > 0 && progress.elapsed_s >= settings.max_time_s)
     return StopReason::kMaxTime;
   if (!history.empty() && meets_min_loss(settings, history.back())) return StopReason::kMinLoss;
-  if (settings.early_stopping > 0 &&
-      count_epochs_without_improvement(history, rows) >= settings.early_stopping) {
-    return StopReason::kEarlyStopping;
-  }
   return std::nullopt;
 }
 

@@ -16,7 +16,6 @@ enum class StopReason : std::uint8_t {
   kUpdates,
   kMaxTime,
   kMinLoss,
-  kEarlyStopping,
   kOverflow,
   kInterrupted,  ///< A signal or a failure has ended the last process.
   kDataMissing,  ///< The run was paused for a partition without a reader, and has given up.
@@ -34,7 +33,7 @@ struct JobProgress {
 };
 
 /// Returns the reason why the job `spec` should stop, or nullopt if it should go on. Only
-/// --min-loss and --early-stopping read the `history`; the latter takes O(points) time.
+/// --min-loss reads the `history`.
 [[nodiscard]] std::optional<StopReason> find_stop_reason(const RunSpec& spec,
                                                          const JobProgress& progress,
                                                          std::span<const HistoryPoint> history);

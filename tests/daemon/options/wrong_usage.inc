@@ -30,8 +30,8 @@ $ node --train a.svm --min-loss 0.5
 --min-loss: it needs a test loss
 $ node --train a.svm --min-loss 0.5 --epochs 3 --expect 2 --join a
 --min-loss: it needs a test loss
-$ train a.svm --early-stopping 3
---early-stopping: it needs a test loss
+$ train a.svm --min-loss 3
+--min-loss: it needs a test loss
 $ local async --mode sync
 'async' and --mode differ
 $ node --quux
@@ -106,8 +106,8 @@ $ train - --cv 2
 --cv reads its input again for each fold; use a file instead of a pipe
 $ train x --cv 2 --init m
 --cv and --init: a model could depend on the rows that test it; use only one of them
-$ train x --cv 2 --test y --early-stopping 3
---cv and --early-stopping: a model could depend on the rows that test it; use only one of them
+$ train x --cv 2 --test y --min-loss 3
+--cv and --min-loss: a model could depend on the rows that test it; use only one of them
 $ node --class-weight 5
 --class-weight '5': expected balanced, or LABEL=WEIGHT such as -1=1,1=5 or yes=5 with weights above 0, at most 1e6
 $ node --labels 1,1

@@ -119,7 +119,7 @@ void check_settings(const sgd::RunSettings& settings, std::string_view expected)
 BOOST_AUTO_TEST_CASE(a_setting_that_is_not_set_is_null_and_not_0) {
   check_settings(
       {}, R"({"epochs":null,"max-time":null,"updates":null,"min-loss":null,"class-weight":null,
-                "init":null,"recipe":null,"early-stopping":0,"l1":0})");
+                "init":null,"recipe":null,"l1":0})");
 }
 
 BOOST_AUTO_TEST_CASE(settings_have_their_types_and_seeds_and_digests_are_text) {

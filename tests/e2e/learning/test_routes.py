@@ -76,12 +76,9 @@ def test_every_route_gives_the_same_settings_and_result(swarm, data, options, to
     assert advice in (expected["result"]["advice"] or "")
 
 
-@pytest.mark.parametrize(
-    ("option", "reason"), [("--early-stopping=2", "early_stopping"), ("--min-loss=10", "min_loss")]
-)
-def test_the_test_loss_can_stop_every_route(swarm, option, reason):
-    reports = run_by_every_route(swarm, [*sparse(swarm), *OVERFITS.split(), option], "--rate", 50_000)
-    assert [report["result"]["stop_reason"] for report in reports] == [reason] * 3
+def test_the_test_loss_can_stop_every_route(swarm):
+    reports = run_by_every_route(swarm, [*sparse(swarm), *OVERFITS.split(), "--min-loss=10"], "--rate", 50_000)
+    assert [report["result"]["stop_reason"] for report in reports] == ["min_loss"] * 3
 
 
 def test_a_time_limit_that_is_reached_gives_the_model_so_far_and_says_so(swarm):

@@ -141,7 +141,6 @@ BOOST_AUTO_TEST_CASE(a_run_gets_a_finish_and_without_a_limit_the_default_epochs)
     const RunSettings& settings = member.created.value().settings;
     BOOST_TEST(settings.epochs == (has_limit ? 0.0 : 5.0));
     BOOST_CHECK(settings.finish == Finish::kExactWithLambda);
-    BOOST_TEST(settings.early_stopping == 0U);
   }
 }
 

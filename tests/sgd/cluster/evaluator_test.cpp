@@ -129,7 +129,7 @@ BOOST_AUTO_TEST_CASE(history_timestamps_never_decrease) {
 
 BOOST_AUTO_TEST_CASE(every_epoch_is_evaluated_if_the_test_loss_can_stop_the_run) {
   RunSpec spec = make_spec(100, {true, 1'000'000});
-  spec.settings.early_stopping = 2;
+  spec.settings.min_loss = 0.1;
   Evaluator evaluator(spec, Instant{});
   BOOST_TEST(poll_due(evaluator, 2'050, {}));
   BOOST_TEST(!poll_due(evaluator, 2'099, {}));

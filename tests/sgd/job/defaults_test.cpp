@@ -85,7 +85,6 @@ BOOST_AUTO_TEST_CASE(a_small_model_gets_five_epochs_and_an_exact_finish) {
   BOOST_CHECK(settings.finish == Finish::kExactWithLambda);
   BOOST_TEST(settings.lambda == 1e-3);
   BOOST_TEST(settings.epochs == 5.0);
-  BOOST_TEST(settings.early_stopping == 0U);
 }
 
 BOOST_AUTO_TEST_CASE(the_finish_chooses_lambda_unless_it_is_given_or_there_is_l1) {
@@ -125,7 +124,7 @@ BOOST_AUTO_TEST_CASE(large_dense_rows_get_one_epoch_and_a_finish_or_else_more_ep
 BOOST_AUTO_TEST_CASE(no_stopping_option_changes_the_finish) {
   const auto set_all = [](RunSettings& s) {
     s.epochs = s.max_time_s = s.min_loss = 3;
-    s.updates = s.early_stopping = 3;
+    s.updates = 3;
   };
   BOOST_TEST(find_finish(make_table(), set_all) == find_finish(make_table()));
 }
@@ -149,7 +148,6 @@ BOOST_AUTO_TEST_CASE(without_a_finish_smaller_data_get_more_epochs) {
   RunSpec spec = make_text();
   spec.settings.solver = SolverKind::kSgd;
   BOOST_TEST(complete(spec).epochs == 500.0);
-  BOOST_TEST(complete(spec).early_stopping == 0U);
   BOOST_TEST(complete(spec, 1'000).epochs == 1'000.0);
   BOOST_TEST(complete(with_rows(spec, 10'000'000), 1'000'000'000).epochs == 5.0);
 }

@@ -95,14 +95,6 @@ BOOST_AUTO_TEST_CASE(the_test_loss_stops_a_job_only_on_request) {
   BOOST_TEST(find_reason({{100, 0.3}}) == "min_loss");
 }
 
-BOOST_AUTO_TEST_CASE(early_stopping_counts_the_whole_epochs_since_a_clear_improvement) {
-  spec.settings.early_stopping = 2;
-  BOOST_TEST(find_reason({{100, 1}, {200, 0.99991}, {300, 1}}) == "early_stopping");
-  BOOST_TEST(find_reason({{100, 1}, {200, 0.9998}, {300, 1}}) == "");
-  BOOST_TEST(find_reason({{10, 0.1}, {100, 1}, {110, 2}, {120, 2}, {299, 2}}) == "");
-  BOOST_TEST(find_reason({{100, kUnknown}, {400, kUnknown}}) == "");
-}
-
 BOOST_AUTO_TEST_CASE(the_finalization_needs_the_training_rows_even_without_a_finish) {
   for (const Finish finish : {Finish::kExact, Finish::kNone}) {
     spec.settings.finish = finish;
@@ -206,11 +198,10 @@ BOOST_AUTO_TEST_CASE(lost_test_rows_change_only_the_advice) {
 }
 
 BOOST_AUTO_TEST_CASE(a_stop_rule_that_has_lost_its_test_rows_is_a_skipped_step) {
-  spec.settings.early_stopping = 3;
+  spec.settings.min_loss = 0.1;
   const EvaluationReport result = finalize({.train = &set.rows});
   BOOST_TEST(derive_outcome(spec, result, {.stop_reason = StopReason::kEpochs}).is_incomplete());
-  BOOST_TEST(
-      !derive_outcome(spec, result, {.stop_reason = StopReason::kEarlyStopping}).is_incomplete());
+  BOOST_TEST(!derive_outcome(spec, result, {.stop_reason = StopReason::kMinLoss}).is_incomplete());
 }
 
 BOOST_AUTO_TEST_CASE(more_epochs_are_advised_unless_the_test_loss_has_settled) {

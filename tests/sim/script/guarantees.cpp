@@ -25,8 +25,7 @@ bool has_given_settings(const sgd::RunSpec& spec, const SimNode& node) {
          fits(given.lambda.value_or(sgd::LambdaOption()).strength, run.lambda) &&
          fits(given.l1, run.l1) && fits(given.bias, run.bias) && fits(given.epochs, run.epochs) &&
          fits(given.updates, run.updates) && fits(given.max_time_s, run.max_time_s) &&
-         fits(given.min_loss, run.min_loss) && fits(given.early_stopping, run.early_stopping) &&
-         fits(given.loss_interval, run.loss_interval) &&
+         fits(given.min_loss, run.min_loss) && fits(given.loss_interval, run.loss_interval) &&
          fits(given.broadcast_interval, run.broadcast_interval) && fits(given.expect, run.expect) &&
          fits(given.seed, run.seed) && fits(given.is_sharded, run.is_sharded) &&
          fits(given.is_split, run.is_split) && fits(given.holdout, run.holdout);

@@ -1,4 +1,4 @@
-"""The options that stop a run by its test loss."""
+"""The option that stops a run by its test loss."""
 
 import csv
 
@@ -8,15 +8,13 @@ from support import SGD, hogwild, make_row_file
 
 TRAIN = make_row_file("synth:rcv1?n=2000&part=train", "few.hwd")
 TEST = make_row_file("synth:rcv1?n=1000&part=test", "few-test.hwd")
-# With so few rows and so little regularisation, the test loss soon rises.
-WEAK_LAMBDA = ["--lambda", "1e-7"]
-OVERFITS = ["--train", TRAIN, "--test", TEST, *WEAK_LAMBDA]
+DATA = ["--train", TRAIN, "--test", TEST]
 
 
-def test_a_run_stops_when_it_no_longer_improves(swarm):
-    nodes = swarm.start_swarm(2, *SGD, "--epochs", "300", "--rate", "20000", "--early-stopping", "5", data=OVERFITS)
+def test_a_run_stops_when_its_test_loss_is_low_enough(swarm):
+    nodes = swarm.start_swarm(2, *SGD, "--epochs", "300", "--rate", "20000", "--min-loss", 0.45, data=DATA)
     report = swarm.assert_same_result(nodes, accuracy=0.8)
-    assert report["result"]["stop_reason"] == "early_stopping"
+    assert report["result"]["stop_reason"] == "min_loss"
     assert report["result"]["epochs"] < 100
     # The exported model must match the last evaluation. Check the second node, which did not run it.
     node = nodes[1]
