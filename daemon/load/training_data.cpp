@@ -523,10 +523,11 @@ DataResult<void> RowLoader::encode_training_rows(const sgd::RunSpec& spec) {
       sgd::describe_outliers(spec.constants.outliers, spec.constants.feature_ids, spec.recipe);
   if (const auto note = describe_task(spec, !spec.settings.is_loss_automatic))
     data_.notes.emplace_back(*note);
-  if (spec.constants.positive == 0 && !learn_.job.positive) {
+  const std::vector<std::string> classes = sgd::list_class_names(spec.recipe);
+  if (spec.constants.positive == 0 && !learn_.job.positive &&
+      !sgd::find_positive_by_name(classes)) {
     data_.notes.emplace_back(fmt::format(
-        R"("{}" is the rarer class, and so the positive one; --positive chooses)",
-        sgd::format_label(spec.constants.labels.labels[0], sgd::list_class_names(spec.recipe))));
+        R"("{}" is the rarer class, and so the positive one; --positive chooses)", classes[0]));
   }
   if (const auto hint = sgd::suggest_min_count(spec)) add_warning(*hint);
   if (inputs_.initial && !inputs_.initial->model.state) {

@@ -162,9 +162,10 @@ constexpr OptionSpec kOptions[] = {
      "Allowed labels. Set them if later data may have labels that the training data does not. Any "
      "other label is an error.",
      {set_labels}},
-    {"positive", "CLASS", kLearning, {}, "the larger number, yes or true, or else the clearly rarer class",
+    {"positive", "CLASS", kLearning, {}, "the larger number, yes, true or positive, or else the clearly rarer class",
      "The positive one of two classes. Scores, --threshold, precision and recall refer to it. The "
-     "model stores it.",
+     "model stores it. Training with --threshold needs this option, unless the names of the "
+     "classes decide.",
      job_target<&JobOptions::positive>()},
     {"cv", "K", kTrainCommand, {}, "off",
      "Estimate the quality by K-fold cross-validation. This repeats the whole job K times before it "

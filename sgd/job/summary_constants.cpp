@@ -125,23 +125,34 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
   return LabelEncoding{{classes.begin(), classes.end()}, labels.is_multilabel};
 }
 
+/// Returns the index of the class that is likely to be the one of interest.
+std::uint32_t guess_positive(const RunConstants& constants) {
+  // Without this margin, classes of about equal size would change places from sample to sample.
+  constexpr double kMaxRareShare = 0.45;
+  const double first_share = 1 - constants.positive_shares[0];
+  return first_share < kMaxRareShare ? 0 : 1;
+}
+
 /// Returns RunConstants::positive for the classes in `constants`, which have these `names`.
-std::expected<std::uint32_t, std::string> choose_positive(const std::string& given,
+std::expected<std::uint32_t, std::string> choose_positive(const RunSettings& settings,
                                                           const RunConstants& constants,
                                                           std::span<const std::string> names) {
-  // Classes of about equal size would change places from one sample to the next.
-  constexpr double kMaxRareShare = 0.45;
-  constexpr std::array<std::string_view, 4> kAffirmatives{"t", "true", "y", "yes"};
+  const std::string& given = settings.positive;
   const LabelEncoding& encoding = constants.labels;
   if (!encoding.is_binary()) {
     if (given.empty()) return 1;
     return std::unexpected("--positive: expected two classes, and one label in each row");
   }
+
   if (given.empty()) {
-    // Numbers and answers have an order of their own.
-    if (names.size() != 2 || std::ranges::count(kAffirmatives, to_lower(names[1])) > 0) return 1;
-    return 1 - constants.positive_shares[0] < kMaxRareShare ? 0 : 1;
+    if (const auto named = find_positive_by_name(names)) return *named;
+    // The guess may flip with the next rows, so it must not decide any prediction.
+    if (!settings.threshold) return guess_positive(constants);
+    return std::unexpected(fmt::format(
+        "--threshold needs to know which class it is for; add --positive '{}' or --positive '{}'",
+        names[0], names[1]));
   }
+
   for (const std::uint32_t index : {0U, 1U}) {
     if (is_label(given, encoding.labels[index], names)) return index;
   }
@@ -327,7 +338,7 @@ std::expected<RunConstants, std::string> merge_summaries(
 
   set_distributions(all, *encoding, settings, recipe, constants);
   if (!constants.has_valid_scales()) return impossible;
-  const auto positive = choose_positive(settings.positive, constants, list_class_names(recipe));
+  const auto positive = choose_positive(settings, constants, list_class_names(recipe));
   if (!positive) return std::unexpected(positive.error());
   constants.positive = *positive;
   if (settings.holdout > 0 && !constants.segments.empty())

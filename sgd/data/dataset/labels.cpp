@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cassert>
 #include <cmath>
 #include <numeric>
@@ -366,6 +367,17 @@ std::optional<std::vector<float>> parse_label_list(std::string_view text) {
   const bool is_unique = std::ranges::adjacent_find(labels) == labels.end();
   if (!is_unique || labels.size() < 2 || labels.size() > kMaxOutputs) return std::nullopt;
   return labels;
+}
+
+std::optional<std::uint32_t> find_positive_by_name(std::span<const std::string> names) {
+  if (names.size() != 2) return 1;
+
+  const auto is_affirmative = [](const std::string& name) {
+    constexpr std::array kWords{"pos", "positive", "t", "true", "y", "yes"};
+    return std::count(kWords.begin(), kWords.end(), to_lower(name)) > 0;
+  };
+  if (is_affirmative(names[0]) == is_affirmative(names[1])) return std::nullopt;
+  return is_affirmative(names[0]) ? 0 : 1;
 }
 
 bool is_label(std::string_view text, float label, std::span<const std::string> names) {

@@ -243,6 +243,12 @@ struct KeyLess {
 /// Returns an empty list for empty text, and nullopt for invalid text.
 [[nodiscard]] std::optional<std::vector<float>> parse_label_list(std::string_view text);
 
+/// Returns the index of the positive one of two classes, if their `names` decide that: it is the
+/// class that is called "yes", "true" or "positive". Numbers have no names, and the larger one
+/// wins.
+[[nodiscard]] std::optional<std::uint32_t> find_positive_by_name(
+    std::span<const std::string> names);
+
 /// Returns true if the user means `label` by `text`. `names` are those of the labels 1, 2, ….
 [[nodiscard]] bool is_label(std::string_view text, float label, std::span<const std::string> names);
 

@@ -56,6 +56,11 @@ std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics
   const int decimals = rare_share > 0.0 && rare_share < 0.01
                            ? static_cast<int>(std::ceil(-std::log10(rare_share)))
                            : 2;
+  // Advice may be uploaded, so it must not quote the name of a class.
+  if (!find_positive_by_name(list_class_names(spec.recipe))) {
+    return fmt::format("--threshold {:.{}f} may find the rare class, if --positive names it",
+                       rare_share, decimals);
+  }
   return fmt::format("--threshold {:.{}f} may find the rare class",
                      metrics.labels[metrics.positive].actual / metrics.weight, decimals);
 }
