@@ -104,7 +104,7 @@ class JsonTable final : public sgd::BatchReader {
     if (!converted) return row_error(converted.error().line - 1, converted.error().reason);
     for (const auto describe : {sgd::describe_invalid_values, sgd::describe_novel_values})
       std::ranges::move(describe(recipe_, converted->stats), std::back_inserter(*warnings));
-    return JsonInput{std::move(converted->rows), std::move(*warnings)};
+    return JsonInput{std::move(converted->rows), std::move(*warnings), std::move(converted->stats)};
   }
 
  private:

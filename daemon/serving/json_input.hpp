@@ -25,6 +25,7 @@ struct JsonInput {
   sgd::RowBatch rows{};
   /// Sentences about ignored keys, absent columns, and values that are unlike the training data.
   std::vector<std::string> warnings{};
+  sgd::TableStats stats{};  ///< Empty unless a recipe has converted the rows.
 };
 
 /// Converts `rows` for a model that was trained on CSV or text, whose recipe `converter` applies.

@@ -113,13 +113,16 @@ int ModelServer::run() {
 // ── Requests ──
 
 void ModelServer::predict(http::PredictionQuery query, http::PredictCallback completion) {
-  if (query.rows.size() <= kMaxInlineBytes) return completion(model_.served->predict(query));
+  if (query.rows.size() <= kMaxInlineBytes) {
+    return completion(model_.served->predict(query, input_counters_));
+  }
   auto reservation = waiting_bytes_.reserve(query);
   if (!reservation) return completion(std::unexpected(std::move(reservation.error())));
-  post_task(
-      workers_,
-      [served = model_.served, query = std::move(query), completion = std::move(completion),
-       reservation = std::move(*reservation)]() mutable { completion(served->predict(query)); });
+  post_task(workers_,
+            [this, served = model_.served, query = std::move(query),
+             completion = std::move(completion), reservation = std::move(*reservation)]() mutable {
+              completion(served->predict(query, input_counters_));
+            });
 }
 
 void ModelServer::export_model(http::ModelFormat /*format*/, http::ExportCallback completion) {
@@ -146,6 +149,7 @@ void ModelServer::metrics(http::MetricsWriter& out) const {
       .sample(to_unix_seconds(*model.loaded_at));
   out.counter("hogwild_model_reloads_total", "Reloads of the model file, by result.")
       .samples("result", {{"ok", reloads_total_}, {"failed", failed_reloads_total_}});
+  input_counters_.write_to(out, model_.served->model().recipe.get());
   server_.metrics().write_to(out);
 }
 

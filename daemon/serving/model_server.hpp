@@ -69,6 +69,7 @@ class ModelServer final : public http::PredictionBackend {
   LoadedModel model_;
   http::WallTime started_at_;
   WaitingBytes waiting_bytes_;
+  InputCounters input_counters_;
   std::uint64_t reloads_total_ = 0;
   std::uint64_t failed_reloads_total_ = 0;
   bool is_reloading_ = false;

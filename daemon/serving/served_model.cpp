@@ -43,10 +43,14 @@ std::vector<http::InputColumn> list_input_columns(const sgd::Recipe& recipe) {
 }
 
 /// Parses `body` with `converter`, or as svmlight if there is none.
-sgd::Result<sgd::RowBatch> parse_request_rows(sgd::TextBuffer body,
-                                              const std::optional<sgd::RowConverter>& converter,
-                                              bool keeps_terms) {
-  if (!converter) return sgd::parse_svmlight_lines(body, "body");
+sgd::Result<sgd::ConvertedChunk> parse_request_rows(
+    sgd::TextBuffer body, const std::optional<sgd::RowConverter>& converter, bool keeps_terms) {
+  if (!converter) {
+    auto rows = sgd::parse_svmlight_lines(body, "body");
+    if (!rows) return std::unexpected(rows.error());
+    return sgd::ConvertedChunk{std::move(*rows)};
+  }
+
   const sgd::Recipe& recipe = converter->recipe();
   auto chunk =
       sgd::make_table_chunk("body", std::move(body), {.format = recipe.format, .recipe = &recipe});
@@ -54,7 +58,7 @@ sgd::Result<sgd::RowBatch> parse_request_rows(sgd::TextBuffer body,
   auto converted = converter->convert(*chunk, /*names=*/nullptr, keeps_terms);
   if (!converted) return std::unexpected(converted.error());
   converted->rows.records = std::make_shared<const sgd::TableChunk>(std::move(*chunk));
-  return std::move(converted->rows);
+  return converted;
 }
 
 /// Returns advice on how to send `body`, which could not be parsed, or an empty string.
@@ -111,7 +115,8 @@ ServedModel::ServedModel(sgd::LinearModel model) : model_(std::move(model)) {
   }
 }
 
-http::PredictResult ServedModel::predict(const http::PredictionQuery& query) const {
+http::PredictResult ServedModel::predict(const http::PredictionQuery& query,
+                                         InputCounters& counters) const {
   if (query.with_probabilities) {
     if (auto valid = sgd::validate_probability_support(model_); !valid) {
       return api_error(ApiError::kInvalid, valid.error());
@@ -127,7 +132,8 @@ http::PredictResult ServedModel::predict(const http::PredictionQuery& query) con
         "the body is a multipart form, as curl -F sends it; use curl --data-binary @FILE");
   }
   try {
-    Answer answer = query.from == RowFormat::kJson ? predict_json(query) : predict_lines(query);
+    Answer answer = query.from == RowFormat::kJson ? predict_json(query, counters)
+                                                   : predict_lines(query, counters);
     if (!answer) return api_error(ApiError::kInvalid, answer.error());
     return std::move(*answer);
   } catch (const std::bad_alloc&) {  // One request must not end the process.
@@ -148,7 +154,8 @@ http::ExportResult ServedModel::weight_table() const {
   }
 }
 
-ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query) const {
+ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query,
+                                              InputCounters& counters) const {
   const auto rows = parse_json_rows(query.rows);
   if (!rows) return std::unexpected(rows.error());
   if (const auto valid = validate_row_count(rows->size(), query); !valid) {
@@ -159,10 +166,14 @@ ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query
   if (!input) return std::unexpected(input.error());
   if (sgd::has_shifted_probabilities(model_))
     input->warnings.emplace_back(sgd::kShiftedProbabilitiesWarning);
+
+  counters.add_rows(input->rows.row_count());
+  if (model_.recipe) counters.add_values(*model_.recipe, input->stats);
   return predict_as_json(*input, predictor_, class_names());
 }
 
-ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& query) const {
+ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& query,
+                                               InputCounters& counters) const {
   const sgd::InputSchema trained = model_.input();
   sgd::InputSchema given;
   if (query.from == RowFormat::kCsv) given.format = sgd::InputFormat::kTable;
@@ -177,16 +188,19 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
   const auto input = parse_request_rows(sgd::TextBuffer::copy_of(query.rows), converter_,
                                         query.with_contributions);
   if (!input) return std::unexpected(input.error().message() + suggest_request(query.rows));
-  if (input->row_count() == 0)
+  if (input->rows.row_count() == 0)
     return std::unexpected("body: no rows to predict" + suggest_request(query.rows));
-  if (const auto valid = validate_row_count(input->row_count(), query); !valid) {
+  if (const auto valid = validate_row_count(input->rows.row_count(), query); !valid) {
     return std::unexpected(valid.error());
   }
   using enum sgd::PredictionFormat;
   const sgd::PredictionFormat usual = sgd::can_predict_table(model_) ? kLabels : kScores;
-  auto lines =
-      sgd::predict_batch(*input, predictor_, query.with_probabilities ? kProbabilities : usual);
+  auto lines = sgd::predict_batch(input->rows, predictor_,
+                                  query.with_probabilities ? kProbabilities : usual);
   if (!lines) return std::unexpected(lines.error().message());
+
+  counters.add_rows(input->rows.row_count());
+  if (model_.recipe) counters.add_values(*model_.recipe, input->stats);
   return std::move(*lines);
 }
 

@@ -6,6 +6,7 @@
 //   json_rows      parses the body of a JSON request
 //   json_input     passes these rows to the reader of the model's own input format
 //   json_output    writes the JSON response
+//   InputCounters  counts the predicted rows and their unknown values, for /metrics
 //   WaitingBytes   limits the memory of the requests that wait for a thread
 //   ModelServer    the process of `hogwild serve`: a model file, an HTTP server, and signals
 //
@@ -19,6 +20,7 @@
 #include <span>
 #include <string>
 
+#include "daemon/serving/input_counters.hpp"
 #include "http/api/backend.hpp"
 #include "sgd/data/features/row_converter.hpp"
 #include "sgd/model/model_file.hpp"
@@ -43,8 +45,9 @@ class ServedModel {
 
   /// Predicts the rows in `query`. Returns JSON for JSON, CSV for CSV, or else a line per row.
   /// Returns a 400 error if the rows are malformed or too many, or if the model does not support
-  /// the query.
-  [[nodiscard]] http::PredictResult predict(const http::PredictionQuery& query) const;
+  /// the query. Adds the rows of a successful request to `counters`.
+  [[nodiscard]] http::PredictResult predict(const http::PredictionQuery& query,
+                                            InputCounters& counters) const;
 
   /// Returns the table of weights as CSV. Concurrent downloads share one copy.
   [[nodiscard]] http::ExportResult weight_table() const;
@@ -54,8 +57,10 @@ class ServedModel {
  private:
   using Answer = std::expected<std::string, std::string>;
 
-  [[nodiscard]] Answer predict_json(const http::PredictionQuery& query) const;
-  [[nodiscard]] Answer predict_lines(const http::PredictionQuery& query) const;
+  [[nodiscard]] Answer predict_json(const http::PredictionQuery& query,
+                                    InputCounters& counters) const;
+  [[nodiscard]] Answer predict_lines(const http::PredictionQuery& query,
+                                     InputCounters& counters) const;
   [[nodiscard]] std::expected<void, std::string> validate_row_count(
       std::size_t rows, const http::PredictionQuery& query) const;
   [[nodiscard]] std::span<const std::string> class_names() const;

@@ -23,6 +23,7 @@
 
 #include "daemon/node/context/node_context.hpp"
 #include "daemon/node/services/services.hpp"
+#include "daemon/serving/input_counters.hpp"
 #include "daemon/serving/waiting_bytes.hpp"
 #include "http/api/backend.hpp"
 #include "http/server/server.hpp"
@@ -192,6 +193,8 @@ class NodeBackend final : public http::Backend {
   };
   std::vector<PredictionRequest> waiting_predictions_;
   WaitingBytes waiting_bytes_;
+  /// Shared with the tasks of the serving thread, which may outlive this object.
+  const std::shared_ptr<InputCounters> input_counters_ = std::make_shared<InputCounters>();
   bool has_warned_of_probabilities_ = false;
   http::Histogram round_duration_{{0.005, 0.01, 0.02, 0.03, 0.05, 0.1, 0.2, 0.5, 1.0, 3.0}};
   http::Histogram evaluation_duration_{{0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0}};

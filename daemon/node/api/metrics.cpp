@@ -179,6 +179,8 @@ void NodeBackend::metrics(http::MetricsWriter& out) const {
   add_round_metrics(out);
   add_training_metrics(out);
   add_delta_metrics(out);
+  const sgd::Run& run = context_.run();
+  input_counters_->write_to(out, run.joined() ? run.spec()->recipe.get() : nullptr);
   server_.metrics().write_to(out);
   out.counter("hogwild_uploads_total", "Files uploaded, by result.")
       .samples("result", std::map<std::string, std::uint64_t>{

@@ -27,13 +27,13 @@ struct CachedModel {
   std::function<sgd::LinearModel()> build;  ///< Builds the model. Cleared after the first call.
   sgd::Result<std::shared_ptr<const ServedModel>> served{};
 
-  http::PredictResult predict(const http::PredictionQuery& query) {
+  http::PredictResult predict(const http::PredictionQuery& query, InputCounters& counters) {
     try {
       if (build) served = std::make_shared<const ServedModel>(std::exchange(build, nullptr)());
     } catch (const std::exception& error) {  // A request must not end the run.
       served = sgd::file_error("the model", describe_exception(error));
     }
-    if (served) return (*served)->predict(query);
+    if (served) return (*served)->predict(query, counters);
     return api_error(http::ApiError::kUnavailable, served.error().message());
   }
 };
@@ -87,10 +87,10 @@ void NodeBackend::drop_cached_model() {
 
 void NodeBackend::start_predictions() {
   for (PredictionRequest& waiting : waiting_predictions_) {
-    post_task(context_.serving_thread,
-              [cached = cached_model_, request = std::move(waiting)]() mutable {
-                request.completion(cached->predict(request.query));
-              });
+    post_task(context_.serving_thread, [cached = cached_model_, counters = input_counters_,
+                                        request = std::move(waiting)]() mutable {
+      request.completion(cached->predict(request.query, *counters));
+    });
   }
   waiting_predictions_.clear();
 }

@@ -152,11 +152,13 @@ class DateEncoder final : public ColumnEncoder {
   /// model knows nothing about a month after its training data.
   void clamp(std::span<double> days, std::span<const std::span<FeatureEntry>> lanes,
              ColumnInput& input) const {
+    // Even after a few hours of training rows, tomorrow is an ordinary date.
+    if (input.use() == TableUse::kPredict)
+      column_.scale.count_novel(days, /*min_width=*/1.0, input);
+
     const NumberRange range = *column_.scale.range;
     for (std::size_t row = 0; row < days.size(); ++row) {
       if (!(days[row] < range.min || days[row] > range.max)) continue;
-      if (input.use() == TableUse::kPredict && !column_.is_time_of_day)
-        input.count(&UnexpectedValues::novel, row);
       days[row] = std::clamp(days[row], range.min, range.max);
       const auto nearest = find_calendar_values(days[row]);
       for (std::size_t part = 0; part < lanes.size(); ++part) {
@@ -314,7 +316,7 @@ std::vector<std::string> DateColumn::describe_invalid(const std::string& name,
 
 std::string DateColumn::describe_novel(const std::string& name, const ColumnStats& stats) const {
   const std::string problem =
-      fmt::format("are outside the training range of {} to {}", format_date(scale.range->min),
+      fmt::format("are far outside the training range of {} to {}", format_date(scale.range->min),
                   format_date(scale.range->max));
   return describe_values(name, stats.unexpected.novel, stats.rows, problem) +
          "; they are clamped, so a trend does not continue";

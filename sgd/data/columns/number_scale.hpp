@@ -67,6 +67,9 @@ struct NumberScale {
   /// `found` is its type, if it has one.
   void reject(ColumnInput& input, std::size_t row, const std::string& found,
               const Expectation& expected) const;
+  /// Reports the `numbers` of `input` that lie far outside the training range, which counts as at
+  /// least `min_width` wide. A range without width has no such numbers. REQUIRES: `range` is set.
+  void count_novel(std::span<const double> numbers, double min_width, ColumnInput& input) const;
   /// Adds the two features of `numbers`, in which NaN is missing, and their factors for crosses.
   void encode(std::span<const double> numbers, const EncoderSetup& setup,
               const Expectation& expected, ColumnInput& input, FeatureBlock& block) const;

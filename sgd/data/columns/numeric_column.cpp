@@ -40,7 +40,9 @@ class NumericEncoder final : public ColumnEncoder {
     std::span<const double> numbers = read(input);
     const bool has_curve = !column_.knots.empty();
     if (column_.scale.range) {
-      if (input.use() == TableUse::kPredict) count_novel(numbers, input);
+      if (input.use() == TableUse::kPredict) {
+        column_.scale.count_novel(numbers, /*min_width=*/0.0, input);
+      }
       if (has_curve && !is_training(input.use())) numbers = clamp(numbers, input);
     }
 
@@ -99,19 +101,6 @@ class NumericEncoder final : public ColumnEncoder {
       const auto terms = evaluate_spline_basis(column_.knots, number);
       for (std::size_t i = 0; i < terms.size(); ++i)
         lanes[i][row] = {first + terms[i].index, terms[i].value};
-    }
-  }
-
-  void count_novel(std::span<const double> numbers, ColumnInput& input) const {
-    // A number is novel if it lies this many widths of the training range outside that range.
-    constexpr double kNovelRangeWidths = 3.0;
-    const NumberRange range = *column_.scale.range;
-    const double margin = range.min < range.max ? kNovelRangeWidths * (range.max - range.min)
-                                                : std::numeric_limits<double>::infinity();
-    for (std::size_t row = 0; row < numbers.size(); ++row) {
-      if (numbers[row] < range.min - margin || numbers[row] > range.max + margin) {
-        input.count(&UnexpectedValues::novel, row);
-      }
     }
   }
 

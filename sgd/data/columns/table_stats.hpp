@@ -97,13 +97,18 @@ struct UnexpectedValues {
   std::uint64_t misfits = 0;            ///< The values that are in either of the two counts.
   std::vector<std::string> examples{};  ///< While fitting, the first of the misfits.
   MissingSpellings missing{};           ///< Only while fitting.
-  /// In prediction: numbers far outside the training range, clamped dates, and new categories.
+  /// In prediction: numbers and dates far outside the training range, and new categories.
   Occurrences novel{};
   /// In prediction: missing numbers or dates in a column that had none in training.
   Occurrences novel_missing{};
   /// Local times whose offset is not the one that their column has in place of a named zone.
   Occurrences other_offset{};
 
+  /// Returns the number of predicted values about which the model has learnt nothing.
+  [[nodiscard]] std::uint64_t count_unknown() const {
+    // An invalid value counts as missing, so `novel_missing` includes it unless that count is 0.
+    return novel.count + std::max(novel_missing.count, invalid.count);
+  }
   /// Adds the values of a later part of the input.
   void merge(UnexpectedValues later);
 };

@@ -1,0 +1,26 @@
+#include "daemon/serving/input_counters.hpp"
+
+namespace hogwild::daemon {
+
+void InputCounters::add_values(const sgd::Recipe& recipe, const sgd::TableStats& stats) {
+  for (const auto& [index, values] : stats.unexpected) {
+    const std::lock_guard lock(mutex_);
+    unknown_values_[recipe.columns[index].name] += values.count_unknown();
+  }
+}
+
+void InputCounters::write_to(http::MetricsWriter& out, const sgd::Recipe* recipe) const {
+  out.counter("hogwild_predicted_rows_total", "Rows that were predicted.").sample(rows_.load());
+  if (recipe == nullptr || recipe->format != sgd::InputFormat::kTable) return;
+
+  const std::lock_guard lock(mutex_);
+  out.counter("hogwild_unknown_values_total",
+              "Values in predicted rows that were unlike the training data, by column.");
+  for (const sgd::Column& column : recipe->columns) {
+    if (!column.traits().has_features()) continue;
+    const auto found = unknown_values_.find(column.name);
+    out.sample(found == unknown_values_.end() ? 0 : found->second, {{"column", column.name}});
+  }
+}
+
+}  // namespace hogwild::daemon
