@@ -103,6 +103,7 @@ sgd_control_sources = files(
   'job/options/job.cpp', 'job/options/job_options.cpp', 'job/options/setting_values.cpp', 'job/options/settings.cpp',
   'job/stages/advice.cpp', 'job/stages/finalize.cpp', 'job/stages/divergence.cpp', 'job/stages/plan.cpp',
   'job/stages/reduction.cpp', 'job/stages/stepwise_evaluation.cpp', 'job/stages/stop_rule.cpp',
+  'job/stages/initial_model_tester.cpp',
   'job/stages/update_check.cpp',
   'train/local_trainer.cpp', 'train/train.cpp', 'train/worker_pool.cpp',
   'learn/metrics/evaluation_report.cpp', 'learn/metrics/history.cpp',

@@ -430,6 +430,13 @@ bool upload_if_requested(const TrainJob& job, NodeReport& report) {
   return rewrite_reports("train", options, report) == kDone;
 }
 
+/// Returns the error message for an update whose new `data` contradict the model.
+std::string describe_refusal(const TrainingData& data) {
+  std::string message(sgd::kRefusedUpdateWarning);
+  for (const SensitiveText& value : data.suspicious_values) message += "; " + value.text;
+  return message;
+}
+
 /// Writes the output files, prints the result, and returns the exit code.
 int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& writer) {
   const sgd::EvaluationReport& evaluation = trained.evaluation;
@@ -461,7 +468,7 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
   if (report.result.diverged && !job.prints_text(0))
     report_error("train", sgd::kDivergedWarning, code);
   if (result.is_rescued) return code;
-  if (is_refused) return report_error("train", std::string(sgd::kRefusedUpdateWarning), code);
+  if (is_refused) return report_error("train", describe_refusal(job.data), code);
   if (outcome.is_incomplete()) {
     const std::string saved =
         model.empty() ? "the model was not saved, see --model" : model + " has the model so far";

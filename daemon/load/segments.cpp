@@ -12,6 +12,7 @@
 #include "sgd/data/data_source.hpp"
 #include "sgd/data/io/line_reader.hpp"
 #include "sgd/data/training/rare_features.hpp"
+#include "sgd/job/stages/initial_model_tester.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -36,6 +37,7 @@ class SplitSegments::Encoder {
         encoding_(std::move(encoding)),
         slots_(spec.constants.segments.size()) {
     if (spec.settings.holdout > 0) holdout_ = spec.settings.holdout;
+    if (spec.initial) tester_.emplace(spec);
     std::uint64_t first_row = 0;
     for (std::size_t i = 0; i < slots_.size(); ++i) {
       const sgd::SegmentSummary& summary = slots_[i].summary = spec.constants.segments[i];
@@ -49,6 +51,14 @@ class SplitSegments::Encoder {
     if (slot.encoded) return *slot.encoded;
     auto batches = files_->take(slot.summary, is_cancelled);
     if (!batches) return std::unexpected(batches.error());
+
+    std::shared_ptr<const sgd::TrainingSums> initial_sums;
+    if (tester_) {
+      auto sums = tester_->measure(*batches, /*threads=*/1);
+      if (!sums) return std::unexpected(sums.error());
+      initial_sums = std::make_shared<const sgd::TrainingSums>(std::move(*sums));
+    }
+
     // A segment gets its share of the memory, because this node may have to take over all others,
     // or share its host with their nodes.
     sgd::RowStore store = store_.share(files_->compute_share({&slot.summary.index, 1}));
@@ -58,6 +68,8 @@ class SplitSegments::Encoder {
     if (encoded->rows.row_count() != slot.summary.rows ||
         encoded->held_out.row_count() != slot.summary.test_rows)
       return files_->mismatch_error({});
+
+    encoded->rows.set_initial_sums(std::move(initial_sums));
     if (!store.is_overfull()) return slot.encoded.emplace(*encoded);
     encoded->rows.set_transient();
     encoded->held_out.set_transient();
@@ -76,6 +88,7 @@ class SplitSegments::Encoder {
   sgd::RowStore store_;  ///< Has the memory for the encoded rows of all segments.
   std::shared_ptr<const sgd::Encoding> encoding_;
   std::optional<sgd::Holdout> holdout_;
+  std::optional<sgd::InitialModelTester> tester_;  ///< Set in an update.
   std::vector<Slot> slots_;
 };
 

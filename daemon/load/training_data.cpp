@@ -16,7 +16,9 @@
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/job/outlier_warning.hpp"
 #include "sgd/job/stages/advice.hpp"
+#include "sgd/job/stages/initial_model_tester.hpp"
 #include "sgd/job/stages/plan.hpp"
+#include "sgd/job/stages/update_check.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -124,7 +126,7 @@ std::uint64_t RowLoader::compute_fingerprint(const sgd::Batches& batches) const 
 
 TrainingData RowLoader::take_data() {
   TrainingData taken = data_;
-  data_.notes = data_.warnings = {};
+  data_.notes = data_.warnings = data_.suspicious_values = {};
   data_.feature_warning = {};
   data_.unknown_test_entries = 0;
   data_.reading_s = 0;
@@ -153,6 +155,7 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
   if (!spec) return std::unexpected(spec.error());
   if (const auto done = encode(*spec); !done) return std::unexpected(done.error());
   spec->feature_names = description_.names = std::exchange(names_, {});
+  spec->update_test = description_.update_test;
   constexpr std::uint64_t kManyValues = 10'000'000;  // Parsing them takes about a second.
   if (context_.handlers && settings_.is_split) {
     data_.notes.emplace_back(
@@ -199,6 +202,7 @@ DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit s
                              .threads = learn_.threads,
                              .create_file = limits_.create_file};
   options.fitting.holdout = find_holdout(settings_);
+  if (is_train && learn_.job.init) options.initial_recipe = given_recipe_;
   // A recipe that has been extended once must not see the same rows as new evidence.
   if (is_train && learn_.job.init && recipe == given_recipe_)
     options.extension =
@@ -384,6 +388,9 @@ void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit spl
   for (const std::string& line : std::exchange(findings.summary, {}))
     data_.notes.emplace_back(line);
   for (const std::string& line : std::exchange(findings.warnings, {})) add_warning(line);
+  for (const std::string& line : std::exchange(findings.suspicious_values, {})) {
+    add_suspicious_value(line);
+  }
   if (split == sgd::DataSplit::kTest) return;
   description_.has_train = true;
   names_ = std::move(findings.names);
@@ -402,6 +409,11 @@ void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit spl
 
 void RowLoader::add_warning(const std::string& text) {
   data_.warnings.push_back(data_.notes.emplace_back(text));
+}
+
+void RowLoader::add_suspicious_value(const std::string& text) {
+  add_warning(text);
+  data_.suspicious_values.emplace_back(text);
 }
 
 std::unexpected<DataFailure> RowLoader::explain(const sgd::DataError& error,
@@ -487,6 +499,23 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
   return {};
 }
 
+DataResult<std::shared_ptr<const sgd::TrainingSums>> RowLoader::test_initial_model(
+    const sgd::RunSpec& spec) {
+  if (!spec.initial || segments_) return nullptr;
+  const sgd::InitialModelTester tester(spec);
+  auto sums = tester.measure(train_, learn_.threads);
+  if (!sums) return bad_data(sums.error());
+
+  // A shard judges its own rows only to find a culprit. The sums of all shards decide.
+  const sgd::UpdateTest test = sgd::judge_update(spec, *sums);
+  if (!spec.is_read_in_parts()) description_.update_test = test;
+  if (test.is_refused) {
+    const auto culprit = tester.describe_worst_row(train_, sums->metrics.loss);
+    if (culprit) add_suspicious_value(*culprit);
+  }
+  return std::make_shared<const sgd::TrainingSums>(std::move(*sums));
+}
+
 DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec) {
   if (!segments_ && train_.empty()) {
     auto batches = read(sgd::DataSplit::kTrain, description_.recipe);
@@ -495,6 +524,10 @@ DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec
       return bad_data({.file = learn_.train, .reason = kChangedRowsMessage});
     train_ = std::move(*batches);
   }
+
+  const auto initial_sums = test_initial_model(spec);
+  if (!initial_sums) return std::unexpected(initial_sums.error());
+
   sgd::RowStore store(limits_);
   const auto holdout = find_holdout(spec.settings);
   const std::uint64_t model_bytes = estimate_model_bytes(spec, learn_.threads, context_);
@@ -507,6 +540,7 @@ DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec
   if (!encoded) return bad_data(encoded.error());
   if (!description_.shard && encoded->rows.row_count() != spec.constants.rows)
     return bad_data({.file = learn_.train, .reason = "has other rows than the run"});
+  encoded->rows.set_initial_sums(*initial_sums);
   return std::move(*encoded);
 }
 

@@ -39,6 +39,8 @@ struct TrainingData {
   // What the last step of the RowLoader has to tell the user.
   std::vector<SensitiveText> notes{};
   std::vector<SensitiveText> warnings{};  ///< The notes that point to a possible mistake.
+  /// The warnings that may explain why an update is refused.
+  std::vector<SensitiveText> suspicious_values{};
   /// A warning about features that may spoil training, or empty.
   SensitiveText feature_warning{};
   std::uint64_t unknown_test_entries = 0;  ///< Test values of features that no training row has.
@@ -129,12 +131,17 @@ class RowLoader {
                                                  const sgd::SharedRecipe& recipe);
   void adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit split);
   void add_warning(const std::string& text);
+  void add_suspicious_value(const std::string& text);
   [[nodiscard]] std::unexpected<DataFailure> explain(const sgd::DataError& error,
                                                      sgd::DataSplit split) const;
 
   // Summarizing, deciding and encoding.
   [[nodiscard]] DataResult<void> set_summary(sgd::DataSummary summary);
   [[nodiscard]] DataResult<sgd::RunSpec> decide();
+  /// Tests the --init model of `spec` on `train_`, and returns the sums. They are null without such
+  /// a model, and for segments, which are tested as they are loaded.
+  [[nodiscard]] DataResult<std::shared_ptr<const sgd::TrainingSums>> test_initial_model(
+      const sgd::RunSpec& spec);
   [[nodiscard]] DataResult<sgd::EncodedRows> encode_own_rows(const sgd::RunSpec& spec);
   [[nodiscard]] DataResult<void> encode_training_rows(const sgd::RunSpec& spec);
   [[nodiscard]] DataResult<void> encode_test_rows(const sgd::RunSpec& spec);

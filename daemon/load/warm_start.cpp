@@ -102,7 +102,8 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool states_job) {
   auto continued = continue_options(job, *model);
   if (!continued) return init_failure(kBadData, path, continued.error());
   if (states_job) job = std::move(*continued);
-  if (!job.table.recipe) job.table.recipe = model->recipe;
+  // An equal --recipe may lack the ranges that the model has seen.
+  if (model->recipe) job.table.recipe = model->recipe;
   job.init = sgd::compute_model_digest(sgd::serialize_model(*model));
   inputs.initial = std::make_shared<const sgd::InitialModel>(
       sgd::InitialModel{std::move(*model), job.forget.value_or(UINT64_MAX)});

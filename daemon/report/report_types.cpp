@@ -58,6 +58,18 @@ ReportedRun to_reported_run(const sgd::RunSpec& spec) {
           .row_scale = std::ldexp(1.0, constants.scale_exponent)};
 }
 
+void add_update_test(const sgd::UpdateTest& test, http::ResultInfo& result) {
+  const auto set_if_known = [](auto& field, double value) {
+    if (!std::isnan(value)) field = value;
+  };
+  set_if_known(result.init_loss, test.model.loss);
+  set_if_known(result.init_accuracy, test.model.accuracy);
+  set_if_known(result.init_rmse, test.model.rmse);
+  set_if_known(result.init_baseline_loss, test.best_constant.loss);
+  set_if_known(result.init_baseline_accuracy, test.best_constant.accuracy);
+  set_if_known(result.init_baseline_rmse, test.best_constant.rmse);
+}
+
 http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t updates,
                                     const sgd::EvaluationReport& evaluation) {
   http::ResultInfo result;
@@ -73,12 +85,7 @@ http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t upda
   }
   result.measures = make_metrics_report(evaluation.metrics, spec.constants.labels.labels,
                                         sgd::list_class_names(spec.recipe));
-  if (const sgd::UpdateTest& test = evaluation.update_test; !std::isnan(test.loss)) {
-    result.init_loss = test.loss;
-    result.init_baseline_loss = test.baseline;
-    (std::isnan(test.rmse) ? result.init_accuracy : result.init_rmse) =
-        std::isnan(test.rmse) ? test.accuracy : test.rmse;
-  }
+  add_update_test(evaluation.update_test, result);
   result.objective = if_finite(evaluation.objective);
   result.train_loss = if_finite(evaluation.train_loss);
   result.train_accuracy = if_finite(evaluation.train_accuracy);

@@ -86,6 +86,31 @@ void add_test_metrics(const NodeReport& report, http::Summary& summary) {
                    format_fixed(measures.roc_auc, 3))});
 }
 
+/// Compares the --init model with the best constant, in the figures that `predict` prints.
+std::string describe_update_test(const NodeReport& report) {
+  const http::ResultInfo& result = report.result;
+  if (result.init_rmse) {
+    const std::string rmse =
+        fmt::format("RMSE {} on the new rows (always the mean: {})",
+                    format_rounded(result.init_rmse), format_rounded(result.init_baseline_rmse));
+    if (report.link != "log" || !result.init_baseline_loss) return rmse;
+    return fmt::format("{}; deviance {} (always the mean: {})", rmse,
+                       format_rounded(2 * *result.init_loss),
+                       format_rounded(2 * *result.init_baseline_loss));
+  }
+
+  std::string text =
+      fmt::format("accuracy {} on the new rows", format_percent(result.init_accuracy));
+  if (result.init_baseline_accuracy) {
+    text += fmt::format(" (best constant: {})", format_percent(result.init_baseline_accuracy));
+  }
+  if (result.init_baseline_loss) {
+    text += fmt::format("; log loss {} (best constant: {})", format_fixed(result.init_loss, 4),
+                        format_fixed(result.init_baseline_loss, 4));
+  }
+  return text;
+}
+
 void add_quality(const NodeReport& report, http::Summary& summary) {
   const std::string metric(report.link == "log" ? "deviance"
                                                 : http::primary_metric_name(report.task));
@@ -102,14 +127,7 @@ void add_quality(const NodeReport& report, http::Summary& summary) {
         {metric, fmt::format("{} on {} folds (standard deviation {})", format(scores->pooled),
                              scores->folds.size(), format(scores->stddev))});
   }
-  if (const http::ResultInfo& result = report.result; result.init_loss) {
-    const std::string quality = result.init_rmse
-                                    ? "RMSE " + format_rounded(result.init_rmse)
-                                    : "accuracy " + format_percent(result.init_accuracy);
-    summary.push_back({"before", fmt::format("{} on the new rows; loss {} (no model: {})", quality,
-                                             format_rounded(result.init_loss),
-                                             format_rounded(result.init_baseline_loss))});
-  }
+  if (report.result.init_loss) summary.push_back({"before", describe_update_test(report)});
   if (summary.empty())
     summary.push_back(
         {metric, std::string(report.has_test_data() ? "not measured" : http::kNoTestData)});

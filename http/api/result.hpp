@@ -110,7 +110,8 @@ struct ResultInfo {
 
   // The --init model on the new rows, before it was trained on them. Present only in an update.
   Omissible<double> init_accuracy, init_rmse, init_loss;
-  Omissible<double> init_baseline_loss;  ///< The loss of a model without weights on these rows.
+  // The best constant on the same rows.
+  Omissible<double> init_baseline_accuracy, init_baseline_rmse, init_baseline_loss;
 
   // The work.
   std::optional<std::uint64_t> updates;  ///< The number of rows that SGD trained on, on all nodes.
@@ -138,11 +139,11 @@ struct ResultInfo {
 BOOST_DESCRIBE_STRUCT(ResultInfo, (),
                       (test_accuracy, test_rmse, test_loss, micro_f1, macro_f1, train_accuracy,
                        train_rmse, train_loss, objective, init_accuracy, init_rmse, init_loss,
-                       init_baseline_loss, digest, nonzero_weights, outcome, outcome_reason,
-                       stop_reason, advice, diverged, updates, epochs, exact_passes, finish,
-                       far_from_optimum, optimality_gap, reading_seconds, sgd_seconds,
-                       exact_seconds, elapsed_seconds, state_digest, sampling, nodes, lost,
-                       missing_rows, shards, measures))
+                       init_baseline_accuracy, init_baseline_rmse, init_baseline_loss, digest,
+                       nonzero_weights, outcome, outcome_reason, stop_reason, advice, diverged,
+                       updates, epochs, exact_passes, finish, far_from_optimum, optimality_gap,
+                       reading_seconds, sgd_seconds, exact_seconds, elapsed_seconds, state_digest,
+                       sampling, nodes, lost, missing_rows, shards, measures))
 
 /// One line of the summary of a result. Its wording may change, so programs should read ResultInfo.
 struct SummaryRow {

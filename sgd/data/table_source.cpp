@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cassert>
 #include <mutex>
 #include <optional>
 #include <set>
@@ -38,6 +39,14 @@ class TableSource final : public Source {
 
   Result<void> open() {
     if (auto opened = open_reader(); !opened) return opened;
+    // Lines of text get the same features in training and in prediction.
+    if (options_.initial_recipe && options_.fitting.format == InputFormat::kTable) {
+      initial_converter_.emplace(
+          *options_.initial_recipe,
+          ConversionOptions{.use = TableUse::kPredict,
+                            .skips_unlabeled = options_.fitting.needs_labels});
+    }
+
     if (may_extend_recipe()) return extend_recipe();
     if (options_.recipe) {
       use_recipe(options_.recipe);
@@ -122,6 +131,10 @@ class TableSource final : public Source {
     auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr, options_.keeps_terms);
     if (!converted) return std::unexpected(locate_error(origin, converted.error()));
     converted->rows.first_byte = origin.first;
+    if (initial_converter_) {
+      const Result<void> added = add_rows_as_predicted(chunk, *converted);
+      if (!added) return std::unexpected(locate_error(origin, added.error()));
+    }
     if (options_.use == TableUse::kPredict)
       converted->rows.records = std::make_shared<const TableChunk>(std::move(chunk));
     const Result<void> taken = sink(std::move(converted->rows), ticket);
@@ -129,6 +142,20 @@ class TableSource final : public Source {
     stats.merge(std::move(converted->stats));
     const std::lock_guard lock(mutex_);
     if (names_) names_->add(converted->names);
+    return {};
+  }
+
+  /// Converts `chunk` once more, as the --init model would, and adds the rows and their novel
+  /// values to `converted`. An update keeps the order of the columns.
+  Result<void> add_rows_as_predicted(const TableChunk& chunk, ConvertedChunk& converted) const {
+    auto predicted = initial_converter_->convert(chunk);
+    if (!predicted) return std::unexpected(predicted.error());
+    assert(predicted->rows.row_count() == converted.rows.row_count());
+
+    converted.rows.rows_as_predicted = std::move(predicted->rows.rows);
+    for (auto& [column, values] : predicted->stats.unexpected) {
+      converted.stats.unexpected[column].novel = std::move(values.novel);
+    }
     return {};
   }
 
@@ -280,6 +307,12 @@ class TableSource final : public Source {
     if (options_.use == TableUse::kPredict)
       return add_warnings(prefix, describe_novel_values(recipe, stats));
     if (is_test) add_warnings(prefix, describe_novel_values(recipe, stats));
+    if (initial_converter_) {
+      for (const std::string& line : describe_novel_values(*options_.initial_recipe, stats)) {
+        findings().suspicious_values.push_back(prefix + "in the test of the old model, " + line);
+      }
+    }
+
     const bool needs_labels = options_.fitting.needs_labels;
     const Occurrences& unlabeled = stats.unlabeled;
     if (unlabeled.count == 0 || (!needs_labels && unlabeled.count == stats.rows)) return;
@@ -296,6 +329,7 @@ class TableSource final : public Source {
   bool needs_sample_ = false;  ///< True while a correction of the recipe awaits the sample.
   SharedRecipe recipe_;        ///< The recipe of `converter_`.
   std::optional<RowConverter> converter_;
+  std::optional<RowConverter> initial_converter_;  ///< Applies SourceOptions::initial_recipe.
 
   std::mutex mutex_;  ///< Guards the changes that read() makes to the members below.
   std::vector<TableStats> segment_stats_;  ///< From the last read() of each.

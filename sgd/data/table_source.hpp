@@ -36,6 +36,8 @@ struct SourceOptions {
   std::optional<std::span<const std::uint32_t>> model_features{};  ///< See ConversionOptions.
   std::optional<ShardRound> shard{};  ///< Set if the recipe is fitted together with other shards.
   Extension extension = Extension::kNone;  ///< For the training rows of an update.
+  /// For the training rows of an update, the recipe that gives RowBatch::rows_as_predicted.
+  SharedRecipe initial_recipe{};
 };
 
 /// Returns the source of the CSV, Parquet, frame or text files that `path` expands to. Its findings

@@ -37,6 +37,7 @@ struct LocalData {
   std::size_t parallel_segments = 1;
   /// The ReduceRequest::segment_starts with which `summary` was computed.
   std::vector<std::uint64_t> segment_starts{};
+  UpdateTest update_test{};  ///< RunSpec::update_test for a run that this process creates.
 
   /// Returns true for a shard that must agree on a recipe with the other shards.
   [[nodiscard]] bool shares_evidence() const { return summary && summary->evidence; }

@@ -290,6 +290,7 @@ void code(Codec& codec, RunSpec& spec) {
   codec.raw(names.terms, names.features.size());
   codec.array(names.joined, Codec::kAnySize);
   code(codec, spec.initial);
+  if (spec.initial) code(codec, spec.update_test);
   codec.check([&] { return is_consistent(spec); });
 }
 

@@ -37,6 +37,7 @@
 #include "sgd/job/memory_estimate.hpp"
 #include "sgd/job/options/job.hpp"
 #include "sgd/learn/metrics/probability.hpp"
+#include "sgd/learn/metrics/update_test.hpp"
 #include "sgd/learn/rule/solution.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
@@ -170,6 +171,9 @@ struct RunSpec {
   std::uint64_t nonzeros = 0;  ///< The number of values in all training rows.
   /// The time that the members took to read the segments of --split, added up over the members.
   std::uint64_t reading_time_ms = 0;
+  /// The test of `initial` by the creator, unless is_read_in_parts(). Members that download the
+  /// encoded rows could not repeat it.
+  UpdateTest update_test{};
 
   /// Returns the share of the training rows on which λ is chosen, or 0 if it needs none.
   [[nodiscard]] double validation_share() const;

@@ -19,7 +19,7 @@ class FinishProgress {
 
   /// Records a request that this member has made or answered.
   void note_request(std::shared_ptr<const ReduceRequest> request) {
-    if (request->kind == ReduceKind::kMoments) return;  // It has nothing to resume from.
+    if (!request->has_weights()) return;
 
     const bool is_pass = request->kind == ReduceKind::kPass;
     if (!is_pass && !request->model->is_cancelled) save(request);

@@ -254,9 +254,8 @@ void code(Codec& codec, EvaluationReport& result, const RunSpec& spec,
   bool has_known_model = known && result.solution == known;
   bool has_other_model = result.solution && !has_known_model;
   codec.flags(result.has_diverged, result.is_checked, result.lacks_memory, has_known_model,
-              has_other_model, result.update_test.is_refused);
-  UpdateTest& test = result.update_test;
-  if (spec.initial) codec.fixed(test.loss, test.baseline, test.accuracy, test.rmse);
+              has_other_model);
+  if (spec.initial) code(codec, result.update_test);
   codec.check([&] { return !has_known_model || (known && !has_other_model); });
   if (has_known_model && codec.is_reading()) result.solution = known;
   if (has_other_model) code(codec, result.solution, spec);
@@ -325,7 +324,7 @@ static void code_finish(Codec& codec, std::shared_ptr<const ReduceRequest>& save
   if (!is_present || !codec.ok()) return;
   const std::shared_ptr<const RunSpec> borrowed(std::shared_ptr<void>(), &spec);
   code(codec, saved, ReduceFormat{borrowed, std::make_shared<const UpdateRule>(spec.rule())});
-  codec.check([&] { return saved->kind != ReduceKind::kMoments; });
+  codec.check([&] { return saved->has_weights(); });
 }
 
 static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
@@ -394,6 +393,8 @@ void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
       return spec.settings.finish != Finish::kNone &&
              is_valid(*request.pass, make_problem(spec, *format.rule));
     });
+  } else if (request.kind == ReduceKind::kUpdateTest) {
+    codec.check([&] { return spec.initial && spec.is_read_in_parts(); });
   } else if (request.kind == ReduceKind::kMoments) {
     codec.check([&] { return spec.recipe != nullptr; });
   } else {
@@ -421,6 +422,7 @@ void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
     case ReduceKind::kMoments:
       codec.raw(answer.moments, MomentSummer::count_sums(*format.spec));
       break;
+    case ReduceKind::kUpdateTest:
     case ReduceKind::kMetrics:
       TrainingSums& sums = answer.training;
       code(codec, sums.metrics, format.spec->constants.labels);

@@ -25,7 +25,9 @@ struct AnswerValidator {
   /// search has to learn of that. The third answer comes from another reader, if there is one.
   bool confirm_overflow(const Share& share) {
     const bool is_gradient = request->pass && request->pass->request.kind == PassKind::kGradient;
-    if (!is_gradient && request->kind != ReduceKind::kMetrics) return false;
+    const bool is_loss =
+        request->kind == ReduceKind::kMetrics || request->kind == ReduceKind::kUpdateTest;
+    if (!is_gradient && !is_loss) return false;
     int attempts = 0;
     for (const std::uint32_t index : share.partitions.indices)
       attempts = std::max(attempts, ++overflows[index]);

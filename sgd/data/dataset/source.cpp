@@ -28,6 +28,7 @@ Result<std::vector<Batches>> read_segments(Source& source, std::span<const std::
                          if (options.progress != nullptr)
                            options.progress->rows += batch.row_count();
                          batch.rows = store.copy(batch.rows);
+                         if (auto& rows = batch.rows_as_predicted) *rows = store.copy(*rows);
                          batch.label.shrink_to_fit();
                          if (ticket.wait()) batches[i].push_back(std::move(batch));
                          return {};

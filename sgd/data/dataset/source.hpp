@@ -42,6 +42,8 @@ struct SourceFindings {
   std::vector<std::string> unknown_classes{};  ///< Sorted labels to predict that `recipe` lacks.
   std::optional<InputVersion> version{};       ///< Set for Parquet and for divided inputs.
   std::uint64_t skipped_records = 0;           ///< Those of a table that have no label.
+  /// In an update, lines for the user about values far outside the range of the --init model.
+  std::vector<std::string> suspicious_values{};
   // For a shard that fits its recipe with the others; see table_evidence.hpp.
   std::shared_ptr<const TableEvidence> evidence{};  ///< Its answer.
   std::shared_ptr<const RecipeFitter> fitter{};     ///< What it has learned in round 1.

@@ -30,6 +30,8 @@
 
 namespace hogwild::sgd {
 
+struct TrainingSums;
+
 /// The labeled rows that the learner reads, with feature indices and scaled values.
 ///
 /// The indices within a sparse row are not sorted. A dense row has the indices 0, 1, 2, …, but may
@@ -128,6 +130,13 @@ class TrainingRows {
   /// Returns the target of each row, or an empty span if there are several outputs.
   [[nodiscard]] std::span<const float> targets() const { return labels_->targets(); }
 
+  /// Returns the results of the --init model on the input of these rows, or null. They belong to
+  /// the rows, because a node that takes over a segment must answer for them too.
+  [[nodiscard]] const TrainingSums* initial_sums() const { return initial_sums_.get(); }
+  void set_initial_sums(std::shared_ptr<const TrainingSums> sums) {
+    initial_sums_ = std::move(sums);
+  }
+
   /// Returns true if `row` is already loaded.
   [[nodiscard]] bool is_loaded(std::uint64_t row) const;
 
@@ -137,6 +146,7 @@ class TrainingRows {
   std::shared_ptr<const RowMatrix> rows_;  ///< null if the rows are lazy
   std::shared_ptr<Segments> lazy_;         ///< null unless the rows are lazy
   std::shared_ptr<const RowLabels> labels_;
+  std::shared_ptr<const TrainingSums> initial_sums_;
   std::uint64_t row_count_;
   /// For each row, a hash of its features from 1 to 255, or 0 until it is needed. Null if lazy.
   std::shared_ptr<std::atomic<std::uint8_t>[]> short_hashes_;

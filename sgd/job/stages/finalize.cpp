@@ -87,14 +87,18 @@ class Finalizer {
     return solution.passes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;
   }
 
-  /// Measures the initial model on the new rows. Returns true if the finish may go on. A
-  /// coordinator that resumes repeats the test, so that it can report it.
+  /// Reports the test of the initial model on the new rows. Returns true if the finish may go on. A
+  /// coordinator that resumes collects the results again, so that it can report them.
   [[nodiscard]] bool test_update() {
-    const auto total =
-        sum({.kind = ReduceKind::kMetrics,
-             .model = std::make_shared<const Solution>(Solution{compute_sgd_weights()})});
-    if (!total) return options_.resume != nullptr;  // An earlier coordinator has accepted the rows.
-    report_.update_test = judge_update(spec_, total->training);
+    if (spec_.is_read_in_parts()) {
+      const auto total = sum({.kind = ReduceKind::kUpdateTest});
+      if (!total) return options_.resume != nullptr;  // An earlier coordinator accepted the rows.
+      report_.update_test = judge_update(spec_, total->training);
+    } else {
+      report_.update_test = spec_.update_test;
+    }
+
+    if (spec_.settings.is_forced) report_.update_test.is_refused = false;
     return !report_.update_test.is_refused;
   }
 

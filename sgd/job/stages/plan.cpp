@@ -59,7 +59,8 @@ std::expected<RunSpec, std::string> derive_spec(
                .recipe = recipe,
                .feature_names = data.names,
                .initial = data.initial,
-               .nonzeros = nonzeros};
+               .nonzeros = nonzeros,
+               .update_test = data.update_test};
   const LabelEncoding& labels = spec.constants.labels;
   spec.settings.positive =
       labels.is_binary() ? format_label(labels.labels[spec.constants.positive]) : "";

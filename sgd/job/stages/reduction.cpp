@@ -72,6 +72,16 @@ TrainingSums sum_training_metrics(const ReduceRequest& request, const RunSpec& s
   return sums;
 }
 
+/// Returns the total of TrainingRows::initial_sums(). REQUIRES: each span is a segment or a shard.
+TrainingSums add_initial_sums(const TrainingRows& rows, std::span<const RowSpan> spans) {
+  TrainingSums total;
+  for (const RowSpan span : spans) {
+    const TrainingRows::Lease segment = rows.load(span.first, {}).value();
+    if (const TrainingSums* const sums = segment.rows->initial_sums()) total.add(*sums);
+  }
+  return total;
+}
+
 std::vector<float> sum_moments(const RunSpec& spec, const TrainingRows& rows,
                                std::span<const RowSpan> spans, unsigned threads,
                                const CancelCheck& is_abandoned) {
@@ -92,12 +102,16 @@ void add_elements(std::vector<Number> terms, std::vector<Number>& sums) {
 
 }  // namespace
 
+void TrainingSums::add(const TrainingSums& other) {
+  metrics += other.metrics;
+  zero_loss += other.zero_loss;
+  add_elements(other.column_moments, column_moments);
+}
+
 void ReduceAnswer::add(ReduceAnswer other) {
   pass.add(other.pass);
   add_elements(std::move(other.moments), moments);
-  training.metrics += other.training.metrics;
-  training.zero_loss += other.training.zero_loss;
-  add_elements(std::move(other.training.column_moments), training.column_moments);
+  training.add(other.training);
   private_test += other.private_test;
   std::ranges::move(other.summaries, std::back_inserter(summaries));
 }
@@ -122,6 +136,9 @@ std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const
     case ReduceKind::kReading:
     case ReduceKind::kStatistics:
       return std::nullopt;
+    case ReduceKind::kUpdateTest:
+      answer.training = add_initial_sums(train, spans);
+      break;
     case ReduceKind::kPass:
       answer.pass = sum_rows(request.pass->request, make_problem(spec, rule), train, spans,
                              {resources.threads, resources.instruction_set, is_cancelled,

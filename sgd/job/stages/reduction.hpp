@@ -23,6 +23,7 @@ namespace hogwild::sgd {
 enum class ReduceKind : std::uint8_t {
   kReading,     ///< Nothing: the members only parse segments, and keep their rows.
   kStatistics,  ///< The DataSummary, from which the job is planned. The loader computes it.
+  kUpdateTest,  ///< The TrainingSums of the --init model, if the rows are read in parts.
   kPass,        ///< One pass of the exact finish.
   kMoments,     ///< The sums of a MomentSummer, if the job has a recipe.
   kMetrics,     ///< The TrainingSums, and the results on private test rows.
@@ -43,7 +44,9 @@ struct ReduceRequest {
   /// RunSettings::needs_segment_starts(), and an earlier reduction has counted the rows.
   std::vector<std::uint64_t> segment_starts{};
 
-  /// Returns the number of passes that the finish has requested so far, or 0 for kMoments.
+  /// Returns true if the request has weights, from which a finish could resume.
+  [[nodiscard]] bool has_weights() const { return pass || model; }
+  /// Returns the number of passes that the finish has requested so far, or 0 if unknown.
   [[nodiscard]] std::uint64_t passes() const {
     if (model) return model->passes;
     return pass ? pass->state.passes : 0;
@@ -55,6 +58,9 @@ struct TrainingSums {
   MetricSums metrics{};
   double zero_loss = 0;                  ///< The weighted loss of a model whose weights are all 0.
   std::vector<double> column_moments{};  ///< See ColumnContributions.
+
+  /// Adds the sums of the same model on other rows.
+  void add(const TrainingSums& other);
 };
 
 /// The answer to a ReduceRequest for some partitions. The fields of the other kinds are empty.

@@ -79,24 +79,66 @@ bool are_targets_absurd(const RunSpec& spec, const Metrics& metrics) {
   return earlier.deviation() > 0 && metrics.regression.mae > limit * earlier.deviation();
 }
 
+/// Returns true if the new rows contradict the initial model, which has these `metrics` on them. A
+/// model without weights has the mean loss `zero_loss` there.
+bool contradicts_model(const RunSpec& spec, const Metrics& metrics, double zero_loss) {
+  const LinearModel& model = spec.initial->model;
+  const double earlier_rows =
+      model.state ? model.state->profile.rows : static_cast<double>(model.rows);
+  if (earlier_rows < kMinEarlierRows) return false;
+
+  const double baseline =
+      std::max(zero_loss, metrics.is_regression() ? estimate_usual_baseline(spec) : 0.0);
+  // The negation also catches a loss that is NaN.
+  const bool is_loss_absurd =
+      baseline > 0 && !(metrics.mean_loss <= find_max_loss_ratio(spec, metrics) * baseline);
+  return is_loss_absurd || is_worse_than_chance(metrics) || are_targets_absurd(spec, metrics);
+}
+
+/// Returns the log loss of always predicting the shares p of the labels: their entropy, −Σ p·ln p.
+double compute_label_entropy(const Metrics& metrics) {
+  const auto term = [](double share) { return share > 0 ? -share * std::log(share) : 0.0; };
+  double entropy = 0.0;
+  for (const LabelCounts& label : metrics.labels) {
+    const double share = label.actual / metrics.weight;
+    entropy += metrics.is_multilabel ? term(share) + term(1 - share) : term(share);
+  }
+  return metrics.is_multilabel ? entropy / static_cast<double>(metrics.labels.size()) : entropy;
+}
+
+/// Returns the figures in the `metrics` of a classifier, beside those of the best constant.
+UpdateTest compare_classifier(const Metrics& metrics) {
+  UpdateTest test{.model = {.loss = metrics.mean_loss, .accuracy = metrics.accuracy()}};
+  if (!metrics.is_multilabel) test.best_constant.accuracy = metrics.majority_accuracy();
+  if (!std::isnan(metrics.log_loss)) {
+    test.model.loss = metrics.log_loss;
+    test.best_constant.loss = compute_label_entropy(metrics);
+  }
+  return test;
+}
+
+/// Returns the figures in the `metrics` of a regression, beside those of the mean target.
+UpdateTest compare_regression(const Metrics& metrics, Loss loss) {
+  const RegressionScores& errors = metrics.regression;
+  UpdateTest test{.model = {.loss = metrics.mean_loss, .rmse = errors.rmse},
+                  .best_constant = {.rmse = errors.mean_rmse}};
+  if (errors.deviance) {
+    test.best_constant.loss = errors.deviance->baseline / 2;
+  } else if (!traits(loss).is_robust()) {
+    test.best_constant.loss = errors.mean_rmse * errors.mean_rmse / 2;
+  }
+  return test;
+}
+
 }  // namespace
 
 UpdateTest judge_update(const RunSpec& spec, const TrainingSums& sums) {
   const Metrics metrics = compute_metrics(sums.metrics);
   if (metrics.rows == 0) return {};
-  UpdateTest test{.loss = metrics.mean_loss,
-                  .baseline = sums.zero_loss / metrics.weight,
-                  .accuracy = metrics.accuracy(),
-                  .rmse = metrics.is_regression() ? metrics.regression.rmse : kUnknown};
-  const LinearModel& model = spec.initial->model;
-  const double earlier_rows =
-      model.state ? model.state->profile.rows : static_cast<double>(model.rows);
-  if (spec.settings.is_forced || earlier_rows < kMinEarlierRows) return test;
-  const double baseline =
-      std::max(test.baseline, metrics.is_regression() ? estimate_usual_baseline(spec) : 0.0);
-  test.is_refused =
-      (baseline > 0 && !(test.loss <= find_max_loss_ratio(spec, metrics) * baseline)) ||
-      is_worse_than_chance(metrics) || are_targets_absurd(spec, metrics);
+
+  UpdateTest test = metrics.is_regression() ? compare_regression(metrics, spec.settings.loss)
+                                            : compare_classifier(metrics);
+  test.is_refused = contradicts_model(spec, metrics, sums.zero_loss / metrics.weight);
   return test;
 }
 

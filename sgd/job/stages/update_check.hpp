@@ -8,7 +8,8 @@
 
 namespace hogwild::sgd {
 
-/// Judges the new rows of the update `spec` by the `sums` of its initial model on them.
+/// Judges the new rows of the update `spec` by the `sums` of an InitialModelTester. The verdict
+/// ignores --force.
 [[nodiscard]] UpdateTest judge_update(const RunSpec& spec, const TrainingSums& sums);
 
 inline constexpr std::string_view kRefusedUpdateWarning =

@@ -13,16 +13,6 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns the options for the loss of scores that are in the unit of the targets. The width of a
-/// robust loss has the `unit`, and corners are sharp.
-RowLossOptions describe_loss(Loss loss, std::uint64_t features, double unit,
-                             std::span<const ClassWeight> class_weight = {}) {
-  return {.loss = loss,
-          .width = traits(loss).is_robust() ? kHuberWidth * unit : 0.0,
-          .features = features,
-          .class_weight = class_weight};
-}
-
 /// Returns the outputs for which `row` is positive, in ascending order. With two classes, the
 /// result is {0} for a positive row and empty for a negative row.
 std::span<const std::uint32_t> positive_outputs(const TrainingRows& rows, std::uint64_t row) {
@@ -98,8 +88,8 @@ class ChunkEvaluator {
   const MetricOptions& options_;
   Loss loss_ = options_.loss;
   // The current block.
-  BlockLoss<double> losses_{describe_loss(loss_, weights_.w.size() / weights_.output_count(),
-                                          weights_.unit, options_.class_weight)};
+  BlockLoss<double> losses_{describe_reported_loss(
+      loss_, weights_.w.size() / weights_.output_count(), weights_.unit, options_.class_weight)};
   // The current row.
   std::span<double> score_;
   ClassifiedRow row_;
@@ -110,6 +100,14 @@ class ChunkEvaluator {
 };
 
 }  // namespace
+
+RowLossOptions describe_reported_loss(Loss loss, std::uint64_t features, double unit,
+                                      std::span<const ClassWeight> class_weight) {
+  return {.loss = loss,
+          .width = traits(loss).is_robust() ? kHuberWidth * unit : 0.0,
+          .features = features,
+          .class_weight = class_weight};
+}
 
 MetricSums sum_metrics(const Weights& weights, const TrainingRows& rows, RowSpan span,
                        const MetricOptions& options) {
@@ -142,7 +140,7 @@ double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule&
   const std::size_t block_rows = choose_block_rows(rows.matrix(), outputs);
   const std::vector<double> scores(block_rows * outputs, rule.target.centre);
   BlockLoss<double> losses(
-      describe_loss(rule.loss, rows.feature_count(), rule.target.unit, rule.class_weight));
+      describe_reported_loss(rule.loss, rows.feature_count(), rule.target.unit, rule.class_weight));
   double loss = 0.0;
   double total_weight = 0.0;
   for (std::uint64_t first = span.first; first < span.last; first += block_rows) {

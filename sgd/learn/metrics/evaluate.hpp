@@ -31,6 +31,8 @@
 
 namespace hogwild::sgd {
 
+struct RowLossOptions;
+
 /// The half-open range of row indices [first, last).
 struct RowSpan {
   std::uint64_t first = 0;
@@ -51,6 +53,11 @@ struct MetricOptions {
   /// concurrently.
   std::function<void(const TrainingRows&, RowSpan, std::span<double> scores)> adjust_scores{};
 };
+
+/// Returns the options for the loss of scores that are in the unit of the targets. The width of a
+/// robust loss has the `unit`, and corners are sharp. `class_weight` must outlive the result.
+[[nodiscard]] RowLossOptions describe_reported_loss(Loss loss, std::uint64_t features, double unit,
+                                                    std::span<const ClassWeight> class_weight);
 
 /// Returns the sums of `weights` on the rows in `span`. Takes O(nonzeros·outputs) time.
 /// REQUIRES: `weights` and `rows` have the same number of outputs; span.last ≤ rows.row_count().

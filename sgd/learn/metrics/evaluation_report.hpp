@@ -8,6 +8,7 @@
 #include "sgd/learn/metrics/evaluate.hpp"
 #include "sgd/learn/metrics/history.hpp"
 #include "sgd/learn/metrics/term_statistics.hpp"
+#include "sgd/learn/metrics/update_test.hpp"
 #include "sgd/learn/rule/shared_sums.hpp"
 #include "sgd/learn/rule/solution.hpp"
 
@@ -23,15 +24,6 @@ struct EvaluationRequest {
   std::shared_ptr<const SumsSnapshot> sums;
   bool skips_finish = false;  ///< True if a final evaluation must make no exact pass.
   bool lacks_memory = false;  ///< True if this process is too small to run the exact finish.
-};
-
-/// The metrics of the --init model on the new rows, before it is trained on them.
-struct UpdateTest {
-  double loss = kUnknown;
-  double baseline = kUnknown;  ///< The loss of a model without weights.
-  double accuracy = kUnknown;
-  double rmse = kUnknown;
-  bool is_refused = false;  ///< True if the rows contradict the model, which then stays as it is.
 };
 
 /// The metrics of a model, in response to an EvaluationRequest. Unknown values are NaN.

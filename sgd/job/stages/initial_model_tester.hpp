@@ -1,0 +1,54 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sgd/job/stages/reduction.hpp"
+#include "sgd/learn/kernels/block_loss.hpp"
+#include "sgd/model/predictor.hpp"
+
+namespace hogwild::sgd {
+
+/// Applies the --init model to the new rows of an update, with the Predictor of `hogwild predict`.
+///
+/// The encoded training rows cannot serve for this test: prediction clamps dates and curves to the
+/// old range and imputes unknown categories, whereas training must see these values as they are.
+/// The loader therefore tests its batches before it encodes them, including any held-out rows.
+///
+/// Thread safety: all methods may be called concurrently, for different batches.
+class InitialModelTester {
+ public:
+  /// Prepares the test for the update `spec`. REQUIRES: spec.initial is set.
+  explicit InitialModelTester(const RunSpec& spec);
+
+  /// Returns the sums that judge_update() needs. Leaves the `batches` as they were, and fails like
+  /// Predictor::predict(). The result does not depend on the number of `threads`.
+  [[nodiscard]] Result<TrainingSums> measure(Batches& batches, unsigned threads) const;
+
+  /// Returns a sentence about the row that causes most of `total_loss`, if one row does. It quotes
+  /// the data. REQUIRES: measure() has returned `total_loss` for these `batches`.
+  [[nodiscard]] std::optional<std::string> describe_worst_row(Batches& batches,
+                                                              double total_loss) const;
+
+ private:
+  /// A callback for the weighted loss of one row of a batch.
+  using LossVisitor = std::function<void(std::size_t row, double loss)>;
+
+  [[nodiscard]] Result<TrainingSums> measure_batch(RowBatch& batch, const LossVisitor& visit) const;
+  /// Converts one of RowPrediction::scores to the score that the loss of the run expects.
+  [[nodiscard]] double to_training_score(double prediction) const;
+  /// Names the number in `row` that moves its scores most, or returns "" if there is none.
+  [[nodiscard]] std::string describe_strongest_value(const RowMatrix& rows, std::size_t row) const;
+
+  const std::shared_ptr<const InitialModel> initial_;
+  const LinearModel& model_ = initial_->model;
+  const Predictor predictor_{model_};
+  const LabelEncoding labels_;
+  const std::vector<ClassWeight> class_weights_;
+  const RowLossOptions loss_;
+  const std::vector<double> zero_scores_;  ///< The scores of a model without weights.
+};
+
+}  // namespace hogwild::sgd
