@@ -83,8 +83,9 @@ def test_info_fits_on_one_screen(swarm):
 @pytest.mark.parametrize(
     ("classes", "options", "positive"),
     [
-        (("ill", "well"), [], "ill"),
-        (("sick", "healthy"), [], "sick"),
+        (("ill", "well"), ["--positive", "ill"], "ill"),
+        (("negative", "positive"), [], "positive"),
+        (("no", "YES"), [], "YES"),
         (("ill", "well"), ["--positive", "well"], "well"),
         (("no", "yes"), [], "yes"),
         (("0", "1"), [], "1"),
@@ -113,6 +114,18 @@ def test_metrics_scores_and_the_threshold_mean_the_same_class(swarm, classes, op
     assert (describe(newer)["positive_class"], describe(newer)["threshold"]) == (positive, 0.3)
     assert after["roc_auc"] == pytest.approx(measures["roc_auc"], abs=0.02)
     assert after["log_loss"] < 1.15 * measures["log_loss"]
+
+
+@pytest.mark.parametrize("classes", [("ill", "well"), ("sick", "healthy")], ids=str)
+@pytest.mark.parametrize("command", ["train", "local async 2 --first-port 0 --split --train"])
+def test_the_rare_class_is_a_guess_on_which_no_threshold_may_rest(swarm, classes, command):
+    rows, model = write_patients(swarm, classes), swarm.directory / "m.model"
+    refused = hogwild(*command.split(), rows, "--threshold", 0.3, "--model", model, code=3)
+    assert f"--positive '{classes[0]}'" in refused.stderr
+    assert not model.exists()
+
+    hogwild(*command.split(), rows, "--model", model)
+    assert describe(model)["positive_class"] == classes[0]
 
 
 def test_an_unknown_positive_class_is_an_error(swarm):

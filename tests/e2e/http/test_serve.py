@@ -82,6 +82,30 @@ def test_sighup_replaces_the_model_while_every_request_is_answered(swarm, model)
         assert client.result() == sorted(client.result())
 
 
+def test_the_metrics_count_rows_and_unknown_values_in_every_format_and_across_reloads(swarm, model):
+    rows = [f"2025-03-01 {8 + i % 2:02}:00,s{i % 3},{i % 7},{i % 5}.{i}\n" for i in range(100)]
+    hogwild("train", swarm.write("rows.csv", ["when,shop,size,label\n", *rows]), "--model", model)
+    server = swarm.serve(model)
+
+    def count():
+        """Returns the predicted rows, and the unknown values in each of the three columns."""
+        pattern = r"^hogwild_(?:predicted_rows|unknown_values)_total\S* (\d+)$"
+        return [int(number) for number in re.findall(pattern, server.text("/metrics"), re.MULTILINE)]
+
+    assert count() == [0, 0, 0, 0]
+    assert "warnings" not in server.predict({"when": "2025-03-02 23:00", "shop": "s1", "size": 8})
+    assert count() == [1, 0, 0, 0]
+    server.predict({"when": "2052-03-02 08:00", "shop": "s1"})
+    assert count() == [2, 1, 0, 1]
+
+    server.signal(SIGHUP)
+    server.await_log("event=model_reloaded")
+    table = "when,shop,size\n" + "2025-03-01 08:00,S1,900\n" * 500
+    server.text("/v1/predict?from=csv", "POST", table)
+    server.text("/v1/predict?from=csv", "POST", table + "never,s1,1\n", status=400)
+    assert count() == [502, 1, 500, 501]
+
+
 def test_a_broken_file_leaves_the_old_model_in_place(swarm, model):
     server = swarm.serve(model)
     before = server.json("/v1/model")

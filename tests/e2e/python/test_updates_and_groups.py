@@ -61,7 +61,7 @@ def test_a_loaded_model_keeps_the_conventions_of_scikit_learn_whichever_class_is
     X = pd.DataFrame({"x": rng.normal(2 * (y == "ill"))})
     rows, path = swarm.directory / "rows.csv", swarm.directory / "m.model"
     X.assign(label=y).to_csv(rows, index=False)
-    hogwild("train", rows, "--threshold", 0.2, "--model", path)
+    hogwild("train", rows, "--threshold", 0.2, "--positive", "ill", "--model", path)
     model = HogwildClassifier.load(path)
     assert model.classes_.tolist() == ["ill", "well"]
     assert model.coef_[0, 0] < 0
