@@ -509,7 +509,7 @@ DataResult<std::shared_ptr<const sgd::TrainingSums>> RowLoader::test_initial_mod
   // A shard judges its own rows only to find a culprit. The sums of all shards decide.
   const sgd::UpdateTest test = sgd::judge_update(spec, *sums);
   if (!spec.is_read_in_parts()) description_.update_test = test;
-  if (test.is_refused) {
+  if (test.is_suspicious) {
     const auto culprit = tester.describe_worst_row(train_, sums->metrics.loss);
     if (culprit) add_suspicious_value(*culprit);
   }

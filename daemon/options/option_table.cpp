@@ -164,7 +164,7 @@ constexpr OptionSpec kOptions[] = {
      {set_labels}},
     {"positive", "CLASS", kLearning, {}, "the larger number, yes, true or positive, or else the clearly rarer class",
      "The positive one of two classes. Scores, --threshold, precision and recall refer to it. The "
-     "model stores it. Training with --threshold needs this option, unless the names of the "
+     "model stores it. A new model with --threshold needs this option, unless the names of the "
      "classes decide.",
      job_target<&JobOptions::positive>()},
     {"cv", "K", kTrainCommand, {}, "off",

@@ -39,8 +39,7 @@ class TableSource final : public Source {
 
   Result<void> open() {
     if (auto opened = open_reader(); !opened) return opened;
-    // Lines of text get the same features in training and in prediction.
-    if (options_.initial_recipe && options_.fitting.format == InputFormat::kTable) {
+    if (options_.initial_recipe) {
       initial_converter_.emplace(
           *options_.initial_recipe,
           ConversionOptions{.use = TableUse::kPredict,
@@ -131,7 +130,7 @@ class TableSource final : public Source {
     auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr, options_.keeps_terms);
     if (!converted) return std::unexpected(locate_error(origin, converted.error()));
     converted->rows.first_byte = origin.first;
-    if (initial_converter_) {
+    if (initial_converter_ && has_new_values(converted->stats)) {
       const Result<void> added = add_rows_as_predicted(chunk, *converted);
       if (!added) return std::unexpected(locate_error(origin, added.error()));
     }
@@ -145,6 +144,22 @@ class TableSource final : public Source {
     return {};
   }
 
+  /// Returns true if training rows with these `stats` have a value that the --init model has not
+  /// seen. Only such values get other features in prediction than in training.
+  [[nodiscard]] bool has_new_values(const TableStats& stats) const {
+    for (std::size_t i = 0; i < recipe_->columns.size(); ++i) {
+      const Column& old = options_.initial_recipe->columns[i];
+      const bool is_taken_up = old.traits().name != recipe_->columns[i].traits().name;
+      if (is_taken_up || stats.unlisted[i] > 0) return true;
+
+      if (old.scale() == nullptr || !old.scale()->range) continue;
+      const NumberRange known = *old.scale()->range;
+      const NumberRange seen = stats.numbers[i].range;
+      if (seen.min < known.min || seen.max > known.max) return true;
+    }
+    return false;
+  }
+
   /// Converts `chunk` once more, as the --init model would, and adds the rows and their novel
   /// values to `converted`. An update keeps the order of the columns.
   Result<void> add_rows_as_predicted(const TableChunk& chunk, ConvertedChunk& converted) const {
@@ -155,6 +170,7 @@ class TableSource final : public Source {
     converted.rows.rows_as_predicted = std::move(predicted->rows.rows);
     for (auto& [column, values] : predicted->stats.unexpected) {
       converted.stats.unexpected[column].novel = std::move(values.novel);
+      converted.rows.has_clamped_outliers |= values.clamped_outliers.count > 0;
     }
     return {};
   }

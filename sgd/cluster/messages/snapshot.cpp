@@ -427,6 +427,7 @@ void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
       TrainingSums& sums = answer.training;
       code(codec, sums.metrics, format.spec->constants.labels);
       codec.fixed(sums.zero_loss);
+      codec.flags(sums.has_clamped_outliers);
       codec.array(sums.column_moments, Codec::kAnySize);
       if (format.spec->has_private_test())
         code(codec, answer.private_test, format.spec->constants.labels);

@@ -148,13 +148,26 @@ class DateEncoder final : public ColumnEncoder {
             has_bit(column_.calendar_baseline, value) ? 0.0F : 1.0F};
   }
 
+  void count_novel(std::span<const double> days, ColumnInput& input) const {
+    // Even after a few hours of training rows, tomorrow is an ordinary date.
+    constexpr double kMinWidthDays = 1.0;
+    NumberRange range = *column_.scale.range;
+    if (!count_far_numbers(days, range, kMinWidthDays, &UnexpectedValues::novel, input)) return;
+
+    // Time moves on, so a date is an outlier only if it is also far from the median of its batch.
+    std::vector<double> known(days.begin(), days.end());
+    std::erase_if(known, [](double day) { return std::isnan(day); });
+    const auto median = known.begin() + std::ssize(known) / 2;
+    std::ranges::nth_element(known, median);
+    range.merge({*median, *median});
+    count_far_numbers(days, range, kMinWidthDays, &UnexpectedValues::clamped_outliers, input);
+  }
+
   /// Moves `days` into the training range, and with them the calendar values that it lacks: the
   /// model knows nothing about a month after its training data.
   void clamp(std::span<double> days, std::span<const std::span<FeatureEntry>> lanes,
              ColumnInput& input) const {
-    // Even after a few hours of training rows, tomorrow is an ordinary date.
-    if (input.use() == TableUse::kPredict)
-      column_.scale.count_novel(days, /*min_width=*/1.0, input);
+    if (input.use() == TableUse::kPredict) count_novel(days, input);
 
     const NumberRange range = *column_.scale.range;
     for (std::size_t row = 0; row < days.size(); ++row) {

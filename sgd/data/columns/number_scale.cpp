@@ -111,18 +111,21 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
   }
 }
 
-void NumberScale::count_novel(std::span<const double> numbers, double min_width,
-                              ColumnInput& input) const {
-  // A number is novel if it lies this many widths of the training range outside that range.
-  constexpr double kNovelRangeWidths = 3.0;
-  const double margin = kNovelRangeWidths * std::max(range->max - range->min, min_width);
-  if (margin == 0.0) return;
+bool count_far_numbers(std::span<const double> numbers, NumberRange range, double min_width,
+                       Occurrences UnexpectedValues::*counter, ColumnInput& input) {
+  // A number is far if it lies this many widths of the range outside that range.
+  constexpr double kFarRangeWidths = 3.0;
+  const double margin = kFarRangeWidths * std::max(range.max - range.min, min_width);
+  if (margin == 0.0) return false;
 
+  bool has_any = false;
   for (std::size_t row = 0; row < numbers.size(); ++row) {
-    if (numbers[row] < range->min - margin || numbers[row] > range->max + margin) {
-      input.count(&UnexpectedValues::novel, row);
+    if (numbers[row] < range.min - margin || numbers[row] > range.max + margin) {
+      input.count(counter, row);
+      has_any = true;
     }
   }
+  return has_any;
 }
 
 }  // namespace hogwild::sgd

@@ -67,15 +67,17 @@ struct NumberScale {
   /// `found` is its type, if it has one.
   void reject(ColumnInput& input, std::size_t row, const std::string& found,
               const Expectation& expected) const;
-  /// Reports the `numbers` of `input` that lie far outside the training range, which counts as at
-  /// least `min_width` wide. A range without width has no such numbers. REQUIRES: `range` is set.
-  void count_novel(std::span<const double> numbers, double min_width, ColumnInput& input) const;
   /// Adds the two features of `numbers`, in which NaN is missing, and their factors for crosses.
   void encode(std::span<const double> numbers, const EncoderSetup& setup,
               const Expectation& expected, ColumnInput& input, FeatureBlock& block) const;
 
   friend bool operator==(const NumberScale&, const NumberScale&) = default;
 };
+
+/// Adds the `numbers` of `input` that lie far outside `range` to `counter`, and returns true if
+/// there are any. The range counts as at least `min_width` wide. Without a width, no number is far.
+bool count_far_numbers(std::span<const double> numbers, NumberRange range, double min_width,
+                       Occurrences UnexpectedValues::*counter, ColumnInput& input);
 
 /// The number that stands for a missing value.
 inline constexpr double kMissingNumber = std::numeric_limits<double>::quiet_NaN();

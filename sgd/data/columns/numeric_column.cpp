@@ -40,9 +40,7 @@ class NumericEncoder final : public ColumnEncoder {
     std::span<const double> numbers = read(input);
     const bool has_curve = !column_.knots.empty();
     if (column_.scale.range) {
-      if (input.use() == TableUse::kPredict) {
-        column_.scale.count_novel(numbers, /*min_width=*/0.0, input);
-      }
+      if (input.use() == TableUse::kPredict) count_novel(numbers, input);
       if (has_curve && !is_training(input.use())) numbers = clamp(numbers, input);
     }
 
@@ -102,6 +100,14 @@ class NumericEncoder final : public ColumnEncoder {
       for (std::size_t i = 0; i < terms.size(); ++i)
         lanes[i][row] = {first + terms[i].index, terms[i].value};
     }
+  }
+
+  void count_novel(std::span<const double> numbers, ColumnInput& input) const {
+    const auto count_as = [&](Occurrences UnexpectedValues::*counter) {
+      return count_far_numbers(numbers, *column_.scale.range, /*min_width=*/0.0, counter, input);
+    };
+    const bool has_novel_values = count_as(&UnexpectedValues::novel);
+    if (has_novel_values && !column_.knots.empty()) count_as(&UnexpectedValues::clamped_outliers);
   }
 
   const NumericColumn& column_;

@@ -99,6 +99,8 @@ struct UnexpectedValues {
   MissingSpellings missing{};           ///< Only while fitting.
   /// In prediction: numbers and dates far outside the training range, and new categories.
   Occurrences novel{};
+  /// The novel values that may be mistakes, but whose predictions look harmless after clamping.
+  Occurrences clamped_outliers{};
   /// In prediction: missing numbers or dates in a column that had none in training.
   Occurrences novel_missing{};
   /// Local times whose offset is not the one that their column has in place of a named zone.

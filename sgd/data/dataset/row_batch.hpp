@@ -68,8 +68,9 @@ struct RowBatch {
   std::vector<std::uint32_t> group{};
   /// For each term of a recipe, the features that it gave to each row. Null unless requested.
   std::shared_ptr<const std::vector<EntryLists>> term_entries{};
-  /// In an update on a table, the same rows as the --init model sees them when it predicts.
+  /// In an update, these rows as the --init model sees them in prediction, if that may differ.
   std::optional<RowMatrix> rows_as_predicted{};
+  bool has_clamped_outliers = false;  ///< True if `rows_as_predicted` hides an extreme value.
 
   [[nodiscard]] std::size_t row_count() const { return rows.row_count(); }
   /// Returns true if some row has a weight other than 1.

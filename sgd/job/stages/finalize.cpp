@@ -90,16 +90,22 @@ class Finalizer {
   /// Reports the test of the initial model on the new rows. Returns true if the finish may go on. A
   /// coordinator that resumes collects the results again, so that it can report them.
   [[nodiscard]] bool test_update() {
+    const bool was_accepted_earlier = options_.resume != nullptr;
+    UpdateTest& test = report_.update_test;
     if (spec_.is_read_in_parts()) {
-      const auto total = sum({.kind = ReduceKind::kUpdateTest});
-      if (!total) return options_.resume != nullptr;  // An earlier coordinator accepted the rows.
-      report_.update_test = judge_update(spec_, total->training);
+      const auto predicted = sum({.kind = ReduceKind::kUpdateTest});
+      if (!predicted) return was_accepted_earlier;
+      test = judge_update(spec_, predicted->training);
     } else {
-      report_.update_test = spec_.update_test;
+      test = spec_.update_test;
     }
+    if (!test.is_suspicious || spec_.settings.is_forced) return true;
 
-    if (spec_.settings.is_forced) report_.update_test.is_refused = false;
-    return !report_.update_test.is_refused;
+    const auto initial = std::make_shared<const Solution>(Solution{compute_sgd_weights()});
+    const auto unclamped = sum({.kind = ReduceKind::kMetrics, .model = initial});
+    if (!unclamped) return was_accepted_earlier;
+    test.is_refused = contradicts_model(spec_, unclamped->training);
+    return !test.is_refused;
   }
 
   void finish() {

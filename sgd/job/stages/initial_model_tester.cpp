@@ -4,11 +4,71 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
 #include <utility>
 
+#include "sgd/base/decimal.hpp"
 #include "sgd/base/parallel.hpp"
 
 namespace hogwild::sgd {
+namespace {
+
+/// Adds up the losses of consecutive rows, which it evaluates in blocks.
+class LossSummer {
+ public:
+  /// Calls `visit`, unless it is empty, with each weighted loss. `labels` must outlive the summer.
+  LossSummer(const RowLossOptions& options, const RowLabels& labels,
+             std::function<void(std::size_t row, double loss)> visit = {})
+      : losses_(options), labels_(labels), visit_(std::move(visit)) {}
+
+  /// Adds the next row, which has one of `scores` for each output.
+  void add(std::span<const double> scores) {
+    constexpr std::size_t kBlockScores = 1024;  // A block stays in the L1 cache.
+    for (const double score : scores) scores_.push_back(score);
+    if (scores_.size() >= kBlockScores) flush();
+  }
+
+  /// Returns the weighted loss of all rows so far.
+  [[nodiscard]] double finish() {
+    if (!scores_.empty()) flush();
+    return total_;
+  }
+
+ private:
+  void flush() {
+    const std::size_t count = scores_.size() / labels_.output_count();
+    losses_.evaluate(labels_, row_, count, scores_.data());
+    scores_.clear();
+
+    for (std::size_t i = 0; i < count; ++i, ++row_) {
+      const double weight = labels_.weights().empty() ? 1.0F : labels_.weights()[row_];
+      if (weight == 0.0) continue;
+      total_ += weight * losses_.values()[i];
+      if (visit_) visit_(row_, weight * losses_.values()[i]);
+    }
+  }
+
+  BlockLoss<double> losses_;
+  const RowLabels& labels_;
+  std::function<void(std::size_t, double)> visit_;
+  std::vector<double> scores_;  ///< The current block, of the shape [rows, outputs].
+  std::size_t row_ = 0;         ///< The first row of the current block.
+  double total_ = 0.0;
+};
+
+/// Returns the labels of `row` as the input has them.
+std::string format_row_labels(const RowBatch& batch, std::size_t row, const LinearModel& model) {
+  if (model.is_regression()) return format_number(batch.label[row]);
+
+  std::string text;
+  batch.for_each_label(row, [&](double label) {
+    if (!text.empty()) text += ',';
+    text += format_label(static_cast<float>(label), list_class_names(model.recipe));
+  });
+  return text;
+}
+
+}  // namespace
 
 InitialModelTester::InitialModelTester(const RunSpec& spec)
     : initial_(spec.initial),
@@ -38,25 +98,14 @@ Result<TrainingSums> InitialModelTester::measure_batch(RowBatch& batch,
   const auto labels = encode_labels(RowSelection({&batch, 1}), labels_);
   if (!labels) return std::unexpected(labels.error());
 
-  BlockLoss<double> losses(loss_);
-  const auto compute_loss = [&](std::size_t row, const std::vector<double>& scores) {
-    if (batch.row_weight(row) == 0.0F) return 0.0;
-    losses.evaluate(*labels, row, 1, scores.data());
-    return double{batch.row_weight(row)} * losses.values()[0];
-  };
-
-  double model_loss = 0.0;
-  double zero_loss = 0.0;
-  std::size_t row = 0;
+  LossSummer model_loss(loss_, *labels, visit);
+  LossSummer zero_loss(loss_, *labels);
   std::vector<double> scores(zero_scores_.size());
   const auto add_row = [&](const RowPrediction& prediction) {
     std::ranges::transform(prediction.scores, scores.begin(),
                            [this](double score) { return to_training_score(score); });
-    const double loss = compute_loss(row, scores);
-    if (visit) visit(row, loss);
-    model_loss += loss;
-    zero_loss += compute_loss(row, zero_scores_);
-    ++row;
+    model_loss.add(scores);
+    zero_loss.add(zero_scores_);
   };
 
   if (batch.rows_as_predicted) std::swap(batch.rows, *batch.rows_as_predicted);
@@ -68,12 +117,17 @@ Result<TrainingSums> InitialModelTester::measure_batch(RowBatch& batch,
   MetricSums& metrics = stats->metrics;
   metrics.scores = {};
   metrics.sample = {};
-  metrics.loss = model_loss;
-  return TrainingSums{std::move(metrics), zero_loss};
+  metrics.loss = model_loss.finish();
+  return TrainingSums{.metrics = std::move(metrics),
+                      .zero_loss = zero_loss.finish(),
+                      .has_clamped_outliers = batch.has_clamped_outliers};
 }
 
 double InitialModelTester::to_training_score(double prediction) const {
-  if (traits(model_.loss).has_log_link()) return std::log(prediction);
+  if (traits(model_.loss).has_log_link()) {
+    // The predicted rate may have underflowed to 0.
+    return std::log(std::max(prediction, std::numeric_limits<double>::min()));
+  }
   return model_.orientation() * prediction - labels_.offset;
 }
 
@@ -88,10 +142,9 @@ std::optional<std::string> InitialModelTester::describe_worst_row(Batches& batch
 
     const std::size_t row = *worst;
     const RowMatrix& rows = batch.rows_as_predicted ? *batch.rows_as_predicted : batch.rows;
-    const std::string reason = fmt::format(
-        "this row causes most of the old model's loss; it has the label {}{}",
-        format_label(static_cast<float>(batch.label[row]), list_class_names(model_.recipe)),
-        describe_strongest_value(rows, row));
+    const std::string reason =
+        fmt::format("this row causes most of the old model's loss; it has the label {}{}",
+                    format_row_labels(batch, row, model_), describe_strongest_value(rows, row));
     return batch.row_error(row, reason).error().message();
   }
   return std::nullopt;
@@ -118,11 +171,13 @@ std::string InitialModelTester::describe_strongest_value(const RowMatrix& rows,
 
   if (max_effect == 0.0) return "";
   if (!model_.recipe) {
-    return fmt::format(", and {} in feature {}", strongest.value, strongest.feature + 1);
+    return fmt::format(", and its most influential value is {} in feature {}", strongest.value,
+                       strongest.feature + 1);
   }
   const Column& column = *columns[strongest.feature];
   const double value = column.scale()->mean + double{strongest.value} * column.scale()->divisor();
-  return fmt::format(R"(, and {} in the column "{}")", column.format_number(value), column.name);
+  return fmt::format(R"(, and its most influential number is {} in the column "{}")",
+                     column.format_number(value), column.name);
 }
 
 }  // namespace hogwild::sgd

@@ -106,6 +106,7 @@ void TrainingSums::add(const TrainingSums& other) {
   metrics += other.metrics;
   zero_loss += other.zero_loss;
   add_elements(other.column_moments, column_moments);
+  has_clamped_outliers |= other.has_clamped_outliers;
 }
 
 void ReduceAnswer::add(ReduceAnswer other) {

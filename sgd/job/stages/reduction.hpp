@@ -58,6 +58,7 @@ struct TrainingSums {
   MetricSums metrics{};
   double zero_loss = 0;                  ///< The weighted loss of a model whose weights are all 0.
   std::vector<double> column_moments{};  ///< See ColumnContributions.
+  bool has_clamped_outliers = false;     ///< See RowBatch::has_clamped_outliers.
 
   /// Adds the sums of the same model on other rows.
   void add(const TrainingSums& other);

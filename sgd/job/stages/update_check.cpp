@@ -79,22 +79,6 @@ bool are_targets_absurd(const RunSpec& spec, const Metrics& metrics) {
   return earlier.deviation() > 0 && metrics.regression.mae > limit * earlier.deviation();
 }
 
-/// Returns true if the new rows contradict the initial model, which has these `metrics` on them. A
-/// model without weights has the mean loss `zero_loss` there.
-bool contradicts_model(const RunSpec& spec, const Metrics& metrics, double zero_loss) {
-  const LinearModel& model = spec.initial->model;
-  const double earlier_rows =
-      model.state ? model.state->profile.rows : static_cast<double>(model.rows);
-  if (earlier_rows < kMinEarlierRows) return false;
-
-  const double baseline =
-      std::max(zero_loss, metrics.is_regression() ? estimate_usual_baseline(spec) : 0.0);
-  // The negation also catches a loss that is NaN.
-  const bool is_loss_absurd =
-      baseline > 0 && !(metrics.mean_loss <= find_max_loss_ratio(spec, metrics) * baseline);
-  return is_loss_absurd || is_worse_than_chance(metrics) || are_targets_absurd(spec, metrics);
-}
-
 /// Returns the log loss of always predicting the shares p of the labels: their entropy, −Σ p·ln p.
 double compute_label_entropy(const Metrics& metrics) {
   const auto term = [](double share) { return share > 0 ? -share * std::log(share) : 0.0; };
@@ -132,13 +116,29 @@ UpdateTest compare_regression(const Metrics& metrics, Loss loss) {
 
 }  // namespace
 
+bool contradicts_model(const RunSpec& spec, const TrainingSums& sums) {
+  const LinearModel& model = spec.initial->model;
+  const double earlier_rows =
+      model.state ? model.state->profile.rows : static_cast<double>(model.rows);
+  if (earlier_rows < kMinEarlierRows || sums.metrics.rows == 0) return false;
+
+  const Metrics metrics = compute_metrics(sums.metrics);
+  const double zero_loss = sums.zero_loss / metrics.weight;
+  const double baseline =
+      std::max(zero_loss, metrics.is_regression() ? estimate_usual_baseline(spec) : 0.0);
+  // The negation also catches a loss that is NaN.
+  const bool is_loss_absurd =
+      baseline > 0 && !(metrics.mean_loss <= find_max_loss_ratio(spec, metrics) * baseline);
+  return is_loss_absurd || is_worse_than_chance(metrics) || are_targets_absurd(spec, metrics);
+}
+
 UpdateTest judge_update(const RunSpec& spec, const TrainingSums& sums) {
   const Metrics metrics = compute_metrics(sums.metrics);
   if (metrics.rows == 0) return {};
 
   UpdateTest test = metrics.is_regression() ? compare_regression(metrics, spec.settings.loss)
                                             : compare_classifier(metrics);
-  test.is_refused = contradicts_model(spec, metrics, sums.zero_loss / metrics.weight);
+  test.is_suspicious = sums.has_clamped_outliers || contradicts_model(spec, sums);
   return test;
 }
 

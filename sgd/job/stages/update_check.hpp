@@ -3,14 +3,24 @@
 // An update tests before it trains. The new rows are unknown to the initial model, so its loss on
 // them is an honest test figure. It also guards the model: rows that are classified with confidence
 // have almost no curvature, so the summary of the earlier rows cannot resist a few absurd ones.
+//
+// Prediction clamps dates and curves to the old range, whereas training takes each value as it is.
+// Either view alone would refuse good rows: the first if a steep trend goes on, and the second if
+// it does not. So a refusal takes two steps:
+//
+//   1. judge_update() finds the predictions absurd, or finds an outlier that clamping has hidden.
+//   2. contradicts_model() confirms that on the rows as they would be trained.
 
 #include "sgd/job/stages/reduction.hpp"
 
 namespace hogwild::sgd {
 
-/// Judges the new rows of the update `spec` by the `sums` of an InitialModelTester. The verdict
-/// ignores --force.
+/// Returns the test of the update `spec`, from the `sums` of an InitialModelTester. It does not set
+/// UpdateTest::is_refused.
 [[nodiscard]] UpdateTest judge_update(const RunSpec& spec, const TrainingSums& sums);
+
+/// Returns true if the `sums` of the initial model of `spec` on the new rows are absurdly bad.
+[[nodiscard]] bool contradicts_model(const RunSpec& spec, const TrainingSums& sums);
 
 inline constexpr std::string_view kRefusedUpdateWarning =
     "the update was refused, because the new rows contradict the model so far: check their units "

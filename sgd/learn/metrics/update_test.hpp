@@ -16,6 +16,7 @@ struct PredictionQuality {
 struct UpdateTest {
   PredictionQuality model{};
   PredictionQuality best_constant{};  ///< Its loss is unknown for the hinges and for Huber's loss.
+  bool is_suspicious = false;  ///< True if the predictions are absurd, or may hide absurd values.
   bool is_refused = false;  ///< True if the rows contradict the model, which then stays as it is.
 };
 
@@ -24,7 +25,7 @@ inline void code(Codec& codec, UpdateTest& test) {
   for (PredictionQuality* const quality : {&test.model, &test.best_constant}) {
     codec.fixed(quality->loss, quality->accuracy, quality->rmse);
   }
-  codec.flags(test.is_refused);
+  codec.flags(test.is_suspicious, test.is_refused);
 }
 
 }  // namespace hogwild::sgd

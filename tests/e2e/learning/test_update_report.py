@@ -88,6 +88,27 @@ def test_the_trend_of_a_date_does_not_refuse_later_months(swarm):
     assert_equals_predict(trained(summer, "--init", old)["result"], old, summer)
 
 
+def write_trend(swarm, name, first_day, unit=1, extra=""):
+    rng = random.Random(name)
+    rows = [(first_day + i % 60, rng.uniform(1, 2)) for i in range(600)]
+    start = datetime.date(2025, 1, 1)
+    lines = [f"{start + datetime.timedelta(day)},{unit * x},{rng.gauss(day / 5 + 3 * x, 1)}\n" for day, x in rows]
+    return swarm.write(f"{name}.csv", ["when,x,label\n", *lines, extra])
+
+
+def test_a_steep_trend_may_go_on(swarm):
+    old = fit(swarm, write_trend(swarm, "old", 0))
+    assert trained(write_trend(swarm, "new", 180), "--init", old)["result"]["init_rmse"] > 20
+
+
+@pytest.mark.parametrize(("fault", "column"), [({"unit": 1000}, "x"), ({"extra": "1970-01-01,1,15\n"}, "when")])
+@pytest.mark.parametrize("command", ["train", "local async 2 --first-port 0 --split --train"])
+def test_clamping_does_not_hide_absurd_values(swarm, command, fault, column):
+    old = fit(swarm, write_trend(swarm, "old", 0), "--splines")
+    refused = hogwild(*command.split(), write_trend(swarm, "new", 10, **fault), "--init", old, code=3)
+    assert f'column "{column}"' in refused.stdout + refused.stderr
+
+
 def test_a_useless_model_stands_beside_the_better_constant(swarm):
     old = fit(swarm, swarm.write("old.svm", [f"{int(i % 4 == 0 and i > 600)} 1:{i / 1000}\n" for i in range(1000)]))
     new = swarm.write("new.svm", [f"{int(i % 10 == 0)} 1:{i / 1000}\n" for i in range(1000)])
