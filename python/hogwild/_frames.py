@@ -112,9 +112,37 @@ def to_arrow(table: Any) -> Any:
     """Convert a table to a ``pyarrow.Table`` whose columns have the program's names. A pandas index is dropped."""
     frame = as_frame(table)
     names = get_names(frame)
-    if not _is_pandas(frame):
-        return frame.rename_columns(names)
-    return import_pyarrow().table([_convert_series(series) for _, series in frame.items()], names=names)
+    if _is_pandas(frame):
+        return _cast_views(import_pyarrow().table([_convert_series(series) for _, series in frame.items()], names))
+    return _cast_views(frame.rename_columns(names))
+
+
+def _cast_views(table: Any) -> Any:
+    """Cast the view types, in which Polars keeps its strings, because pyarrow cannot select rows of them."""
+    schema = import_pyarrow().schema(map(_replace_view_types, table.schema))
+    return table if schema == table.schema else table.cast(schema)
+
+
+def _replace_view_types(field: Any) -> Any:
+    """Return the Arrow `field` with large strings and large binaries in place of their view types, at any depth."""
+    pyarrow = import_pyarrow()
+    types, type_ = pyarrow.types, field.type
+    if types.is_string_view(type_):
+        return field.with_type(pyarrow.large_string())
+    if types.is_binary_view(type_):
+        return field.with_type(pyarrow.large_binary())
+    if types.is_dictionary(type_):
+        values = _replace_view_types(field.with_type(type_.value_type))
+        return field.with_type(pyarrow.dictionary(type_.index_type, values.type, type_.ordered))
+
+    # The program cannot read the nested types of Polars, but a table may have them in ignored columns.
+    if types.is_large_list(type_):
+        return field.with_type(pyarrow.large_list(_replace_view_types(type_.value_field)))
+    if types.is_fixed_size_list(type_):
+        return field.with_type(pyarrow.list_(_replace_view_types(type_.value_field), type_.list_size))
+    if types.is_struct(type_):
+        return field.with_type(pyarrow.struct(map(_replace_view_types, type_)))
+    return field
 
 
 def array_to_arrow(X: Any, names: Sequence[str]) -> Any:

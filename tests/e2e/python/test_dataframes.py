@@ -10,6 +10,7 @@ import pytest
 from customers import make_customers, np, pd, to_classes
 
 from hogwild import HogwildClassifier, HogwildRegressor, HogwildWarning
+from hogwild._cluster.summary import summarize_shard, validate_partitions
 from support import trained
 
 pa = pytest.importorskip("pyarrow")
@@ -320,6 +321,29 @@ def test_sample_weights_count_also_if_the_first_batch_had_none():
     assert HogwildRegressor().fit(table, y, weights).predict(table[:1]) == pytest.approx(9, abs=0.01)
     model = HogwildRegressor(random_state=0).partial_fit(table[:2], y[:2])
     assert model.partial_fit(table, y, weights).predict(table[:1]) == pytest.approx(9, abs=1)
+
+
+# Polars gives all of these types to Arrow as views of strings or of bytes.
+VIEW_TYPES = [pl.String, pl.Binary, pl.Categorical, pl.Enum(["a", "b"])]
+
+
+@pytest.mark.parametrize("dtype", VIEW_TYPES, ids=str)
+def test_a_polars_frame_with_strings_accepts_a_sample_weight_of_zero(dtype):
+    nested = {"list": pl.concat_list("x"), "array": pl.concat_list("x").list.to_array(1), "struct": pl.struct("x")}
+    table = pl.DataFrame({"x": ["a", "b", "a"] * 30}).cast(dtype).with_columns(**nested)
+    model = HogwildRegressor(alpha=1e-6, column_kinds=dict.fromkeys(nested, "ignored"))
+
+    for fit in [model.fit, model.partial_fit]:
+        fit(table, [0, 10, 1000] * 30, sample_weight=[1, 1, 0] * 30)
+        assert model.predict(table[:2]) == pytest.approx([0, 10], abs=0.01)
+
+
+@pytest.mark.parametrize("dtype", VIEW_TYPES, ids=str)
+def test_the_workers_of_a_cluster_can_sample_partitions_with_views_of_strings(dtype):
+    partition = pl.DataFrame({"x": ["a", "b"]}).cast(dtype), [0, 10], [0, 1]
+    parts = validate_partitions([partition] * 2, is_regression=True, as_table=True)
+    sample = summarize_shard(parts, is_regression=True, shard=0, shard_count=1).sample
+    assert sample.table["x"].cast(pa.string()).to_pylist() == ["b", "b"]
 
 
 def test_partial_fit_learns_new_classes_of_the_list_and_new_categories():
