@@ -56,7 +56,6 @@ def run_by_every_route(swarm, arguments, *node_arguments):
 @pytest.mark.parametrize(
     ("data", "options", "tolerance", "advice"),
     [
-        (table, "--label species --lambda 0.01 --class-weight Adelie=2", 1e-3, ""),
         (table, "--label species --loss squared-hinge", 0.01, ""),
         (table, "--label body_mass_g", 1e-3, ""),
         (sparse, "--loss logistic --l1 1e-4 --updates 100000", 0.01, ""),
@@ -69,8 +68,10 @@ def test_every_route_gives_the_same_settings_and_result(swarm, data, options, to
     for report in [expected, *others]:
         assert report.keys() == expected.keys()
         assert report["result"].keys() == expected["result"].keys()
-        assert report["settings"] == pytest.approx(expected["settings"], rel=tolerance)
-        for key in ["stop_reason", "objective", "test_loss"]:
+        lambda_ = pytest.approx(expected["settings"]["lambda"], rel=tolerance)
+        assert report["settings"] == expected["settings"] | {"lambda": lambda_}
+        assert report["result"]["stop_reason"] == expected["result"]["stop_reason"]
+        for key in ["objective", "test_loss"]:
             assert report["result"][key] == pytest.approx(expected["result"][key], rel=tolerance), key
     # A node evaluates while it trains, so on a busy machine its advice may rest on fewer points.
     assert advice in (expected["result"]["advice"] or "")

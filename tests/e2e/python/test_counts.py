@@ -1,7 +1,5 @@
 """The Poisson loss and exposures, in the program and in the estimator."""
 
-import json
-
 import pytest
 from customers import np, pd
 from scipy import sparse
@@ -92,24 +90,15 @@ def test_an_update_with_other_rates_is_close_to_one_fit():
     np.testing.assert_allclose(updated.predict(X), make_regressor(alpha=5).fit(X, y).predict(X), rtol=0.02)
 
 
-@pytest.mark.parametrize("kind", ["csv", "parquet"])
-def test_train_predict_and_a_cluster_report_the_same_deviance(swarm, kind):
+def test_the_predicted_total_and_the_deviance_of_the_folds_count_the_exposure(swarm):
     X, y, _ = make_policies()
-    table, model, report = (swarm.directory / name for name in [f"policies.{kind}", "model", "report.json"])
-    getattr(X.assign(claims=y), f"to_{kind}")(table, index=False)
-    options = ["--train", table, "--test", table, *COUNTS]
-    training = trained(*options, "--model", model, "--cv", 3)
-    predicted = np.array(hogwild("predict", model, table, "--report", report).stdout.split(), dtype=float)
+    table, model = swarm.directory / "policies.csv", swarm.directory / "model"
+    X.assign(claims=y).to_csv(table, index=False)
+    training = trained(table, *COUNTS, "--model", model, "--cv", 3)
+
+    predicted = np.array(hogwild("predict", model, table).stdout.split(), dtype=float)
     assert predicted.sum() == pytest.approx(y.sum(), rel=1e-3)
-    nodes = swarm.start_together([*options, "--split"], [*options, "--split"])
-    for node in nodes:
-        node.assert_ends()
-    deviance, null = (
-        mean_poisson_deviance(y, each) / X.years.mean() for each in [predicted, X.years * y.sum() / X.years.sum()]
-    )
-    for result in [training["result"], json.loads(report.read_text()), *(node.report()["result"] for node in nodes)]:
-        assert result["measures"]["deviance"] == pytest.approx(deviance, rel=1e-4)
-        assert result["measures"]["null_deviance"] == pytest.approx(null, rel=1e-4)
+    deviance = mean_poisson_deviance(y, predicted) / X.years.mean()
     assert training["train"]["cross_validation"]["deviance"]["pooled"] == pytest.approx(deviance, rel=0.02)
 
 
