@@ -247,12 +247,12 @@ def test_an_update_reports_what_predict_says_of_the_old_model(job, runner, model
         predicted = runner.report("predict", old.model, new.data)
         measures = predicted["measures"]
         if job.loss == "poisson":
-            expected = {"init_loss": measures["deviance"] / 2}
+            expected = {"init_loss": measures["deviance"] / 2, "init_baseline_loss": measures["null_deviance"] / 2}
         elif job.is_regression:
-            expected = {"init_rmse": measures["rmse"]}
+            expected = {"init_rmse": measures["rmse"], "init_baseline_rmse": measures["mean_rmse"]}
         else:
-            expected = {"init_accuracy": predicted["accuracy"]}
-        if job.loss == "logistic" and "--class-weight" not in job.traits:  # Class weights count only in `init_loss`.
+            expected = {"init_accuracy": predicted["accuracy"], "init_baseline_accuracy": measures["majority_accuracy"]}
+        if job.loss == "logistic":
             expected["init_loss"] = measures["log_loss"]
 
         assert {name: new.result[name] for name in expected} == up_to_rounding(expected), new.data
