@@ -31,15 +31,27 @@ bool is_short_run(std::uint64_t updates, const RunSpec& spec) {
   return updates < std::clamp(spec.constants.rows, kMinShortRunUpdates, kMaxShortRunUpdates);
 }
 
+/// Returns the largest ratio of a finished model's objective to the baseline that is healthy.
+///
+/// With a hinge and many classes, the finish replaces the best rival's score by a softmax, so it
+/// only beats the zero model under that larger loss. There all rivals tie, and the softmax widens
+/// the gap to the margin from 1 to 1 + temperature·ln(rivals). The squared hinge squares that gap.
+double compute_max_finished_ratio(const RunSpec& spec) {
+  const auto outputs = static_cast<double>(spec.layout().outputs());
+  if (is_smooth(spec.settings.loss, outputs > 1)) return kMaxFinishedRatio;
+  if (outputs <= 1 || spec.constants.labels.is_multilabel) return kMaxRoundedRatio;
+
+  constexpr double kMaxTemperature = 0.25;  // A quarter of the widest corner; see multiclass.hpp.
+  const double gap = 1 + kMaxTemperature * std::log(outputs - 1);
+  return std::max(kMaxRoundedRatio, gap * gap);
+}
+
 }  // namespace
 
 bool has_diverged(const FinalModel& model, double baseline, const RunSpec& spec) {
   if (!std::isfinite(model.objective)) return true;
   baseline = std::max(baseline, kNegligibleObjective * spec.loss_scale());
-  if (model.is_finished) {
-    const bool is_rounded = !is_smooth(spec.settings.loss, spec.layout().outputs() > 1);
-    return model.objective > (is_rounded ? kMaxRoundedRatio : kMaxFinishedRatio) * baseline;
-  }
+  if (model.is_finished) return model.objective > compute_max_finished_ratio(spec) * baseline;
   return !is_short_run(model.updates, spec) && model.objective > kMaxSgdRatio * baseline;
 }
 
