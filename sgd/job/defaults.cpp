@@ -80,14 +80,17 @@ double default_lambda(const RunSpec& spec) {
   // The hinge needs smaller scores than the logistic loss, so its search starts a step higher.
   if (spec.validation_share() > 0 && !loss.is_smooth) strength *= LambdaSearch::kFactor;
   if (norm == 0.0) strength = 1.0;
+  if (is_provisional) strength *= compute_class_dispersion(spec);
   // Under the log link, the loss may grow with the unit of the targets, but the weights do not.
-  if (loss.has_log_link()) strength = std::min(strength * spec.loss_scale(), kMaxPenalty * rows);
+  if (loss.has_log_link()) strength *= spec.loss_scale();
+  strength = std::min(strength, kMaxPenalty * rows);
   return parse_number<double>(fmt::format("{:.3g}", strength / rows)).value_or(0.0);
 }
 
 double min_revised_lambda(const RunSpec& spec) {
   if (!spec.initial || is_regression(spec.settings.loss)) return 0.0;
-  return mean_squared_norm(spec) / (100 * count_learned_rows(spec));
+  return compute_class_dispersion(spec) * mean_squared_norm(spec) /
+         (100 * count_learned_rows(spec));
 }
 
 double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cmath>
 #include <functional>
 #include <map>
 #include <vector>
@@ -14,16 +15,16 @@ namespace {
 
 constexpr std::uint32_t kFirstCrossGroup = 2;
 
-/// Returns the mean of the class weights over all rows and outputs.
-double mean_class_weight(const RunSpec& spec) {
+/// Returns the mean of c^`power` over all rows and outputs, where c is the class weight.
+double average_class_weights(const RunSpec& spec, int power) {
   const std::vector<ClassWeight> weights = spec.class_weights();
   if (weights.empty()) return 1.0;
   const bool is_multiclass = weights.size() > 1 && !spec.constants.labels.is_multilabel;
   double sum = 0.0;
   for (std::size_t c = 0; c < weights.size(); ++c) {
     const double share = spec.constants.positive_shares[c];
-    sum += share * static_cast<double>(weights[c].positive);
-    if (!is_multiclass) sum += (1.0 - share) * static_cast<double>(weights[c].negative);
+    sum += share * std::pow(weights[c].positive, power);
+    if (!is_multiclass) sum += (1.0 - share) * std::pow(weights[c].negative, power);
   }
   return is_multiclass ? sum : sum / static_cast<double>(weights.size());
 }
@@ -34,6 +35,10 @@ ProblemSize measure_problem(const RunSpec& spec) {
   return {spec.constants.rows, spec.nonzeros, spec.layout().features(), spec.layout().outputs()};
 }
 
+double compute_class_dispersion(const RunSpec& spec) {
+  return average_class_weights(spec, 2) / average_class_weights(spec, 1);
+}
+
 Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
   const double scale = rule.loss_scale / (rule.target.unit * rule.target.unit * rule.target.rate);
   return {.size = measure_problem(spec),
@@ -41,7 +46,8 @@ Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
           .is_multiclass = spec.layout().outputs() > 1 && !spec.constants.labels.is_multilabel,
           .has_bias = rule.has_bias,
           .class_weight = rule.class_weight,
-          .mean_class_weight = mean_class_weight(spec),
+          .mean_class_weight = average_class_weights(spec, 1),
+          .class_dispersion = compute_class_dispersion(spec),
           .mean_weight = spec.constants.mean_weight,
           .target = rule.target,
           .l2 = scale * rule.lambda,

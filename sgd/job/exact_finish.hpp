@@ -12,6 +12,15 @@ namespace hogwild::sgd {
 
 /// Returns the size of the problem that all training rows of `spec` pose.
 [[nodiscard]] ProblemSize measure_problem(const RunSpec& spec);
+/// Returns the weighted loss that stands for one nat: mean(c²)/mean(c) for the class weights c of
+/// the rows, or 1 without class weights. Every rule for λ takes the effect of these weights from
+/// here.
+///
+/// Class weights add no evidence: 100 rows of weight 25 remain 100 observations. The weighted mean
+/// loss of n rows is only as precise as a plain mean of n·mean(c)²/mean(c²) rows, which is their
+/// effective number (Kish 1965), and it is mean(c) times as large. The log likelihood is therefore
+/// −n·loss/dispersion. Sample weights get no such correction, because they may be precisions.
+[[nodiscard]] double compute_class_dispersion(const RunSpec& spec);
 /// Returns the problem that the finish of `spec` solves. `rule` is spec.rule().
 [[nodiscard]] Problem make_problem(const RunSpec& spec, const UpdateRule& rule);
 /// Returns the penalty group of each of the `features` of `recipe`. Group 0 has the linear terms,

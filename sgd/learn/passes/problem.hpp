@@ -45,8 +45,9 @@ struct Problem {
   bool is_multiclass = false;
   bool has_bias = true;
   std::vector<ClassWeight> class_weight{};  ///< One per output, or empty if all are 1.
-  /// The mean class weight of the rows. A common factor of these weights says nothing about λ.
-  double mean_class_weight = 1.0;
+  double mean_class_weight = 1.0;           ///< The mean class weight of the rows.
+  /// The weighted loss of a classifier that stands for one nat; see compute_class_dispersion().
+  double class_dispersion = 1.0;
   double mean_weight = 1.0;  ///< The mean sample weight.
   TargetScale target{};
   double l2 = 0.0;

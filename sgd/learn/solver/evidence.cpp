@@ -69,7 +69,7 @@ double scan_evidence(const LossPoint& point, RegularizedHessian hessian, double 
 /// Returns the loss that stands for one nat. In a regression, it is the variance of the noise.
 double estimate_dispersion(const Problem& problem, const LossPoint& point, double l2) {
   constexpr double kMinNoise = 1e-4;  // Less would ask for penalties that are lost in rounding.
-  if (!is_regression(problem.loss)) return problem.mean_class_weight;
+  if (!is_regression(problem.loss)) return problem.class_dispersion;
   return std::max(kMinNoise * kMinNoise,
                   2.0 * estimate_squared_loss(point) + l2 * point.weights.squared_norm);
 }
@@ -137,7 +137,7 @@ EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& poin
   // weights.
   const double best = is_regression(problem.loss)
                           ? scan_evidence(point, hessian, sample_size, min_ratio)
-                          : problem.mean_class_weight * hessian.measure_effective_shares().sum() /
+                          : problem.class_dispersion * hessian.measure_effective_shares().sum() /
                                 (sample_size * squares);
   if (!std::isnormal(best)) return {l2};
   const double min_l2 = kMinRelativeL2 * hessian.trace();

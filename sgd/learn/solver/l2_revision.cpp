@@ -16,7 +16,7 @@ constexpr double kMinGainNats = 0.1;
 /// many rows are misclassified with confidence.
 double estimate_dispersion(const Problem& problem, const LossPoint& point) {
   const double measured = point.mean_squared_gradient / point.mean_curvatures[0];
-  return is_regression(problem.loss) ? measured : std::max(problem.mean_class_weight, measured);
+  return is_regression(problem.loss) ? measured : std::max(problem.class_dispersion, measured);
 }
 
 /// Returns the standard error of the difference between the mean losses at `a` and `b`.

@@ -310,7 +310,7 @@ class Solver {
 
   /// Returns the loss that stands for one nat. In a regression, it is the variance of the noise.
   [[nodiscard]] double estimate_nat(double validation_loss) const {
-    return is_regression(problem_.loss) ? 2.0 * validation_loss : problem_.mean_class_weight;
+    return is_regression(problem_.loss) ? 2.0 * validation_loss : problem_.class_dispersion;
   }
 
   /// By chance, one fitted number gains a median of a quarter nat on all validation rows together.

@@ -83,6 +83,49 @@ def test_few_validation_rows_without_errors_do_not_make_the_model_overconfident(
     assert max(losses) < 0.24  # The best possible loss is 0.2. With one fold, two of these files have over 0.25.
 
 
+def write_classes(swarm, name, counts, shops):
+    """Writes `counts` rows of each class, with ten numbers whose means depend on the class, and a useless shop."""
+    rng = random.Random(name)
+    means = [0] * 10, [0.5] * 10, [0.5, -0.5] * 5
+    lines = [
+        "".join(f"{rng.gauss(mean, 1):.3f}," for mean in means[label]) + f"s{rng.randrange(shops)},{label}\n"
+        for label, count in enumerate(counts)
+        for _ in range(count)
+    ]
+    return swarm.write(f"{name}.csv", ["a,b,c,d,e,f,g,h,i,j,shop,label\n", *lines])
+
+
+@pytest.mark.parametrize(
+    ("counts", "options", "files"),
+    [
+        ((4900, 100), ["--auto-features"], 1),
+        ((2450, 50), ["--auto-features"], 2),
+        ((4900, 100), ["--auto-features", "--loss=hinge"], 1),
+        ((2000, 40, 40), ["--columns=shop=categorical"], 1),
+    ],
+    ids=["curves", "update", "hinge", "three-classes"],
+)
+def test_class_weights_add_no_evidence(swarm, counts, options, files):
+    days = [write_classes(swarm, f"day-{day}", counts, shops=40) for day in range(files)]
+    test = write_classes(swarm, "test", [5 * count for count in counts], shops=40)
+    options = "--class-weight=balanced", *options
+    all_days = swarm.directory / "day-*.csv"
+    best = min(measure_loss(all_days, test, *options, "--lambda", given) for given in (0.03, 0.1, 0.3, 1))
+
+    model, init = swarm.directory / "first.model", []
+    if files > 1:
+        hogwild("train", days[0], *options, "--model", model)
+        init = ["--init", model]
+    assert measure_loss(days[-1], test, *options, *init) <= 1.05 * best
+
+
+@pytest.mark.parametrize("items", [100, 2000], ids=["small", "wide"])
+def test_a_common_factor_of_the_class_weights_only_scales_lambda(swarm, items):
+    train = write_rows(swarm, "train.svm", baskets(2000, items, 16, 0.5))
+    plain, scaled = (trained(train, "--class-weight", each)["settings"]["lambda"] for each in ("1=5", "0=30,1=150"))
+    assert scaled == pytest.approx(30 * plain, rel=0.03)
+
+
 def test_neither_the_unit_of_the_weights_nor_rows_without_weight_change_lambda(swarm):
     rows = measurements(300, 60)
 
