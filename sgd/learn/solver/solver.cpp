@@ -38,6 +38,18 @@ double estimate_zero_loss(const Problem& problem) {
          (problem.is_multiclass ? std::log(outputs) : outputs * std::log(2.0));
 }
 
+/// Returns the L2 strength that restrains a `hinge` loss as `l2` restrains the logistic loss ℓ.
+///
+/// Near the margin m = 0, the squared hinge has the slope and the curvature of 2·ℓ(2·m). Weights of
+/// half the size need 4 times the strength for the same penalty, and twice the loss needs twice the
+/// penalty. The plain hinge keeps `l2`: with a weak signal, a larger strength lets its intercept
+/// move to ±1, so that it predicts only the larger class.
+/// Tests: test_the_squared_hinge_gets_a_lambda_for_its_own_scale,
+/// test_one_node_matches_the_accuracy_of_scikit_learn[hinge-wide].
+double convert_logistic_l2(double l2, Loss hinge) {
+  return hinge == Loss::kSquaredHinge ? 8.0 * l2 : l2;
+}
+
 PassVector make_zero_parameters(const Problem& problem, const SolverPlan& plan) {
   const std::size_t size = problem.size.parameters();
   return plan.has_floats() ? PassVector(std::vector<float>(size))
@@ -55,7 +67,7 @@ SolverState make_first_state(const Problem& problem, const SolverPlan& plan) {
     state.function.validation = Validation::kByContent;
   } else if (plan.selection == L2Selection::kEvidence) {
     state.stage = SolverStage::kCommonPenalty;
-    // A hinge has no likelihood, and so no evidence, but its best weights are of similar size.
+    // A hinge has no likelihood, and so no evidence; see convert_logistic_l2().
     if (!is_regression(problem.loss)) state.function.loss = Loss::kLogistic;
   } else if (plan.selection == L2Selection::kNewRows) {
     state.stage = SolverStage::kRevision;
@@ -204,10 +216,7 @@ class Solver {
         search_penalty_ratios();
         return end_selection();
       case SolverStage::kWidth:
-        // Validation rows have judged their width. A sharper hinge takes many passes, and predicts
-        // worse.
-        if (state_.folds.empty())
-          minimizer_.is_smooth() ? settle_robust_width() : sharpen_corners();
+        settle_width();
         state_.stage = SolverStage::kLastSteps;
         return;
       case SolverStage::kRevision:
@@ -222,7 +231,10 @@ class Solver {
     const LossFunction before = state_.function;
     state_.stage = SolverStage::kWidth;
     set_function({problem_.loss, before.width, Validation::kNone});
-    if (before.loss != problem_.loss) minimizer_.restart();
+    if (before.loss != problem_.loss) {
+      set_l2(convert_logistic_l2(state_.l2, problem_.loss));
+      minimizer_.restart();
+    }
     if (before.validation == Validation::kNone) return;
     // The prior stays the same, and more rows outweigh it more.
     if (!state_.folds.empty()) set_l2(state_.l2 * (1.0 - problem_.validation->share()));
@@ -499,6 +511,18 @@ class Solver {
       const double excess = point().mean_curvatures.sum() * width * width / 24.0;
       if (excess <= kExcessPerGain * plan_.last.min_gain * minimizer_.scale()) return;
       set_width(width / 4.0);
+    }
+  }
+
+  /// Chooses the final width of the loss. A width that validation rows have judged stays, because a
+  /// sharper hinge takes a wide model many passes, and predicts worse. A small model sharpens its
+  /// hinge in any case. Test: test_a_small_model_with_groups_minimizes_the_sharp_hinge.
+  void settle_width() {
+    const bool is_validated = !state_.folds.empty();
+    if (minimizer_.is_smooth()) {
+      if (!is_validated) settle_robust_width();
+    } else if (!is_validated || newton() != nullptr) {
+      sharpen_corners();
     }
   }
 

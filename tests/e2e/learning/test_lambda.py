@@ -101,9 +101,10 @@ def write_classes(swarm, name, counts, shops):
         ((4900, 100), ["--auto-features"], 1),
         ((2450, 50), ["--auto-features"], 2),
         ((4900, 100), ["--auto-features", "--loss=hinge"], 1),
+        ((4900, 100), ["--auto-features", "--loss=squared-hinge"], 1),
         ((2000, 40, 40), ["--columns=shop=categorical"], 1),
     ],
-    ids=["curves", "update", "hinge", "three-classes"],
+    ids=["curves", "update", "hinge", "squared-hinge", "three-classes"],
 )
 def test_class_weights_add_no_evidence(swarm, counts, options, files):
     days = [write_classes(swarm, f"day-{day}", counts, shops=40) for day in range(files)]
@@ -124,6 +125,20 @@ def test_a_common_factor_of_the_class_weights_only_scales_lambda(swarm, items):
     train = write_rows(swarm, "train.svm", baskets(2000, items, 16, 0.5))
     plain, scaled = (trained(train, "--class-weight", each)["settings"]["lambda"] for each in ("1=5", "0=30,1=150"))
     assert scaled == pytest.approx(30 * plain, rel=0.03)
+
+
+def test_the_squared_hinge_gets_a_lambda_for_its_own_scale(swarm):
+    rows = baskets(600 + TEST_ROWS, 300, 16, 0.5)
+    files = write_rows(swarm, "train.svm", rows[TEST_ROWS:]), write_rows(swarm, "test.svm", rows[:TEST_ROWS])
+    best = min(measure_loss(*files, "--loss=squared-hinge", "--lambda", 2.0**-k) for k in range(2, 8))
+    assert measure_loss(*files, "--loss=squared-hinge") <= 1.03 * best
+
+
+def test_a_small_model_with_groups_minimizes_the_sharp_hinge(swarm):
+    job = write_classes(swarm, "train", (1900, 100), shops=200), "--loss=hinge", "--columns=shop=group"
+    chosen = trained(*job)
+    given = trained(*job, "--lambda", chosen["settings"]["lambda"])
+    assert chosen["result"]["train_loss"] == pytest.approx(given["result"]["train_loss"], rel=0.01)
 
 
 def test_neither_the_unit_of_the_weights_nor_rows_without_weight_change_lambda(swarm):
