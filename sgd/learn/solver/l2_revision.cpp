@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sgd/learn/methods/laplace_prior.hpp"
+#include "sgd/learn/solver/plan.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -15,6 +16,9 @@ constexpr double kMinGainNats = 0.1;
 /// Returns the loss that stands for one nat in one row. It is larger than the model claims if
 /// many rows are misclassified with confidence.
 double estimate_dispersion(const Problem& problem, const LossPoint& point) {
+  // A hinge has curvature only at its corner, which no row may reach while λ is large.
+  if (!traits(problem.loss).is_smooth) return problem.class_dispersion;
+
   const double measured = point.mean_squared_gradient / point.mean_curvatures[0];
   return is_regression(problem.loss) ? measured : std::max(problem.class_dispersion, measured);
 }
@@ -41,9 +45,37 @@ double estimate_standard_error(const Problem& problem, const LossPoint& a, const
 double find_reach(const Problem& problem, double direction) {
   constexpr double kMaxDoublings = 30;
   if (direction > 0) return std::min(kMaxDoublings, -2 * std::log2(1.0 - problem.new_share));
-  if (problem.has_groups) return 0.0;
-  return std::min(kMaxDoublings * problem.new_share,
-                  std::log2(problem.l2 / problem.min_revised_l2));
+  return problem.has_groups ? 0.0 : kMaxDoublings * problem.new_share;
+}
+
+/// Returns the model that the earlier rows alone would give, if all rows had the strength `l2`.
+Eigen::VectorXd find_earlier_model(const Problem& problem, const MeanLoss& loss, double l2) {
+  return problem.prior->find_minimum(l2 / (1.0 - problem.new_share), loss.scales(), problem);
+}
+
+/// Returns how often Problem::l2 can be halved while the model of the earlier rows stays about as
+/// good as a constant on these rows. Makes no pass.
+///
+/// Rows without a signal ask for a constant, which every large λ gives. They have not chosen among
+/// these values, so the halvings do not count against find_reach(). In that range, the weights are
+/// w = −gradient/λ, and lower the loss by λ·‖w‖², which grows as λ falls. For a λ too small to
+/// matter, λ·‖w‖² is also small, but it shrinks as λ falls.
+/// Test: test_first_files_without_a_signal_do_not_freeze_lambda.
+int count_idle_halvings(const Problem& problem, const MeanLoss& loss) {
+  const auto weights = static_cast<Eigen::Index>(problem.size.features * problem.size.outputs);
+  const auto estimate_gain = [&](int halvings) {
+    const double l2 = std::ldexp(problem.l2, -halvings);
+    Eigen::VectorXd model = find_earlier_model(problem, loss, l2);
+    if (loss.scales().size() > 0) model.array() /= loss.scales().array();
+    return l2 / (1.0 - problem.new_share) * model.tail(weights).squaredNorm();
+  };
+
+  double gain = estimate_gain(0);
+  for (int halvings = 0;; ++halvings) {
+    const double next_gain = estimate_gain(halvings + 1);
+    if (!(gain < next_gain && next_gain < kNearGap * problem.prior->loss)) return halvings;
+    gain = next_gain;
+  }
 }
 
 }  // namespace
@@ -54,15 +86,19 @@ double find_reach(const Problem& problem, double direction) {
 // Test: test_updates_revise_a_lambda_that_the_first_files_made_far_too_large.
 RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
   const auto evaluate = [&](double l2) {
-    Eigen::VectorXd minimum =
-        problem.prior->find_minimum(l2 / (1.0 - problem.new_share), loss.scales(), problem);
+    Eigen::VectorXd minimum = find_earlier_model(problem, loss, l2);
     return loss.evaluate(loss.from_model(to_pass_vector(std::move(minimum)).convert(has_floats)));
   };
   const LossPoint start = evaluate(problem.l2);
   const double min_gain =
       kMinGainNats * estimate_dispersion(problem, start) / static_cast<double>(problem.size.rows);
   for (const double direction : {-1.0, 1.0}) {
-    const double reach = find_reach(problem, direction);
+    double reach = find_reach(problem, direction);
+    if (direction < 0) {
+      reach = std::min(reach + count_idle_halvings(problem, loss),
+                       std::log2(problem.l2 / problem.min_revised_l2));
+    }
+
     double l2 = problem.l2;
     LossPoint best = start;
     double last_gain = 0.0;

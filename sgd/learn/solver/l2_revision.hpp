@@ -17,8 +17,8 @@ struct RevisedL2 {
 };
 
 /// Halves or doubles Problem::l2 for as long as the new rows speak for that, but the less far the
-/// smaller their share is. Makes three passes if they do not. The parameters are floats if
-/// `has_floats`.
+/// smaller their share is. Halvings that leave the model nearly constant do not count. Makes three
+/// passes if the rows ask for no change. The parameters are floats if `has_floats`.
 /// REQUIRES: Problem::prior is measured, and `loss` does not include these rows yet.
 [[nodiscard]] RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats);
 

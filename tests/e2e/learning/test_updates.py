@@ -257,6 +257,31 @@ def test_updates_do_not_drive_the_lambda_of_a_classifier_towards_zero(swarm):
     assert last * 3600 > 0.9 * min(0.01, first * 300)
 
 
+def write_shops(swarm, shops, empty_days, to_label=float):
+    """Returns the files of twenty days, and a test file. The shops begin to differ after `empty_days`."""
+    rng = random.Random(2)
+    effects = [rng.gauss(0, 1) for _ in range(shops)]
+
+    def write_day(name, count, strength):
+        visited = (rng.randrange(shops) for _ in range(count))
+        rows = [(f"s{shop}", to_label(strength * effects[shop] + rng.gauss(0, 1))) for shop in visited]
+        return write(swarm, name, "shop,label", rows)
+
+    return [write_day(f"day-{day}", 500, day >= empty_days) for day in range(20)], write_day("test", 3000, 1)
+
+
+@pytest.mark.parametrize(("loss", "empty_days"), [("squared", 3), ("huber", 10)])
+def test_first_files_without_a_signal_do_not_freeze_lambda(swarm, loss, empty_days):
+    days, test = write_shops(swarm, 700, empty_days)
+    assert_like_all_rows(swarm, days, test, "--columns", "shop=categorical", "--loss", loss)
+
+
+def test_a_hinge_revises_lambda_although_no_row_is_at_its_corner(swarm):
+    days, test = write_shops(swarm, 50, 5, to_label=lambda score: int(score > 0))
+    updated = trained(days[-1], "--init", update(swarm, days[:-1], "--loss", "hinge"), "--test", test)
+    assert updated["result"]["test_loss"] < 0.6  # All rows at once give about 0.5, and a constant about 1.
+
+
 @pytest.mark.slow
 def test_updates_revise_a_lambda_that_the_first_files_made_far_too_large(swarm):
     rng = random.Random(1)
