@@ -30,9 +30,9 @@ class Table:
     drop : tuple of str
         The columns that neither program gets.
     dates, texts, codes : tuple of str
-        The columns that the pipeline reads as dates, as texts, and as categories although they hold numbers.
+        The columns that hold dates, texts, and categories that are written as numbers.
     max_rows : int
-        The size of the random sample that replaces a larger table, so that tuning the peer stays cheap.
+        The size of the random sample that replaces a larger table, so that the benchmarks stay cheap.
     """
 
     source: str

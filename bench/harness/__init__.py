@@ -8,7 +8,16 @@ A benchmark gets its arguments and the program from `options`, and its data from
 from .files import cache_directory, cached_file, drop_from_page_cache, make_row_file, scratch_directory, synthetic_text
 from .limits import limit_cpu, limit_disk, limit_memory
 from .nodes import Node, Swarm, fetch, wait_for_results
-from .options import REPOSITORY, add_jobs, find_program, make_parser, parse_counts, require_tool, use_python_package
+from .options import (
+    REPOSITORY,
+    add_jobs,
+    find_program,
+    make_parser,
+    parse_count,
+    parse_counts,
+    require_tool,
+    use_python_package,
+)
 from .processes import (
     Command,
     RunError,
@@ -44,6 +53,7 @@ __all__ = [
     "make_parser",
     "measure_peak_mib",
     "median_by_field",
+    "parse_count",
     "parse_counts",
     "print_header",
     "print_row",

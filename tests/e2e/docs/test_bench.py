@@ -124,6 +124,24 @@ def test_the_overview_trains_each_program_and_divides_by_the_fastest_peer(bench,
     assert summary.endswith(f" | {results['hogwild']['ratio']} |")
 
 
+@pytest.mark.slow
+def test_combinations_tell_the_automatic_lambda_from_a_poor_one(bench, tmp_path):
+    pytest.importorskip("pandas")
+    # A package in the working directory replaces the real table.
+    (tmp_path / "plotnine/data").mkdir(parents=True)
+    (tmp_path / "plotnine/__init__.py").touch()
+    noise = random.Random(1)
+    rows = [f"c{noise.randrange(50)},{row % 7},{noise.gauss(row % 7, 1):.3f}\n" for row in range(4000)]
+    (tmp_path / "plotnine/data/txhousing.csv").write_text("city,sales,median\n" + "".join(rows))
+    poor = tmp_path / "poor"
+    poor.write_text(f'#!/bin/sh\nHOGWILD_LAMBDA=100 exec "{HOGWILD}" "$@"\n')
+    poor.chmod(0o755)
+
+    programs = "--hogwild", poor, "--baseline", HOGWILD
+    tables = bench("combinations", *programs, "--table", "texas-housing", "--jobs", "6", code=1).stdout
+    assert re.findall(r"\| all \| 6 \| ([\d.]+) %", tables) == ["0.0", "100.0"]
+
+
 @pytest.fixture
 def machines(bench):
     """Returns a function that runs `machines` on 5,000 clicks. Skips the test if the host cannot imitate machines."""
