@@ -22,12 +22,12 @@
 #include "daemon/report/result_text.hpp"
 #include "http/util/json.hpp"
 #include "sgd/base/strings.hpp"
-#include "sgd/data/data_source.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/data/io/file_type.hpp"
 #include "sgd/data/io/input_file.hpp"
+#include "sgd/input/data_source.hpp"
 #include "sgd/model/prediction_table.hpp"
 #include "sgd/model/predictor.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "daemon/load/input.hpp"
-#include "sgd/data/data_source.hpp"
+#include "sgd/input/data_source.hpp"
 
 namespace hogwild::daemon {
 

@@ -9,9 +9,9 @@
 
 #include "daemon/os/memory_limits.hpp"
 #include "sgd/base/mix64.hpp"
-#include "sgd/data/data_source.hpp"
 #include "sgd/data/io/line_reader.hpp"
 #include "sgd/data/training/rare_features.hpp"
+#include "sgd/input/data_source.hpp"
 #include "sgd/job/stages/initial_model_tester.hpp"
 
 namespace hogwild::daemon {

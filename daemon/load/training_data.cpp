@@ -11,14 +11,14 @@
 
 #include "daemon/options/feature_options.hpp"
 #include "sgd/base/block_hash.hpp"
-#include "sgd/data/fitting/table_evidence.hpp"
-#include "sgd/data/formats/row_file.hpp"
 #include "sgd/data/io/input_file.hpp"
+#include "sgd/input/formats/row_file.hpp"
 #include "sgd/job/outlier_warning.hpp"
 #include "sgd/job/stages/advice.hpp"
 #include "sgd/job/stages/initial_model_tester.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/stages/update_check.hpp"
+#include "sgd/table/fitting/table_evidence.hpp"
 
 namespace hogwild::daemon {
 namespace {

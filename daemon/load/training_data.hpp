@@ -22,9 +22,9 @@
 #include "daemon/load/segments.hpp"
 #include "daemon/load/warm_start.hpp"
 #include "daemon/os/memory_limits.hpp"
-#include "sgd/data/data_source.hpp"
-#include "sgd/data/features/input_schema.hpp"
+#include "sgd/input/data_source.hpp"
 #include "sgd/job/stages/job_rows.hpp"
+#include "sgd/table/recipe/input_schema.hpp"
 
 namespace hogwild::daemon {
 

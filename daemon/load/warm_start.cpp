@@ -10,9 +10,9 @@
 
 #include "daemon/load/input.hpp"
 #include "daemon/os/exit_code.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/learn/losses/loss.hpp"
 #include "sgd/model/model_file.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::daemon {
 namespace {

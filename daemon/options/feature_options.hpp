@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "sgd/data/features/recipe.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::daemon {
 

@@ -35,11 +35,11 @@
 #include "http/util/format.hpp"
 #include "sgd/base/ids.hpp"
 #include "sgd/data/dataset/labels.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/job/memory_estimate.hpp"
 #include "sgd/job/options/job_options.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/losses/loss.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::http {
 struct NodeStatus;

@@ -8,9 +8,9 @@
 
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/version.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/job/exact_finish.hpp"
 #include "sgd/job/stages/advice.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "http/api/prometheus.hpp"
-#include "sgd/data/features/recipe.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::daemon {
 

@@ -15,8 +15,8 @@
 #include "http/util/strings.hpp"
 #include "sgd/base/strings.hpp"
 #include "sgd/base/text_buffer.hpp"
-#include "sgd/data/features/table_notes.hpp"
-#include "sgd/data/formats/svmlight.hpp"
+#include "sgd/input/formats/svmlight.hpp"
+#include "sgd/table/features/table_notes.hpp"
 
 namespace hogwild::daemon {
 namespace {

@@ -12,8 +12,8 @@
 
 #include "daemon/serving/json_rows.hpp"
 #include "sgd/data/dataset/row_batch.hpp"
-#include "sgd/data/features/input_schema.hpp"
-#include "sgd/data/features/row_converter.hpp"
+#include "sgd/table/features/row_converter.hpp"
+#include "sgd/table/recipe/input_schema.hpp"
 
 namespace hogwild::daemon {
 

@@ -12,11 +12,11 @@
 #include "daemon/serving/json_output.hpp"
 #include "daemon/serving/json_rows.hpp"
 #include "http/util/strings.hpp"
-#include "sgd/data/formats/svmlight.hpp"
 #include "sgd/data/io/line_reader.hpp"
-#include "sgd/data/values/parse_values.hpp"
+#include "sgd/input/formats/svmlight.hpp"
 #include "sgd/model/feature_importance.hpp"
 #include "sgd/model/prediction_table.hpp"
+#include "sgd/table/values/parse_values.hpp"
 
 namespace hogwild::daemon {
 namespace {

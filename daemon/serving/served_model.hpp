@@ -22,9 +22,9 @@
 
 #include "daemon/serving/input_counters.hpp"
 #include "http/api/backend.hpp"
-#include "sgd/data/features/row_converter.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/predictor.hpp"
+#include "sgd/table/features/row_converter.hpp"
 
 namespace hogwild::daemon {
 

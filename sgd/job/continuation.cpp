@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "sgd/data/training/feature_totals.hpp"
+#include "sgd/finish/methods/laplace_prior.hpp"
+#include "sgd/finish/passes/pass_layout.hpp"
 #include "sgd/job/exact_finish.hpp"
-#include "sgd/learn/methods/laplace_prior.hpp"
-#include "sgd/learn/passes/pass_layout.hpp"
 
 namespace hogwild::sgd {
 namespace {

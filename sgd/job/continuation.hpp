@@ -8,8 +8,8 @@
 // initial one until the finish is complete. See docs/internals/algorithm.md, "Training that
 // continues".
 
+#include "sgd/finish/passes/problem.hpp"
 #include "sgd/job/data_summary.hpp"
-#include "sgd/learn/passes/problem.hpp"
 
 namespace hogwild::sgd {
 

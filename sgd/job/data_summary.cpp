@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "sgd/data/dataset/labels.hpp"
-#include "sgd/data/fitting/table_evidence.hpp"
+#include "sgd/table/fitting/table_evidence.hpp"
 
 namespace hogwild::sgd {
 namespace {

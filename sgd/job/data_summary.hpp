@@ -16,11 +16,11 @@
 #include <vector>
 
 #include "sgd/base/codec.hpp"
-#include "sgd/data/features/input_schema.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/column_summary.hpp"
 #include "sgd/data/training/encoding.hpp"
 #include "sgd/job/run_spec.hpp"
+#include "sgd/table/recipe/input_schema.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 

@@ -6,9 +6,9 @@
 #include <cmath>
 
 #include "sgd/base/decimal.hpp"
+#include "sgd/finish/solver/lambda_search.hpp"
 #include "sgd/job/continuation.hpp"
 #include "sgd/job/exact_finish.hpp"
-#include "sgd/learn/solver/lambda_search.hpp"
 
 namespace hogwild::sgd {
 namespace {

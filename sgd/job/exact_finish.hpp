@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "sgd/finish/solver/solver.hpp"
 #include "sgd/job/run_spec.hpp"
-#include "sgd/learn/solver/solver.hpp"
 
 // Applies the exact solver to a run.
 namespace hogwild::sgd {

@@ -10,8 +10,8 @@
 
 #include "sgd/base/array.hpp"
 #include "sgd/base/parallel.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/job/continuation.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -3,10 +3,10 @@
 #include <cmath>
 #include <utility>
 
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/job/exact_finish.hpp"
 #include "sgd/job/run_spec.hpp"
 #include "sgd/learn/rule/validation_rows.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "sgd/base/text_buffer.hpp"
-#include "sgd/data/features/recipe.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 namespace {

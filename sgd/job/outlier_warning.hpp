@@ -4,8 +4,8 @@
 #include <span>
 #include <string>
 
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/standardization.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 

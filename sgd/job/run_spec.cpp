@@ -7,9 +7,9 @@
 #include <limits>
 #include <utility>
 
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/sampling/block_sampler.hpp"
 #include "sgd/sampling/partition_sampler.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 

@@ -31,7 +31,6 @@
 #include "sgd/base/ids.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/dataset/source.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/data/training/rare_features.hpp"
 #include "sgd/data/training/standardization.hpp"
 #include "sgd/job/memory_estimate.hpp"
@@ -43,6 +42,7 @@
 #include "sgd/learn/rule/update_rule.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/sampling/partition.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 

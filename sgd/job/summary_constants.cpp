@@ -10,10 +10,10 @@
 #include "sgd/base/block_hash.hpp"
 #include "sgd/base/mix64.hpp"
 #include "sgd/base/strings.hpp"
-#include "sgd/data/features/input_schema.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/job/continuation.hpp"
 #include "sgd/job/data_summary.hpp"
+#include "sgd/table/recipe/input_schema.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 namespace {

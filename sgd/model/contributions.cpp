@@ -6,7 +6,7 @@
 #include <set>
 #include <utility>
 
-#include "sgd/data/features/recipe.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 

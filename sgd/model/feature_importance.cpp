@@ -10,9 +10,9 @@
 #include <utility>
 
 #include "sgd/base/decimal.hpp"
-#include "sgd/data/features/csv_reader.hpp"
-#include "sgd/data/features/feature_names.hpp"
 #include "sgd/model/term_layout.hpp"
+#include "sgd/table/csv/csv_reader.hpp"
+#include "sgd/table/features/feature_names.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "sgd/data/dataset/source.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
 #include "sgd/model/model_file.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 

@@ -9,8 +9,8 @@
 
 #include "sgd/base/decimal.hpp"
 #include "sgd/base/parallel.hpp"
-#include "sgd/data/features/batch_reader.hpp"
-#include "sgd/data/features/input_schema.hpp"
+#include "sgd/table/readers/batch_reader.hpp"
+#include "sgd/table/recipe/input_schema.hpp"
 
 namespace hogwild::sgd {
 namespace {

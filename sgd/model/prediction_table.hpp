@@ -5,9 +5,9 @@
 
 #include "sgd/base/error.hpp"
 #include "sgd/data/dataset/source.hpp"
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/model/model_file.hpp"
 #include "sgd/model/predictor.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 

@@ -7,7 +7,7 @@
 #include <span>
 #include <vector>
 
-#include "sgd/data/features/recipe.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 

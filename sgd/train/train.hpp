@@ -10,7 +10,7 @@
 // copy of the model, and adds its gradients to a pending delta. A node broadcasts that delta to its
 // peers, whereas LocalTrainer adds it straight to its own sums.
 //
-// tests/sgd/job/train_test.cpp shows the whole way from a file to a prediction.
+// tests/sgd/train/train_test.cpp shows the whole way from a file to a prediction.
 
 #include <exception>
 #include <expected>

@@ -14,7 +14,7 @@
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "sgd/cluster/start/compatibility.hpp"
-#include "sgd/data/formats/row_file.hpp"
+#include "sgd/input/formats/row_file.hpp"
 
 namespace hogwild::daemon {
 namespace {

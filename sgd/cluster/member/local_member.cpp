@@ -2,7 +2,7 @@
 
 #include <cassert>
 
-#include "sgd/data/features/recipe.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 

@@ -6,14 +6,14 @@
 
 #include "sgd/base/mix64.hpp"
 #include "sgd/data/dataset/labels.hpp"
-#include "sgd/data/fitting/table_evidence.hpp"
 #include "sgd/data/io/archive.hpp"
+#include "sgd/finish/passes/sparse_floats.hpp"
 #include "sgd/job/continuation.hpp"
 #include "sgd/job/stages/term_means.hpp"
-#include "sgd/learn/passes/sparse_floats.hpp"
 #include "sgd/learn/rule/finite.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "sgd/model/model_file.hpp"
+#include "sgd/table/fitting/table_evidence.hpp"
 
 namespace hogwild::sgd {
 namespace {

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/fitting/table_evidence.hpp"
+#include "sgd/table/fitting/table_evidence.hpp"
 
 namespace hogwild::sgd {
 namespace {

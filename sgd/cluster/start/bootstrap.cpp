@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "sgd/cluster/start/compatibility.hpp"
-#include "sgd/data/fitting/table_evidence.hpp"
 #include "sgd/job/stages/outcome.hpp"
+#include "sgd/table/fitting/table_evidence.hpp"
 
 namespace hogwild::sgd {
 namespace {

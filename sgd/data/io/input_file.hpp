@@ -6,7 +6,7 @@
 // pipe or standard input sequentially, or a regular file at any position.
 // LineReader sits on top of InputFile. It detects gzip, bzip2, xz and zstd by their
 // magic numbers, decompresses as it reads, and returns chunks of about 1 MiB that end at line
-// boundaries, so that the parsers in sgd/data/formats/ can work on several chunks in parallel:
+// boundaries, so that the parsers in sgd/input/formats/ can work on several chunks in parallel:
 //
 //   path -> list_files() -> InputFile -> (decompressor) -> LineReader -> TextBuffer chunks
 //

@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "sgd/data/features/recipe.hpp"
 #include "sgd/job/options/settings.hpp"
+#include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::sgd {
 

@@ -11,11 +11,11 @@
 #include <span>
 #include <vector>
 
+#include "sgd/finish/passes/sum_rows.hpp"
 #include "sgd/job/data_summary.hpp"
 #include "sgd/job/exact_finish.hpp"
 #include "sgd/job/stages/job_rows.hpp"
 #include "sgd/learn/metrics/evaluation_report.hpp"
-#include "sgd/learn/passes/sum_rows.hpp"
 
 namespace hogwild::sgd {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "sgd/learn/passes/pass_layout.hpp"
+#include "sgd/finish/passes/pass_layout.hpp"
 #include "tests/sgd/replica/decoding.hpp"
 #include "tests/support/fuzz.hpp"
 #include "tests/support/print_ids.hpp"

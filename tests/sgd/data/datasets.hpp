@@ -14,15 +14,15 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/data_source.hpp"
 #include "sgd/data/dataset/labels.hpp"
 #include "sgd/data/dataset/row_batch.hpp"
-#include "sgd/data/formats/row_file.hpp"
-#include "sgd/data/formats/svmlight.hpp"
-#include "sgd/data/formats/svmlight_source.hpp"
 #include "sgd/data/io/line_reader.hpp"
 #include "sgd/data/training/column_summary.hpp"
 #include "sgd/data/training/standardization.hpp"
+#include "sgd/input/data_source.hpp"
+#include "sgd/input/formats/row_file.hpp"
+#include "sgd/input/formats/svmlight.hpp"
+#include "sgd/input/formats/svmlight_source.hpp"
 #include "tests/sgd/data/files.hpp"
 #include "tests/sgd/data/training_set.hpp"
 

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "sgd/data/training/standardization.hpp"
-#include "tests/sgd/data/arrays.hpp"
 #include "tests/sgd/data/datasets.hpp"
+#include "tests/sgd/input/arrays.hpp"
 
 namespace hogwild::sgd {
 

@@ -13,9 +13,9 @@
 #include <thread>
 #include <utility>
 
-#include "sgd/data/data_source.hpp"
-#include "sgd/data/formats/svmlight_source.hpp"
 #include "sgd/data/training/training_rows.hpp"
+#include "sgd/input/data_source.hpp"
+#include "sgd/input/formats/svmlight_source.hpp"
 #include "tests/sgd/data/datasets.hpp"
 #include "tests/sgd/data/files.hpp"
 #include "tests/support/labels.hpp"

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/table_source.hpp"
+#include "sgd/table/table_source.hpp"
 #include "tests/sgd/data/datasets.hpp"
 
 namespace hogwild::sgd {

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/data/data_source.hpp"
+#include "sgd/input/data_source.hpp"
 #include "sgd/job/data_summary.hpp"
 
 namespace hogwild::sgd {

@@ -3,7 +3,7 @@
 #include <cmath>
 #include <numeric>
 
-#include "sgd/data/data_source.hpp"
+#include "sgd/input/data_source.hpp"
 #include "tests/sgd/learn/lockstep_cluster.hpp"
 #include "tests/sgd/learn/unbalanced_set.hpp"
 #include "tests/support/labels.hpp"

@@ -4,13 +4,13 @@
 #include <cmath>
 #include <vector>
 
+#include "sgd/finish/methods/kronecker_preconditioner.hpp"
+#include "sgd/finish/methods/mean_loss.hpp"
+#include "sgd/finish/solver/solver.hpp"
 #include "sgd/learn/kernels/kernels.hpp"
 #include "sgd/learn/kernels/row_block.hpp"
-#include "sgd/learn/methods/kronecker_preconditioner.hpp"
-#include "sgd/learn/methods/mean_loss.hpp"
-#include "sgd/learn/solver/solver.hpp"
 #include "tests/sgd/data/training_set.hpp"
-#include "tests/sgd/learn/dense_problem.hpp"
+#include "tests/sgd/finish/dense_problem.hpp"
 #include "tests/sgd/learn/objective.hpp"
 
 namespace hogwild::sgd {

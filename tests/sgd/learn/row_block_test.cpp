@@ -7,8 +7,8 @@
 #include <random>
 #include <vector>
 
-#include "sgd/learn/passes/pass_layout.hpp"
-#include "tests/sgd/learn/dense_problem.hpp"
+#include "sgd/finish/passes/pass_layout.hpp"
+#include "tests/sgd/finish/dense_problem.hpp"
 #include "tests/support/labels.hpp"
 
 namespace hogwild::sgd {

@@ -2,7 +2,7 @@
 #include <boost/test/unit_test.hpp>
 #include <vector>
 
-#include "sgd/data/data_source.hpp"
+#include "sgd/input/data_source.hpp"
 #include "tests/sgd/learn/lockstep_cluster.hpp"
 #include "tests/sgd/sampling/sampler_cluster.hpp"
 #include "tests/support/labels.hpp"

@@ -1,0 +1,118 @@
+#include "sgd/finish/methods/diagonal_preconditioner.hpp"
+
+#include <algorithm>
+#include <numeric>
+#include <utility>
+
+namespace hogwild::sgd {
+
+void DiagonalPreconditioner::prepare(const LossPoint& point, double l2) {
+  const auto outputs = static_cast<Eigen::Index>(problem_.size.outputs);
+  l2_ = l2;
+  damping_ = 0.0;
+  if (std::exchange(is_free_, nullptr) != nullptr) head_.reset();
+  if (!hessian_) {
+    hessian_ = loss_.compute_hessian(point.parameters);
+    // The intercept of a class that only validation rows have would otherwise take huge steps.
+    const double one_row = problem_.new_share / static_cast<double>(problem_.size.rows);
+    for (Eigen::Index c = 0; c < outputs; ++c) {
+      hessian_->diagonal.data()[c] += static_cast<float>(one_row);
+      if (hessian_->head.size() > 0) hessian_->head(c, c) += one_row;
+    }
+  }
+  if (!head_ && hessian_->head.size() > 0) head_.emplace(hessian_->head, outputs, l2);
+  if (head_) head_->set_l2(l2);
+}
+
+bool DiagonalPreconditioner::discard() {
+  hessian_.reset();
+  head_.reset();
+  return true;
+}
+
+void DiagonalPreconditioner::rescale(const Eigen::VectorXd& factors) {
+  if (hessian_) hessian_->rescale(factors);
+  head_.reset();
+}
+
+Eigen::VectorXd DiagonalPreconditioner::estimate_effective_shares(const LossPoint& point,
+                                                                  double l2) {
+  prepare(point, l2);
+  const ProblemSize& size = problem_.size;
+  Eigen::VectorXd shares(size.features * size.outputs);
+  std::ranges::transform(hessian_->diagonal.span().subspan(size.outputs), shares.data(),
+                         [l2](double curvature) { return curvature / (curvature + l2); });
+  if (head_) std::ranges::copy(head_->measure_effective_shares(), shares.data());
+  return shares;
+}
+
+void DiagonalPreconditioner::restrict_to(const float* is_free, double damping) {
+  is_free_ = is_free;
+  damping_ = damping;
+  if (!head_) return;
+  const Eigen::VectorXd mask = Eigen::VectorXf::Map(is_free, hessian_->head.rows()).cast<double>();
+  Eigen::MatrixXd restricted = mask.asDiagonal() * hessian_->head * mask.asDiagonal();
+  restricted.diagonal().array() += damping;
+  head_.emplace(std::move(restricted), static_cast<Eigen::Index>(problem_.size.outputs), l2_);
+}
+
+// Returns M⁻¹·vector for the parameters before the tail, as if the columns of the tail were
+// centred.
+Eigen::VectorXd DiagonalPreconditioner::solve_head(std::span<const float> vector) const {
+  const auto size = static_cast<Eigen::Index>(hessian_->tail);
+  const Eigen::VectorXd head = Eigen::VectorXf::Map(vector.data(), size).cast<double>();
+  if (head_) return head_->solve(head);
+  const Eigen::ArrayXd curvatures = Eigen::ArrayXf::Map(diagonal(), size).cast<double>();
+  return head.array() / (curvatures + damping_);
+}
+
+// Calls use(part, centred, divisors, sums) for each part of the tail, and returns the totals of the
+// `sum_count` sums. `centred` is the part of `vector` for centred columns, and `divisors` that of
+// M.
+template <class Use>
+std::span<const double> DiagonalPreconditioner::sweep_tail(std::span<const float> vector,
+                                                           std::size_t sum_count, const Use& use) {
+  const ParameterTiles& tiles = loss_.tiles();
+  const std::size_t outputs = problem_.size.outputs;
+  intercepts_.resize(tiles.max_size());
+  for (std::size_t i = 0; i < intercepts_.size(); ++i) intercepts_[i] = vector[i % outputs];
+  const auto ridge = static_cast<float>(l2_ + damping_ + kHessianDamping);
+  return tiles.sum(sum_count, [&](ParameterTile tile, double* sums) {
+    const std::size_t end = tile.first + tile.size;
+    const std::size_t first = std::clamp(hessian_->tail, tile.first, end);
+    const ParameterTile part{first, end - first};
+    const auto centred =
+        part.of(vector.data()) -
+        ParameterTile{0, part.size}.of(intercepts_.data()) * part.of(hessian_->centres.data());
+    const auto divisors = part.of(diagonal()) + ridge;
+    is_free_ == nullptr ? use(part, centred, divisors, sums)
+                        : use(part, centred * part.of(is_free_), divisors, sums);
+  });
+}
+
+void DiagonalPreconditioner::solve(std::span<float> vector) {
+  Eigen::VectorXd head = solve_head(vector);
+  // The step of a centred column moves the mean score, which its intercept must undo.
+  const auto shifts =
+      sweep_tail(vector, loss_.tiles().max_size(),
+                 [&](ParameterTile part, const auto& centred, const auto& divisors, double* sums) {
+                   part.of(vector.data()) = centred / divisors;
+                   const float* const steps = vector.data() + part.first;
+                   const float* const centres = hessian_->centres.data() + part.first;
+                   for (std::size_t i = 0; i < part.size; ++i) sums[i] += centres[i] * steps[i];
+                 });
+  for (std::size_t i = 0; i < shifts.size(); ++i)
+    head.data()[i % problem_.size.outputs] -= shifts[i];
+  Eigen::VectorXf::Map(vector.data(), head.size()) = head.cast<float>();
+}
+
+double DiagonalPreconditioner::measure_inverse(std::span<const float> vector) {
+  const Eigen::VectorXd head = solve_head(vector);
+  const auto tail =
+      sweep_tail(vector, 1,
+                 [](ParameterTile /*part*/, const auto& centred, const auto& divisors,
+                    double* sums) { sums[0] += (centred.square() / divisors).sum(); });
+  return std::inner_product(head.begin(), head.end(), vector.begin(), tail[0]);
+}
+
+}  // namespace hogwild::sgd

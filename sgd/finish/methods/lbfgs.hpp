@@ -1,0 +1,89 @@
+#pragma once
+
+#include <Eigen/Core>
+#include <memory>
+
+#include "sgd/finish/methods/preconditioner.hpp"
+#include "sgd/finish/methods/search_direction.hpp"
+
+namespace hogwild::sgd {
+
+/// L-BFGS (Nocedal 1980): corrects a Preconditioner by the last few steps. The parameters are
+/// floats.
+///
+/// The usual two-loop recursion sweeps over the weights four times for each pair. Here it runs on
+/// the small matrix of the pairs' dot products (Chen, Wang and Zhou 2014), so a step takes the same
+/// few sweeps for any number of pairs, though with L1 they compute all dot products anew. All
+/// vectors come from the pool of ParameterTiles.
+class Lbfgs : public SearchDirection {
+ public:
+  /// Keeps up to `max_pairs` pairs, and begins with `pairs`. `loss` must outlive this object.
+  Lbfgs(MeanLoss& loss, std::unique_ptr<Preconditioner> preconditioner, std::size_t max_pairs,
+        double l2, CorrectionPairs pairs = {});
+
+  [[nodiscard]] ProposedStep propose(const LossPoint& point) override;
+  [[nodiscard]] bool refresh() override;
+  [[nodiscard]] PassVector advance(const LossPoint& point, double length) override;
+  void update(const LossPoint& before, const LossPoint& after, bool was_predicted) override;
+  void set_l2(double l2) override { l2_ = l2; }
+  void reset() override;
+  [[nodiscard]] bool predicts_minimum() const override { return false; }
+  [[nodiscard]] CorrectionPairs pairs() const override { return pairs_; }
+
+  /// Converts to parameters that are divided by `factors`.
+  void rescale(const Eigen::VectorXd& factors);
+  /// Returns Preconditioner::estimate_effective_shares() for the present L2 strength.
+  [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint& point) {
+    return preconditioner_->estimate_effective_shares(point, l2_);
+  }
+
+ protected:
+  /// Writes a tile of the gradient to `gradient`, which has an element for each parameter.
+  using LoadGradient = std::function<void(ParameterTile tile, float* gradient)>;
+  /// May change a tile of `step`, and returns the slope of the objective along that tile.
+  using FinishStep = std::function<double(ParameterTile tile, float* step)>;
+
+  /// Computes the step −H⁻¹·gradient, where H is the prepared preconditioner with the corrections.
+  /// If `is_free` is not null, only the parameters for which it is 1 and not 0 take part.
+  [[nodiscard]] ProposedStep compute_step(const LoadGradient& load, const FinishStep& finish,
+                                          const float* is_free = nullptr);
+
+  /// Returns the parameters of `point` plus `length` times the last step.
+  [[nodiscard]] Array<float> take_step(const LossPoint& point, double length);
+
+  /// Returns the L2 strength of the parameters in `tile`.
+  [[nodiscard]] float tile_l2(ParameterTile tile) const {
+    return tile.has_weights() ? static_cast<float>(l2_) : 0.0F;
+  }
+  [[nodiscard]] double l2() const { return l2_; }
+  [[nodiscard]] const ParameterTiles& tiles() const { return loss_.tiles(); }
+  [[nodiscard]] Preconditioner& preconditioner() const { return *preconditioner_; }
+
+ private:
+  /// One number for each pair.
+  using Coefficients = Eigen::Matrix<double, kMaxCorrectionPairs, 1>;
+
+  void adapt_pairs_to_l2();
+  [[nodiscard]] Coefficients load_gradient(const LoadGradient& load, const float* is_free);
+  [[nodiscard]] double measure_scale(const float* is_free) const;
+  [[nodiscard]] const float* s(std::size_t pair) const;
+  [[nodiscard]] const float* y(std::size_t pair) const;
+  [[nodiscard]] double& product(std::size_t step_pair, std::size_t change_pair) {
+    return products_.data()[change_pair * kMaxCorrectionPairs + step_pair];
+  }
+
+  // Fixed after construction.
+  MeanLoss& loss_;
+  std::unique_ptr<Preconditioner> preconditioner_;
+  std::size_t max_pairs_;
+  // The curvature.
+  double l2_;
+  CorrectionPairs pairs_;
+  /// s_i·y_j for i ≤ j < known_products_.
+  Eigen::Matrix<double, kMaxCorrectionPairs, kMaxCorrectionPairs> products_;
+  std::size_t known_products_ = 0;
+  std::size_t preconditioner_age_ = 0;  ///< The steps since it was measured.
+  Array<float> step_;                   ///< The last proposal.
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,269 @@
+#include "sgd/finish/methods/mean_loss.hpp"
+
+#include <numeric>
+#include <utility>
+
+#include "sgd/finish/methods/laplace_prior.hpp"
+#include "sgd/finish/passes/pass_layout.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Returns 1/`weight`, or 0 for rows without any weight.
+double invert_weight(double weight) { return weight == 0.0 ? 0.0 : 1.0 / weight; }
+
+/// Adds one tile of the weights `w` and their gradient `g` to the four `sums` of a WeightSums. A
+/// line search compares objectives, so their terms need doubles.
+template <class T>
+void add_weight_sums(const T* w, const T* g, std::size_t count, double l1, double* sums) {
+  sums[0] += vector_math::sum(count, [&](std::size_t i) { return double{w[i]} * w[i]; });
+  sums[2] += vector_math::sum(count, [&](std::size_t i) { return double{w[i]} * g[i]; });
+  sums[3] += vector_math::sum(count, [&](std::size_t i) {
+    const double excess = std::max(0.0, std::abs(double{g[i]}) - l1);
+    return excess * excess;
+  });
+  if (l1 > 0.0)
+    sums[1] += vector_math::sum(count, [&](std::size_t i) { return std::abs(double{w[i]}); });
+}
+
+/// Returns `factor` times `totals`.
+Array<float> scale_to_floats(const PassVector& totals, double factor, const ParameterTiles& tiles) {
+  Array<float> means = tiles.take_vector<float>();
+  const PassVector floats = totals.convert(/*to_floats=*/true);
+  tiles.for_each([&](ParameterTile tile) {
+    tile.of(means.data()) = static_cast<float>(factor) * tile.of(floats.view<float>().data());
+  });
+  return means;
+}
+
+/// Returns operation(element, factor) for each element of `vector`, in its precision.
+PassVector apply_factors(const PassVector& vector, const Eigen::VectorXd& factors,
+                         const auto& operation, const ParameterTiles& tiles) {
+  return vector.visit([&]<class T>(std::span<const T> values) {
+    Array<T> result = tiles.take_vector<T>();
+    tiles.for_each([&](ParameterTile tile) {
+      for (std::size_t i = tile.first; i < tile.first + tile.size; ++i)
+        result[i] = static_cast<T>(operation(values[i], factors.data()[i]));
+    });
+    return PassVector(std::move(result));
+  });
+}
+
+/// Turns the row of the intercepts in `hessian` into centres, and corrects its diagonal. The many
+/// rare features together move the mean score, as the intercept does. A diagonal would miss that
+/// largest direction of the Hessian, unless the columns are centred.
+void centre_tail(std::size_t outputs, const ParameterTiles& tiles, LossHessian& hessian) {
+  std::vector<float> inverses(tiles.max_size());  // Of the curvature of each weight's intercept.
+  for (std::size_t i = 0; i < inverses.size(); ++i) {
+    const float curvature = hessian.diagonal[i % outputs];
+    inverses[i] = std::isnormal(curvature) ? 1.0F / curvature : 0.0F;
+  }
+  std::fill_n(hessian.centres.data(), hessian.tail, 0.0F);
+  tiles.for_each([&](ParameterTile tile) {
+    const auto inverse = ParameterTile{0, tile.size}.of(inverses.data());
+    auto centres = tile.of(hessian.centres.data());
+    auto diagonal = tile.of(hessian.diagonal.data());
+    diagonal = (diagonal - centres * inverse * centres).max(0.0F);
+    centres *= inverse;
+  });
+}
+
+}  // namespace
+
+void LossHessian::rescale(const Eigen::VectorXd& factors) {
+  const Eigen::VectorXd leading = factors.head(head.rows());
+  head = leading.asDiagonal() * head * leading.asDiagonal();
+  for (std::size_t i = 0; i < diagonal.size(); ++i) {
+    const auto factor = static_cast<float>(factors.data()[i]);
+    diagonal[i] *= factor * factor;
+    centres[i] *= factor;
+  }
+}
+
+Eigen::VectorXd to_eigen(const PassVector& vector) {
+  Eigen::VectorXd result(vector.size());
+  vector.visit([&](auto values) { std::ranges::copy(values, result.data()); });
+  return result;
+}
+
+PassVector MeanLoss::from_model(PassVector parameters) const {
+  if (scales_.size() == 0) return parameters;
+  return apply_factors(parameters, scales_, std::divides(), tiles_);
+}
+
+PassVector MeanLoss::to_model(PassVector parameters) const {
+  if (scales_.size() == 0) return parameters;
+  return apply_factors(parameters, scales_, std::multiplies(), tiles_);
+}
+
+LossPoint MeanLoss::rescale(LossPoint point, const Eigen::VectorXd& factors) const {
+  point.parameters = apply_factors(point.parameters, factors, std::divides(), tiles_);
+  point.gradient = apply_factors(point.gradient, factors, std::multiplies(), tiles_);
+  const auto sums = point.parameters.visit([&]<class T>(std::span<const T> parameters) {
+    return tiles_.sum(4, [&](ParameterTile tile, double* tile_sums) {
+      if (!tile.has_weights()) return;
+      add_weight_sums(&parameters[tile.first], &point.gradient.view<T>()[tile.first], tile.size,
+                      problem_.l1, tile_sums);
+    });
+  });
+  point.weights = {sums[0], sums[1], sums[2], sums[3]};
+  return point;
+}
+
+PassSums MeanLoss::run_pass(PassKind kind) {
+  request_.kind = kind;
+  PassSums totals = sum_(request_);
+  ++passes_;
+  return totals;
+}
+
+PassSums MeanLoss::run_pass(PassKind kind, const PassVector& parameters) {
+  request_.parameters = to_model(parameters);
+  return run_pass(kind);
+}
+
+void MeanLoss::include_prior() {
+  std::shared_ptr<const LaplacePrior> prior = problem_.prior;
+  if (prior && !prior->is_measured) {
+    LaplacePrior estimate = *prior;
+    const PassVector origin =
+        to_pass_vector(estimate.origin).convert(request_.parameters.has_floats());
+    const LossPoint point = evaluate(origin);
+    estimate.assume_similar_to(point, compute_hessian(origin));
+    prior = std::make_shared<const LaplacePrior>(std::move(estimate));
+  }
+  prior_ = std::move(prior);
+}
+
+// Sets the gradient and the weight sums of `point`. Without earlier rows, that is a single sweep.
+template <class T>
+void MeanLoss::set_gradient(std::span<const T> totals, double factor, LossPoint& point) const {
+  const std::span<const T> parameters = point.parameters.view<T>();
+  Array<T> gradient = tiles_.take_vector<T>();
+  if (prior_) {
+    prior_->compute_gradient(parameters, gradient.span(), problem_.new_share, point);
+    factor *= problem_.new_share;
+  }
+  const auto sums = tiles_.sum(4, [&](ParameterTile tile, double* tile_sums) {
+    const auto new_part = static_cast<T>(factor) * tile.of(totals.data());
+    prior_ ? tile.of(gradient.data()) += new_part : tile.of(gradient.data()) = new_part;
+    if (!tile.has_weights()) return;
+    add_weight_sums(&parameters[tile.first], &gradient[tile.first], tile.size, problem_.l1,
+                    tile_sums);
+  });
+  point.weights = {sums[0], sums[1], sums[2], sums[3]};
+  point.gradient = PassVector(std::move(gradient));
+}
+
+LossPoint MeanLoss::evaluate(PassVector parameters) {
+  using At = GradientLayout;
+  const PassSums totals = run_pass(PassKind::kGradient, parameters);
+  const std::vector<double>& sums = totals.scalars;
+  const double factor = invert_weight(sums[At::kWeight]);
+  LossPoint point{
+      .parameters = request_.parameters,
+      .loss = factor * sums[At::kLoss],
+      .mean_squared_gradient = factor * sums[At::kSquaredGradient],
+      .mean_curvatures = factor * Eigen::VectorXd::Map(&sums[At::kCurvatures],
+                                                       static_cast<Eigen::Index>(size_.outputs)),
+      .validation_loss = invert_weight(sums[At::kValidationWeight]) * sums[At::kValidationLoss],
+      .is_overconfident = sums[At::kOverconfidence] > 0.0,
+      .validation_rows = factor > 0.0 ? sums[At::kValidationRows] : 0.0};
+  // A model fits its largest counts first, so their residuals understate the noise. The deviance
+  // does not, but is too small for rare events.
+  if (traits(problem_.loss).has_log_link()) {
+    point.mean_squared_gradient =
+        std::max(point.mean_squared_gradient, 2.0 * point.loss * point.mean_curvatures[0]);
+  }
+  totals.vectors.front().visit([&](auto gradient) { set_gradient(gradient, factor, point); });
+  return scales_.size() == 0 ? point : rescale(std::move(point), scales_);
+}
+
+LossHessian MeanLoss::compute_hessian(const PassVector& parameters) {
+  using At = CurvatureLayout;
+  PassSums totals = run_pass(PassKind::kCurvature, parameters);
+  const std::size_t outputs = size_.outputs;
+  const std::size_t head_size = request_.hessian.head_columns * outputs;
+  const double head_factor = invert_weight(totals.scalars[At::kHeadWeight]);
+  const double diagonal_factor = invert_weight(totals.scalars[At::kDiagonalWeight]);
+  const auto entry = [&](Eigen::Index row, Eigen::Index column) {
+    const auto a = static_cast<std::size_t>(row);
+    const auto b = static_cast<std::size_t>(column);
+    const std::size_t block = packed_index(a / outputs, b / outputs) * triangle_size(outputs);
+    return head_factor * totals.scalars[At::kHead + block + packed_index(a % outputs, b % outputs)];
+  };
+  const auto rows = static_cast<Eigen::Index>(head_size);
+  LossHessian hessian{.head = Eigen::MatrixXd::NullaryExpr(rows, rows, entry),
+                      .tail = std::max(outputs, head_size)};
+  // The sample may have missed a rare feature. Correcting the other entries would add noise that
+  // hides the small difference between two similar columns.
+  for (Eigen::Index i = 0; i < rows; ++i) {
+    const double diagonal = diagonal_factor * totals.vectors[1][static_cast<std::size_t>(i)];
+    if (diagonal > 2.0 * hessian.head(i, i)) hessian.head(i, i) = diagonal;
+  }
+  const bool has_tail = head_size < size_.parameters();
+  if (has_tail) {
+    hessian.centres =
+        scale_to_floats(std::exchange(totals.vectors[0], {}), diagonal_factor, tiles_);
+    hessian.diagonal = scale_to_floats(totals.vectors[1], diagonal_factor, tiles_);
+  }
+  if (prior_) prior_->mix_into(hessian, problem_);
+  if (has_tail) centre_tail(outputs, tiles_, hessian);
+  if (scales_.size() > 0) hessian.rescale(scales_);
+  return hessian;
+}
+
+// A single quantile jumps across empty bins. The Huber width would then have several fixed points,
+// and the start would decide between them. So this averages the middle tenth of the weight.
+std::optional<double> MeanLoss::find_median_residual(const PassVector& parameters) {
+  const std::vector<double> bins = run_pass(PassKind::kResiduals, parameters).scalars;
+  const double total = std::accumulate(bins.begin(), bins.end(), 0.0);
+  if (!(total > 0.0)) return std::nullopt;
+  const double low = 0.45 * total;
+  const double high = 0.55 * total;
+  double below = 0.0;
+  double sum = 0.0;
+  for (std::size_t i = 0; i < bins.size(); below += bins[i++]) {
+    const double weight = std::clamp(below + bins[i], low, high) - std::clamp(below, low, high);
+    sum += weight * static_cast<double>(i);
+  }
+  return ResidualLayout::to_residual(sum / (high - low));
+}
+
+ColumnMoments MeanLoss::measure_columns(const Eigen::MatrixXd& directions, bool is_second_sample) {
+  const auto outputs = static_cast<Eigen::Index>(size_.outputs);
+  const auto scale = [&](Eigen::Index feature) {
+    return scales_.size() > 0 ? scales_[(feature + 1) * outputs] : 1.0;
+  };
+  Eigen::MatrixXd scaled = directions;
+  for (Eigen::Index j = 0; j < scaled.cols(); ++j) scaled.col(j) *= scale(j);
+  request_.directions = to_pass_vector(scaled.reshaped()).convert(request_.parameters.has_floats());
+  request_.is_second_sample = is_second_sample;
+  const PassSums totals = run_pass(PassKind::kCovariance);
+  request_.directions = {};
+  const auto to_means = [&](const PassVector& sums, Eigen::Index count) -> Eigen::VectorXd {
+    return invert_weight(totals.scalars.front()) * to_eigen(sums).tail(count);
+  };
+  ColumnMoments moments{.values = to_means(totals.vectors[1], directions.cols()),
+                        .squares = to_means(totals.vectors[2], directions.cols()),
+                        .products = to_means(totals.vectors[0], directions.size())
+                                        .reshaped(directions.rows(), directions.cols())};
+  for (Eigen::Index j = 0; j < directions.cols(); ++j) {
+    moments.values[j] *= scale(j);
+    moments.squares[j] *= scale(j) * scale(j);
+    moments.products.col(j) *= scale(j);
+  }
+  return moments;
+}
+
+Census MeanLoss::take_census() {
+  Census census = read_census(run_pass(PassKind::kCensus).scalars, size_);
+  const auto rows = static_cast<double>(size_.rows);
+  // An exposure may have any unit, and so is no number of observations.
+  if (traits(problem_.loss).has_exposures)
+    census.effective_sample_size = std::min(census.effective_sample_size, rows);
+  if (prior_) census.effective_sample_size *= 1.0 + prior_->rows / rows;
+  return census;
+}
+
+}  // namespace hogwild::sgd

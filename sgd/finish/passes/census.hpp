@@ -1,0 +1,36 @@
+#pragma once
+
+// How much do the rows say? A file that holds the same export twice says no more than one export,
+// and weights in kilograms say no more than weights in tonnes. But a table of passengers by class
+// and sex also has many equal rows, and there each row is an observation of its own. The labels
+// tell these apart: copies agree, whereas repeated observations often differ.
+//
+// The census finds that out from sums, so it also sees copies on different nodes. Rows are hashed
+// into buckets by their features. A bucket in which all rows have the same tag, another hash of the
+// features, holds exactly one group of equal rows. These buckets are a random sample of the groups
+// (ℓ₀ sampling; Cormode and Firmani 2014).
+
+#include <cstddef>
+#include <span>
+
+#include "sgd/finish/passes/problem.hpp"
+
+namespace hogwild::sgd {
+
+/// Describes how many independent observations the rows hold, as a PassKind::kCensus found.
+struct Census {
+  /// The number of independent observations, at least 1. Copies of a row count once. Sample weights
+  /// count only in a table of frequencies: they are whole numbers, and equal rows differ in their
+  /// labels.
+  double effective_sample_size = 1.0;
+  bool has_repeats = false;  ///< True if many equal rows are independent observations.
+};
+
+/// Returns the number of sums in the census of a problem of this `size`.
+[[nodiscard]] std::size_t count_census_sums(const ProblemSize& size);
+/// Adds the rows in `span` to `sums`. REQUIRES: `rows` are not lazy.
+void add_to_census(const TrainingRows& rows, RowSpan span, const ProblemSize& size, double* sums);
+/// Interprets the `totals` over all rows.
+[[nodiscard]] Census read_census(std::span<const double> totals, const ProblemSize& size);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,93 @@
+#include "sgd/finish/passes/pass_vector.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cassert>
+#include <cmath>
+
+#include "sgd/base/parallel.hpp"
+#include "sgd/finish/passes/sparse_floats.hpp"
+#include "sgd/learn/rule/finite.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+template <class T>
+PassVector add_vectors_as(std::span<const PassVector> terms, const ArrayPool& pool,
+                          unsigned threads) {
+  constexpr std::size_t kTileSize = 1024;
+  constexpr std::size_t kTermsPerTask = 1U << 17U;
+  Array<T> total = pool.take<T>(terms.front().size());
+  const auto add_range = [&](std::size_t first, std::size_t last) {
+    for (; first < last; first += kTileSize) {
+      const std::size_t count = std::min(kTileSize, last - first);
+      double sums[kTileSize];
+      std::fill_n(sums, count, 0.0);
+      for (const PassVector& term : terms) {
+        term.visit([&](auto values) {
+          const auto* const __restrict from = values.data() + first;
+          for (std::size_t i = 0; i < count; ++i) sums[i] += from[i];
+        });
+      }
+      T* const __restrict to = total.data() + first;
+      for (std::size_t i = 0; i < count; ++i) to[i] = static_cast<T>(sums[i]);
+    }
+  };
+  parallel_for_ranges(total.size(), std::max(kTileSize, kTermsPerTask / terms.size()), threads,
+                      add_range);
+  return PassVector(std::move(total));
+}
+
+template <class T>
+void add_in_place(const T* __restrict term, T* __restrict total, std::size_t size) {
+  for (std::size_t i = 0; i < size; ++i) total[i] += term[i];
+}
+
+}  // namespace
+
+PassVector PassVector::convert(bool to_floats, const ArrayPool& pool) const {
+  return add_vectors({this, 1}, to_floats, pool);
+}
+
+bool PassVector::is_finite() const {
+  return visit([](auto values) { return are_finite(values); });
+}
+
+void PassVector::add(const PassVector& term) {
+  assert(term.size() == size());
+  if (owner_.use_count() > 1) {
+    *this = add_vectors(std::array{*this, term}, has_floats());
+    return;
+  }
+  const auto add_to = [&]<class T>(std::span<T> total) {
+    add_in_place(term.view<T>().data(), total.data(), total.size());
+  };
+  std::visit(add_to, values_);
+}
+
+void code(Codec& codec, PassVector& vector, std::size_t max_size, const ArrayPool& pool) {
+  bool has_floats = vector.has_floats();
+  std::uint64_t size = vector.size();
+  codec.flags(has_floats);
+  codec.bounded(size, max_size);
+  codec.expect(has_floats ? size / 8 : size * sizeof(double));  // A float may take a single bit.
+  if (!codec.ok()) return;
+
+  if (has_floats) {
+    if (codec.is_reading()) vector = PassVector(pool.take<float>(size));
+    codec.reserve(size * sizeof(float));
+    code_sparse(codec, std::get<std::span<float>>(vector.values_));
+  } else {
+    if (codec.is_reading()) vector = PassVector(pool.take<double>(size));
+    codec.elements(std::get<std::span<double>>(vector.values_));
+  }
+}
+
+PassVector add_vectors(std::span<const PassVector> terms, bool to_floats, const ArrayPool& pool,
+                       unsigned threads) {
+  if (terms.size() == 1 && terms.front().has_floats() == to_floats) return terms.front();
+  return to_floats ? add_vectors_as<float>(terms, pool, threads)
+                   : add_vectors_as<double>(terms, pool, threads);
+}
+
+}  // namespace hogwild::sgd

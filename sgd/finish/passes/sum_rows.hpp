@@ -1,0 +1,28 @@
+#pragma once
+
+#include <span>
+
+#include "sgd/finish/passes/pass_request.hpp"
+#include "sgd/learn/kernels/kernels.hpp"
+
+namespace hogwild::sgd {
+
+/// The resources of a sum over rows.
+struct PassResources {
+  unsigned threads = 1;
+  InstructionSet instruction_set = best_instruction_set();
+  /// May be empty. Any thread calls it. Once it returns true, it stays so, and the sums lack rows.
+  CancelCheck is_cancelled{};
+  ArrayPool pool{};  ///< Provides the vectors.
+  /// If true, the number of threads does not change the bits of a sum. Otherwise it may, if the
+  /// parameters are floats, because the rows are then divided into one range for each thread.
+  bool is_reproducible = false;
+};
+
+/// Returns the sums of `request` over the `spans` of `rows`. Throws UnreadableRows.
+/// REQUIRES: the rows of each span are in random order, so that its first ones are a sample.
+[[nodiscard]] PassSums sum_rows(const PassRequest& request, const Problem& problem,
+                                const TrainingRows& rows, std::span<const RowSpan> spans,
+                                const PassResources& resources = {});
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,51 @@
+#pragma once
+
+// sgd/finish/solver/ takes a model from where SGD left it to the minimum of the same objective, and
+// chooses λ on the way.
+//
+// SGD gets close to the minimum in few passes, but then slows down, most of all on similar columns.
+// A second-order method is indifferent to those, and its gradient proves how close it is. It needs
+// only sums over the rows, so one machine and a cluster run the same code (Agarwal et al. 2014).
+//
+//   plan_solver()   decides on the method, the tolerances and the way to choose λ
+//   solve()         goes through the SolverStages, and calls the Minimizer for each λ and width
+//   SolverState     holds what solve() has decided, so that another node can resume from any pass
+//   evidence.hpp    says which λ a small model should have
+//   LambdaSearch    says which λ a larger model should try next on validation rows
+//   revise_l2()     says which λ an update should have, unless the evidence does
+//   Minimizer       the line search and the stopping rules for one λ, and the optimality gap
+//
+// The steps come from sgd/finish/methods/, and the sums from sgd/finish/passes/. sgd/job/ decides
+// which runs use the solver. See docs/internals/algorithm.md, "The exact finish".
+
+#include <functional>
+#include <optional>
+
+#include "sgd/finish/solver/plan.hpp"
+#include "sgd/finish/solver/solver_state.hpp"
+#include "sgd/learn/rule/solution.hpp"
+
+namespace hogwild::sgd {
+
+/// Returns the total of sum_rows() for the request of a pass over all rows of a problem, or nullopt
+/// to cancel the solver.
+using PassFunction = std::function<std::optional<PassSums>(const SolverPass&)>;
+
+/// The optional arguments of solve().
+struct SolveOptions {
+  /// If not null, the solver continues from this pass of an earlier call, which may have run on
+  /// another node. REQUIRES: it passes is_valid().
+  const SolverPass* resume = nullptr;
+  unsigned threads = 1;  ///< For the work between passes. They do not affect the result.
+  ArrayPool pool{};      ///< Provides the vectors. It saves memory if local passes use it too.
+};
+
+/// Minimizes the objective of `problem` on the rows that `sum` covers, starting from `start`, or
+/// from no model if that is better. If `sum` cancels, it returns the model so far.
+///
+/// The width of a Huber loss is set to 1.345 standard deviations of the residuals (Huber 1964), and
+/// returned in Weights::unit. Memory: see estimate_solver_bytes().
+[[nodiscard]] Solution solve(const Problem& problem, Weights start, const PassFunction& sum,
+                             const SolveOptions& options = {});
+
+}  // namespace hogwild::sgd

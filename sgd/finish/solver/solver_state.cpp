@@ -1,0 +1,79 @@
+#include "sgd/finish/solver/solver_state.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+#include "sgd/finish/solver/plan.hpp"
+
+namespace hogwild::sgd {
+
+// These functions are static, because Codec would not find them in an unnamed namespace.
+
+static void code(Codec& codec, LambdaTrial& trial) {
+  codec.zigzag(trial.step, LambdaSearch::kMaxStep);
+  codec.fixed(trial.loss, trial.training_loss);
+  codec.flags(trial.is_overconfident, trial.may_hide_signal);
+}
+
+static void code(Codec& codec, MinimizerState& state) {
+  codec.counter(state.accepted_pass);
+  codec.flags(state.was_misled, state.descent);
+  if (!state.descent) return;
+  codec.counter(state.descent->first_pass);
+  codec.array(state.descent->objectives, Codec::kAnySize);
+  codec.raw(state.descent->validation_losses, state.descent->objectives.size());
+  codec.fixed(state.descent->least_gain);
+}
+
+static void code(Codec& codec, AcceptedScales& accepted) {
+  codec.array(accepted.scales, kMaxFeatures);
+  codec.fixed(accepted.validation_loss, accepted.sample_size);
+  codec.counter(accepted.trials);
+  codec.check([&] { return std::ranges::all_of(accepted.scales, is_penalty_scale); });
+}
+
+void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPool& pool) {
+  SolverState& state = pass.state;
+  codec.bounded(state.stage, SolverStage::kLastSteps);
+  codec.counter(state.passes);
+  code(codec, state.function);
+  codec.fixed(state.l2);
+  codec.array(state.scales, kMaxFeatures);
+  codec.flags(state.is_l2_at_bound, state.accepted);
+  if (state.accepted) code(codec, *state.accepted);
+  codec.list(state.trials, LambdaSearch::kMaxTrials);
+  codec.array(state.folds, kMaxFolds);
+  codec.check([&] {
+    return std::ranges::all_of(
+        state.folds, [](double step) { return std::abs(step) <= LambdaSearch::kMaxStep; });
+  });
+  code(codec, state.minimizer);
+  code(codec, pass.request, size, pool);
+}
+
+static bool has_valid_stage(const SolverState& state, const Problem& problem,
+                            L2Selection selection) {
+  const bool has_own_loss = state.function.loss == problem.loss;
+  const bool validates = state.function.validation != Validation::kNone;
+  if (state.stage >= SolverStage::kWidth) return has_own_loss && !validates;
+  if (state.stage >= SolverStage::kSearchSetup)
+    return selection == L2Selection::kValidation && has_own_loss && validates &&
+           (state.stage == SolverStage::kPenaltyRatios ||
+            state.folds.size() <= state.function.fold);
+  if (state.stage == SolverStage::kRevision)
+    return selection == L2Selection::kNewRows && has_own_loss && !validates;
+  return selection == L2Selection::kEvidence && !validates;
+}
+
+bool is_valid(const SolverPass& pass, const Problem& problem) {
+  const SolverPlan plan = plan_solver(problem);
+  const SolverState& state = pass.state;
+  const bool is_l2_valid =
+      problem.chooses_l2 ? state.l2 > 0.0 && std::isfinite(state.l2) : state.l2 == problem.l2;
+  return is_valid(pass.request, problem) && is_valid(state.function, problem) &&
+         pass.request.parameters.has_floats() == plan.has_floats() &&
+         has_valid_stage(state, problem, plan.selection) && is_l2_valid &&
+         std::ranges::all_of(state.scales, is_penalty_scale);
+}
+
+}  // namespace hogwild::sgd

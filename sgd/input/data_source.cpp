@@ -1,0 +1,182 @@
+#include "sgd/input/data_source.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+#include <set>
+
+#include "sgd/base/decimal.hpp"
+#include "sgd/base/strings.hpp"
+#include "sgd/data/io/file_type.hpp"
+#include "sgd/data/io/input_file.hpp"
+#include "sgd/input/formats/rcv1.hpp"
+#include "sgd/input/formats/row_file.hpp"
+#include "sgd/input/formats/svmlight.hpp"
+#include "sgd/input/formats/svmlight_source.hpp"
+#include "sgd/input/formats/synthetic.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+using Kind = DataSource::Kind;
+
+constexpr std::string_view kSourceSyntax =
+    "expected a path, -, synth:rcv1[?n=N&seed=S&part=train|test] or "
+    "lyrl2004:DIR[?topic=T&part=train|test]";
+
+/// Applies one `key=value` parameter to `source`, or returns why it is invalid.
+std::expected<void, std::string> parse_setting(std::string_view key, std::string_view value,
+                                               DataSource& source) {
+  constexpr std::uint64_t kMaxRows = 100'000'000;
+  const bool is_synthetic = source.kind == Kind::kSynthetic;
+  const auto number = parse_number<std::uint64_t>(value);
+  if (key == "part") {
+    source.split = value == "test" ? DataSplit::kTest : DataSplit::kTrain;
+    if (value == "test" || value == "train") return {};
+    return std::unexpected("part must be train or test");
+  }
+  if (key == "n" && is_synthetic) {
+    source.rows = number.value_or(0);
+    if (source.rows >= 1 && source.rows <= kMaxRows) return {};
+    return std::unexpected(fmt::format("n must be a number of rows from 1 to {}", kMaxRows));
+  }
+  if (key == "seed" && is_synthetic) {
+    source.seed = number.value_or(0);
+    if (number) return {};
+    return std::unexpected("seed must be a whole number from 0 to 2^64 - 1");
+  }
+  if (key == "topic" && !is_synthetic) {
+    source.topic = value;
+    if (!value.empty()) return {};
+    return std::unexpected(
+        "topic must be a name such as CCAT; omit it to use all topics as labels");
+  }
+  return std::unexpected(fmt::format("\"{}\" is unknown; expected {} or part", key,
+                                     is_synthetic ? "n, seed" : "topic"));
+}
+
+/// Parses `NAME?key=value&key=value…` into `source`, or returns why it is invalid.
+std::expected<void, std::string> parse_settings(std::string_view text, DataSource& source) {
+  // Split at the last '?', so a directory name may contain one if another follows.
+  const bool is_synthetic = source.kind == Kind::kSynthetic;
+  source.path = text.substr(0, is_synthetic ? text.find('?') : text.rfind('?'));
+  if (is_synthetic && source.path != "rcv1")
+    return std::unexpected("the only synthetic set is synth:rcv1");
+  if (source.path.empty()) return std::unexpected(fmt::format("no directory; {}", kSourceSyntax));
+  text.remove_prefix(std::min(source.path.size() + 1, text.size()));
+  for (std::set<std::string_view> seen; !text.empty();) {
+    std::string_view value = take_until(text, '&');
+    const std::string_view key = take_until(value, '=');
+    if (!seen.insert(key).second) return std::unexpected(fmt::format("\"{}\" is given twice", key));
+    if (auto parsed = parse_setting(key, value, source); !parsed) return parsed;
+  }
+  if (source.rows == 0) source.rows = source.split == DataSplit::kTrain ? 200'000 : 23'149;
+  return {};
+}
+
+bool has_csv_ending(const std::string& file) {
+  const std::string lower = to_lower(file);
+  std::string_view name = lower;
+  for (const std::string_view suffix : {".gz", ".bz2", ".xz", ".zst"}) {
+    if (name.ends_with(suffix)) name.remove_suffix(suffix.size());
+  }
+  return name.ends_with(".csv") || name.ends_with(".tsv");
+}
+
+DataSource file_source(const std::string& path, std::optional<InputFormat> format) {
+  if (auto arrays = parse_npy_paths(path)) {
+    return {.kind = Kind::kNpy, .text = path, .path = arrays->values, .arrays = *arrays};
+  }
+  const std::string first = list_files(path).front();
+  if (is_parquet(first)) format = InputFormat::kTable;
+  if (!format && has_csv_ending(first)) format = InputFormat::kTable;
+  const std::string prefix = read_file_prefix(path, 4);
+  const bool is_row_file =
+      looks_like_row_file(prefix) || (!prefix.empty() && path.ends_with(".hwd"));
+  const Kind kind = is_row_file ? Kind::kRowFile : format ? Kind::kTableOrText : Kind::kSvmlight;
+  return {.kind = kind, .text = path, .path = path, .format = format};
+}
+
+}  // namespace
+
+std::string DataSource::name() const {
+  const char* const split_name = split == DataSplit::kTrain ? "train" : "test";
+  if (kind == Kind::kSynthetic)
+    return fmt::format("synth:rcv1?n={}&seed={}&part={}", rows, seed, split_name);
+  if (kind == Kind::kNpy) return text;
+  if (kind != Kind::kLyrl2004) return path;
+  return fmt::format("lyrl2004:{}?{}part={}", path, topic.empty() ? "" : "topic=" + topic + "&",
+                     split_name);
+}
+
+std::expected<DataSource, std::string> parse_data_source(std::string_view text,
+                                                         std::optional<InputFormat> format,
+                                                         DataSplit default_split) {
+  const auto fail = [&](std::string_view reason) {
+    return std::unexpected(fmt::format("\"{}\": {}", text, reason));
+  };
+  if (text.empty()) return fail(kSourceSyntax);
+  if (text.contains('\0')) return fail("a path cannot contain a zero byte");
+  const bool is_synthetic = text.starts_with("synth:");
+  if (!is_synthetic && !text.starts_with("lyrl2004:"))
+    return file_source(std::string(text), format);
+  DataSource source{.kind = is_synthetic ? Kind::kSynthetic : Kind::kLyrl2004,
+                    .text = std::string(text),
+                    .split = default_split};
+  const auto parsed = parse_settings(text.substr(text.find(':') + 1), source);
+  if (!parsed) return fail(parsed.error());
+  return source;
+}
+
+bool is_table_by_name(const std::string& text, std::optional<InputFormat> format) {
+  const bool may_be_arrays = text.contains(',') || text.ends_with(".npy");
+  if (text.empty() || may_be_arrays || text.starts_with("synth:") || text.starts_with("lyrl2004:"))
+    return false;
+  const std::string first = list_files(text).front();
+  return format || has_csv_ending(first) || first.ends_with(".parquet");
+}
+
+std::vector<std::string> list_source_files(const std::string& text) {
+  // Only a list of arrays needs a read, which may hang before a node has started its timeouts.
+  if (!text.empty() && !text.contains(',')) return list_files(text);
+  const NpyPaths paths = parse_npy_paths(text).value_or(NpyPaths{.values = text});
+  std::vector<std::string> files;
+  for (const std::string& path : {paths.values, paths.labels, paths.weights}) {
+    if (!path.empty()) std::ranges::move(list_files(path), std::back_inserter(files));
+  }
+  return files;
+}
+
+Result<std::unique_ptr<Source>> open_source(const DataSource& input, const SourceOptions& options) {
+  switch (input.kind) {
+    case Kind::kSvmlight:
+      return open_svmlight(list_files(input.path), options.is_divided);
+    case Kind::kTableOrText:
+      return open_table(input.path, *input.format, options);
+    case Kind::kRowFile:
+      return open_row_file(input.path, options.is_divided);
+    case Kind::kNpy:
+      return open_npy_files(input.arrays, options.is_divided);
+    case Kind::kSynthetic:
+      return open_synthetic_rcv1(input.rows, input.seed, input.split);
+    case Kind::kLyrl2004:
+      return open_lyrl2004(input.path, input.split, input.topic);
+  }
+  std::unreachable();
+}
+
+std::string explain_error(const DataError& error, const DataSource& source) {
+  if (source.kind == Kind::kNpy && source.arrays.labels.empty() &&
+      error.cause == DataError::Cause::kMissingLabel) {
+    return fmt::format("{0}: no labels; name their file after a comma: {0},y.npy", source.path);
+  }
+  if (source.kind != Kind::kSvmlight) return error.message();
+  if (error.cause == DataError::Cause::kMissingLabel) return error.message() + kWeightHint;
+  if (error.line != 1 || error.column != 1 || error.cause != DataError::Cause::kSvmlightSyntax) {
+    return error.message();
+  }
+  return error.message() + "; for a table add --from csv, for lines of text --from text";
+}
+
+}  // namespace hogwild::sgd

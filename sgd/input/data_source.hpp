@@ -1,0 +1,92 @@
+#pragma once
+
+// sgd/data/ turns input files into rows that the learner can train on. All rows take one route:
+//
+//   DATA argument
+//     | parse_data_source(), open_source()
+//     v
+//   Source        one for each format: formats/ has the numeric ones, open_table() the others
+//     | read_segments()
+//     v
+//   batches       in a RowStore, with the ids, values and labels of the input (dataset/)
+//     | summarize_columns(), then the decisions of the job, then encode_rows()
+//     v
+//   TrainingRows  renumbered, scaled and shuffled (training/)
+//
+// The rows never depend on the number of threads. Invalid input gives a DataError with its
+// position; running out of memory or disk space throws.
+
+#include <cstdint>
+#include <expected>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sgd/base/error.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
+#include "sgd/input/formats/npy_file.hpp"
+#include "sgd/table/recipe/recipe.hpp"
+#include "sgd/table/table_source.hpp"
+
+namespace hogwild::sgd {
+
+/// A parsed DATA argument of the command line, which says where rows come from and in what format.
+struct DataSource {
+  /// The kinds of input, each of which has its own reader.
+  enum class Kind : std::uint8_t {
+    kSvmlight,     ///< svmlight text files, possibly compressed; `PATH.weight` has row weights
+    kTableOrText,  ///< CSV, Parquet, frame or text files, which need a Recipe
+    kRowFile,      ///< a row file (`.hwd`)
+    kNpy,          ///< NumPy arrays: `X.npy[,y.npy[,weights.npy]]`
+    kSynthetic,    ///< `synth:rcv1`, which is generated
+    kLyrl2004,     ///< a directory with the RCV1-v2 corpus
+  };
+
+  Kind kind = Kind::kSvmlight;
+  std::string text{};  ///< the argument as the user gave it
+  std::string path{};  ///< a file, directory, glob or bucket; "-" is standard input
+  /// The format that --from or the file extension indicates, if any. It may be set for a row
+  /// file, too.
+  std::optional<InputFormat> format{};
+  NpyPaths arrays{};  ///< the files of a NumPy source; `path` is that of its values
+  // Parameters of `synth:` and `lyrl2004:` sources.
+  DataSplit split = DataSplit::kTrain;
+  std::uint64_t rows = 0;  ///< `synth:` only; defaults to 200,000 (train) or 23,149 (test)
+  std::uint64_t seed = 1;  ///< `synth:` only
+  std::string topic{};     ///< `lyrl2004:` only: the positive topic; empty: all topics are labels
+
+  /// Returns the canonical name: the path, or the full specification with all defaults filled in.
+  [[nodiscard]] std::string name() const;
+};
+
+/// Parses a DATA argument: `PATH`, `-`, `X.npy[,y.npy[,weights.npy]]`,
+/// `synth:rcv1[?n=N&seed=S&part=train|test]` or `lyrl2004:DIR[?topic=T&part=train|test]`. An error
+/// message says what was expected.
+///
+/// Files are read as `format` if it is given. Otherwise, names that end in `.csv` or `.tsv`
+/// (optionally followed by `.gz`, `.bz2`, `.xz` or `.zst`) are CSV; the first of several files
+/// decides. Row files are recognized by their magic number or by `.hwd`. All
+/// other files are svmlight text. Parquet has the format of all tables, InputFormat::kTable.
+/// `default_split` applies if the argument has no `part=`.
+[[nodiscard]] std::expected<DataSource, std::string> parse_data_source(
+    std::string_view text, std::optional<InputFormat> format = {},
+    DataSplit default_split = DataSplit::kTrain);
+
+/// Returns true if `format` or the name of its first file shows that the DATA argument `text` is a
+/// table or text. Reads no file, so only parse_data_source() can tell for other arguments.
+[[nodiscard]] bool is_table_by_name(const std::string& text, std::optional<InputFormat> format);
+
+/// Returns all files that the DATA argument `text` names.
+[[nodiscard]] std::vector<std::string> list_source_files(const std::string& text);
+
+/// Returns the Source that reads `input`. Fails if the start of the input is unreadable or invalid.
+[[nodiscard]] Result<std::unique_ptr<Source>> open_source(const DataSource& input,
+                                                          const SourceOptions& options = {});
+
+/// Returns the message of an `error` from reading `source`, with a hint where one helps. If
+/// svmlight input is invalid from its first byte, the hint suggests --from. If a row lacks a label,
+/// it explains where row weights belong.
+[[nodiscard]] std::string explain_error(const DataError& error, const DataSource& source);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,215 @@
+#include "sgd/input/formats/npy_file.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+#include <filesystem>
+#include <utility>
+#include <vector>
+
+#include "sgd/base/parallel.hpp"
+#include "sgd/base/strings.hpp"
+#include "sgd/base/text_buffer.hpp"
+#include "sgd/data/io/file_type.hpp"
+#include "sgd/input/formats/npy_array.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// A batch of this many values stays in the CPU cache while it is checked, hashed and copied.
+constexpr std::uint64_t kValuesPerBatch = 1U << 17U;
+constexpr std::uint64_t kMaxArrayColumns = 1U << 24U;
+
+/// Reads `count` numbers from position `first` of the file `path`, which must have one for each row
+/// of `matrix`. Returns no numbers if `path` is empty.
+template <class Number>
+Result<std::vector<Number>> read_column(const std::string& path, const NpyArray& matrix,
+                                        std::uint64_t first, std::uint64_t count) {
+  std::vector<Number> column;
+  if (path.empty()) return column;
+  NpyArray array(path, nullptr);
+  if (const auto done = array.read_header(); !done) return std::unexpected(done.error());
+  const std::uint64_t rows = matrix.shape()[0];
+  if (!std::ranges::equal(array.shape(), std::array{rows}) &&
+      !std::ranges::equal(array.shape(), std::array{rows, std::uint64_t{1}})) {
+    return file_error(path, fmt::format("has the shape {}; expected ({},), one number for each "
+                                        "row of {}",
+                                        array.format_shape(), rows, matrix.name()));
+  }
+  array.skip_rows(first);
+  // The header of a pipe may promise more than arrives, so the memory is not allocated at once.
+  while (column.size() < count) {
+    const auto part = array.read_rows<Number>(std::min(kValuesPerBatch, count - column.size()));
+    if (!part) return std::unexpected(part.error());
+    column.insert(column.end(), part->data(), part->data() + part->size());
+  }
+  const auto infinite = std::ranges::find_if(
+      column, [](Number each) { return std::isinf(static_cast<float>(each)); });
+  if (infinite == column.end()) return column;
+  return file_error(path,
+                    fmt::format("the value at [{}] is infinite or too large for float32",
+                                first + static_cast<std::uint64_t>(infinite - column.begin())));
+}
+
+/// Reads the header of `matrix`, which must have two dimensions, and `columns` columns unless that
+/// is 0.
+Result<void> read_matrix_header(NpyArray& matrix, std::uint64_t columns) {
+  if (const auto done = matrix.read_header(); !done) return done;
+  const auto shape = matrix.shape();
+  const auto wrong_shape = [&](std::string_view expected) {
+    return file_error(matrix.name(), fmt::format("has the shape {}; expected {}",
+                                                 matrix.format_shape(), expected));
+  };
+  if (shape.size() != 2) return wrong_shape("(rows, columns), as X.reshape(len(X), -1) has");
+  if (shape[1] == 0 || shape[1] > kMaxArrayColumns)
+    return wrong_shape(fmt::format("1 to {} columns", kMaxArrayColumns));
+  if (columns == 0 || columns == shape[1]) return {};
+  return wrong_shape(fmt::format("{} columns, as in the first file", columns));
+}
+
+/// Returns the error for the first value of `batch` that is not finite.
+std::unexpected<DataError> describe_invalid_value(const RowBatch& batch) {
+  const std::span<const float> values = batch.rows.all_values();
+  const auto found = std::ranges::find_if(values, [](float x) { return !std::isfinite(x); });
+  const auto at = static_cast<std::uint64_t>(found - values.begin());
+  return file_error(
+      batch.name,
+      fmt::format("the value at [{}, {}] is {}", batch.lines_before + at / batch.array_columns,
+                  at % batch.array_columns,
+                  std::isnan(*found) ? "NaN; fill in missing values, or use CSV"
+                                     : "infinite or too large for float32"));
+}
+
+class NpySource final : public Source {
+ public:
+  /// Adds the rows of `files`, which are no patterns, as segments of at most about `max_bytes`.
+  Result<void> add(const NpyPaths& files, std::uint64_t max_bytes) {
+    auto matrix = std::make_unique<NpyArray>(files.values, nullptr);
+    if (const auto valid = read_matrix_header(*matrix, columns_); !valid) return valid;
+    columns_ = static_cast<std::uint32_t>(matrix->shape()[1]);
+    const std::uint64_t rows = matrix->shape()[0];
+    const std::uint64_t bytes = regular_file_size(files.values);
+    const std::uint64_t step = rows / (bytes / max_bytes + 1) + 1;
+    for (std::uint64_t first = 0; first < rows; first += step) {
+      segments_.push_back(
+          {files, first, std::min(step, rows - first), bytes == 0 ? std::move(matrix) : nullptr});
+      add_segment(segments_.back().rows * (bytes / rows));
+    }
+    return {};
+  }
+
+  Result<void> read(std::size_t index, const ReadOptions& options, const BatchSink& sink) override {
+    Segment& segment = segments_[index];
+    std::unique_ptr<NpyArray> matrix = std::move(segment.pipe);
+    if (!matrix) {
+      matrix = std::make_unique<NpyArray>(segment.files.values, options.progress);
+      if (const auto valid = read_matrix_header(*matrix, columns_); !valid) return valid;
+      if (matrix->shape()[0] < segment.first_row + segment.rows)
+        return file_error(matrix->name(), "became shorter while it was read");
+    }
+    const auto labels =
+        read_column<double>(segment.files.labels, *matrix, segment.first_row, segment.rows);
+    if (!labels) return std::unexpected(labels.error());
+    const auto weights =
+        read_column<float>(segment.files.weights, *matrix, segment.first_row, segment.rows);
+    if (!weights) return std::unexpected(weights.error());
+    matrix->skip_rows(segment.first_row);
+
+    const std::uint64_t step = std::max<std::uint64_t>(1, kValuesPerBatch / columns_);
+    std::uint64_t next = 0;
+    const auto read_block = [&]() -> std::optional<Block> {
+      if (next == segment.rows) return std::nullopt;
+      const std::uint64_t count = std::min(step, segment.rows - next);
+      return Block{std::exchange(next, next + count), matrix->read_rows(count)};
+    };
+    const auto deliver = [&](Block&& block, OrderedTicket& ticket) -> Result<void> {
+      if (!block.values) return std::unexpected(block.values.error());
+      const std::size_t nonzeros = count_nonzeros(block.values->span());
+      RowBatch batch{.name = matrix->name(),
+                     .rows = RowMatrix::dense(columns_, std::move(*block.values), nonzeros),
+                     .feature_count = columns_,
+                     .array_columns = columns_,
+                     .lines_before = segment.first_row + block.first};
+      if (!all_finite(batch.rows.all_values())) return describe_invalid_value(batch);
+      batch.label.assign(batch.row_count(), kNoLabel);
+      if (!labels->empty())
+        std::copy_n(labels->data() + block.first, batch.row_count(), batch.label.data());
+      if (!weights->empty())
+        std::copy_n(weights->data() + block.first, batch.row_count(),
+                    std::back_inserter(batch.weight));
+      return sink(std::move(batch), ticket);
+    };
+    const auto threads =
+        static_cast<unsigned>(std::min<std::uint64_t>(options.threads, segment.rows / step + 1));
+    return parallel_for_ordered(threads, read_block, deliver);
+  }
+
+ private:
+  struct Segment {
+    NpyPaths files;
+    std::uint64_t first_row;
+    std::uint64_t rows;
+    std::unique_ptr<NpyArray> pipe;  ///< A pipe stays open after its header; else null.
+  };
+
+  /// Some rows of a segment, starting at its row `first`.
+  struct Block {
+    std::uint64_t first;
+    Result<Array<float>> values;
+  };
+
+  std::vector<Segment> segments_;
+  std::uint32_t columns_ = 0;
+};
+
+/// Returns one file of `pattern` for each of the `matrices`, or empty names if `pattern` is empty.
+Result<std::vector<std::string>> list_companions(const std::string& pattern,
+                                                 const std::vector<std::string>& matrices) {
+  if (pattern.empty()) return std::vector<std::string>(matrices.size());
+  std::vector<std::string> files = list_files(pattern);
+  if (files.size() == matrices.size()) return files;
+  return file_error(pattern, fmt::format("the number of matching files is {}; expected {}, one for "
+                                         "each array of rows",
+                                         files.size(), matrices.size()));
+}
+
+}  // namespace
+
+std::optional<NpyPaths> parse_npy_paths(const std::string& text) {
+  if (read_file_prefix(text, kNpyMagic.size()) == kNpyMagic) return NpyPaths{.values = text};
+  const std::string last = text.substr(text.rfind(',') + 1);
+  if (!to_lower(last).ends_with(".npy") && read_file_prefix(last, kNpyMagic.size()) != kNpyMagic)
+    return std::nullopt;
+  // A comma separates two files only after a name that is complete, since directories may have one.
+  const auto take_path = [](std::string_view& rest) {
+    std::string path(take_until(rest, ','));
+    std::error_code ignored;
+    while (
+        !rest.empty() && path != "-" && !to_lower(path).ends_with(".npy") &&
+        (!std::filesystem::exists(path, ignored) || std::filesystem::is_directory(path, ignored))) {
+      (path += ',') += take_until(rest, ',');
+    }
+    return path;
+  };
+  std::string_view rest = text;
+  return NpyPaths{
+      .values = take_path(rest), .labels = take_path(rest), .weights = std::string(rest)};
+}
+
+Result<std::unique_ptr<Source>> open_npy_files(const NpyPaths& paths, bool is_divided) {
+  const std::vector<std::string> matrices = list_files(paths.values);
+  const auto labels = list_companions(paths.labels, matrices);
+  if (!labels) return std::unexpected(labels.error());
+  const auto weights = list_companions(paths.weights, matrices);
+  if (!weights) return std::unexpected(weights.error());
+  const std::uint64_t max_bytes = is_divided ? choose_segment_bytes(matrices) : UINT64_MAX;
+  auto source = std::make_unique<NpySource>();
+  for (std::size_t i = 0; i < matrices.size(); ++i) {
+    const auto added = source->add({matrices[i], (*labels)[i], (*weights)[i]}, max_bytes);
+    if (!added) return std::unexpected(added.error());
+  }
+  return source;
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,339 @@
+#include "sgd/input/formats/row_file.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <bit>
+#include <cassert>
+#include <cstring>
+#include <expected>
+#include <numeric>
+#include <set>
+#include <utility>
+
+#include "sgd/base/block_hash.hpp"
+#include "sgd/base/mix64.hpp"
+#include "sgd/data/dataset/row_selection.hpp"
+#include "sgd/data/io/file_type.hpp"
+#include "sgd/data/io/input_file.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+static_assert(std::endian::native == std::endian::little && sizeof(RowFileHeader) == 40);
+
+/// A label of a row besides its first. The row counts from the start of its block.
+struct StoredLabel {
+  std::uint32_t row;
+  float label;
+};
+
+std::uint64_t count_block_bytes(const RowFileHeader& header, RowBlockSize size) {
+  const bool is_sparse = header.dense_columns == 0;
+  const std::uint64_t words_per_row = (is_sparse ? 3U : 2U) + (header.has_weights != 0 ? 1U : 0U) +
+                                      (header.has_groups != 0 ? 1U : 0U);
+  const std::uint64_t words_per_entry = is_sparse ? 2 : 1;
+  return 4 * (words_per_row * size.rows + words_per_entry * size.entries) +
+         sizeof(StoredLabel) * size.extra_labels + sizeof(std::uint64_t);
+}
+
+/// Returns the checksum of the `arrays` of one part. Its `offset` counts, so parts cannot be
+/// swapped.
+std::uint64_t hash_arrays(std::uint64_t offset, const auto&... arrays) {
+  ((offset = mix64(offset) + hash_chunk(std::as_bytes(std::span(arrays)))), ...);
+  return offset;
+}
+
+/// Returns the part of a file at `offset`: the `arrays` and their checksum.
+Bytes join_arrays(std::uint64_t offset, const auto&... arrays) {
+  Bytes bytes;
+  bytes.reserve((std::span(arrays).size_bytes() + ... + sizeof offset));
+  ByteWriter writer(bytes);
+  (writer.raw(std::as_bytes(std::span(arrays.data(), arrays.size()))), ...);
+  writer.fixed(hash_arrays(offset, arrays...));
+  return bytes;
+}
+
+/// Checks the features and labels of `row`, and raises the feature count of `batch` to cover them.
+std::expected<void, std::string> validate_stored_row(std::size_t row, bool must_ascend,
+                                                     RowBatch& batch) {
+  if (!all_finite(batch.rows.values(row))) return std::unexpected("a value is not finite");
+  if (std::isinf(static_cast<float>(batch.label[row])))
+    return std::unexpected("the label is infinite");
+  if (!batch.extra_labels.empty()) {
+    std::vector<float> labels{static_cast<float>(batch.label[row])};
+    for (const ExtraLabel& extra : batch.find_extra_labels(row)) labels.push_back(extra.label);
+    if (labels.size() > 1 && (!all_finite(labels) ||
+                              std::set<float>(labels.begin(), labels.end()).size() < labels.size()))
+      return std::unexpected("the labels are not distinct numbers");
+  }
+  const std::span<const std::uint32_t> features = batch.rows.features(row);
+  if (batch.rows.is_dense() || features.empty()) return {};
+  std::uint32_t descents = 0;  // Counting is vectorized, unlike a search.
+  for (std::size_t i = 1; i < features.size(); ++i)
+    descents += features[i] <= features[i - 1] ? 1U : 0U;
+  if (must_ascend && descents > 0) return std::unexpected("the features do not ascend strictly");
+  const std::uint32_t last = descents > 0 ? std::ranges::max(features) : features.back();
+  if (last >= kMaxFeatures)
+    return std::unexpected(fmt::format("feature {}; expected less than {}", last, kMaxFeatures));
+  batch.feature_count = std::max(batch.feature_count, last + 1);
+  return {};
+}
+
+class RowFileSource final : public Source {
+ public:
+  explicit RowFileSource(std::string path) : path_(std::move(path)) {}
+
+  /// Reads the head of the file, and groups its blocks into segments of about `segment_bytes`.
+  Result<void> open(std::uint64_t segment_bytes, std::uint64_t encoded_id) {
+    const InputFile file(path_);
+    if (const auto valid = read_header(file); !valid) return valid;
+    const std::uint64_t file_bytes = regular_file_size(path_);
+    std::uint64_t offset = sizeof header_ + sizeof(RowBlockSize) * header_.blocks +
+                           2 * sizeof(std::uint32_t) * header_.names + header_.name_bytes +
+                           sizeof(std::uint64_t);
+    if (offset > file_bytes) return damaged("the file ends within its head");
+    std::vector<RowBlockSize> sizes(header_.blocks);
+    HashedNames& names = findings().names;
+    names.features.resize(header_.names);
+    names.terms.resize(header_.names);
+    names.joined.resize(header_.name_bytes);
+    if (const auto done = read_arrays(file, 0, std::array<RowFileHeader, 1>(), sizes,
+                                      names.features, names.terms, names.joined);
+        !done)
+      return done;
+    if (header_.encoded_id != encoded_id)
+      return file_error(path_, "has rows that were encoded for another run; use the original data");
+
+    std::uint64_t first_row = 0;
+    for (const RowBlockSize size : sizes) {
+      blocks_.push_back({size, offset, std::exchange(first_row, first_row + size.rows)});
+      if (__builtin_add_overflow(offset, count_block_bytes(header_, size), &offset))
+        return damaged("the counts are impossible");
+      const std::uint64_t bytes = offset - blocks_[first_blocks_.back()].offset;
+      if (bytes < segment_bytes && blocks_.size() < sizes.size()) continue;
+      add_segment(bytes);
+      first_blocks_.push_back(blocks_.size());
+    }
+    if (offset != file_bytes) return damaged(fmt::format("has {} of {} bytes", file_bytes, offset));
+    return {};
+  }
+
+  Result<void> read(std::size_t segment, const ReadOptions& options,
+                    const BatchSink& sink) override {
+    const InputFile file(path_, options.progress);
+    const std::size_t first = first_blocks_[segment];
+    const auto deliver = [&](std::size_t i, std::size_t /*last*/,
+                             OrderedTicket& ticket) -> Result<void> {
+      auto batch = read_block(file, blocks_[first + i]);
+      if (!batch) return std::unexpected(batch.error());
+      return sink(std::move(*batch), ticket);
+    };
+    return parallel_for_ranges_ordered(first_blocks_[segment + 1] - first, 1, options.threads,
+                                       deliver);
+  }
+
+ private:
+  struct Block {
+    RowBlockSize size;
+    std::uint64_t offset;
+    std::uint64_t first_row;
+  };
+
+  [[nodiscard]] std::unexpected<DataError> damaged(const std::string& reason) const {
+    return file_error(path_, reason + "; recreate the file with data convert");
+  }
+
+  Result<void> read_header(const InputFile& file) {
+    if (const auto done = file.read_at(0, std::as_writable_bytes(std::span(&header_, 1))); !done)
+      return done;
+    if (!std::ranges::equal(header_.magic, kRowFileMagic))
+      return damaged("not a row file (.hwd), or altered in transfer");
+    if (header_.version == RowFileHeader::kVersion) return {};
+    return damaged(fmt::format("a row file of version {}; expected version {}", header_.version,
+                               RowFileHeader::kVersion));
+  }
+
+  /// Fills the `arrays` from the part of the file at `offset`, and verifies its checksum.
+  Result<void> read_arrays(const InputFile& file, std::uint64_t offset, auto&&... arrays) const {
+    std::uint64_t checksum = 0;
+    std::uint64_t end = offset;
+    for (const auto bytes : {std::as_writable_bytes(std::span(arrays.data(), arrays.size()))...,
+                             std::as_writable_bytes(std::span(&checksum, 1))}) {
+      if (const auto done = file.read_at(end, bytes); !done) return done;
+      end += bytes.size();
+    }
+    if (checksum == (header_.has_checksums != 0 ? hash_arrays(offset, arrays...) : 0)) return {};
+    return damaged(fmt::format("damaged between bytes {} and {}", offset + 1, end));
+  }
+
+  Result<RowBatch> read_block(const InputFile& file, const Block& block) const {
+    const auto [rows, entries, extra_labels] = block.size;
+    const std::uint32_t columns = header_.dense_columns;
+    RowBatch batch{.name = path_,
+                   .label = std::vector<double>(rows),
+                   .weight = std::vector<float>(header_.has_weights != 0 ? rows : 0),
+                   .feature_count = columns,
+                   .array_columns = columns,
+                   .lines_before = block.first_row,
+                   .group = std::vector<std::uint32_t>(header_.has_groups != 0 ? rows : 0)};
+    std::vector<std::uint32_t> lengths(columns == 0 ? rows : 0);
+    Array<std::uint32_t> features(columns == 0 ? entries : 0);
+    Array<float> values(entries);
+    std::vector<StoredLabel> extras(extra_labels);
+    const auto done = read_arrays(file, block.offset, lengths, features.span(), values.span(),
+                                  batch.label, batch.weight, batch.group, extras);
+    if (!done) return std::unexpected(done.error());
+
+    if (rows == 0 || columns > kMaxFeatures ||
+        std::accumulate(lengths.begin(), lengths.end(), std::uint64_t{rows} * columns) != entries ||
+        !std::ranges::is_sorted(extras, {}, &StoredLabel::row) ||
+        (!extras.empty() && extras.back().row >= rows))
+      return damaged(
+          fmt::format("the counts of the block at byte {} are inconsistent", block.offset + 1));
+    for (const auto [row, label] : extras) batch.extra_labels.push_back({row, label});
+    if (columns > 0) {
+      const std::size_t nonzeros = count_nonzeros(values.span());
+      batch.rows = RowMatrix::dense(columns, std::move(values), nonzeros);
+    } else {
+      Array<std::uint64_t> starts(lengths.size() + 1);
+      starts[0] = 0;
+      std::partial_sum(lengths.begin(), lengths.end(), starts.data() + 1);
+      batch.rows = {std::move(starts), std::move(features), std::move(values)};
+    }
+    for (std::size_t row = 0; row < rows; ++row) {
+      const auto valid = validate_stored_row(row, /*must_ascend=*/header_.encoded_id == 0, batch);
+      if (!valid)
+        return file_error(
+            path_, fmt::format("row {}, counted from 0: {}", block.first_row + row, valid.error()));
+    }
+    return batch;
+  }
+
+  std::string path_;
+  RowFileHeader header_;
+  std::vector<Block> blocks_;
+  std::vector<std::size_t> first_blocks_{0};  ///< For each segment, and for the end.
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Source>> open_row_file(const std::string& path, bool is_divided,
+                                              std::uint64_t encoded_id) {
+  auto source = std::make_unique<RowFileSource>(path);
+  const auto opened =
+      source->open(is_divided ? choose_segment_bytes({path}) : UINT64_MAX, encoded_id);
+  if (!opened) return std::unexpected(opened.error());
+  return source;
+}
+
+RowFileImage::RowFileImage(std::span<const RowBatch> batches, const HashedNames& names)
+    : header_{.has_weights = std::ranges::any_of(batches, &RowBatch::has_weights),
+              .has_groups = RowSelection(batches).has_groups(),
+              .dense_columns = batches.front().array_columns} {
+  std::vector<std::uint64_t> starts{0};
+  std::uint64_t entries = 0;
+  for (const RowBatch& batch : batches) {
+    starts.push_back(starts.back() + batch.row_count());
+    entries += batch.rows.entry_count();
+  }
+  get_row_ = [batches, starts](std::uint64_t number, std::vector<double>& labels) {
+    const auto start = std::ranges::upper_bound(starts, number) - 1;
+    const RowBatch& batch = batches.begin()[start - starts.begin()];
+    const std::size_t row = number - *start;
+    batch.for_each_label(row, [&](double label) { labels.push_back(label); });
+    return Row{batch.rows.features(row), batch.rows.values(row), batch.row_weight(row),
+               batch.row_group(row).value_or(0)};
+  };
+  lay_out(starts.back(), entries, names);
+}
+
+RowFileImage::RowFileImage(TrainingRows rows, LabelEncoding labels, std::uint64_t encoded_id)
+    : header_{.has_weights = !rows.weights().empty(),
+              .has_groups = !rows.labels().groups().empty(),
+              .encoded_id = encoded_id,
+              .dense_columns = static_cast<std::uint32_t>(rows.matrix().dense_columns())} {
+  std::ranges::copy(rows.labels().unseen(), std::back_inserter(labels.labels));
+  get_row_ = [rows, classes = std::move(labels.labels)](std::uint64_t row,
+                                                        std::vector<double>& found) {
+    if (rows.output_count() > 1) {
+      for (const std::uint32_t output : rows.positives(row)) found.push_back(classes[output]);
+    } else {
+      found.push_back(classes.empty() ? rows.target(row) : classes[rows.target(row) > 0 ? 1 : 0]);
+    }
+    const std::span<const std::uint32_t> groups = rows.labels().groups();
+    return Row{rows.features(row), rows.values(row), static_cast<float>(rows.weight(row)),
+               groups.empty() ? 0 : groups[row]};
+  };
+  lay_out(rows.row_count(), rows.matrix().entry_count(), {});
+}
+
+void RowFileImage::lay_out(std::uint64_t rows, std::uint64_t entries, const HashedNames& names) {
+  // A block fits into the CPU cache, and even a small file has enough blocks for many nodes.
+  const auto max_items = std::clamp<std::uint64_t>(entries / 256, 1U << 12U, 1U << 16U);
+  std::vector<RowBlockSize> sizes;
+  std::vector<double> labels;
+  for (std::uint64_t row = 0; row < rows; first_rows_.push_back(row)) {
+    RowBlockSize& size = sizes.emplace_back();
+    for (; row < rows && size.rows + size.entries + size.extra_labels < max_items; ++size.rows) {
+      labels.clear();
+      size.entries += static_cast<std::uint32_t>(get_row_(row++, labels).values.size());
+      if (!labels.empty()) size.extra_labels += static_cast<std::uint32_t>(labels.size() - 1);
+    }
+  }
+  std::ranges::copy(kRowFileMagic, header_.magic.begin());
+  header_.blocks = static_cast<std::uint32_t>(sizes.size());
+  header_.names = static_cast<std::uint32_t>(names.features.size());
+  header_.name_bytes = static_cast<std::uint32_t>(names.joined.size());
+  head_ = join_arrays(0, std::span(&header_, 1), sizes, names.features, names.terms, names.joined);
+  offsets_.push_back(head_.size());
+  for (const RowBlockSize size : sizes)
+    offsets_.push_back(offsets_.back() + count_block_bytes(header_, size));
+}
+
+Bytes RowFileImage::make_part(std::size_t part) const {
+  if (part == 0) return head_;
+  std::vector<std::uint32_t> lengths, features, groups;
+  std::vector<float> values, weights;
+  std::vector<double> first_labels, labels;
+  std::vector<StoredLabel> extras;
+  for (std::uint32_t i = 0; first_rows_[part - 1] + i < first_rows_[part]; ++i) {
+    labels.clear();
+    const Row row = get_row_(first_rows_[part - 1] + i, labels);
+    if (header_.dense_columns == 0) {
+      lengths.push_back(static_cast<std::uint32_t>(row.features.size()));
+      features.insert(features.end(), row.features.begin(), row.features.end());
+    }
+    values.insert(values.end(), row.values.begin(), row.values.end());
+    first_labels.push_back(labels.empty() ? kNoLabel : labels.front());
+    if (header_.has_weights != 0) weights.push_back(row.weight);
+    if (header_.has_groups != 0) groups.push_back(row.group);
+    for (std::size_t k = 1; k < labels.size(); ++k)
+      extras.push_back({i, static_cast<float>(labels[k])});
+  }
+  return join_arrays(offsets_[part], lengths, features, values, first_labels, weights, groups,
+                     extras);
+}
+
+void RowFileImage::read(std::uint64_t offset, std::span<std::byte> out) const {
+  assert(offset + out.size() <= file_bytes());
+  while (!out.empty()) {
+    const auto start = std::ranges::upper_bound(offsets_, offset) - 1;
+    const Bytes part = make_part(static_cast<std::size_t>(start - offsets_.begin()));
+    const std::size_t count = std::min(out.size(), start[1] - offset);
+    std::memcpy(out.data(), part.data() + (offset - *start), count);
+    out = out.subspan(count);
+    offset += count;
+  }
+}
+
+WriteResult RowFileImage::write(unsigned threads, const ByteSink& sink) const {
+  const auto write_part = [&](std::size_t index, std::size_t /*last*/, OrderedTicket& ticket) {
+    const Bytes part = make_part(index);
+    return ticket.wait() ? sink({reinterpret_cast<const char*>(part.data()), part.size()})
+                         : WriteResult();
+  };
+  return parallel_for_ranges_ordered(offsets_.size() - 1, 1, threads, write_part);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,321 @@
+#include "sgd/input/formats/svmlight.hpp"
+
+#include <algorithm>
+#include <cmath>
+#include <cstdint>
+#include <expected>
+#include <span>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "sgd/base/decimal.hpp"
+#include "sgd/base/parallel.hpp"
+#include "sgd/data/dataset/labels.hpp"
+#include "sgd/data/io/file_type.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::string_view kQid = "qid:";
+
+const char* skip_blanks(const char* at) {
+  while (*at == ' ' || *at == '\t') ++at;
+  return at;
+}
+
+/// Parses feature values, and reuses the previous result if the text is identical. All values of a
+/// normalized binary row are equal, and comparing a long value is much faster than parsing it.
+class ValueReader {
+ public:
+  /// Works like read_decimal(), but returns kNotANumber unless the number ends the token.
+  [[gnu::always_inline]] Decimal read(const char* text, const char* end) {
+    // Two 8-byte loads cover a value of up to 15 bytes and its terminator.
+    if (load_digits(text) == load_digits(last_) && size_ < 16) {
+      const std::size_t rest = std::max<std::size_t>(size_, 7) - 7;
+      if (load_digits(text + rest) == load_digits(last_ + rest)) return {text + size_, value_};
+    }
+    const Decimal number = read_decimal(text, end);
+    if (!ends_token(*number.end)) return {.state = DecimalState::kNotANumber};
+    last_ = text;
+    size_ = static_cast<std::size_t>(number.end - text);
+    value_ = number.value;
+    return number;
+  }
+
+ private:
+  const char* last_ = "no value";
+  std::size_t size_ = 16;
+  float value_ = 0.0F;
+};
+
+/// A single-use parser for svmlight text. It reads up to 24 bytes of the padding after the text.
+///
+/// Each parsing method takes a position in the text. It returns the position after the input that
+/// it consumed, or sets error_ and returns null.
+class SvmlightParser {
+ public:
+  SvmlightParser(std::string_view text, const std::string& name)
+      : text_(text),
+        end_(text.data() + text.size()),
+        feature_(text.size() / 4 + 1),  // an entry takes at least 4 bytes: "1:1 "
+        value_(feature_.size()),
+        rows_{.name = name} {}
+
+  Result<RowBatch> run() && {
+    for (const char* at = text_.data(); at < end_;) {
+      at = read_line(skip_blanks(at));
+      if (at == nullptr) return std::unexpected(std::move(error_));
+    }
+    feature_.truncate(starts_.back());
+    value_.truncate(starts_.back());
+    rows_.rows = {Array<std::uint64_t>::copy_of(starts_), std::move(feature_), std::move(value_)};
+    return std::move(rows_);
+  }
+
+ private:
+  const char* read_line(const char* at) {
+    if (const char* const next = skip_line_end(at)) {
+      rows_.skip_lines(rows_.label.size(), 1);
+      return next;
+    }
+    at = read_labels(at);
+    if (at != nullptr) at = skip_qid(at);
+    return at == nullptr ? nullptr : read_entries(at);
+  }
+
+  /// Returns the start of the next line if `at` is at a line ending or a comment, and null
+  /// otherwise.
+  [[gnu::noinline]] const char* skip_line_end(const char* at) const {
+    if (at == end_) return at;
+    if (*at == '\n') return at + 1;
+    if (*at == '\r') {
+      if (at + 1 == end_) return end_;
+      return at[1] == '\n' ? at + 2 : nullptr;
+    }
+    if (*at != '#') return nullptr;
+    const char* const found = std::find(at, end_, '\n');
+    return found == end_ ? end_ : found + 1;
+  }
+
+  /// Parses `1` or `3,17`. Consumes nothing if the line starts with an entry.
+  const char* read_labels(const char* at) {
+    const std::size_t row = rows_.label.size();
+    double& first = rows_.label.emplace_back(kNoLabel);
+    if (*std::find_if_not(at, end_, is_digit) == ':' ||
+        std::string_view(at, end_).starts_with(kQid))
+      return at;
+    std::vector<ExtraLabel>& extra = rows_.extra_labels;
+    for (const std::size_t begin = extra.size();; ++at) {
+      const Decimal label = read_decimal(at, end_);
+      if (label.state == DecimalState::kNotANumber) {
+        return expect(at, "a label (a number such as +1, -1 or 0)");
+      }
+      if (label.state == DecimalState::kTooLarge) {
+        return fail(
+            at, "label " + describe_token(at) + "; expected a number that a 32-bit float can hold");
+      }
+      const ExtraLabel next{row, label.value};
+      if (std::isnan(first)) {
+        // A float may blur a regression target, but it holds a label such as -1 exactly.
+        first = static_cast<double>(label.value);
+        if (label.end - at > 2) std::from_chars(*at == '+' ? at + 1 : at, label.end, first);
+      } else if (static_cast<float>(first) == label.value ||
+                 std::ranges::count(std::span(extra).subspan(begin), next) > 0) {
+        return fail(at, "label " + describe_token(at) + " appears twice; expected it once per row");
+      } else {
+        extra.push_back(next);
+      }
+      at = label.end;
+      if (ends_token(*at)) return at;
+      if (*at == ',') continue;
+      return expect(at, std::string("a space after the label") + (*at == ':' ? kWeightHint : ""));
+    }
+  }
+
+  const char* skip_qid(const char* at) {
+    const char* const found = skip_blanks(at);
+    if (!std::string_view(found, end_).starts_with(kQid)) return at;
+    const char* const number = found + kQid.size();
+    const char* const digits = *number == '-' ? number + 1 : number;
+    at = std::find_if_not(digits, end_, is_digit);
+    return at != digits && ends_token(*at) ? at : expect(number, "a whole number after qid:");
+  }
+
+  /// Parses the id:value entries up to the end of the line, and completes the row.
+  [[gnu::noinline]] const char* read_entries(const char* const first_entry) {
+    std::uint32_t* const features = feature_.data() + starts_.back();
+    float* const values = value_.data() + starts_.back();
+    const char* next_line = nullptr;
+    std::size_t count = 0;
+    std::uint32_t id_size = 1;  // digits in the previous id, a good guess for the next
+    std::uint32_t last_id = 0;
+    std::uint32_t steps = 0;  // the top bit is set if the ids are not strictly ascending
+    ValueReader reader;
+    for (const char* at = first_entry;; ++count) {
+      std::uint32_t id = read_digits(at + 1, id_size);
+      const char* colon = at + 1 + id_size;
+      if (*at != ' ' || *colon != ':' || id == 0) [[unlikely]] {
+        at = skip_blanks(at);
+        const DigitRun digits = read_digits(at);
+        id = digits.value;
+        colon = at + digits.count;
+        if (*colon != ':' || digits.count == 0 || id == 0) {
+          if ((next_line = skip_line_end(at)) != nullptr) break;
+          std::uint32_t long_id = 0;
+          if ((colon = read_long_id(at, long_id)) == nullptr) return nullptr;
+          id = long_id;
+        }
+        id_size = static_cast<std::uint32_t>(std::min<std::ptrdiff_t>(colon - at, 8));
+      }
+      const Decimal number = reader.read(colon + 1, end_);
+      if (number.state != DecimalState::kOk) [[unlikely]]
+        return fail_value(colon + 1, id);
+      steps |= id - last_id - 1;
+      last_id = id;
+      features[count] = id - 1;
+      values[count] = number.value;
+      at = number.end;
+    }
+    if (steps >> 31U != 0 && sort_entries(first_entry, features, values, count) == nullptr)
+      return nullptr;
+    if (count > 0) rows_.feature_count = std::max(rows_.feature_count, features[count - 1] + 1);
+    starts_.push_back(starts_.back() + count);
+    return next_line;
+  }
+
+  /// Parses an id that the fast path rejected, because it has over eight digits or is invalid.
+  [[gnu::noinline]] const char* read_long_id(const char* at, std::uint32_t& id) {
+    const char* const colon = std::find_if_not(at, end_, is_digit);
+    if (colon == at) return expect(at, "a feature (id:value) or the end of the line");
+    if (*colon != ':') return expect(colon, "a colon after a feature id");
+    id = parse_number<std::uint32_t>({at, colon}).value_or(kMaxFeatures + 1);
+    if (id >= 1 && id <= kMaxFeatures) return colon;
+    return fail(at, "feature id " + describe_token(at) + "; expected an id from 1 to 2147483647" +
+                        (id == 0 ? " (ids start at 1)" : "") +
+                        (id == 0 && std::isnan(rows_.label.back()) ? kWeightHint : ""));
+  }
+
+  [[gnu::noinline]] const char* fail_value(const char* at, std::uint32_t id) {
+    const std::string feature = "feature " + std::to_string(id);
+    const Decimal read = read_decimal(at, end_);
+    if (read.state == DecimalState::kTooLarge) {
+      return fail(at, "value " + describe_token(at) + " of " + feature +
+                          " is too large; expected one that is finite in a 32-bit float");
+    }
+    return read.state == DecimalState::kNotANumber
+               ? expect(at, "a finite number as the value of " + feature)
+               : expect(read.end, "a space after the value of " + feature);
+  }
+
+  /// Sorts the entries that were parsed from `at` by feature. A duplicate feature is an error,
+  /// which is reported at its second occurrence.
+  [[gnu::noinline]] const char* sort_entries(const char* at, std::uint32_t* features, float* values,
+                                             std::size_t count) {
+    if (count > 0xffffffffU) return fail(at, "more than 2^32 features");
+    keys_.resize(count);
+    for (std::size_t i = 0; i < count; ++i) keys_[i] = (std::uint64_t{features[i]} << 32U) | i;
+    std::sort(keys_.begin(), keys_.end());
+    std::size_t second = count;
+    for (std::size_t i = 1; i < count; ++i) {
+      if (keys_[i] >> 32U != keys_[i - 1] >> 32U) continue;
+      second = std::min<std::size_t>(second, static_cast<std::uint32_t>(keys_[i]));
+    }
+    if (second < count) {
+      for (std::size_t i = 0; i < second; ++i) at = std::find_if(skip_blanks(at), end_, ends_token);
+      return fail(skip_blanks(at), "feature " + std::to_string(features[second] + 1) +
+                                       " appears twice in this row; expected each id once" +
+                                       (std::isnan(rows_.label.back()) ? kWeightHint : ""));
+    }
+    unsorted_.assign(values, values + count);
+    for (std::size_t i = 0; i < count; ++i) {
+      features[i] = static_cast<std::uint32_t>(keys_[i] >> 32U);
+      values[i] = unsorted_[static_cast<std::uint32_t>(keys_[i])];
+    }
+    return at;
+  }
+
+  const char* fail(const char* at, std::string reason) {
+    error_ = error_at(rows_.name, find_position({text_.data(), at}), std::move(reason)).error();
+    return nullptr;
+  }
+
+  const char* expect(const char* at, const std::string& wanted) {
+    if (auto foreign = describe_foreign_format(text_)) {
+      error_ = file_error(rows_.name, std::move(*foreign)).error();
+      return nullptr;
+    }
+    fail(at, "found " + describe_token(at) + "; expected " + wanted);
+    error_.cause = DataError::Cause::kSvmlightSyntax;
+    return nullptr;
+  }
+
+  /// Returns a description of the token at `at`, for an error message.
+  [[nodiscard]] std::string describe_token(const char* at) const {
+    if (at == end_) return "the end of the file";
+    if (*at != '#' && skip_line_end(at) != nullptr) return "the end of the line";
+    if (*at == ' ' || *at == '\t') return "a blank";
+    return quote_value({at, std::find_if(at + 1, end_, ends_token)}, /*escape_non_ascii=*/true, 24);
+  }
+
+  // Fixed after construction.
+  std::string_view text_;
+  const char* end_;
+  // The output so far.
+  Array<std::uint32_t> feature_;
+  Array<float> value_;
+  std::vector<std::uint64_t> starts_{0};
+  RowBatch rows_;
+  DataError error_;
+  // Scratch space, reused between rows.
+  std::vector<std::uint64_t> keys_;
+  std::vector<float> unsorted_;
+};
+
+/// Appends `label` with all of its digits, but 0.1 for the float that is nearest to 0.1.
+void append_label(double label, std::string& out) {
+  constexpr auto kFormat = std::chars_format::general;
+  const auto rounded = static_cast<float>(label);
+  if (static_cast<double>(rounded) == label && std::abs(rounded) <= kMaxClassLabel)
+    return append_number(rounded, out, kFormat);
+  append_number(label, out, kFormat);
+}
+
+void append_line(const RowBatch& batch, std::size_t row, std::string& out) {
+  constexpr auto kFormat = std::chars_format::general;
+  const bool has_label = !std::isnan(batch.label[row]);
+  if (has_label) append_label(batch.label[row], out);
+  for (const ExtraLabel& extra : batch.find_extra_labels(row)) {
+    append_number(extra.label, out += ',', kFormat);
+  }
+  batch.rows.for_each_nonzero(row, [&](std::uint32_t feature, float value) {
+    append_number(feature + 1, out += ' ');
+    append_number(value, out += ':', kFormat);
+  });
+  const bool is_blank = !has_label && batch.rows.nonzero_count(row) == 0;
+  out += is_blank ? " 1:0\n" : "\n";  // a blank line would be skipped
+}
+
+}  // namespace
+
+Result<RowBatch> parse_svmlight_lines(const TextBuffer& text, const std::string& name) {
+  return SvmlightParser(text.view(), name).run();
+}
+
+WriteResult write_svmlight(std::span<const RowBatch> batches, unsigned threads,
+                           const ByteSink& write) {
+  const bool has_signs = std::ranges::any_of(
+      batches, [](const RowBatch& batch) { return std::ranges::count(batch.label, -1.0) > 0; });
+  const auto write_batch = [&](std::size_t index, std::size_t /*last*/, OrderedTicket& ticket) {
+    const RowBatch& batch = batches[index];
+    std::string text;
+    for (std::size_t row = 0; row < batch.row_count(); ++row) {
+      if (has_signs && batch.label[row] == 1.0) text += '+';
+      append_line(batch, row, text);
+    }
+    return ticket.wait() ? write(text) : WriteResult();
+  };
+  return parallel_for_ranges_ordered(batches.size(), 1, threads, write_batch);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,52 @@
+#pragma once
+
+// sgd/input/formats/ has one reader, and where needed a writer, for each format that already
+// consists of numeric features. CSV and plain text need feature extraction; see
+// sgd/table/features/.
+//
+//   svmlight         parses and writes svmlight/LIBSVM text in memory
+//   svmlight_source  reads one or more such files, which may be compressed
+//   npy_file         reads NumPy arrays
+//   row_file         reads and writes hogwild's own binary rows (`.hwd`)
+//   rcv1             reads the original distribution of the RCV1-v2 corpus (`lyrl2004:`)
+//   synthetic        generates a reproducible data set that resembles RCV1 (`synth:rcv1`)
+//
+// Each reader is a Source. A new format needs one file here, and a line in open_source().
+
+#include <string>
+
+#include "sgd/base/error.hpp"
+#include "sgd/base/text_buffer.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
+
+namespace hogwild::sgd {
+
+/// A hint that is appended to errors about a row whose first token may be meant as LABEL:WEIGHT.
+inline constexpr const char* kWeightHint =
+    "; if that is LABEL:WEIGHT, put the weights into DATA.weight";
+
+/// Parses whole lines of svmlight/LIBSVM text into a RowBatch, which may have no rows.
+///
+///   line    = [labels] [qid:N] {id:value} [# comment]
+///   labels  = number {"," number}          see RowBatch::extra_labels
+///   id      = 1 … 2³¹ − 1, in any order, but unique within a line; qid is ignored
+///   number  = [+|-] digits [. digits] [e[+|-]digits], and ".5", "1."
+///
+/// Spaces and tabs separate tokens and may indent a line. Lines end in LF or CRLF, which the last
+/// line may omit. A row may lack features or labels; blank and comment lines are skipped. Numbers
+/// round to the nearest float, exactly as in std::from_chars. Underflow gives 0; overflow fails.
+///
+/// The features of each row are sorted. An error names the first
+/// invalid line, counted from the start of `text`, and uses `name` as the file name.
+[[nodiscard]] Result<RowBatch> parse_svmlight_lines(const TextBuffer& text,
+                                                    const std::string& name);
+
+/// Writes `batches` as svmlight text, whose labels and entries parse back bit for bit.
+///
+/// Each line is `label id:value id:value …`, with ascending ids and the shortest exact form of each
+/// value. The label 1 is written as +1 if the label -1 occurs. A row with neither a label nor a
+/// feature would be a blank line, so it gets the entry 1:0. Row weights are not written.
+[[nodiscard]] WriteResult write_svmlight(std::span<const RowBatch> batches, unsigned threads,
+                                         const ByteSink& write);
+
+}  // namespace hogwild::sgd

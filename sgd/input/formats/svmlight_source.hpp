@@ -1,0 +1,22 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "sgd/data/dataset/source.hpp"
+#include "sgd/input/formats/svmlight.hpp"
+
+namespace hogwild::sgd {
+
+/// A callback that parses a chunk of whole lines into rows. It must be safe to call concurrently.
+using ChunkParser = std::function<Result<RowBatch>(const TextBuffer&, const std::string& name)>;
+
+/// Returns the source of the svmlight `files`; see list_text_segments() for `is_divided`. The rows
+/// of FILE get the weights in FILE.weight, if that exists.
+[[nodiscard]] std::unique_ptr<Source> open_svmlight(const std::vector<std::string>& files,
+                                                    bool is_divided,
+                                                    ChunkParser parse = parse_svmlight_lines);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,128 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "sgd/base/error.hpp"
+#include "sgd/table/columns/table_stats.hpp"
+#include "sgd/table/values/record_batch.hpp"
+
+namespace hogwild::sgd {
+
+/// The purpose for which a table is converted. It decides how to treat what the recipe lacks.
+///
+///                an unknown class          an invalid number     a date outside the range
+///   kFit         is recorded               is recorded           is used as it is
+///   kTrain       is an error               is an error (1)       is used as it is
+///   kTrainShare  is an error               is an error (1)       is clamped
+///   kTest        is classes.size() + 1     is an error (1)       is clamped
+///   kPredict     is classes.size() + 1     is an error (1)       is clamped
+///
+/// (1) In a column with NumberScale::is_lenient, it counts as missing and is recorded.
+///     A value of another type also needs NumberScale::has_mixed_types, except in a share.
+///
+/// A number with a curve is clamped for kTest and kPredict.
+enum class TableUse : std::uint8_t {
+  kFit,         ///< Training rows on which the recipe is being fitted.
+  kTrain,       ///< All training rows, for a given recipe whose ranges are then widened.
+  kTrainShare,  ///< Some training rows, for a recipe that must stay as it is, as with --split.
+  kTest,        ///< Rows on which a model is evaluated.
+  kPredict,     ///< Rows to predict. Every record gives a row, even an empty one.
+};
+
+/// Returns true if rows of this `use` are training rows.
+[[nodiscard]] constexpr bool is_training(TableUse use) { return use <= TableUse::kTrainShare; }
+
+/// Presents the values of one column of a batch, and takes the reports on them: statistics,
+/// unexpected values and errors. One object serves all columns of a chunk in turn.
+/// Thread safety: not thread-safe.
+class ColumnInput {
+ public:
+  /// Returns the file and the position of a row's value in the current column, with the count 0.
+  using Locator = std::function<Occurrences(std::size_t row)>;
+
+  /// Creates an input that adds to `stats`, which must outlive it and have room for all columns.
+  ColumnInput(TableUse use, char decimal_separator, Locator locate, TableStats& stats)
+      : use_(use),
+        decimal_separator_(decimal_separator),
+        locate_(std::move(locate)),
+        stats_(stats) {}
+
+  /// Turns to the `values` of Recipe::columns[index], in rows with the `weights`, if any. Both must
+  /// stay valid until the next call.
+  void select(std::size_t index, const ValueArray& values, std::span<const float> weights);
+
+  // ── The values ──
+
+  [[nodiscard]] TableUse use() const { return use_; }
+  [[nodiscard]] char decimal_separator() const { return decimal_separator_; }
+  [[nodiscard]] const ValueArray& values() const { return *values_; }
+  [[nodiscard]] std::size_t size() const { return values_->size(); }
+  /// Returns each value as text, whatever its type. The views are valid until the next select().
+  [[nodiscard]] std::span<const std::string_view> texts() {
+    if (!texts_) texts_ = formatter_.format(*values_, decimal_separator_);
+    return *texts_;
+  }
+  /// Returns the value of one row as text, for a message.
+  [[nodiscard]] std::string format_text(std::size_t row) const;
+  /// Returns room for one number per row, which is valid until the next select().
+  [[nodiscard]] std::span<double> make_numbers();
+  /// Returns true if `row` is a training row with a weight, and so counts in the statistics.
+  [[nodiscard]] bool is_trained(std::size_t row) const {
+    return is_training(use_) && (weights_.empty() || weights_[row] != 0.0F);
+  }
+  /// Returns is_missing(text) for a text that is not empty. Records its spelling while fitting.
+  [[nodiscard]] bool check_missing(std::string_view text);
+
+  // ── Reports ──
+
+  /// Adds the trained rows of `numbers`, which has one element per row, to the statistics.
+  void measure(std::span<const double> numbers, std::uint64_t calendar = 0);
+  /// Appends the trained rows of `numbers` to `collected`, unless they are missing.
+  void collect(std::span<const double> numbers, std::vector<double>& collected) const;
+  /// Counts a hashed category in `row`.
+  void count_unlisted(std::size_t row) { stats_.unlisted[index_] += is_trained(row) ? 1U : 0U; }
+  /// Counts the value of `row` in `occurrences`.
+  void count(Occurrences& occurrences, std::size_t row) const {
+    if (occurrences.count++ == 0) describe_first(row, occurrences);
+  }
+  /// Counts the value of `row` in a member of the column's UnexpectedValues.
+  void count(Occurrences UnexpectedValues::*member, std::size_t row) {
+    count(stats_.unexpected[index_].*member, row);
+  }
+  /// Counts the value of `row` like count(), and also as one of UnexpectedValues::misfits.
+  void count_misfit(Occurrences UnexpectedValues::*member, std::size_t row);
+  /// Reports an error in `row`. Of all errors, the first one in the earliest row is kept.
+  void fail(std::size_t row, std::string reason);
+  /// Returns that error, if there is one.
+  [[nodiscard]] const Result<void>& status() const { return status_; }
+
+ private:
+  void describe_first(std::size_t row, Occurrences& occurrences) const;
+
+  // Fixed after construction.
+  TableUse use_;
+  char decimal_separator_;
+  Locator locate_;
+  TableStats& stats_;
+  // The current column.
+  std::size_t index_ = 0;
+  const ValueArray* values_ = nullptr;
+  std::span<const float> weights_;
+  std::optional<std::span<const std::string_view>> texts_;
+  std::string last_missing_;
+  TextFormatter formatter_;
+  std::vector<double> numbers_;
+  std::vector<double> trained_numbers_;
+
+  Result<void> status_;
+};
+
+}  // namespace hogwild::sgd

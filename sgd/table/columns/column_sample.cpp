@@ -1,0 +1,211 @@
+#include "sgd/table/columns/column_sample.hpp"
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <cmath>
+#include <tuple>
+
+#include "sgd/base/block_hash.hpp"
+#include "sgd/base/codec.hpp"
+#include "sgd/base/spline.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::uint64_t kSlotIndexBits = 0xffffffff;
+
+/// Returns the kMaxCategories most frequent categories in `counter`, by ascending key. The result
+/// does not depend on the order of the rows.
+std::vector<CategoryCount> choose_categories(const CategoryCounter& counter) {
+  std::vector<const CategoryCount*> chosen;
+  for (const CategoryCount& count : counter.counts()) chosen.push_back(&count);
+  if (chosen.size() > kMaxCategories) {
+    std::ranges::nth_element(chosen, chosen.begin() + kMaxCategories, [](auto* a, auto* b) {
+      return std::tie(b->rows, a->key) < std::tie(a->rows, b->key);
+    });
+    chosen.resize(kMaxCategories);
+  }
+  std::ranges::sort(chosen, {}, &CategoryCount::key);
+  std::vector<CategoryCount> categories;
+  for (const CategoryCount* count : chosen) categories.push_back(*count);
+  return categories;
+}
+
+/// Sorts `values`, and joins equal ones.
+void join_equal_values(ValueSketch& values) {
+  if (!std::ranges::is_sorted(values, {}, &WeightedValue::value))
+    std::ranges::sort(values, {}, &WeightedValue::value);
+  ValueSketch distinct;
+  for (const WeightedValue each : values) {
+    if (distinct.empty() || distinct.back().value != each.value) distinct.push_back({each.value});
+    distinct.back().weight += each.weight;
+  }
+  values = std::move(distinct);
+}
+
+/// Returns the distinct numbers of `chunks` in ascending order, each with its rows.
+ValueSketch count_numbers(std::span<const ColumnValues* const> chunks) {
+  // Most columns repeat their numbers, so counting them first leaves little to sort.
+  boost::unordered_flat_map<std::uint64_t, double> rows;
+  for (const ColumnValues* chunk : chunks) {
+    for (const double number : chunk->numbers) ++rows[std::bit_cast<std::uint64_t>(number + 0.0)];
+  }
+  ValueSketch values;
+  for (const auto& [bits, count] : rows) values.push_back({std::bit_cast<double>(bits), count});
+  join_equal_values(values);
+  return values;
+}
+
+/// Joins neighbours among the ascending `values` until at most kMaxBins remain. A frequent value
+/// stays alone, and leaves the other entries to the rest.
+ValueSketch make_histogram(const ValueSketch& values) {
+  if (values.size() <= kMaxBins) return values;
+  constexpr double kGrowth = 1.25;
+  const double share = measure_moments(values).weight() / kMaxBins;
+  double limit = 0.0;
+  for (const WeightedValue each : values) limit += std::min(each.weight, share) / kMaxBins;
+  for (limit = std::max(limit, 1.0);; limit *= kGrowth) {
+    ValueSketch joined;
+    for (const WeightedValue each : values) {
+      if (joined.empty() || std::max(joined.back().weight, each.weight) >= limit)
+        joined.push_back({each.value});
+      joined.back().weight += each.weight;
+    }
+    if (joined.size() <= kMaxBins) return joined;
+  }
+}
+
+/// Returns the kMaxCategories most frequent of the ascending `values`, in the same order.
+ValueSketch choose_frequent_values(const ValueSketch& values) {
+  if (values.size() <= kMaxCategories) return values;
+  ValueSketch chosen = values;
+  const auto rank = [](WeightedValue each) { return std::pair(-each.weight, each.value); };
+  std::ranges::nth_element(chosen, chosen.begin() + kMaxCategories, {}, rank);
+  const auto end = rank(chosen[kMaxCategories]);
+  chosen = values;
+  std::erase_if(chosen, [&](WeightedValue each) { return rank(each) >= end; });
+  return chosen;
+}
+
+/// The members of a ColumnSample that hold numbers.
+constexpr std::array kSketches{&ColumnSample::quantiles, &ColumnSample::histogram,
+                               &ColumnSample::frequent_values};
+
+bool is_row_count(double rows) { return rows >= 0.0 && rows < 0x1p60; }
+
+}  // namespace
+
+std::uint64_t& CategoryCounter::find_slot(std::uint64_t hash, std::string_view key) {
+  for (std::size_t at = hash;; ++at) {
+    std::uint64_t& slot = slots_[at & (slots_.size() - 1)];
+    if (slot == 0 ||
+        ((slot ^ hash) <= kSlotIndexBits && counts_[(slot & kSlotIndexBits) - 1].key == key))
+      return slot;
+  }
+}
+
+void CategoryCounter::add(std::string_view key, double rows) {
+  constexpr std::size_t kMinSlots = 64;
+  const auto insert = [this](std::string_view text, std::size_t index) -> std::uint64_t& {
+    const std::uint64_t hash = hash_chunk(text);
+    std::uint64_t& slot = find_slot(hash, text);
+    if (slot == 0) slot = (hash & ~kSlotIndexBits) | (index + 1);
+    return slot;
+  };
+  if (4 * counts_.size() >= slots_.size()) {
+    slots_.assign(std::max(kMinSlots, 4 * slots_.size()), 0);
+    for (std::size_t i = 0; i < counts_.size(); ++i) insert(counts_[i].key, i);
+  }
+  const std::size_t index = (insert(key, counts_.size()) & kSlotIndexBits) - 1;
+  if (index == counts_.size()) counts_.push_back({std::string(key)});
+  counts_[index].rows += rows;
+}
+
+ValueSketch choose_quantiles(ValueSketch values) {
+  constexpr double kSegments = kMaxKnots - 1;
+  if (values.empty()) return {};
+  join_equal_values(values);
+  const double total = measure_moments(values).weight();
+  // A frequent value, such as 0, would otherwise take most of the quantiles.
+  const double max_weight = std::floor(total / kSegments) + 1;
+  double kept = 0.0;
+  for (WeightedValue& each : values) kept += each.weight = std::min(each.weight, max_weight);
+  ValueSketch quantiles{{values.front().value, total / kSegments / 2},
+                        {values.back().value, total / kSegments / 2}};
+  auto value = values.begin();
+  double below = 0.0;
+  for (double i = 1; i < kSegments; ++i) {
+    const double rank = std::floor((i * (kept - 1) + kSegments / 2) / kSegments);
+    for (; value + 1 != values.end() && below + value->weight <= rank; ++value)
+      below += value->weight;
+    quantiles.push_back({value->value, total / kSegments});
+  }
+  join_equal_values(quantiles);
+  return quantiles;
+}
+
+ColumnSample ColumnSample::from_values(std::span<const ColumnValues* const> chunks,
+                                       NumberUses uses) {
+  CategoryCounter categories;
+  for (const ColumnValues* chunk : chunks) {
+    for (const auto& [key, rows] : chunk->categories.counts()) categories.add(key, rows);
+  }
+  ColumnSample sample{.categories = choose_categories(categories)};
+  const ValueSketch numbers = count_numbers(chunks);
+  if (uses.has_knots) sample.quantiles = choose_quantiles(numbers);
+  if (uses.has_bins) sample.histogram = make_histogram(numbers);
+  if (uses.has_values) sample.frequent_values = choose_frequent_values(numbers);
+  return sample;
+}
+
+ColumnSample ColumnSample::merge(std::span<const ColumnSample* const> parts) {
+  ColumnSample all;
+  CategoryCounter categories;
+  for (const ColumnSample* part : parts) {
+    for (const auto sketch : kSketches)
+      std::ranges::copy(part->*sketch, std::back_inserter(all.*sketch));
+    for (const auto& [key, rows] : part->categories) categories.add(key, rows);
+    all.terms += part->terms;
+  }
+  for (const auto sketch : kSketches) join_equal_values(all.*sketch);
+  all.histogram = make_histogram(all.histogram);
+  all.frequent_values = choose_frequent_values(all.frequent_values);
+  if (all.quantiles.size() > kMaxKnots) all.quantiles = choose_quantiles(std::move(all.quantiles));
+  all.categories = choose_categories(categories);
+  return all;
+}
+
+void ColumnSample::scale(double factor) {
+  for (const auto sketch : kSketches) {
+    for (WeightedValue& each : this->*sketch) each.weight *= factor;
+  }
+  for (CategoryCount& category : categories) category.rows *= factor;
+}
+
+// This function is static, because Codec would not find it in an unnamed namespace.
+static void code(Codec& codec, CategoryCount& category) {
+  codec.array(category.key, Codec::kAnySize);
+  codec.fixed(category.rows);
+  codec.check([&] { return is_row_count(category.rows); });
+}
+
+void code(Codec& codec, ColumnSample& sample) {
+  codec.array(sample.quantiles, kMaxKnots);
+  codec.array(sample.histogram, kMaxBins);
+  codec.array(sample.frequent_values, kMaxCategories);
+  codec.list(sample.categories, kMaxCategories);
+  codec.fixed(sample.terms);
+  codec.check([&] {
+    const auto is_valid = [](WeightedValue quantile) {
+      return std::isfinite(quantile.value) && quantile.weight > 0.0 &&
+             is_row_count(quantile.weight);
+    };
+    return is_row_count(sample.terms) && std::ranges::all_of(kSketches, [&](auto sketch) {
+             return std::ranges::all_of(sample.*sketch, is_valid);
+           });
+  });
+}
+
+}  // namespace hogwild::sgd

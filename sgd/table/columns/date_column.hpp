@@ -1,0 +1,70 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sgd/table/columns/number_scale.hpp"
+#include "sgd/table/values/parse_values.hpp"
+
+namespace hogwild::sgd {
+
+/// A column of dates, with or without times, or of times of day. It has the features of a
+/// NumberScale in days, and indicators for the hour, the weekday and the month.
+/// Column describes the members.
+struct DateColumn {
+  static constexpr ColumnTraits kTraits{.name = "date", .can_cross = true};
+
+  NumberScale scale{};
+  DateOrder order = DateOrder::kBySeparator;
+  bool is_order_guessed = false;  ///< True if all dates so far fit day/month and month/day.
+  unsigned first_year = kDefaultFirstYear;  ///< The earliest year that two digits stand for.
+  bool is_time_of_day = false;
+  std::optional<TimeZone> zone{};  ///< Unset if the values have no offset from UTC.
+  /// The bits of `calendar` that all dates had when the recipe was fitted. These values give no
+  /// feature, like the mean of a number. Other values do, so that further training can learn them.
+  std::uint64_t calendar_baseline = 0;
+  /// Bit i is set if a training date had the calendar value i. It belongs to NumberScale::range.
+  std::uint64_t calendar = 0;
+
+  /// Returns `time` in days on the clock of `zone`, or nullopt if it has another type.
+  [[nodiscard]] std::optional<double> convert(const WrittenTime& time) const;
+  /// Parses `text` and converts it, or returns nullopt if it is missing or invalid.
+  [[nodiscard]] std::optional<double> parse(std::string_view text, char decimal_separator) const;
+
+  [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;
+  [[nodiscard]] bool is_scale_off(const NumberStats& numbers, bool has_intercept) const;
+  void fit_scale(const NumberStats& numbers, bool has_intercept);
+  [[nodiscard]] bool is_contradicted_by(const ColumnStats& stats) const;
+  void record(const ColumnStats& stats) { calendar = stats.numbers.calendar; }
+  [[nodiscard]] std::optional<ObservedRange> find_range() const;
+  void widen(const ObservedRange& seen) { calendar |= scale.range ? seen.calendar : 0; }
+  void forget_local_state();
+  void archive(Archive& archive);
+
+  [[nodiscard]] static FeatureCounts count_features() { return {.calendar = kCalendarValues}; }
+  static void describe_features(const std::string& name, const ColumnFeatures& first,
+                                std::span<FeatureDescription> features);
+  [[nodiscard]] static std::vector<std::string> list_levels();
+  [[nodiscard]] std::vector<ScoreLine> list_score_lines(const ColumnFeatures& first) const;
+  [[nodiscard]] std::vector<ChartPlan> plan_charts(const std::string& name,
+                                                   const ColumnFeatures& first,
+                                                   std::span<const double> numbers) const;
+  [[nodiscard]] NumberScale::Expectation describe_expectation(const std::string& name) const;
+  [[nodiscard]] std::vector<std::string> describe_invalid(const std::string& name,
+                                                          const ColumnStats& stats) const;
+  [[nodiscard]] std::string describe_novel(const std::string& name, const ColumnStats& stats) const;
+  [[nodiscard]] static std::string format_number(double days);
+  [[nodiscard]] std::string format_exactly(double days) const;
+  [[nodiscard]] std::string format_example() const;
+  [[nodiscard]] static std::string_view name_direction(bool is_rising) {
+    return is_rising ? "later" : "earlier";
+  }
+
+  friend bool operator==(const DateColumn&, const DateColumn&) = default;
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,225 @@
+#include "sgd/table/columns/feature_block.hpp"
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <limits>
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::size_t kMaxRankSort = 64;
+
+void insertion_sort(std::span<FeatureEntry> entries) {
+  for (std::size_t i = 1; i < entries.size(); ++i) {
+    if (entries[i - 1].feature <= entries[i].feature) continue;
+    const FeatureEntry entry = entries[i];
+    std::size_t to = i;
+    for (; to > 0 && entries[to - 1].feature > entry.feature; --to) entries[to] = entries[to - 1];
+    entries[to] = entry;
+  }
+}
+
+template <typename T>
+void grow_array(std::size_t size, std::size_t used, Array<T>& values) {
+  Array<T> larger(size);
+  std::copy_n(values.data(), used, larger.data());
+  values = std::move(larger);
+}
+
+}  // namespace
+
+void EntrySorter::sort_and_sum(std::vector<FeatureEntry>& entries) {
+  constexpr std::size_t kMaxCountingSort = 4096;  // bounds the time if buckets cluster
+  if (entries.size() < 2) return;
+  if (entries.size() <= kMaxRankSort) {
+    sort_by_rank(entries);
+  } else if (entries.size() > kMaxCountingSort) {
+    std::ranges::stable_sort(entries, {}, &FeatureEntry::feature);
+  } else {
+    sort_by_top_bits(entries);
+    insertion_sort(entries);
+  }
+  auto last = entries.begin();
+  for (auto entry = last + 1; entry != entries.end(); ++entry) {
+    const bool is_repeat = entry->feature == last->feature;
+    const float sum = entry->value + (is_repeat ? last->value : 0.0F);
+    last += is_repeat ? 0 : 1;
+    *last = {entry->feature, sum};
+  }
+  entries.erase(last + 1, entries.end());
+}
+
+void EntrySorter::sort_by_rank(std::vector<FeatureEntry>& entries) {
+  // The index makes the keys distinct. Padding them lets the compiler vectorize the inner loop.
+  constexpr std::size_t kLanes = 16;
+  std::array<std::int32_t, kMaxRankSort> keys;
+  keys.fill(std::numeric_limits<std::int32_t>::max());
+  const std::size_t count = entries.size();
+  for (std::size_t i = 0; i < count; ++i)
+    keys[i] = static_cast<std::int32_t>(entries[i].feature * kMaxRankSort + i);
+  sorted_.resize(count);
+  for (std::size_t first = 0; first < count; first += kLanes) {
+    std::array<std::int32_t, kLanes> ranks{};
+    for (std::size_t other = 0; other < count; ++other) {
+#pragma GCC unroll 4
+      for (std::size_t lane = 0; lane < kLanes; ++lane)
+        ranks[lane] += keys[other] < keys[first + lane] ? 1 : 0;
+    }
+    for (std::size_t i = first; i < std::min(first + kLanes, count); ++i) {
+      sorted_[static_cast<std::size_t>(ranks[i - first])] = entries[i];
+    }
+  }
+  entries.swap(sorted_);
+}
+
+void EntrySorter::sort_by_top_bits(std::vector<FeatureEntry>& entries) {
+  const auto bits = std::min(hash_bits_, static_cast<unsigned>(std::bit_width(entries.size())) + 1);
+  const unsigned shift = hash_bits_ - bits;
+  starts_.assign(std::size_t{1} << bits, 0);
+  for (const FeatureEntry entry : entries) ++starts_[entry.feature >> shift];
+  std::uint16_t total = 0;
+  for (std::uint16_t& start : starts_) {
+    total = static_cast<std::uint16_t>(total + std::exchange(start, total));
+  }
+  sorted_.resize(entries.size());
+  for (const FeatureEntry entry : entries) sorted_[starts_[entry.feature >> shift]++] = entry;
+  entries.swap(sorted_);
+}
+
+void FeatureBlock::start_batch(std::span<double> labels) {
+  labels_ = labels;
+  weights_.clear();
+  exposures_.clear();
+  groups_.clear();
+  lane_pool_.used = list_pool_.used = category_pool_.used = cross_pool_.used = 0;
+  lanes_.clear();
+  hashed_lanes_.clear();
+  hashed_lists_.clear();
+  copied_ = {};
+}
+
+std::span<FeatureEntry> FeatureBlock::allocate_lane() {
+  std::vector<FeatureEntry>& lane = lane_pool_.add();
+  lane.assign(labels_.size(), {});
+  return lane;
+}
+
+std::span<FeatureEntry> FeatureBlock::add_lane(std::uint32_t order) {
+  const std::span<FeatureEntry> lane = allocate_lane();
+  lanes_.emplace_back(order, lane.data());
+  return lane;
+}
+
+std::span<FeatureEntry> FeatureBlock::add_hashed_lane() {
+  const std::span<FeatureEntry> lane = allocate_lane();
+  hashed_lanes_.push_back(lane.data());
+  return lane;
+}
+
+EntryLists& FeatureBlock::add_hashed_lists() {
+  EntryLists& lists = list_pool_.add();
+  lists.entries.clear();
+  lists.ends.clear();
+  hashed_lists_.push_back(&lists);
+  return lists;
+}
+
+std::span<CrossValue> FeatureBlock::add_cross_values(std::size_t column) {
+  auto& [owner, crossed] = cross_pool_.add();
+  owner = column;
+  crossed.assign(labels_.size(), {});
+  return crossed;
+}
+
+std::vector<std::span<const CrossValue>> FeatureBlock::list_cross_values(std::size_t column) const {
+  std::vector<std::span<const CrossValue>> lanes;
+  for (std::size_t i = 0; i < cross_pool_.used; ++i) {
+    const auto& [owner, crossed] = cross_pool_.elements[i];
+    if (owner == column) lanes.emplace_back(crossed);
+  }
+  return lanes;
+}
+
+std::span<float> FeatureBlock::scale_weights() {
+  weights_.resize(labels_.size(), 1.0F);
+  return weights_;
+}
+
+std::span<std::uint32_t> FeatureBlock::refine_groups() {
+  groups_.resize(labels_.size());
+  return groups_;
+}
+
+std::span<double> FeatureBlock::scale_exposures() {
+  exposures_.resize(labels_.size(), 1.0);
+  return exposures_;
+}
+
+void FeatureBlock::reserve(std::size_t entries) {
+  if (entries <= features_.size()) return;
+  const std::size_t size = std::max(entries, 2 * features_.size());
+  grow_array(size, starts_.back(), features_);
+  grow_array(size, starts_.back(), values_);
+}
+
+inline std::span<const FeatureEntry> FeatureBlock::collect_hashed(std::size_t row) {
+  if (hashed_lanes_.empty() && hashed_lists_.size() <= 1)
+    return hashed_lists_.empty() ? std::span<const FeatureEntry>() : hashed_lists_[0]->row(row);
+  hashed_.clear();
+  for (const EntryLists* lists : hashed_lists_) {
+    const std::span<const FeatureEntry> list = lists->row(row);
+    hashed_.insert(hashed_.end(), list.begin(), list.end());
+  }
+  for (const FeatureEntry* lane : hashed_lanes_) {
+    if (lane[row].value != 0.0F) hashed_.push_back(lane[row]);
+  }
+  sorter_.sort_and_sum(hashed_);
+  return hashed_;
+}
+
+void FeatureBlock::finish_batch() {
+  std::ranges::stable_sort(lanes_, {}, [](const auto& lane) { return lane.first; });
+  std::size_t end = starts_.back();
+  std::size_t most = labels_.size() * (lanes_.size() + hashed_lanes_.size());
+  for (const EntryLists* lists : hashed_lists_) most += lists->entries.size();
+  reserve(end + most);
+  std::uint32_t* const features = features_.data();
+  float* const values = values_.data();
+  // Whether an entry is 0 is unpredictable, so it is always written, and then perhaps overwritten.
+  const auto append = [&](std::uint32_t feature, float value) {
+    features[end] = feature;
+    values[end] = value;
+    end += value != 0.0F ? 1U : 0U;
+  };
+  for (std::size_t row = 0; row < labels_.size(); ++row) {
+    for (const auto& [order, lane] : lanes_) append(lane[row].feature, lane[row].value);
+    for (const auto [bucket, value] : collect_hashed(row)) append(first_hashed_ + bucket, value);
+    if (end > starts_.back()) feature_count_ = std::max(feature_count_, features[end - 1] + 1);
+    starts_.push_back(end);
+  }
+}
+
+void FeatureBlock::copy_new_entries(EntryLists& lists) {
+  const auto append = [&lists](std::uint32_t offset, FeatureEntry entry) {
+    if (entry.value != 0.0F) lists.entries.push_back({offset + entry.feature, entry.value});
+  };
+  for (std::size_t row = 0; row < labels_.size(); ++row) {
+    for (const auto& [order, lane] : std::span(lanes_).subspan(copied_.lanes)) append(0, lane[row]);
+    for (const FeatureEntry* lane : std::span(hashed_lanes_).subspan(copied_.hashed_lanes))
+      append(first_hashed_, lane[row]);
+    for (const EntryLists* hashed : std::span(hashed_lists_).subspan(copied_.hashed_lists)) {
+      for (const FeatureEntry entry : hashed->row(row)) append(first_hashed_, entry);
+    }
+    lists.ends.push_back(static_cast<std::uint32_t>(lists.entries.size()));
+  }
+  copied_ = {lanes_.size(), hashed_lanes_.size(), hashed_lists_.size()};
+}
+
+RowMatrix FeatureBlock::take_rows() && {
+  features_.truncate(starts_.back());
+  values_.truncate(starts_.back());
+  return {Array<std::uint64_t>::copy_of(starts_), std::move(features_), std::move(values_)};
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "sgd/table/columns/column_parts.hpp"
+
+namespace hogwild::sgd {
+
+/// A column without features. Column describes the members.
+struct IgnoredColumn {
+  static constexpr ColumnTraits kTraits{.name = "ignored",
+                                        .presence = ColumnTraits::Presence::kNever};
+
+  /// True if it is ignored only because it had no values. Later values are then reported.
+  bool is_empty = false;
+  /// If it is ignored only because no value has repeated, the smallest hashes of its values, in
+  /// ascending order. They show an update whether these values return.
+  std::vector<std::uint32_t> value_hashes{};
+  static constexpr std::size_t kMaxHashes = 64;
+
+  /// Returns the part of a value's `hash` that `value_hashes` keeps.
+  [[nodiscard]] static std::uint32_t shorten(std::uint64_t hash) {
+    return static_cast<std::uint32_t>(hash >> 32U);
+  }
+  /// Adds the value with `hash` to `value_hashes`, if it belongs there.
+  void remember(std::uint64_t hash);
+  void forget_values() { value_hashes.clear(); }
+  [[nodiscard]] bool is_undecided() const { return is_empty || !value_hashes.empty(); }
+
+  [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;
+  [[nodiscard]] static bool is_contradicted_by(const ColumnStats& stats) {
+    return stats.unexpected.invalid.count > 0;
+  }
+  void archive(Archive& archive);
+  [[nodiscard]] static std::vector<std::string> describe_invalid(const std::string& name,
+                                                                 const ColumnStats& stats);
+
+  friend bool operator==(const IgnoredColumn&, const IgnoredColumn&) = default;
+};
+
+}  // namespace hogwild::sgd

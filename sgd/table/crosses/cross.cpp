@@ -1,0 +1,183 @@
+#include "sgd/table/crosses/cross.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "sgd/base/decimal.hpp"
+#include "sgd/data/io/archive.hpp"
+#include "sgd/table/values/tokenizer.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+void archive_cross(Archive& archive, Cross& cross) {
+  archive.field("factors", cross.factors, archive_factor);
+  archive.check(cross.factors.size() == 2 ||
+                (cross.factors.size() == 1 && cross.factors[0].has_points()));
+}
+
+}  // namespace
+
+std::expected<Cross, std::string> Cross::parse(std::string_view text,
+                                               const std::vector<std::string>& names) {
+  // A name may itself contain a colon.
+  for (std::size_t colon = text.find(':'); colon != text.npos; colon = text.find(':', colon + 1)) {
+    const auto first = Factor::parse(text.substr(0, colon), names);
+    const auto second = Factor::parse(text.substr(colon + 1), names);
+    if (first && second) return Cross{{*first, *second}};
+  }
+  if (const auto only = Factor::parse(text, names); only && only->has_points())
+    return Cross{{*only}};
+  std::string message = fmt::format("--cross {}: expected A:B, where A and B are among {}", text,
+                                    format_name_list(names));
+  if (text.contains('@')) {
+    message += fmt::format(
+        "; a name may end in @N for 2 to {} bins, or in @values, @hour, @weekday or @month",
+        kMaxBins);
+  }
+  return std::unexpected(message);
+}
+
+std::string Cross::format(std::span<const Column> columns, char separator) const {
+  std::string text;
+  for (const Factor& factor : factors) {
+    if (!text.empty()) text += separator;
+    text += factor.format(columns[factor.column]);
+  }
+  return text;
+}
+
+std::expected<void, std::string> Cross::validate(std::span<const Column> columns) const {
+  for (const Factor& factor : factors) {
+    const Column& column = columns[factor.column];
+    if (const auto kinds = factor.find_expected_kinds(column)) {
+      return std::unexpected(fmt::format(
+          R"(--cross {}: the kind of column "{}" is {}; expected {}, which --columns can set)",
+          format(columns), column.name, column.traits().name, *kinds));
+    }
+  }
+  return {};
+}
+
+std::uint32_t Cross::count_listed_cells(std::span<const Column> columns) const {
+  std::uint64_t cells = 1;
+  for (const Factor& factor : factors) cells *= factor.count_levels(columns[factor.column]);
+  return cells <= kMaxListedCells ? static_cast<std::uint32_t>(cells) : 0;
+}
+
+bool Cross::has_hashed_features(std::span<const Column> columns) const {
+  return count_listed_cells(columns) == 0 || std::ranges::any_of(factors, [&](const Factor& each) {
+           return each.view == FactorView::kValues || columns[each.column].find_hashed_role();
+         });
+}
+
+std::uint64_t count_listed_cells(std::span<const Cross> crosses, std::span<const Column> columns) {
+  std::uint64_t cells = 0;
+  for (const Cross& cross : crosses) cells += cross.count_listed_cells(columns);
+  return cells;
+}
+
+void archive_crosses(Archive& archive, std::vector<Cross>& crosses,
+                     std::span<const Column> columns) {
+  archive.field("crosses", crosses, archive_cross);
+  const auto has_column = [&](const Factor& factor) { return factor.column < columns.size(); };
+  const auto is_valid = [&](const Cross& cross) {
+    return std::ranges::all_of(cross.factors, has_column) && cross.validate(columns);
+  };
+  archive.check(!archive.error() && std::ranges::all_of(crosses, is_valid) &&
+                count_listed_cells(crosses, columns) <= kMaxRecipeCells);
+}
+
+/// The level of one factor in one row.
+struct CrossEncoder::Level {
+  std::uint32_t index = 0;
+  float multiplier = 1.0F;  ///< 0 if the row gets no feature.
+  std::string_view name{};
+};
+
+CrossEncoder::CrossEncoder(const Cross& cross, std::span<const Column> columns,
+                           CrossFeatures features, unsigned hash_bits)
+    : features_(features),
+      hash_bits_(hash_bits),
+      name_(cross.format(columns)),
+      seed_(murmur3(cross.format(columns, '*'))) {
+  for (std::size_t i = 0; const Factor& factor : cross.factors) {
+    const Column& column = columns[factor.column];
+    sides_[i++] = {&factor, factor.has_slope(column), factor.list_levels(column)};
+  }
+}
+
+// The levels of a row ascend with their lanes, and so do its cells, as FeatureBlock requires.
+std::vector<std::vector<CrossEncoder::Level>> CrossEncoder::read_lanes(const Side& side,
+                                                                       FeatureBlock& block) {
+  if (side.factor == nullptr) return {std::vector<Level>(block.labels().size())};
+  const Factor& factor = *side.factor;
+  const auto read = [&](const CrossValue& value, std::size_t lane) -> Level {
+    if (side.has_slope && lane == 0) return {0, value.multiplier};
+    const std::uint32_t index = factor.find_level(value.position);
+    if (index == Factor::kNoLevel) {
+      if (factor.view != FactorView::kValues) return {index, value.multiplier, value.unlisted};
+      return {index, 1.0F, block.keep(format_number(value.position))};
+    }
+    const std::uint32_t level = index + (side.has_slope ? 1U : 0U);
+    return {level, 1.0F, side.names[level]};
+  };
+  const auto values = block.list_cross_values(factor.column);
+  std::vector<std::vector<Level>> lanes;
+  for (std::size_t lane = 0; lane < values.size(); ++lane) {
+    if (!side.has_slope && lane != factor.find_lane()) continue;
+    std::vector<Level>& levels = lanes.emplace_back(values[lane].size());
+    for (std::size_t row = 0; row < levels.size(); ++row)
+      levels[row] = read(values[lane][row], lane);
+  }
+  return lanes;
+}
+
+void CrossEncoder::encode(FeatureBlock& block, NameProposals& names) const {
+  const auto seconds = read_lanes(sides_[1], block);
+  for (const std::vector<Level>& first : read_lanes(sides_[0], block)) {
+    for (const std::vector<Level>& second : seconds) multiply(first, second, block, names);
+  }
+}
+
+void CrossEncoder::multiply(std::span<const Level> first, std::span<const Level> second,
+                            FeatureBlock& block, NameProposals& names) const {
+  const auto width = static_cast<std::uint32_t>(sides_[1].names.size());
+  const auto listed =
+      features_.count > 0 ? block.add_lane(features_.first) : std::span<FeatureEntry>();
+  std::span<FeatureEntry> hashed;
+  for (std::size_t row = 0; row < first.size(); ++row) {
+    const Level& a = first[row];
+    const Level& b = second[row];
+    const float value = a.multiplier * b.multiplier;
+    if (!listed.empty() && a.index != Factor::kNoLevel && b.index != Factor::kNoLevel) {
+      listed[row] = {features_.first + a.index * width + b.index, value};
+    } else if (value != 0.0F) {
+      if (hashed.empty()) hashed = block.add_hashed_lane();
+      const std::uint32_t bucket = hash_to_bucket(b.name, hash_bits_, murmur3(a.name, seed_));
+      hashed[row] = {bucket, value};
+      if (names.needs_name(bucket))
+        names.add(bucket, features_.term, {name_product(a.name, b.name)});
+    }
+  }
+}
+
+FeatureDescription CrossEncoder::describe(std::uint32_t feature) const {
+  const std::size_t cell = feature - features_.first;
+  const std::size_t width = sides_[1].names.size();
+  return {name_product(sides_[0].names[cell / width], sides_[1].names[cell % width]),
+          FeatureRole::kProduct, features_.term};
+}
+
+std::string CrossEncoder::name_product(std::string_view a, std::string_view b) const {
+  const auto& [first, second] = sides_;
+  const int values = int{!first.has_slope || !a.empty()} + int{!second.has_slope || !b.empty()};
+  if (values == 0) return name_;
+  // Between two dates, the star shows to which of them a single value belongs.
+  const auto is_date = [](const Side& side) { return side.has_slope && side.names.size() > 1; };
+  const bool has_star = values == 2 || (is_date(first) && is_date(second));
+  return fmt::format("{}={}{}{}", name_, a, has_star ? "*" : "", b);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,104 @@
+#pragma once
+
+// sgd/table/crosses/ has the terms of a model that are derived from its columns.
+//
+// A Factor divides one column into levels: its categories, its bins, or the hours of its dates. A
+// Cross has a cell for each combination of the levels of its factors, and behaves like a
+// categorical column with these cells as its values:
+//
+//   ColumnEncoder -> CrossValue -> Factor -> level -> CrossEncoder -> the feature of a cell
+//
+// The columns keep their own features. So a row in a cell that training has not seen still gets the
+// effect of each column alone.
+
+#include <cstddef>
+#include <cstdint>
+#include <expected>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sgd/table/crosses/factor.hpp"
+
+namespace hogwild::sgd {
+
+/// The product of two factors, or a single factor with bins or values. The argument `columns` of
+/// each member is Recipe::columns.
+///
+/// Cell i·n + j has level i of the first factor and level j of the n levels of the second. Each
+/// cell is a feature of its own. Products with a category or a value that the recipe does not list
+/// are hashed.
+struct Cross {
+  /// A cross with more cells hashes all of them.
+  static constexpr std::uint32_t kMaxListedCells = 1U << 18U;
+
+  std::vector<Factor> factors{};
+
+  /// Parses a value of --cross, whose columns are among `names`. Otherwise returns a message.
+  [[nodiscard]] static std::expected<Cross, std::string> parse(
+      std::string_view text, const std::vector<std::string>& names);
+  /// Returns the factors, joined by `separator`. With a colon, that is the text that parse() takes.
+  [[nodiscard]] std::string format(std::span<const Column> columns, char separator = ':') const;
+  /// Returns a message unless the factors suit their columns. REQUIRES: these columns exist.
+  [[nodiscard]] std::expected<void, std::string> validate(std::span<const Column> columns) const;
+
+  /// Returns the number of cells, or 0 if they are hashed.
+  [[nodiscard]] std::uint32_t count_listed_cells(std::span<const Column> columns) const;
+  [[nodiscard]] bool has_hashed_features(std::span<const Column> columns) const;
+
+  friend bool operator==(const Cross&, const Cross&) = default;
+};
+
+/// The most listed cells that all crosses of a recipe may have together.
+inline constexpr std::uint64_t kMaxRecipeCells = 1U << 30U;
+/// Returns the sum of Cross::count_listed_cells().
+[[nodiscard]] std::uint64_t count_listed_cells(std::span<const Cross> crosses,
+                                               std::span<const Column> columns);
+/// Writes or reads `crosses` as a field of a model file, and validates them.
+void archive_crosses(Archive& archive, std::vector<Cross>& crosses,
+                     std::span<const Column> columns);
+
+/// Locates the features of one cross; see FeatureLayout.
+struct CrossFeatures {
+  std::uint32_t term = 0;   ///< See FeatureDescription::term.
+  std::uint32_t first = 0;  ///< The feature of cell 0.
+  std::uint32_t count = 0;  ///< Cross::count_listed_cells().
+};
+
+/// Computes and names the features of one cross.
+/// Thread safety: all members are const, and may be called concurrently.
+class CrossEncoder {
+ public:
+  /// Creates an encoder for `cross`, which must outlive it.
+  CrossEncoder(const Cross& cross, std::span<const Column> columns, CrossFeatures features,
+               unsigned hash_bits);
+
+  /// Adds the features to `block`, which has the lanes of CrossValue of the columns.
+  void encode(FeatureBlock& block, NameProposals& names) const;
+  /// Describes the listed cell whose feature is `feature`.
+  [[nodiscard]] FeatureDescription describe(std::uint32_t feature) const;
+
+ private:
+  /// A factor with its tables. The default stands for the second factor of a cross that has none.
+  struct Side {
+    const Factor* factor = nullptr;
+    bool has_slope = true;
+    std::vector<std::string> names{""};  ///< Of each level.
+  };
+  struct Level;
+
+  [[nodiscard]] static std::vector<std::vector<Level>> read_lanes(const Side& side,
+                                                                  FeatureBlock& block);
+  void multiply(std::span<const Level> first, std::span<const Level> second, FeatureBlock& block,
+                NameProposals& names) const;
+  [[nodiscard]] std::string name_product(std::string_view a, std::string_view b) const;
+
+  CrossFeatures features_;
+  unsigned hash_bits_;
+  std::string name_;
+  std::uint32_t seed_;
+  std::array<Side, 2> sides_;
+};
+
+}  // namespace hogwild::sgd

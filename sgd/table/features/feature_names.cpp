@@ -1,0 +1,127 @@
+#include "sgd/table/features/feature_names.hpp"
+
+#include <algorithm>
+#include <boost/unordered/unordered_flat_map.hpp>
+
+#include "sgd/base/text_buffer.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+constexpr std::size_t kMaxNames = std::size_t{1} << 20U;
+constexpr std::size_t kMaxNameBytes = 100;
+/// A vote ends early, so that later occurrences of a feature cost only a table lookup.
+constexpr std::uint8_t kWinningLead = 3;
+constexpr std::uint8_t kMaxVotes = 7;
+
+/// Truncates `name` at a UTF-8 character boundary.
+std::string_view truncate_name(std::string_view name) {
+  if (name.size() <= kMaxNameBytes) return name;
+  std::size_t end = kMaxNameBytes;
+  while (end > 0 && (static_cast<unsigned char>(name[end]) & 0xc0U) == 0x80U) --end;
+  return name.substr(0, end);
+}
+
+}  // namespace
+
+std::vector<FeatureDescription> list_column_features(const Recipe& recipe) {
+  const FeatureLayout layout(recipe);
+  std::vector<FeatureDescription> features(layout.first_cell);
+  for (std::uint32_t i = 0; i < recipe.columns.size(); ++i) {
+    const Column& column = recipe.columns[i];
+    const ColumnFeatures& first = layout.columns[i];
+    column.describe_features(first, features);
+    const FeatureCounts counts = column.count_features();
+    const std::uint32_t numbers = column.scale() != nullptr ? 1 : 0;
+    for (const auto& [start, count] : {std::pair(first.value, numbers),
+                                       {first.missing, numbers},
+                                       {first.calendar, counts.calendar},
+                                       {first.listed, counts.listed}}) {
+      for (FeatureDescription& feature : std::span(features).subspan(start, count))
+        feature.term = i;
+    }
+  }
+  return features;
+}
+
+std::vector<FeatureDescription> describe_features(const Recipe& recipe,
+                                                  std::span<const std::uint32_t> features,
+                                                  const HashedNames& names) {
+  const FeatureLayout layout(recipe);
+  std::vector<CrossEncoder> crosses;
+  for (std::size_t i = 0; i < recipe.crosses.size(); ++i)
+    crosses.emplace_back(recipe.crosses[i], recipe.columns, layout.crosses[i], recipe.hash_bits);
+  const std::vector<FeatureDescription> of_columns = list_column_features(recipe);
+
+  // The position of each hashed feature. A table over all buckets could dwarf the model.
+  boost::unordered_flat_map<std::uint32_t, std::uint32_t> positions;
+  if (!names.features.empty()) positions.reserve(features.size());
+  std::vector<FeatureDescription> described(features.size());
+  for (std::uint32_t i = 0; i < features.size(); ++i) {
+    if (features[i] < layout.first_cell) {
+      described[i] = of_columns[features[i]];
+    } else if (features[i] < layout.first_hashed) {
+      const auto next =
+          std::ranges::upper_bound(layout.crosses, features[i], {}, &CrossFeatures::first);
+      described[i] = crosses.begin()[next - layout.crosses.begin() - 1].describe(features[i]);
+    } else if (!names.features.empty()) {
+      positions[features[i]] = i;
+    }
+  }
+
+  std::string_view rest = names.joined;
+  for (std::size_t i = 0; i < names.features.size(); ++i) {
+    const std::string_view name = take_until(rest, '\0');
+    const std::uint32_t term = names.terms[i];
+    const auto position = positions.find(names.features[i]);
+    if (position == positions.end() || term >= recipe.term_count()) continue;
+    described[position->second] = {
+        std::string(name), recipe.find_hashed_role(term).value_or(FeatureRole::kWord), term};
+  }
+  return described;
+}
+
+FeatureNames::FeatureNames(const Recipe& recipe)
+    : first_hashed_(FeatureLayout(recipe).first_hashed),
+      is_decided_(std::size_t{1} << recipe.hash_bits),
+      election_(is_decided_.size()) {}
+
+void FeatureNames::add(const NameVotes& votes) {
+  std::size_t start = 0;
+  for (const auto& [bucket, term, end] : votes.votes) {
+    const std::string_view name = truncate_name({votes.text.data() + start, end - start});
+    start = end;
+    // Relaxed: only this function writes the flags, and its calls do not overlap.
+    if (is_decided_[bucket].load(std::memory_order_relaxed)) continue;
+    bool is_over = election_[bucket] == 0 && elections_.size() == kMaxNames;
+    if (!is_over) {
+      if (election_[bucket] == 0) {
+        elections_.emplace_back();
+        election_[bucket] = static_cast<std::uint32_t>(elections_.size());
+      }
+      Election& election = elections_[election_[bucket] - 1];
+      if (election.lead == 0) {
+        election.candidate = name;
+        election.term = term;
+      }
+      election.candidate == name&& election.term == term ? ++election.lead : --election.lead;
+      is_over = ++election.votes == kMaxVotes || election.lead == kWinningLead;
+    }
+    if (is_over) is_decided_[bucket].store(true, std::memory_order_relaxed);
+  }
+}
+
+HashedNames FeatureNames::list() const {
+  HashedNames names;
+  for (std::uint32_t bucket = 0; bucket < election_.size(); ++bucket) {
+    if (election_[bucket] == 0) continue;
+    names.features.push_back(first_hashed_ + bucket);
+    const Election& election = elections_[election_[bucket] - 1];
+    names.terms.push_back(election.term);
+    std::ranges::replace_copy(election.candidate, std::back_inserter(names.joined), '\0', ' ');
+    names.joined += '\0';
+  }
+  return names;
+}
+
+}  // namespace hogwild::sgd

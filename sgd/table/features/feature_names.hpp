@@ -1,0 +1,55 @@
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "sgd/data/dataset/source.hpp"
+#include "sgd/table/recipe/recipe.hpp"
+
+namespace hogwild::sgd {
+
+/// Describes the features below FeatureLayout::first_cell, in order.
+[[nodiscard]] std::vector<FeatureDescription> list_column_features(const Recipe& recipe);
+
+/// Describes each of `features`, which may have any order. A hashed feature has a name and a term
+/// if it is among `names`, which may come from an untrusted source.
+[[nodiscard]] std::vector<FeatureDescription> describe_features(
+    const Recipe& recipe, std::span<const std::uint32_t> features, const HashedNames& names = {});
+
+/// Finds readable names for the hashed features while the training rows are converted:
+/// `COLUMN=VALUE`, `COLUMN:term`, `term`, or `A:B=VALUE` for a cross.
+///
+/// If several names hash to one feature, a majority vote (Boyer and Moore) over its first few
+/// occurrences picks one. Only the first 2^20 hashed features get names, of at most 100 bytes.
+/// These names reveal the data, so row files keep them, but models and logs do not.
+/// Thread safety: any thread may use collect_in(). Calls of the other members must not overlap.
+class FeatureNames {
+ public:
+  explicit FeatureNames(const Recipe& recipe);
+
+  /// Returns an object that adds to `votes` those names that add() may still need.
+  [[nodiscard]] NameProposals collect_in(NameVotes& votes) const { return {is_decided_, votes}; }
+  /// Counts the votes of the next chunk. The result depends only on the order of the chunks.
+  void add(const NameVotes& votes);
+  /// Returns the names that have won so far.
+  [[nodiscard]] HashedNames list() const;
+
+ private:
+  struct Election {
+    std::string candidate{};
+    std::uint32_t term = 0;
+    std::uint8_t lead = 0;
+    std::uint8_t votes = 0;
+  };
+
+  std::uint32_t first_hashed_;
+  std::vector<std::atomic<bool>> is_decided_;  ///< One per hash bucket.
+  std::vector<std::uint32_t> election_;        ///< Per bucket: 1 + its index in elections_, or 0.
+  std::vector<Election> elections_;
+};
+
+}  // namespace hogwild::sgd

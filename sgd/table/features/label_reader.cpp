@@ -1,0 +1,136 @@
+#include "sgd/table/features/label_reader.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <cmath>
+#include <limits>
+
+#include "sgd/base/block_hash.hpp"
+#include "sgd/base/text_buffer.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+bool fits_float(double number) { return std::abs(number) <= std::numeric_limits<float>::max(); }
+
+/// Lets a map with string keys be searched with a view.
+struct TextHash {
+  using is_transparent = void;
+  using is_avalanching = void;
+  std::size_t operator()(std::string_view text) const { return hash_chunk(text); }
+};
+
+}  // namespace
+
+/// The meaning of one distinct label text.
+struct LabelReader::KnownLabel {
+  std::optional<double> label{};       ///< Unset if the text means that the row has no label.
+  Occurrences* occurrences = nullptr;  ///< Where to count it, or null.
+};
+
+/// Saves looking up a class more than once per chunk.
+struct LabelReader::Cache {
+  static constexpr std::size_t kMaxSize = 4096;
+
+  boost::unordered_flat_map<std::string, KnownLabel, TextHash, std::equal_to<>> labels;
+};
+
+LabelReader::LabelReader(const Recipe& recipe, const ClassIndices& classes,
+                         const ConversionOptions& options, bool has_labels, TableStats& stats)
+    : recipe_(recipe),
+      classes_(classes),
+      options_(options),
+      has_labels_(has_labels),
+      stats_(stats),
+      cache_(std::make_unique<Cache>()) {}
+
+LabelReader::~LabelReader() = default;
+
+void LabelReader::read(const RecordBatch& batch, ColumnInput& input,
+                       std::vector<std::uint32_t>& rows, std::vector<double>& labels) {
+  rows.clear();
+  const std::size_t first = labels.size();
+  // Spreadsheets and editors leave empty records, which say nothing about any label.
+  const bool skips_blank = options_.use != TableUse::kPredict && has_labels_;
+  for (std::uint32_t row = 0; row < batch.row_count(); ++row) {
+    const std::optional<double> label = convert(row, input);
+    if (!label) {
+      if (skips_blank && std::ranges::binary_search(batch.blank_rows, row)) continue;
+      input.count(stats_.unlabeled, row);
+      if (options_.skips_unlabeled) continue;
+    }
+    rows.push_back(row);
+    labels.push_back(label.value_or(kNoLabel));
+  }
+  if (recipe_.classes.empty()) measure_targets(std::span(labels).subspan(first), rows, input);
+}
+
+inline std::optional<double> LabelReader::convert(std::size_t row, ColumnInput& input) {
+  const ValueArray& values = input.values();
+  const bool needs_only_number = recipe_.classes.empty() && !counts_all_labels();
+  if (needs_only_number && values.has_plain_numbers() &&
+      values.type != ValueArray::Type::kBooleans && fits_float(values.numbers[row]))
+    return values.numbers[row];
+  const std::string_view text = input.texts()[row];
+  if (text.empty()) return std::nullopt;
+  if (needs_only_number) {
+    if (const auto number = parse_number(text, input.decimal_separator())) return number;
+  }
+  const auto cached = cache_->labels.find(text);
+  const bool is_cached = cached != cache_->labels.end();
+  const KnownLabel known = is_cached ? cached->second : look_up(text, row, input);
+  if (!is_cached && cache_->labels.size() < Cache::kMaxSize) cache_->labels.emplace(text, known);
+  if (known.occurrences != nullptr) input.count(*known.occurrences, row);
+  return known.label;
+}
+
+std::optional<double> LabelReader::parse_number(std::string_view text, char separator) const {
+  const auto number = parse_formatted_number(strip_unit(text, recipe_.label_unit), separator);
+  return number && fits_float(*number) ? number : std::nullopt;
+}
+
+LabelReader::KnownLabel LabelReader::look_up(std::string_view text, std::size_t row,
+                                             ColumnInput& input) {
+  const std::vector<std::string>& names = recipe_.classes;
+  KnownLabel known;
+  if (counts_all_labels()) known.occurrences = &stats_.labels[std::string(text)];
+  if (names.empty() ? is_missing(text) : std::ranges::binary_search(recipe_.missing_labels, text))
+    return known;
+  if (names.empty()) {
+    const auto number = parse_number(text, input.decimal_separator());
+    known.label = number.value_or(kNoLabel);
+    if (number || counts_all_labels()) return known;
+    const char* const reason = options_.use == TableUse::kFit
+                                   ? " to predict"
+                                   : ", because the recipe was fitted on numeric labels";
+    input.fail(row,
+               fmt::format("found the label {}; expected a number{}", quote_value(text), reason));
+    return known;
+  }
+  const auto found = classes_.find(text);
+  known.label = static_cast<double>((found == classes_.end() ? names.size() : found->second) + 1);
+  if (found != classes_.end() || options_.use == TableUse::kFit) return known;
+  known.occurrences = &stats_.labels[std::string(text)];
+  if (!is_training(options_.use)) return known;
+  input.fail(row, fmt::format("found the label {}; expected one of {}, the classes of the recipe, "
+                              "the --init model or the sample of --split; to allow more, list all "
+                              "in --labels when you first train or fit",
+                              quote_value(text), format_name_list(names)));
+  return known;
+}
+
+void LabelReader::measure_targets(std::span<const double> targets,
+                                  std::span<const std::uint32_t> rows, const ColumnInput& input) {
+  const NumberStats measured = NumberStats::measure(targets);
+  const double largest = measured.largest_magnitude();
+  if (largest > stats_.targets.largest_magnitude()) {
+    const auto extreme =
+        std::ranges::find(targets, largest, [](double target) { return std::abs(target); });
+    input.count(stats_.extreme_target = {}, rows.begin()[extreme - targets.begin()]);
+  }
+  stats_.targets.merge(measured);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,234 @@
+#include "sgd/table/features/row_converter.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace hogwild::sgd {
+namespace {
+
+TermWeights make_term_weights(const Recipe& recipe, const ConversionOptions& options) {
+  const auto has_words = [](const Column& column) {
+    return column.find_hashed_role() == FeatureRole::kWord;
+  };
+  if (options.is_sample || std::ranges::none_of(recipe.columns, has_words)) return {};
+  return {recipe.document_frequency, recipe.document_count, recipe.hash_bits};
+}
+
+}  // namespace
+
+/// Converts the records of one BatchReader on one thread.
+class RowConverter::Conversion {
+ public:
+  Conversion(const RowConverter& converter, BatchReader& reader, const FeatureNames* names,
+             bool keeps_terms)
+      : converter_(converter),
+        reader_(reader),
+        names_(names != nullptr ? names->collect_in(out_.names) : NameProposals()),
+        term_entries_(keeps_terms ? std::make_shared<std::vector<EntryLists>>(recipe_.term_count())
+                                  : nullptr) {}
+
+  /// `first_line` is where the records start. `usual_entries` estimates their nonzeros.
+  Result<ConvertedChunk> run(std::uint64_t first_line, std::size_t usual_entries) && {
+    if (auto bound = bind_columns(); !bound) return std::unexpected(bound.error());
+    const bool has_labels = is_text() ? file_.has_labeled_lines : fields_[0] != kNoField;
+    LabelReader labels(recipe_, converter_.classes_, options_, has_labels, out_.stats);
+    if (!options_.is_sample && !options_.lists_positions) block_.reserve(usual_entries);
+    out_.rows.name = file_.name;
+    out_.rows.lines_before = first_line - 1;
+    next_line_ = first_line;
+    while (input_.status() && reader_.read(fields_, batch_)) convert_batch(labels);
+    if (const Result<void> done = input_.status() ? reader_.status() : input_.status(); !done)
+      return std::unexpected(done.error());
+    out_.stats.rows = out_.rows.label.size();
+    out_.rows.feature_count = block_.feature_count();
+    out_.rows.rows = std::move(block_).take_rows();
+    out_.rows.term_entries = std::move(term_entries_);
+    return std::move(out_);
+  }
+
+ private:
+  [[nodiscard]] bool is_text() const { return file_.format == InputFormat::kText; }
+  [[nodiscard]] bool is_fitting() const { return options_.use == TableUse::kFit; }
+
+  /// Finds the fields of the label and of the columns.
+  Result<void> bind_columns() {
+    // Weights come first, because the numbers in a row of weight 0 do not count.
+    for (const bool is_weight : {true, false}) {
+      for (std::size_t i = 0; i < recipe_.columns.size(); ++i) {
+        const Column& column = recipe_.columns[i];
+        if (column.traits().is_weight != is_weight || !converter_.encoders_[i]) continue;
+        const std::size_t field = is_text() ? 1 : file_.find_field(column.name);
+        if (field != kNoField) {
+          columns_.push_back(i);
+          fields_.push_back(field);
+        } else if (is_required(column.traits())) {
+          return missing_column_error(column.name, column.traits().if_absent);
+        }
+      }
+    }
+    fields_[0] = is_text() ? 0 : file_.find_field(recipe_.label_column);
+    if (is_fitting() && !recipe_.label_column.empty() && fields_[0] == kNoField)
+      return missing_column_error(recipe_.label_column, {});
+    out_.stats.numbers.resize(recipe_.columns.size());
+    out_.stats.unlisted.resize(recipe_.columns.size());
+    if (options_.is_sample) out_.values.resize(recipe_.columns.size());
+    return {};
+  }
+
+  [[nodiscard]] bool is_required(const ColumnTraits& traits) const {
+    return is_fitting() ? traits.presence != ColumnTraits::Presence::kNever : traits.is_input();
+  }
+
+  [[nodiscard]] Result<void> missing_column_error(const std::string& name,
+                                                  std::string_view explanation) const {
+    const std::string names = format_column_names(file_.names, name);
+    const std::string usual =
+        is_fitting() ? "which the first file has; the header has " + names
+                     : fmt::format(
+                           "which the model was trained with; the header has {}; add it, "
+                           "even empty, or train a new model with --columns '{}=ignored'",
+                           names, name);
+    return error_at(
+        file_.name, {},
+        fmt::format(R"(no column "{}", {})", name, explanation.empty() ? usual : explanation));
+  }
+
+  [[nodiscard]] Occurrences locate(std::size_t row) const {
+    const std::size_t field = fields_[position_];
+    return reader_.locate(position_ == 0 ? row : rows_[row], field == kNoField ? 0 : field);
+  }
+
+  void convert_batch(LabelReader& labels) {
+    RowBatch& rows = out_.rows;
+    const std::size_t first = rows.label.size();
+    for (const std::uint32_t row : batch_.joined_rows) {
+      Occurrences joined = reader_.locate(row, 0);
+      joined.count = 1;
+      out_.stats.joined.merge(joined);
+    }
+    position_ = 0;
+    input_.select(0, batch_.columns[0], {});
+    labels.read(batch_, input_, rows_, rows.label);
+    for (std::size_t i = 0; i < rows_.size(); ++i) {
+      const std::uint64_t line = batch_.lines[rows_[i]];
+      rows.skip_lines(first + i, line - std::exchange(next_line_, line + 1));
+    }
+    block_.start_batch(std::span(rows.label).subspan(first));
+    for (position_ = 1; position_ < fields_.size(); ++position_) convert_column();
+    rows.weight.insert(rows.weight.end(), block_.weights().begin(), block_.weights().end());
+    rows.group.insert(rows.group.end(), block_.groups().begin(), block_.groups().end());
+    if (options_.use == TableUse::kPredict)
+      rows.exposure.insert(rows.exposure.end(), block_.exposures().begin(),
+                           block_.exposures().end());
+    if (options_.is_sample) return;
+    if (options_.lists_positions) return append_positions();
+    for (std::size_t i = 0; i < recipe_.crosses.size(); ++i) {
+      converter_.cross_encoders_[i].encode(block_, names_);
+      finish_term(recipe_.columns.size() + i);
+    }
+    block_.finish_batch();
+  }
+
+  void append_positions() {
+    out_.positions.resize(recipe_.columns.size());
+    for (const std::size_t column : columns_) {
+      const auto lanes = block_.list_cross_values(column);
+      out_.positions[column].resize(lanes.size());
+      for (std::size_t i = 0; i < lanes.size(); ++i)
+        std::ranges::transform(lanes[i], std::back_inserter(out_.positions[column][i]),
+                               &CrossValue::position);
+    }
+  }
+
+  void convert_column() {
+    ValueArray& values = batch_.columns[position_];
+    if (rows_.size() < batch_.row_count()) values.keep_rows(rows_);
+    const std::size_t index = columns_[position_ - 1];
+    input_.select(index, values, block_.weights());
+    const ColumnEncoder& encoder = *converter_.encoders_[index];
+    options_.is_sample ? encoder.observe(input_, block_, out_.values[index])
+                       : encoder.encode(input_, block_, names_);
+    finish_term(index);
+  }
+
+  void finish_term(std::size_t term) {
+    if (term_entries_) block_.copy_new_entries((*term_entries_)[term]);
+  }
+
+  // Fixed after construction.
+  const RowConverter& converter_;
+  const Recipe& recipe_ = converter_.recipe_;
+  const ConversionOptions& options_ = converter_.options_;
+  BatchReader& reader_;
+  const TableFile& file_ = reader_.file();
+  // Fixed after bind_columns().
+  std::vector<std::size_t> columns_;           ///< Indices of Recipe::columns.
+  std::vector<std::size_t> fields_{kNoField};  ///< The label, and then those of `columns_`.
+  // All batches so far.
+  ConvertedChunk out_;
+  NameProposals names_;
+  std::shared_ptr<std::vector<EntryLists>> term_entries_;  ///< Null unless requested.
+  FeatureBlock block_{converter_.layout_.first_hashed, recipe_.hash_bits};
+  std::uint64_t next_line_ = 1;
+  // The current batch.
+  RecordBatch batch_;
+  std::vector<std::uint32_t> rows_;  ///< The records that give a row.
+  std::size_t position_ = 0;         ///< The column of `input_`, as an index of `fields_`.
+  ColumnInput input_{options_.use, file_.decimal_separator,
+                     [this](std::size_t row) { return locate(row); }, out_.stats};
+};
+
+RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& options)
+    : recipe_(recipe),
+      options_(options),
+      layout_(recipe),
+      term_weights_(make_term_weights(recipe, options)) {
+  std::vector<bool> is_crossed(recipe.columns.size(), options.lists_positions);
+  for (std::size_t i = 0; i < recipe.crosses.size() && !options.is_sample; ++i) {
+    const Cross& cross = recipe.crosses[i];
+    for (const Factor& factor : cross.factors) is_crossed[factor.column] = true;
+    cross_encoders_.emplace_back(cross, recipe.columns, layout_.crosses[i], recipe.hash_bits);
+  }
+  options_.number_uses.resize(recipe.columns.size());
+  for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
+    encoders_.push_back(
+        recipe.columns[i].make_encoder({.name = recipe.columns[i].name,
+                                        .index = i,
+                                        .features = layout_.columns[i],
+                                        .first_hashed = layout_.first_hashed,
+                                        .hash_bits = recipe.hash_bits,
+                                        .ngrams = recipe.ngrams,
+                                        .has_char_ngrams = recipe.has_char_ngrams,
+                                        .decimal_separator = recipe.decimal_separator,
+                                        .is_crossed = is_crossed[i],
+                                        .collects_numbers = options_.number_uses[i].has_any(),
+                                        .term_weights = term_weights_,
+                                        .weighted_features = options.model_features,
+                                        .unweighted_features = recipe.unweighted_features}));
+  }
+  for (std::size_t i = 0; i < recipe.classes.size(); ++i) classes_.emplace(recipe.classes[i], i);
+}
+
+Result<ConvertedChunk> RowConverter::convert(const TableChunk& chunk, const FeatureNames* names,
+                                             bool keeps_terms) const {
+  constexpr std::size_t kUsualBytesPerEntry = 4;
+  const auto reader = make_batch_reader(chunk);
+  return Conversion(*this, *reader, names, keeps_terms)
+      .run(chunk.first_line, chunk.text.size() / kUsualBytesPerEntry);
+}
+
+Result<ConvertedChunk> RowConverter::convert(BatchReader& reader, bool keeps_terms) const {
+  return Conversion(*this, reader, nullptr, keeps_terms).run(1, 0);
+}
+
+std::set<std::string> RowConverter::list_needed_columns() const {
+  std::set<std::string> names{recipe_.label_column};
+  for (std::size_t i = 0; i < encoders_.size(); ++i) {
+    if (encoders_[i]) names.insert(recipe_.columns[i].name);
+  }
+  return names;
+}
+
+}  // namespace hogwild::sgd

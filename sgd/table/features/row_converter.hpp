@@ -1,0 +1,64 @@
+#pragma once
+
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "sgd/base/error.hpp"
+#include "sgd/data/dataset/row_batch.hpp"
+#include "sgd/table/features/feature_names.hpp"
+#include "sgd/table/features/label_reader.hpp"
+#include "sgd/table/readers/batch_reader.hpp"
+#include "sgd/table/recipe/recipe.hpp"
+
+namespace hogwild::sgd {
+
+/// The rows of one TableChunk, and what was observed while converting it.
+struct ConvertedChunk {
+  RowBatch rows{};
+  TableStats stats{};
+  NameVotes names{};
+  std::vector<ColumnValues> values{};  ///< For a sample, parallel to Recipe::columns.
+  /// For each column, its lanes with the CrossValue::position of each row.
+  std::vector<std::vector<std::vector<double>>> positions{};
+};
+
+/// Applies a Recipe to batches of records. Create it once per recipe: it precomputes tables.
+///
+/// Columns are matched by name, in any order, and unknown columns are ignored. The label column and
+/// weight columns are optional.
+/// Thread safety: all members are const, and may be called concurrently.
+class RowConverter {
+ public:
+  /// Creates a converter for `recipe`, which must outlive it and must not change.
+  RowConverter(const Recipe& recipe, const ConversionOptions& options);
+  RowConverter(const RowConverter&) = delete;  // The encoders refer to a member.
+
+  /// Converts all records of `chunk`. If `names` is not null, also proposes names for the hashed
+  /// features that it has not decided. With `keeps_terms`, also fills in RowBatch::term_entries.
+  /// Takes O(bytes) time.
+  /// Errors: a malformed chunk; a missing column; an invalid number, date, weight or label.
+  [[nodiscard]] Result<ConvertedChunk> convert(const TableChunk& chunk,
+                                               const FeatureNames* names = nullptr,
+                                               bool keeps_terms = false) const;
+  /// Converts all records of `reader` in the same way. The first is on line 1.
+  [[nodiscard]] Result<ConvertedChunk> convert(BatchReader& reader, bool keeps_terms = false) const;
+
+  [[nodiscard]] const Recipe& recipe() const { return recipe_; }
+  /// Returns the names of the columns that the conversion reads, including the label.
+  [[nodiscard]] std::set<std::string> list_needed_columns() const;
+
+ private:
+  class Conversion;
+
+  const Recipe& recipe_;
+  ConversionOptions options_;
+  FeatureLayout layout_;
+  TermWeights term_weights_;
+  std::vector<std::unique_ptr<ColumnEncoder>> encoders_;  ///< Per column; null if it is not read.
+  std::vector<CrossEncoder> cross_encoders_;
+  ClassIndices classes_;
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,339 @@
+#include "sgd/table/fitting/column_profile.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <cmath>
+#include <unordered_set>
+
+#include "sgd/base/block_hash.hpp"
+#include "sgd/base/codec.hpp"
+#include "sgd/base/decimal.hpp"
+#include "sgd/table/columns/numeric_column.hpp"
+#include "sgd/table/values/tokenizer.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+using SampledValues = std::span<const SampledValue>;
+
+/// Calls `try_value(value)`, which returns true for a valid one, on each of `values`. Gives up if
+/// hardly any are valid. Returns their number, and sets `first_invalid` if it is not null.
+double count_valid(SampledValues values, Example* first_invalid, const auto& try_value) {
+  constexpr std::size_t kMinInvalidToGiveUp = 200;
+  std::size_t valid = 0;
+  std::size_t invalid = 0;
+  for (const SampledValue& value : values) {
+    if (try_value(value)) {
+      ++valid;
+      continue;
+    }
+    if (invalid++ == 0 && first_invalid != nullptr)
+      *first_invalid = {std::string(value.text), value.line};
+    if (invalid > kMinInvalidToGiveUp + 10 * valid) break;
+  }
+  return static_cast<double>(valid);
+}
+
+void keep_first(const SampledValue& value, Example& example) {
+  if (example.text.empty()) example = {std::string(value.text), value.line};
+}
+
+void keep_first(const Example& later, Example& example) {
+  if (example.text.empty()) example = later;
+}
+
+std::chrono::year_month_day to_calendar_date(double days) {
+  return std::chrono::sys_days(std::chrono::days(std::lround(std::floor(days))));
+}
+
+/// Returns the unit of the first number. After plain numbers, "12o" is a typo and not a unit.
+std::string detect_unit(SampledValues values) {
+  constexpr std::size_t kMaxTried = 10;
+  for (const SampledValue& value : values.first(std::min(kMaxTried, values.size()))) {
+    if (parse_formatted_number(value.text, value.decimal_separator) ||
+        parse_date(value.text, DateOrder::kBySeparator) ||
+        parse_date(value.text, DateOrder::kDayFirst) ||
+        parse_date(value.text, DateOrder::kYearFirst))
+      return {};
+    if (const std::string_view unit = find_unit(value.text); !unit.empty())
+      return std::string(unit);
+  }
+  return {};
+}
+
+/// Returns true if the valid number `text` is a boolean, or has only a sign, digits, a point and an
+/// exponent.
+bool is_plain(std::string_view text) {
+  const auto is_plain_byte = [](char c) {
+    return is_digit(c) || c == '.' || c == '-' || c == '+' || c == 'e' || c == 'E';
+  };
+  return std::ranges::all_of(text, is_plain_byte) || parse_boolean(text);
+}
+
+NumberProfile profile_numbers(SampledValues values) {
+  NumberProfile numbers;
+  const NumericColumn reading{.unit = detect_unit(values)};
+  std::optional<double> last;
+  numbers.valid = count_valid(values, &numbers.first_invalid, [&](const SampledValue& value) {
+    const auto number = reading.parse(value.text, value.decimal_separator);
+    if (!number) return false;
+    numbers.plain += is_plain(value.text) ? 1 : 0;
+    numbers.are_integers &= *number == std::floor(*number);
+    numbers.has_leading_zero |= has_leading_zero(value.text);
+    numbers.is_ascending &= !last || *number > *last;
+    numbers.steps += last ? 1U : 0U;
+    numbers.unit_steps += last == *number - 1 ? 1U : 0U;
+    numbers.range.merge({*number, *number});
+    last = number;
+    return true;
+  });
+  const auto count = static_cast<double>(values.size());
+  if (!numbers.is_ascending || !numbers.are_integers) numbers.range = kEmptyRange;
+  if (2 * numbers.valid > count) numbers.unit = reading.unit;
+  if (numbers.plain < count) {
+    numbers.durations = count_valid(
+        values, nullptr, [](const SampledValue& value) { return parse_seconds(value.text); });
+  }
+  const std::size_t length = values.front().text.size();
+  const auto is_code = [length](const SampledValue& value) {
+    return value.text.size() == length && std::ranges::all_of(value.text, is_digit);
+  };
+  numbers.code_length = std::ranges::all_of(values, is_code) ? length : 0;
+  return numbers;
+}
+
+void merge_zones(const std::optional<std::string>& other, std::optional<std::string>& zone) {
+  if (other) zone = !zone || zone == other ? *other : "";
+}
+
+/// Returns true if `text` starts with a year of four digits, which leaves nothing to a DateOrder.
+bool starts_with_long_year(std::string_view text) {
+  return text.size() > 4 && std::ranges::all_of(text.substr(0, 4), is_digit) && !is_digit(text[4]);
+}
+
+/// Returns the year of the date `text`, from 0 to 99, if it is written with two digits.
+std::optional<unsigned> find_short_year(std::string_view text, DateOrder order) {
+  if (starts_with_long_year(text)) return std::nullopt;
+  const auto days = parse_date(text, order, 2000);
+  if (!days || days == parse_date(text, order, 1900)) return std::nullopt;
+  return static_cast<unsigned>(static_cast<int>(to_calendar_date(*days).year()) % 100);
+}
+
+DateProfile profile_dates(SampledValues values, DateOrder order) {
+  DateProfile dates;
+  dates.valid = count_valid(values, &dates.first_invalid, [&](const SampledValue& value) {
+    const auto time = parse_time(value.text, order);
+    if (!time) return false;
+    const double days = time->to_days(0);
+    dates.dated += time->has_date ? 1 : 0;
+    dates.zoned += time->offset_seconds ? 1 : 0;
+    if (time->offset_seconds && dates.zone != "") merge_zones(time->format_zone(), dates.zone);
+    dates.range.merge({days, days});
+    dates.are_firsts = dates.are_firsts && to_calendar_date(days).day() == std::chrono::day(1);
+    if (const auto year = find_short_year(value.text, order)) {
+      dates.short_years[*year / 64] |= std::uint64_t{1} << *year % 64;
+      keep_first(value, dates.first_short_year);
+    }
+    return true;
+  });
+  return dates;
+}
+
+void add_date_profiles(SampledValues values, std::optional<DateOrder> further,
+                       ColumnProfile& profile) {
+  using enum DateOrder;
+  if (std::ranges::all_of(values, starts_with_long_year, &SampledValue::text))
+    return profile.dates.fill(profile_dates(values, kBySeparator));
+  for (const DateOrder order : {kMonthFirst, kDayFirst, kYearFirst, kBySeparator}) {
+    if (order != kMonthFirst || further == order)
+      profile.dates[static_cast<std::size_t>(order)] = profile_dates(values, order);
+  }
+  if (profile.date(kBySeparator).valid + profile.date(kDayFirst).valid == 0) return;
+  const auto ambiguous = std::ranges::find_if(values, [](const SampledValue& value) {
+    return parse_date(value.text, kBySeparator) != parse_date(value.text, kDayFirst);
+  });
+  profile.do_orders_differ = ambiguous != values.end();
+  if (profile.do_orders_differ) keep_first(*ambiguous, profile.first_ambiguous_date);
+  const SampledValue& first = values.front();
+  if (first.decimal_separator == ',' || first.text.substr(0, 3).contains('.'))
+    profile.dotted = profile.weight;
+}
+
+/// Sets `profile.words`, given the `hashes` of `values`.
+void add_word_profile(SampledValues values, const std::vector<std::uint64_t>& hashes,
+                      ColumnProfile& profile) {
+  WordProfile& words = profile.words;
+  for (const SampledValue& value : values)
+    words.spaces += static_cast<std::uint64_t>(std::ranges::count(value.text, ' '));
+  // The terms decide only about short values that are not numbers. Otherwise their count will do.
+  if (profile.has_long_values() || profile.numbers.plain == profile.weight) {
+    words.terms =
+        profile.distinct.count_in_parts * (words.spaces + profile.values) / profile.values;
+    words.distinct_terms.count_in_parts = words.terms;
+    return;
+  }
+  Tokenizer tokenizer(1);
+  std::unordered_set<std::uint64_t> seen;
+  std::vector<std::uint64_t> terms;
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    if (!seen.insert(hashes[i]).second) continue;
+    tokenizer.for_each_ngram(values[i].text,
+                             [&](std::string_view term) { terms.push_back(hash_chunk(term)); });
+  }
+  words.terms = terms.size();
+  words.distinct_terms = DistinctValues::from_hashes(terms);
+}
+
+void merge_numbers(const NumberProfile& other, NumberProfile& numbers) {
+  if (numbers.unit.empty() || other.unit.empty() || numbers.unit == other.unit) {
+    numbers.valid += other.valid;
+    if (numbers.unit.empty()) numbers.unit = other.unit;
+  } else if (other.valid > numbers.valid) {  // The numbers in the rarer unit are invalid.
+    numbers.valid = other.valid + numbers.plain;
+    numbers.unit = other.unit;
+  } else {
+    numbers.valid += other.plain;
+  }
+  numbers.plain += other.plain;
+  numbers.durations += other.durations;
+  numbers.are_integers &= other.are_integers;
+  numbers.has_leading_zero |= other.has_leading_zero;
+  if (other.code_length && numbers.code_length != other.code_length)
+    numbers.code_length = numbers.code_length ? 0 : other.code_length;
+  numbers.is_ascending &= other.is_ascending;
+  numbers.steps += other.steps;
+  numbers.unit_steps += other.unit_steps;
+  numbers.range.merge(other.range);
+  keep_first(other.first_invalid, numbers.first_invalid);
+}
+
+void merge_dates(const DateProfile& other, DateProfile& dates) {
+  dates.valid += other.valid;
+  dates.dated += other.dated;
+  dates.zoned += other.zoned;
+  merge_zones(other.zone, dates.zone);
+  dates.range.merge(other.range);
+  dates.are_firsts &= other.are_firsts;
+  for (std::size_t i = 0; i < dates.short_years.size(); ++i)
+    dates.short_years[i] |= other.short_years[i];
+  keep_first(other.first_invalid, dates.first_invalid);
+  keep_first(other.first_short_year, dates.first_short_year);
+}
+
+/// Encodes or decodes amounts of rows.
+void code_amounts(Codec& codec, std::same_as<double> auto&... amounts) {
+  codec.fixed(amounts...);
+  codec.check([&] { return ((amounts >= 0.0 && amounts < 0x1p60) && ...); });
+}
+
+void code_range(Codec& codec, NumberRange& range) {
+  codec.fixed(range.min, range.max);
+  codec.check([&] { return !std::isnan(range.min) && !std::isnan(range.max); });
+}
+
+void code_numbers(Codec& codec, NumberProfile& numbers) {
+  code_amounts(codec, numbers.valid, numbers.plain, numbers.durations);
+  codec.array(numbers.unit, Codec::kAnySize);
+  codec.flags(numbers.are_integers, numbers.has_leading_zero, numbers.is_ascending,
+              numbers.code_length);
+  if (numbers.code_length) codec.counter(*numbers.code_length);
+  codec.counter(numbers.steps, numbers.unit_steps);
+  code_range(codec, numbers.range);
+}
+
+void code_dates(Codec& codec, DateProfile& dates) {
+  bool has_dates = dates.valid > 0.0;
+  codec.flags(has_dates, dates.are_firsts, dates.zone);
+  if (dates.zone) codec.array(*dates.zone, Codec::kAnySize);
+  if (!has_dates) return;
+  code_amounts(codec, dates.valid, dates.dated, dates.zoned);
+  code_range(codec, dates.range);
+  codec.fixed(dates.short_years);
+}
+
+}  // namespace
+
+ColumnProfile ColumnProfile::from_values(std::span<const SampledValue> all, double rows,
+                                         std::optional<DateOrder> order) {
+  ColumnProfile profile{.rows = rows};
+  std::vector<SampledValue> values;
+  std::vector<std::uint64_t> hashes;
+  for (const SampledValue& value : all) {
+    if (is_missing(value.text)) {
+      profile.missing.add(value.text);
+    } else {
+      values.push_back(value);
+      hashes.push_back(hash_chunk(to_key(value.text, value.decimal_separator)));
+    }
+  }
+  if (values.empty()) return profile;
+  profile.values = values.size();
+  profile.weight = static_cast<double>(values.size());
+  keep_first(values.front(), profile.first);
+  profile.distinct = DistinctValues::from_hashes(hashes);
+  profile.numbers = profile_numbers(values);
+  if (profile.numbers.plain < profile.weight) add_date_profiles(values, order, profile);
+  add_word_profile(values, hashes, profile);
+  return profile;
+}
+
+void ColumnProfile::merge(const ColumnProfile& other) {
+  for (std::size_t i = 0; i < types.size(); ++i) {
+    types[i].is_present |= other.types[i].is_present;
+    types[i].values += other.types[i].values;
+    if (types[i].file.empty()) types[i].file = other.types[i].file;
+  }
+  rows += other.rows;
+  weight += other.weight;
+  values += other.values;
+  missing.merge(other.missing);
+  distinct.merge(other.distinct);
+  merge_numbers(other.numbers, numbers);
+  for (std::size_t i = 0; i < dates.size(); ++i) merge_dates(other.dates[i], dates[i]);
+  do_orders_differ |= other.do_orders_differ;
+  dotted += other.dotted;
+  words.spaces += other.words.spaces;
+  words.terms += other.words.terms;
+  words.distinct_terms.merge(other.words.distinct_terms);
+  keep_first(other.first, first);
+  keep_first(other.first_ambiguous_date, first_ambiguous_date);
+}
+
+void ColumnProfile::scale(double factor) {
+  for (double* amount :
+       {&rows, &weight, &dotted, &numbers.valid, &numbers.plain, &numbers.durations})
+    *amount *= factor;
+  for (DateProfile& each : dates) {
+    for (double* amount : {&each.valid, &each.dated, &each.zoned}) *amount *= factor;
+  }
+}
+
+void ColumnProfile::copy_examples(const ColumnProfile& own) {
+  first = own.first;
+  first_ambiguous_date = own.first_ambiguous_date;
+  numbers.first_invalid = own.numbers.first_invalid;
+  for (std::size_t i = 0; i < dates.size(); ++i) {
+    dates[i].first_invalid = own.dates[i].first_invalid;
+    dates[i].first_short_year = own.dates[i].first_short_year;
+  }
+  for (std::size_t i = 0; i < types.size(); ++i) types[i].file = own.types[i].file;
+}
+
+void code(Codec& codec, ColumnProfile& profile) {
+  for (TypeEvidence& type : profile.types) {
+    codec.flags(type.is_present);
+    codec.counter(type.values);
+  }
+  code_amounts(codec, profile.rows, profile.weight, profile.dotted);
+  codec.counter(profile.values, profile.words.spaces, profile.words.terms);
+  std::vector<std::string> spellings(profile.missing.texts.begin(), profile.missing.texts.end());
+  codec.strings(spellings, MissingSpellings::kMaxCount, MissingSpellings::kMaxBytes);
+  if (codec.is_reading()) profile.missing.texts.insert(spellings.begin(), spellings.end());
+  code(codec, profile.distinct);
+  code_numbers(codec, profile.numbers);
+  for (DateProfile& dates : profile.dates) code_dates(codec, dates);
+  codec.flags(profile.do_orders_differ);
+  code(codec, profile.words.distinct_terms);
+}
+
+}  // namespace hogwild::sgd

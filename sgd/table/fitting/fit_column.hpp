@@ -1,0 +1,38 @@
+#pragma once
+
+#include <expected>
+#include <string>
+
+#include "sgd/table/fitting/column_profile.hpp"
+#include "sgd/table/recipe/recipe.hpp"
+
+namespace hogwild::sgd {
+
+/// The result of fit_column().
+struct FittedColumn {
+  Column column{};     ///< Has its name, its kind and the format of its values, but no statistics.
+  std::string note{};  ///< Explains a guess that the user may want to override, or is empty.
+  /// True if the decision has depended on how often values repeat, or might in more rows. Other
+  /// shards then need the hashes in the profile.
+  bool needs_hashes = false;
+};
+
+/// Decides how to read the column `name`. This is the only place that does, for every route.
+///
+/// If the user has `declared` the kind, only the format is inferred. Otherwise the types of its
+/// writer decide, if it has any and they leave no doubt. Then the first rule that applies decides:
+///
+///   ignored      it has no values, or numbers the rows
+///   categorical  it has codes of equal length with leading zeros, such as 02134, or repeating
+///                integers and a name such as user_id
+///   numeric      99 % of its values are numbers, or 90 % if they hardly repeat; likewise date
+///   categorical  it has a few values that repeat, however long they are
+///   text         its values are long, or their words repeat while the values do not
+///   ignored      no value repeats
+///   categorical  in all other cases
+///
+/// Returns a message for the user if files have values of types that contradict each other.
+[[nodiscard]] std::expected<FittedColumn, std::string> fit_column(
+    std::string name, const ColumnProfile& profile, const DeclaredColumn* declared = nullptr);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,92 @@
+// The part of RecipeFitter in the rounds in which shards agree on a recipe; see table_evidence.hpp.
+#include <algorithm>
+#include <utility>
+
+#include "sgd/table/fitting/recipe_fitter.hpp"
+
+namespace hogwild::sgd {
+
+TableEvidence RecipeFitter::share_profile() const {
+  TableProfile profile = profile_;
+  profile.rows = stats_.rows;
+  if (!profile.is_regression) profile.labels = stats_.labels;
+  for (std::size_t i = 0; i < profile.columns.size(); ++i) {
+    ColumnProfile& column = profile.columns[i];
+    const bool is_declared = options_.find_declaration(profile.names[i]) != nullptr;
+    // A declared kind needs no evidence, except for the format of numbers and dates.
+    if (is_declared && !recipe_.columns[i].scale()) column = {};
+    if (!decisions_[i].needs_hashes) {
+      column.distinct.smallest.clear();
+      column.words.distinct_terms.smallest.clear();
+    }
+    const auto rows = static_cast<double>(stats_.rows);
+    if (column.rows > 0.0 && column.rows < rows) column.scale(rows / column.rows);
+  }
+  return {std::move(profile)};
+}
+
+Result<RecipeFitter> RecipeFitter::adopt(const TableEvidence& all) const {
+  RecipeFitter common(options_, name_);
+  common.is_sample_spread_ = is_sample_spread_;
+  common.profile_ = all.profile;
+  common.profile_.unnamed = profile_.unnamed;
+  const auto invalid = [this] { return file_error(name_, "the shards' statistics do not fit it"); };
+  const std::vector<std::string>& names = all.profile.names;
+  if (!std::ranges::is_permutation(names, profile_.names)) return invalid();
+  for (std::size_t i = 0; i < names.size(); ++i)
+    common.profile_.columns[i].copy_examples(profile_.columns[find_column(names[i])]);
+  if (auto decided = common.decide_columns(); !decided) return std::unexpected(decided.error());
+  if (auto valid = common.validate_crosses(); !valid) return std::unexpected(valid.error());
+  common.stats_ = {.rows = all.profile.rows, .labels = all.profile.labels};
+  if (auto labeled = common.update_labels(/*is_complete=*/true); !labeled)
+    return std::unexpected(labeled.error());
+  if (!all.sample) return common;
+
+  if (all.sample->columns.size() != common.recipe_.columns.size()) return invalid();
+  common.fit_parameters(*all.sample);
+  common.stats_ = all.sample->stats;
+  common.stats_.labels = all.profile.labels;
+  common.is_sample_complete_ = all.sample->is_complete;
+  if (auto scaled = common.update_scales(/*is_first=*/true); !scaled)
+    return std::unexpected(scaled.error());
+  if (auto valid = common.validate_numbers(); !valid) return std::unexpected(valid.error());
+  // The statistics come from other nodes, so the recipe is checked like one from a file.
+  if (!parse_recipe(format_recipe(common.make_provisional_recipe()), name_)) return invalid();
+  common.stats_.targets = stats_.targets;
+  common.stats_.extreme_target = stats_.extreme_target;
+  return common;
+}
+
+std::size_t RecipeFitter::find_column(const std::string& name) const {
+  return static_cast<std::size_t>(std::ranges::find(recipe_.columns, name, &Column::name) -
+                                  recipe_.columns.begin());
+}
+
+Result<SampleSummary> RecipeFitter::share_sample(const RecipeFitter& common,
+                                                 const TableSample& sample,
+                                                 unsigned threads) const {
+  const Recipe& recipe = common.recipe_;
+  auto summary =
+      summarize_sample(sample, recipe, common.conversion_options(), options_.holdout, threads);
+  if (!summary) return summary;
+  add_misfit_categories(recipe, *summary);
+  if (sample.is_complete) return summary;
+  const auto sampled_rows = static_cast<double>(std::max<std::uint64_t>(1, summary->stats.rows));
+  summary->is_complete = true;
+  summary->stats.rows = stats_.rows;
+  for (std::size_t i = 0; i < common.decisions_.size(); ++i) {
+    summary->columns[i].scale(static_cast<double>(stats_.rows) / sampled_rows);
+    if (!recipe.columns[i].scale()) continue;
+    // If this shard has read the column in the same way, it has statistics of all its rows.
+    const std::size_t own = find_column(recipe.columns[i].name);
+    if (decisions_[own].column == common.decisions_[i].column) {
+      summary->stats.numbers[i] = stats_.numbers[own];
+      summary->stats.unexpected[i] = stats_.column(own).unexpected;
+    } else if (profile_.columns[own].values > 0) {
+      summary->is_complete = false;
+    }
+  }
+  return summary;
+}
+
+}  // namespace hogwild::sgd

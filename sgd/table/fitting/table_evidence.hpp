@@ -1,0 +1,48 @@
+#pragma once
+
+// Private shards agree on a recipe in three rounds. In each, the creator of the run sends the
+// merged answers of the round before, and every shard draws the same conclusions from them:
+//
+//   round   the request has           a shard                            and answers with
+//   1       nothing                   reads its rows                     its profile
+//   2       the profile               decides the kinds and the classes  the summary of its sample
+//   3       the profile and summary   fits the recipe, reads its rows    the hash of the recipe
+//
+// So no shard lists the values of a column before all have found it to be categorical.
+
+#include <cstdint>
+#include <expected>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "sgd/table/fitting/sample_summary.hpp"
+#include "sgd/table/fitting/table_profile.hpp"
+
+namespace hogwild::sgd {
+
+/// What one shard tells the others about its table, or what all of them have told.
+struct TableEvidence {
+  TableProfile profile{};
+  std::optional<SampleSummary> sample{};
+  std::string recipe_hash{};  ///< In the answer of round 3, the result of hash_recipe().
+  std::uint64_t id = 0;       ///< Identifies a request. An answer has the id of its request.
+};
+
+/// Evidence that messages share. It is null for rows that need no recipe, or have one.
+using SharedEvidence = std::shared_ptr<const TableEvidence>;
+
+/// Returns the request that follows on the `answers` to `request`, which is null in round 1.
+/// Returns null after round 3, and a message for the user if the shards do not fit together.
+/// REQUIRES: there is an answer, and none is null.
+[[nodiscard]] std::expected<SharedEvidence, std::string> plan_next_round(
+    const SharedEvidence& request, std::span<const SharedEvidence> answers);
+
+/// Returns `evidence` as the other nodes will see it, without its examples.
+[[nodiscard]] SharedEvidence share_evidence(TableEvidence evidence);
+
+/// Encodes or decodes `evidence`, depending on the direction of `codec`. Decoding validates it.
+void code(Codec& codec, SharedEvidence& evidence);
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,388 @@
+#include "sgd/table/fitting/table_profile.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <cmath>
+#include <deque>
+#include <map>
+#include <set>
+
+#include "sgd/base/block_hash.hpp"
+#include "sgd/base/mix64.hpp"
+#include "sgd/base/parallel.hpp"
+#include "sgd/data/io/file_type.hpp"
+#include "sgd/table/fitting/fit_column.hpp"
+#include "sgd/table/readers/batch_reader.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// The columns are profiled in this many rows, or in fewer if the table is wide.
+constexpr std::size_t kMaxProfiledRows = 10'000;
+constexpr std::size_t kMinProfiledRows = 256;
+constexpr std::size_t kMaxProfiledValues = 400'000;
+
+/// The values that one chunk contributes to the profiles.
+///
+/// They come in short runs of records, which show if a column counts up. A hash selects the runs,
+/// because equal steps could miss the repeats in periodic data.
+class ChunkSample {
+ public:
+  struct Column {
+    std::vector<SampledValue> values{};
+    std::array<TypeEvidence, kWriterTypes> types{};
+  };
+
+  /// Reads the columns `names` from `chunk`, which must outlive this object, and follows
+  /// `lines_before` lines of the sample. It picks about `rate` records per line.
+  void read(const TableChunk& chunk, std::span<const std::string> names, std::uint64_t lines_before,
+            double rate) {
+    constexpr std::uint64_t kRunRecords = 32;
+    reader_ = make_batch_reader(chunk);
+    std::vector<std::size_t> fields;
+    for (const std::string& name : names) fields.push_back(chunk.file->find_field(name));
+    columns.resize(names.size());
+    std::uint64_t index = lines_before;
+    std::vector<std::size_t> picked;
+    for (RecordBatch batch; reader_->read(fields, batch);) {
+      // A record may have several lines.
+      const double share = rate *
+                           static_cast<double>(batch.lines.back() + 1 - batch.lines.front()) /
+                           static_cast<double>(batch.row_count());
+      picked.clear();
+      for (std::size_t row = 0; row < batch.row_count(); ++row, ++index) {
+        if (index < kRunRecords ||
+            static_cast<double>(mix64(index / kRunRecords)) <= share * 0x1p64)
+          picked.push_back(row);
+      }
+      rows += picked.size();
+      for (std::size_t i = 0; i < columns.size(); ++i) {
+        count_types(batch.columns[i], chunk.file->name, columns[i]);
+        add_values(batch, i, picked, chunk);
+      }
+    }
+    // The pass over all rows reports errors in the middle of a file, with their true lines.
+    if (chunk.has_true_lines) status = reader_->status();
+  }
+
+  std::vector<Column> columns;
+  std::uint64_t rows = 0;
+  Result<void> status;
+
+ private:
+  static void count_types(const ValueArray& values, const std::string& file, Column& column) {
+    if (values.writer_type == WriterType::kUnknown) return;
+    TypeEvidence& type = column.types[static_cast<std::size_t>(values.writer_type)];
+    type.is_present = true;
+    if (values.type != ValueArray::Type::kStrings) {
+      type.values += static_cast<std::uint64_t>(
+          std::ranges::count_if(values.numbers, [](double x) { return !std::isnan(x); }));
+    } else if (!std::ranges::all_of(values.strings, is_missing)) {
+      ++type.values;
+    }
+    if (type.values > 0 && type.file.empty()) type.file = file;
+  }
+
+  void add_values(const RecordBatch& batch, std::size_t column, std::span<const std::size_t> picked,
+                  const TableChunk& chunk) {
+    // If the type decides the kind, a few values show the format, however rare they are.
+    constexpr std::size_t kMaxTypedValues = 32;
+    const ValueArray& array = batch.columns[column];
+    std::vector<SampledValue>& values = columns[column].values;
+    const char separator = chunk.file->decimal_separator;
+    const auto add = [&](std::size_t row) {
+      const bool is_string = array.type == ValueArray::Type::kStrings;
+      if (is_string ? array.strings[row].empty() : std::isnan(array.numbers[row])) return;
+      if (!is_string) array.append_text(row, separator, formatted_.emplace_back());
+      values.push_back({is_string ? array.strings[row] : formatted_.back(), separator,
+                        chunk.has_true_lines ? batch.lines[row] : 0});
+    };
+    const std::optional<std::size_t> fraction = find_fraction(array);
+    if (array.writer_type < WriterType::kNumber && !fraction) {
+      std::ranges::for_each(picked, add);
+      return;
+    }
+    for (std::size_t row = 0; row < array.size() && values.size() < kMaxTypedValues; ++row)
+      add(row);
+    if (fraction) add(*fraction);
+  }
+
+  /// Returns the first row whose typed number is certainly no id.
+  static std::optional<std::size_t> find_fraction(const ValueArray& array) {
+    if (!array.has_plain_numbers() || array.type <= ValueArray::Type::kIntegers)
+      return std::nullopt;
+    const auto found =
+        std::ranges::find_if(array.numbers, [](double x) { return x > std::floor(x); });
+    if (found == array.numbers.end()) return std::nullopt;
+    return static_cast<std::size_t>(found - array.numbers.begin());
+  }
+
+  std::unique_ptr<BatchReader> reader_;  ///< Owns some of the strings.
+  std::deque<std::string> formatted_;
+};
+
+/// Records from all over a sample, arranged by the columns of the first file.
+class SampledTable {
+ public:
+  /// `sample` must outlive this object.
+  SampledTable(const TableSample& sample, unsigned threads)
+      : file_(*sample.chunks.front().file), chunks_(sample.chunks.size()) {
+    const std::size_t rows =
+        std::clamp(kMaxProfiledValues / file_.names.size(), kMinProfiledRows, kMaxProfiledRows);
+    std::vector<std::uint64_t> lines{0};
+    for (const TableChunk& chunk : sample.chunks) lines.push_back(lines.back() + chunk.line_count);
+    const double rate =
+        static_cast<double>(rows) / std::max(1.0, static_cast<double>(lines.back()));
+    parallel_for(chunks_.size(), threads, [&](std::size_t i) {
+      chunks_[i].read(sample.chunks[i], file_.names, lines[i], rate);
+    });
+  }
+
+  [[nodiscard]] Result<void> status() const {
+    const auto failed = std::ranges::find_if(chunks_, [](auto& chunk) { return !chunk.status; });
+    return failed == chunks_.end() ? Result<void>() : failed->status;
+  }
+
+  [[nodiscard]] std::vector<SampledValue> list_values(std::size_t column) const {
+    std::vector<SampledValue> values;
+    for (const ChunkSample& chunk : chunks_)
+      std::ranges::copy(chunk.columns[column].values, std::back_inserter(values));
+    return values;
+  }
+
+  [[nodiscard]] ColumnProfile profile(std::size_t column, const DeclaredColumn* declared) const {
+    double rows = 0.0;
+    for (const ChunkSample& chunk : chunks_) rows += static_cast<double>(chunk.rows);
+    ColumnProfile profile = ColumnProfile::from_values(
+        list_values(column), rows, declared != nullptr ? declared->date_order : std::nullopt);
+    for (const ChunkSample& chunk : chunks_) profile.merge({.types = chunk.columns[column].types});
+    return profile;
+  }
+
+  /// Returns true if each name in the header could be a value of its column, given the `profiles`.
+  /// Names that count up, such as 0, 1, 2 or 2024, 2025, are real names.
+  [[nodiscard]] bool is_header_data(std::span<const ColumnProfile> profiles,
+                                    const RecipeOptions& options) const {
+    std::vector<double> numbers;
+    std::size_t fitting = 0;
+    for (std::size_t i = 0; i < file_.header.size(); ++i) {
+      const std::string& name = file_.header[i];
+      if (is_missing(name)) continue;
+      const Column column =
+          fit_column(file_.names[i], profiles[i], options.find_declaration(file_.names[i]))
+              .value_or(FittedColumn())
+              .column;
+      if (column.scale() != nullptr) {
+        const auto number = column.parse(name, file_.decimal_separator);
+        if (!number) return false;
+        numbers.push_back(*number);
+      } else if (std::ranges::count(list_values(i), name, &SampledValue::text) > 0) {
+        ++fitting;
+      } else if (column.traits().lists_values && has_few_values(profiles[i])) {
+        return false;
+      }
+    }
+    const auto breaks_count = [](double a, double b) { return b != a + 1; };
+    const bool counts_up =
+        numbers.size() > 1 && std::ranges::adjacent_find(numbers, breaks_count) == numbers.end();
+    return !counts_up && numbers.size() + fitting > 0;
+  }
+
+ private:
+  /// Returns true if the values repeat so often that one more row would repeat one too.
+  static bool has_few_values(const ColumnProfile& profile) {
+    return std::ranges::count(profile.distinct.smallest, 1U, &DistinctValues::Entry::count) == 0;
+  }
+
+  const TableFile& file_;
+  std::vector<ChunkSample> chunks_;
+};
+
+/// Returns the error for an option that names a column which `file` lacks.
+std::unexpected<DataError> unknown_column_error(const TableFile& file, const std::string& name) {
+  const std::string names = format_column_names(file.names, name);
+  return error_at(file.name, {}, fmt::format(R"(no column "{}"; the header has {})", name, names));
+}
+
+/// Returns the name of the label column of `file`, or "" if it need not have one.
+Result<std::string> find_label(const TableFile& file, const RecipeOptions& options) {
+  const std::string& given = options.label_column;
+  std::string wanted = given.empty() ? "label" : given;
+  if (wanted == "last" && file.find_field(wanted) == kNoField)
+    wanted = file.names[file.width() - 1];
+  if (file.find_field(wanted) != kNoField) return wanted;
+  if (given.empty() && !options.needs_labels) return "";
+  if (!file.has_header) {
+    return error_at(file.name, {},
+                    fmt::format("the table has no header; expected --label last, or --label with a "
+                                "column number from 1 to {}",
+                                file.width()));
+  }
+  if (!given.empty()) return unknown_column_error(file, given);
+  return error_at(file.name, {},
+                  R"(no column is called "label"; expected --label with one of )" +
+                      format_column_names(file.names));
+}
+
+Result<void> validate_declarations(const TableFile& file, const RecipeOptions& options,
+                                   const std::string& name) {
+  for (const DeclaredColumn& declared : options.columns) {
+    if (declared.zone && !TimeZone::load(*declared.zone)) {
+      return file_error(name,
+                        fmt::format("--columns: unknown time zone {}; expected UTC, an offset, or "
+                                    "a name such as Europe/Rome, which needs the package tzdata",
+                                    quote_value(*declared.zone)));
+    }
+    if (file.find_field(declared.name) == kNoField)
+      return unknown_column_error(file, declared.name);
+  }
+  return {};
+}
+
+/// Returns true if the labels with this `profile` are numbers to predict, whatever the other rows
+/// have. That saves counting them as classes.
+bool has_measurements(const ColumnProfile& profile) {
+  const NumberProfile& numbers = profile.numbers;
+  return profile.distinct.count_in_parts > 2 && numbers.valid == profile.weight &&
+         !numbers.are_integers && !numbers.has_leading_zero;
+}
+
+std::uint64_t hash_options(const RecipeOptions& options) {
+  std::set<std::string> columns;
+  for (const DeclaredColumn& column : options.columns) {
+    columns.insert(
+        fmt::format("{}={}:{}:{}@{}", column.name, std::to_underlying(column.kind),
+                    std::to_underlying(column.date_order.value_or(DateOrder::kBySeparator)),
+                    column.first_year.value_or(0), column.zone.value_or("")));
+  }
+  return hash_chunk(fmt::format("{} {} {} {} {} {} {} {} {}", std::to_underlying(options.format),
+                                options.hash_bits, options.ngrams, options.has_splines, columns,
+                                options.crosses, options.classes, options.has_char_ngrams,
+                                options.has_auto_features));
+}
+
+}  // namespace
+
+Result<std::vector<ColumnProfile>> profile_columns(const TableSample& sample,
+                                                   std::span<const std::string> names,
+                                                   const RecipeOptions& options, unsigned threads) {
+  const SampledTable table(sample, threads);
+  if (const auto read = table.status(); !read) return std::unexpected(read.error());
+  std::vector<ColumnProfile> profiles(names.size());
+  parallel_for(names.size(), threads, [&](std::size_t i) {
+    const std::size_t field = sample.chunks.front().file->find_field(names[i]);
+    if (field != kNoField) profiles[i] = table.profile(field, options.find_declaration(names[i]));
+  });
+  return profiles;
+}
+
+Result<TableProfile> profile_table(const TableSample& sample, const RecipeOptions& options,
+                                   const std::string& name, unsigned threads) {
+  TableProfile profile{.options_hash = hash_options(options),
+                       .is_regression = is_regression(options.label_kind)};
+  if (options.format == InputFormat::kText) return profile;
+  const TableFile& file = *sample.chunks.front().file;
+  profile.delimiter = file.dialect.delimiter;
+  profile.decimal_separator = file.decimal_separator;
+  profile.has_header = file.has_header;
+  const SampledTable table(sample, threads);
+  std::vector<ColumnProfile> columns(file.names.size());
+  parallel_for(columns.size(), threads, [&](std::size_t i) {
+    columns[i] = table.profile(i, options.find_declaration(file.names[i]));
+  });
+
+  const Result<std::string> label = find_label(file, options);
+  const bool is_label_named =
+      label && !label->empty() && options.label_column != "last" && !parse_formatted_number(*label);
+  if (!is_label_named && !file.is_binary) {
+    if (const auto foreign = describe_foreign_format(sample.chunks.front().text.view());
+        foreign && !label)
+      return file_error(file.name, *foreign);
+    if (!options.csv.has_header && table.is_header_data(columns, options)) {
+      return error_at(file.name, {},
+                      "the first line looks like data, not like column names; if the table has no "
+                      "header, use --header=false with --label last or --label NUMBER, and "
+                      "otherwise --header=true");
+    }
+  }
+  if (!label) return std::unexpected(label.error());
+  if (const auto read = table.status(); !read) return std::unexpected(read.error());
+  if (const auto valid = validate_declarations(file, options, name); !valid)
+    return std::unexpected(valid.error());
+
+  profile.label_column = *label;
+  for (std::size_t i = 0; i < columns.size(); ++i) {
+    if (file.names[i].empty()) {
+      profile.unnamed.push_back(std::to_string(i + 1));
+    } else if (file.names[i] == *label) {
+      profile.label_position = profile.names.size();
+      profile.label_unit = columns[i].numbers.unit;
+      profile.is_regression |=
+          options.label_kind == LabelKind::kGuess && has_measurements(columns[i]);
+    } else {
+      profile.names.push_back(file.names[i]);
+      profile.columns.push_back(std::move(columns[i]));
+    }
+  }
+  return profile;
+}
+
+std::expected<TableProfile, std::string> merge_profiles(
+    std::span<const TableProfile* const> parts) {
+  TableProfile all = *parts.front();
+  std::map<std::string_view, std::size_t> indices;
+  for (const std::string& name : parts.front()->names) indices.emplace(name, indices.size());
+  const auto is_known = [&](const std::string& name) { return indices.contains(name); };
+  for (const TableProfile* part : parts.subspan(1)) {
+    if (part->options_hash != all.options_hash || part->label_column != all.label_column ||
+        part->names.size() != all.names.size() || !std::ranges::all_of(part->names, is_known))
+      return std::unexpected("the shards differ in their columns, or in options such as --label");
+    for (std::size_t i = 0; i < part->names.size(); ++i)
+      all.columns[indices.at(part->names[i])].merge(part->columns[i]);
+    // A part without fractions shows no separator.
+    if (part->decimal_separator == ',' && part->delimiter == all.delimiter)
+      all.decimal_separator = ',';
+    // Plain numbers fit any unit.
+    if (all.label_unit.empty()) all.label_unit = part->label_unit;
+    all.is_regression |= part->is_regression;
+    merge_labels(part->labels, all.labels);
+    all.rows += part->rows;
+  }
+  const auto has_other_unit = [&](const TableProfile* part) {
+    return !part->label_unit.empty() && part->label_unit != all.label_unit;
+  };
+  if (!all.is_regression) return all;
+  if (std::ranges::any_of(parts, has_other_unit))
+    return std::unexpected("the shards differ in the unit of their labels; convert them to one");
+  all.labels.clear();
+  return all;
+}
+
+void code(Codec& codec, TableProfile& profile) {
+  codec.fixed(profile.options_hash, profile.delimiter, profile.decimal_separator);
+  codec.flags(profile.has_header, profile.is_regression);
+  codec.array(profile.label_column, Codec::kAnySize);
+  codec.array(profile.label_unit, Codec::kAnySize);
+  codec.strings(profile.names, kMaxFeatures, Codec::kAnySize);
+  codec.bounded(profile.label_position, profile.names.size());
+  codec.list(profile.columns, profile.names.size());
+  std::vector<std::string> labels;
+  std::vector<std::uint64_t> counts;
+  for (const auto& [label, occurrences] : profile.labels) {
+    labels.push_back(label);
+    counts.push_back(occurrences.count);
+  }
+  codec.strings(labels, 2 * kMaxOutputs + 1, Codec::kAnySize);
+  codec.list(counts, labels.size());
+  codec.counter(profile.rows);
+  codec.check([&] {
+    return profile.columns.size() == profile.names.size() && counts.size() == labels.size() &&
+           std::set(profile.names.begin(), profile.names.end()).size() == profile.names.size();
+  });
+  for (std::size_t i = 0; codec.is_reading() && codec.ok() && i < labels.size(); ++i)
+    profile.labels[labels[i]].count = counts[i];
+}
+
+}  // namespace hogwild::sgd

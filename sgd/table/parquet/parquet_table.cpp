@@ -1,0 +1,174 @@
+#include "sgd/table/parquet/parquet_table.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <mutex>
+#include <system_error>
+
+#include "sgd/base/decimal.hpp"
+#include "sgd/table/parquet/python_process.hpp"
+#include "sgd/table/values/arrow_batch.hpp"
+
+namespace hogwild::sgd {
+
+extern const char kParquetProgram[];
+
+namespace {
+
+std::uint64_t take_number_field(std::string_view& frame) {
+  return parse_number<std::uint64_t>(take_until(frame, '\0')).value();
+}
+
+class ParquetTable final : public TableReader {
+ public:
+  explicit ParquetTable(const TableInput& input) : input_(input) {}
+
+  Result<std::vector<std::uint64_t>> open(SourceFindings& findings) override;
+  Result<TableSample> sample(const RecipeOptions& options) override;
+  Result<void> read(std::size_t segment, const Request& request, const Consumer& consume) override;
+  Result<InputVersion> fetch_version() const override;
+
+ private:
+  /// A running child, and its response to "open".
+  struct Reader {
+    std::shared_ptr<PythonProcess> process{};
+    std::string header{};  ///< An ArrowBatch without rows.
+    std::string files{};   ///< The names, between zero bytes.
+    InputVersion version{};
+    std::vector<std::uint64_t> segment_bytes{};
+    std::vector<std::string> warnings{};
+  };
+
+  [[nodiscard]] Result<Reader> start_reader(const std::string& files) const;
+  [[nodiscard]] PythonProcess::Response send(std::string_view request) const;
+  /// Returns the field of a request that says for each column whether it `is_needed`.
+  [[nodiscard]] std::string select_columns(const auto& is_needed) const {
+    std::string flags(1, '\0');
+    for (const std::string& name : columns_.names) flags += is_needed(name) ? '1' : '0';
+    return flags;
+  }
+  /// Returns the next chunk of `rows`, or nullopt at their end or after an error.
+  [[nodiscard]] std::optional<TableChunk> next_chunk(PythonProcess::Response& rows) const;
+
+  const TableInput& input_;
+  mutable std::mutex mutex_;  ///< Guards `reader_`.
+  mutable Reader reader_;
+  std::vector<std::uint64_t> segment_bytes_;
+  TableFile columns_;  ///< The columns of all files together, without partition columns.
+};
+
+Result<ParquetTable::Reader> ParquetTable::start_reader(const std::string& files) const {
+  Reader reader{std::make_shared<PythonProcess>(input_.name)};
+  if (const int error = reader.process->start(kParquetProgram); error != 0) {
+    auto failure = file_error(
+        input_.name, fmt::format("Parquet needs python3, which cannot be started: {}; install "
+                                 "Python, and then: python3 -m pip install 'pyarrow>=18'",
+                                 std::generic_category().message(error)));
+    if (error != ENOENT && error != EACCES && error != ENOEXEC)
+      failure.error().cause = DataError::Cause::kUnreadable;
+    return failure;
+  }
+  PythonProcess::Response response = reader.process->request("open" + ('\0' + files));
+  const auto header = response.next();
+  const auto names = response.next();
+  const auto layout = response.next();
+  while (const auto warning = response.next()) reader.warnings.emplace_back(warning->view());
+  if (!response.status()) return std::unexpected(response.status().error());
+
+  reader.header = header.value().view();
+  reader.files = names.value().view();
+  std::string_view fields = layout.value().view();
+  reader.version = {take_number_field(fields), take_number_field(fields)};
+  while (!fields.empty()) reader.segment_bytes.push_back(take_number_field(fields));
+  return reader;
+}
+
+PythonProcess::Response ParquetTable::send(std::string_view request) const {
+  const std::lock_guard lock(mutex_);
+  if (reader_.process->has_ended()) {
+    auto next = start_reader(reader_.files);
+    if (next && (next->version.hash != reader_.version.hash || next->header != reader_.header ||
+                 next->segment_bytes != reader_.segment_bytes))
+      next = changed_file_error(input_.name);
+    if (!next) return PythonProcess::Response(next.error());
+    reader_ = std::move(*next);
+  }
+  return reader_.process->request(request);
+}
+
+Result<std::vector<std::uint64_t>> ParquetTable::open(SourceFindings& findings) {
+  std::string files;
+  for (const TableInput::File& file : input_.files) files += '\0' + file.path;
+  auto reader = start_reader(files.substr(1));
+  if (!reader) return std::unexpected(reader.error());
+  reader_ = std::move(*reader);
+
+  const auto header = ArrowBatch::parse(reader_.header);
+  if (!header) return file_error(input_.name, header.error());
+  columns_ = describe_binary_table({}, header->list_names(), {});
+  if (columns_.names.empty())
+    return std::unexpected(empty_table_error(input_.name, InputFormat::kTable, false));
+  columns_.is_one_of_several = true;
+  std::ranges::copy(reader_.warnings, std::back_inserter(findings.warnings));
+  findings.version = reader_.version;
+  return segment_bytes_ = reader_.segment_bytes;
+}
+
+Result<InputVersion> ParquetTable::fetch_version() const {
+  PythonProcess::Response response = send("version");
+  const auto version = response.next();
+  if (!response.status()) return std::unexpected(response.status().error());
+  std::string_view fields = version.value().view();
+  return InputVersion{take_number_field(fields), take_number_field(fields)};
+}
+
+Result<TableSample> ParquetTable::sample(const RecipeOptions& options) {
+  const auto is_needed = [&](const std::string& name) {
+    const DeclaredColumn* const declared = options.find_declaration(name);
+    return declared == nullptr || declared->kind != ColumnKind::kIgnored;
+  };
+  PythonProcess::Response response = send("sample" + select_columns(is_needed));
+  const auto is_complete = response.next();
+  TableSample sample;
+  while (auto chunk = next_chunk(response)) sample.chunks.push_back(std::move(*chunk));
+  if (!response.status()) return std::unexpected(response.status().error());
+  sample.is_complete = is_complete.value().view() == "1";
+  return sample;
+}
+
+Result<void> ParquetTable::read(std::size_t segment, const Request& request,
+                                const Consumer& consume) {
+  const auto is_needed = [&](const std::string& name) {
+    return request.columns == nullptr || request.columns->contains(name);
+  };
+  PythonProcess::Response rows =
+      send(fmt::format("read{}{}{}", '\0', segment, select_columns(is_needed)));
+  const Result<void> done = consume([&] { return next_chunk(rows); }, {});
+  if (request.options.progress != nullptr && rows.status())
+    request.options.progress->bytes += segment_bytes_[segment];
+  return done ? rows.status() : done;
+}
+
+std::optional<TableChunk> ParquetTable::next_chunk(PythonProcess::Response& rows) const {
+  const auto place = rows.next();
+  auto batch = rows.next();
+  if (!batch) return std::nullopt;
+  std::string_view fields = place.value().view();
+  const auto file = std::make_shared<TableFile>(columns_);
+  file->name = take_until(fields, '\0');
+  add_partition_columns(*file);
+  return TableChunk{.file = file,
+                    .text = std::move(*batch),
+                    .first_line = take_number_field(fields),
+                    .line_count = take_number_field(fields)};
+}
+
+}  // namespace
+
+std::unique_ptr<TableReader> make_parquet_reader(const TableInput& input) {
+  return std::make_unique<ParquetTable>(input);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,438 @@
+#include "sgd/table/readers/table_file.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "sgd/base/strings.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Returns true if `text` has non-ASCII bytes, but none of them starts a UTF-8 sequence, as in
+/// Windows-1252. UTF-8 text with a few corrupt characters gives false.
+bool looks_like_single_byte_encoding(std::string_view text) {
+  bool has_non_ascii = false;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const auto byte = static_cast<unsigned char>(text[i]);
+    if (byte < 0x80) continue;
+    const bool is_utf8 = byte >= 0xc2 && byte <= 0xf4 && i + 1 < text.size() &&
+                         (static_cast<unsigned char>(text[i + 1]) & 0xc0U) == 0x80U;
+    if (is_utf8) return false;
+    has_non_ascii = true;
+  }
+  return has_non_ascii;
+}
+
+/// Consumes a first line such as `sep=;`, which Excel understands, and returns its delimiter.
+/// Returns '\0' if `head` starts otherwise.
+char take_separator_line(std::string_view& head) {
+  std::string_view rest = head;
+  std::string_view line = take_line(rest);
+  if (line.size() == 7 && line.starts_with('"') && line.ends_with('"')) line = line.substr(1, 5);
+  if (line.size() != 5 || !line.starts_with("sep=") || rest.empty()) return '\0';
+  if (line.back() == '"' || (line.back() != '\t' && static_cast<signed char>(line.back()) < ' ')) {
+    return '\0';
+  }
+  head = rest;
+  return line.back();
+}
+
+/// Returns true if `record` has a column name of `first` in the same place, or two in any places.
+bool shares_column_names(std::span<const std::string_view> record, const TableFile& first) {
+  std::vector<std::string> names;
+  for (const std::string& name : first.header) names.push_back(to_lower(name));
+  const std::set<std::string> known(names.begin(), names.end());
+  std::size_t shared = 0;
+  for (std::size_t i = 0; i < std::min(record.size(), names.size()); ++i) {
+    const std::string field = to_lower(record[i]);
+    if (field.empty() || parse_formatted_number(field)) continue;
+    if (field == names[i]) return true;
+    shared += known.count(field);
+  }
+  return shared >= 2 || std::ranges::equal(record, first.header);
+}
+
+/// Decodes the escapes such as %2F in the name or the value of a partition.
+std::string unescape_partition(std::string_view text) {
+  const std::string plain = decode_percent_escapes(text);
+  return plain == "__HIVE_DEFAULT_PARTITION__" ? "" : std::string(trim(plain));
+}
+
+/// Returns the names of the `width` columns of a file without a header: those of the recipe, with
+/// or without the label, or else 1, 2, ….
+Result<std::vector<std::string>> name_by_position(std::size_t width, const Recipe* recipe,
+                                                  const std::string& file) {
+  std::vector<std::string> names;
+  if (recipe == nullptr) {
+    while (names.size() < width) names.push_back(std::to_string(names.size() + 1));
+    return names;
+  }
+  TableFile partitions{.name = file};
+  add_partition_columns(partitions);
+  for (const Column& column : recipe->columns) {
+    if (partitions.find_field(column.name) == kNoField) names.push_back(column.name);
+  }
+  if (width == names.size()) return names;
+  if (width != names.size() + 1 || recipe->label_position >= width) {
+    return error_at(file, {},
+                    fmt::format("{} fields; without a header, expected the {} columns of the "
+                                "training data in the same order, with or without the label",
+                                width, names.size()));
+  }
+  names.insert(names.begin() + static_cast<std::ptrdiff_t>(recipe->label_position),
+               recipe->label_column);
+  return names;
+}
+
+/// Fills in `file.fields`. Repeated names get the suffixes .1, .2, … as in pandas.
+void index_names(TableFile& file) {
+  std::vector<std::size_t> repeated;
+  for (std::size_t i = 0; i < file.names.size(); ++i) {
+    if (file.names[i].empty()) continue;
+    if (!file.fields.emplace(file.names[i], i).second) repeated.push_back(i);
+  }
+  std::unordered_map<std::string, std::size_t> suffixes;
+  for (const std::size_t i : repeated) {
+    const std::string name = file.names[i];
+    do {
+      file.names[i] = fmt::format("{}.{}", name, ++suffixes[name]);
+    } while (!file.fields.emplace(file.names[i], i).second);
+  }
+  if (repeated.empty()) return;
+  file.notes.push_back(fmt::format("repeated column names get a suffix: column {} is \"{}\"",
+                                   repeated.front() + 1, file.names[repeated.front()]));
+}
+
+/// Returns true if the lines of `record` also read as rows of the same types as its `fields`: they
+/// have numbers wherever it has one, or they repeat one of its categories.
+bool encloses_rows(std::string_view record, std::span<const std::string_view> fields,
+                   char delimiter) {
+  // Only a writer that quotes its fields doubles quotes.
+  if (!has_lines_like_rows(record, delimiter, fields.size()) || record.contains("\"\""))
+    return false;
+  std::vector<std::size_t> similar_values(fields.size());
+  for (CsvReader lines(record, {delimiter, Quoting::kNone}); lines.next();) {
+    if (lines.fields().size() != fields.size()) continue;
+    for (std::size_t i = 0; i < fields.size(); ++i) {
+      const std::string_view value = lines.fields()[i];
+      if (is_missing(value)) continue;
+      const bool is_number = parse_formatted_number(fields[i]).has_value();
+      if (is_number && !parse_formatted_number(value)) return false;
+      if (is_number || value == fields[i]) ++similar_values[i];
+    }
+  }
+  return std::ranges::max(similar_values) > 1;  // One of them is the field itself.
+}
+
+/// Counts how the values of one column read with a decimal point and with a decimal comma.
+struct SeparatorEvidence {
+  std::size_t point_only = 0;
+  std::size_t comma_only = 0;
+  std::size_t neither = 0;
+  std::string ambiguous{};  ///< The first value that is a different number in each reading.
+  /// How much closer to the training mean the ambiguous values are with a comma, in log distances.
+  double comma_advantage = 0.0;
+
+  /// `column` is null if the values may have any unit and any size.
+  void add(std::string_view value, const NumericColumn* column) {
+    constexpr std::size_t kDecisiveValues = 50;
+    if (point_only + comma_only > kDecisiveValues + neither) return;
+    if (!value.contains('.') && !value.contains(',')) return;
+    const std::string_view number = strip_unit(value, column ? column->unit : find_unit(value));
+    const auto point = parse_formatted_number(number, '.');
+    const auto comma = parse_formatted_number(number, ',');
+    if (!point || !comma) return void(++(point ? point_only : comma ? comma_only : neither));
+    if (ambiguous.empty()) ambiguous = value;
+    if (column == nullptr || column->scale.deviation == 0.0) return;
+    // A factor of 1,000 shows in the magnitudes, even if the deviation is large.
+    const double typical = std::hypot(column->scale.mean, column->scale.deviation);
+    const auto distance = [&](double x) { return std::abs(std::log(std::abs(x) / typical)); };
+    if (*point != 0.0) comma_advantage += distance(*point) - distance(*comma);
+  }
+  /// Returns 1 if the column needs a decimal comma, −1 if it needs a point, and otherwise 0.
+  [[nodiscard]] int vote() const {
+    if (neither > point_only + comma_only) return 0;
+    return int{comma_only > point_only} - int{point_only > comma_only};
+  }
+};
+
+/// Collects the evidence of each column that may hold numbers, from the first records of `chunks`.
+std::vector<SeparatorEvidence> collect_separator_evidence(std::span<const TableChunk> chunks,
+                                                          const Recipe* recipe,
+                                                          const TableFile& file) {
+  constexpr std::size_t kMaxValues = 50'000;
+  constexpr std::size_t kMaxValueBytes = 40;
+  std::vector<std::pair<std::size_t, const NumericColumn*>> candidates;
+  if (recipe == nullptr) {
+    for (std::size_t i = 0; i < file.names.size(); ++i) candidates.emplace_back(i, nullptr);
+  } else {
+    for (const Column& column : recipe->columns) {
+      if (!column.traits().has_numbers) continue;
+      candidates.emplace_back(file.find_field(column.name),
+                              std::get_if<NumericColumn>(&column.reading));
+    }
+    if (recipe->classes.empty())
+      candidates.emplace_back(file.find_field(recipe->label_column), nullptr);
+    std::erase_if(candidates, [](const auto& candidate) { return candidate.first == kNoField; });
+  }
+  std::vector<SeparatorEvidence> evidence(candidates.size());
+  if (candidates.empty()) return evidence;
+  for (const TableChunk& chunk : chunks) {
+    RecordCursor records(chunk);
+    for (std::size_t seen = 0; seen <= kMaxValues / chunks.size() && records.next();
+         seen += candidates.size()) {
+      for (std::size_t i = 0; i < candidates.size(); ++i) {
+        const std::string_view value = records.fields()[candidates[i].first];
+        if (value.size() <= kMaxValueBytes) evidence[i].add(value, candidates[i].second);
+      }
+    }
+  }
+  return evidence;
+}
+
+}  // namespace
+
+TableFile describe_binary_table(std::string name, std::vector<std::string> header,
+                                const TableHints& hints) {
+  TableFile file{.name = std::move(name),
+                 .format = hints.format,
+                 .is_binary = true,
+                 .decimal_separator = hints.csv.decimal_separator == ',' ? ',' : '.',
+                 .has_header = true,
+                 .header = header,
+                 .names = std::move(header)};
+  index_names(file);
+  return file;
+}
+
+void add_partition_columns(TableFile& file) {
+  for (std::string_view path = file.name; path.contains('/');) {
+    std::string_view directory = take_until(path, '/');
+    if (!directory.contains('=')) continue;
+    const std::string name = unescape_partition(take_until(directory, '='));
+    if (name.empty() || !file.fields.emplace(name, file.names.size()).second) continue;
+    file.names.push_back(name);
+    file.partition_values.push_back(unescape_partition(directory));
+  }
+}
+
+void settle_quoting(std::string_view text, bool is_whole, TableFile& file) {
+  file.dialect = detect_quoting(text, file.dialect.delimiter, is_whole);
+  file.is_quoting_pending = false;
+  if (file.dialect.quoting == Quoting::kStandard || file.dialect.is_quoting_uncertain) return;
+  file.notes.push_back(
+      fmt::format("{}; --quoting standard overrides this",
+                  file.dialect.quoting == Quoting::kNone
+                      ? "quotes are read as text, because they do not enclose fields"
+                      : "a backslash escapes quotes"));
+}
+
+Result<TableFile> inspect_table(std::string name, std::string_view head, bool is_whole,
+                                const TableHints& hints, const TableFile* first) {
+  TableFile file{.name = std::move(name), .format = hints.format};
+  if (file.format == InputFormat::kText) {
+    file.dialect = {'\t', Quoting::kNone};
+    file.names.resize(2);
+    file.has_labeled_lines = head.contains('\t');
+    return file;
+  }
+  if (looks_like_single_byte_encoding(head)) {
+    return file_error(file.name,
+                      "the text is not UTF-8 but probably Windows-1252; save it as \"CSV "
+                      "UTF-8\", or convert it: iconv -f WINDOWS-1252 -t UTF-8 OLD.csv >NEW.csv");
+  }
+  const Recipe* const recipe = hints.recipe;
+  std::string_view table = head;
+  char delimiter = take_separator_line(table);
+  if (delimiter == '\0') {
+    const char usual = first ? first->dialect.delimiter : recipe ? recipe->delimiter : '\0';
+    const char given = hints.csv.delimiter;
+    // A test file or a later file may have another delimiter than the one that was given.
+    const bool is_given =
+        given != '\0' && (recipe == nullptr || table.substr(0, table.find('\n')).contains(given));
+    delimiter = is_given ? given : detect_delimiter(table, given != '\0' ? given : usual);
+  }
+  const auto quoting = hints.csv.quoting || recipe == nullptr ? hints.csv.quoting : recipe->quoting;
+  file.dialect = {delimiter, quoting.value_or(Quoting::kStandard)};
+  file.is_quoting_pending = !quoting;
+  if (file.is_quoting_pending && table.contains('"')) settle_quoting(table, is_whole, file);
+  file.header_bytes = head.size() - table.size();
+
+  CsvReader reader(table, file.dialect, file.header_bytes > 0 ? 2 : 1);
+  bool has_record = false;
+  while (!has_record && reader.next()) has_record = !reader.record().empty();
+  if (!reader.status()) {
+    const DataError& error = reader.status().error();
+    return error_at(file.name, {error.line, error.column}, error.reason);
+  }
+  if (!has_record) return file;
+  const std::vector<std::string_view>& record = reader.fields();
+  if (!hints.csv.has_header.value_or(recipe == nullptr || recipe->has_header)) {
+    auto names = name_by_position(record.size(), recipe, file.name);
+    if (!names) return std::unexpected(names.error());
+    file.names = std::move(*names);
+  } else if (first != nullptr && record.size() == first->width() &&
+             !shares_column_names(record, *first)) {
+    file.header = first->header;  // `split` leaves the header in the first file only.
+    file.names = first->names;
+    file.names.resize(first->width());
+    file.notes.push_back(fmt::format(
+        "the first line has none of the column names of {}, so it is read as a row", first->name));
+  } else {
+    file.has_header = true;
+    file.header_bytes += reader.offset();
+    file.names = file.header = {record.begin(), record.end()};
+  }
+  index_names(file);
+  add_partition_columns(file);
+  if (table.contains('"')) {
+    while (!file.has_bare_quotes && reader.next()) file.has_bare_quotes = reader.has_bare_quote();
+  }
+  return file;
+}
+
+Result<TableChunk> make_table_chunk(std::string name, TextBuffer text, const TableHints& hints) {
+  auto inspected = inspect_table(std::move(name), text.view(), /*is_whole=*/true, hints);
+  if (!inspected) return std::unexpected(inspected.error());
+  const auto file = std::make_shared<TableFile>(std::move(*inspected));
+  const std::uint64_t lines = count_newlines(text.view()) + 1;
+  TableChunk chunk{file, std::move(text), file->header_bytes, 1, lines};
+  detect_decimal_separator({&chunk, 1}, hints, *file);
+  return chunk;
+}
+
+void detect_decimal_separator(std::span<const TableChunk> chunks, const TableHints& hints,
+                              TableFile& file) {
+  const Recipe* const recipe = hints.recipe;
+  if (hints.csv.decimal_separator != '\0') {
+    file.decimal_separator = hints.csv.decimal_separator;
+    return;
+  }
+  if (file.format != InputFormat::kTable) return;
+  int votes = 0;
+  double comma_advantage = 0.0;
+  std::string ambiguous;
+  for (const SeparatorEvidence& column : collect_separator_evidence(chunks, recipe, file)) {
+    votes += column.vote();
+    comma_advantage += column.comma_advantage;
+    if (column.neither == 0 && !ambiguous.contains(',') && !column.ambiguous.empty()) {
+      ambiguous = column.ambiguous;
+    }
+  }
+  const char delimiter = file.dialect.delimiter;
+  const bool has_usual_syntax = recipe != nullptr && delimiter == recipe->delimiter;
+  bool is_comma = recipe != nullptr && recipe->decimal_separator == ',';
+  if (votes != 0) {
+    is_comma = votes > 0;
+  } else if (!has_usual_syntax && ambiguous.contains(',')) {
+    // A semicolon is the delimiter of the countries that write a decimal comma.
+    is_comma = comma_advantage != 0.0 ? comma_advantage > 0.0 : delimiter == ';';
+  } else if (!has_usual_syntax && !ambiguous.empty()) {
+    is_comma &= delimiter != ',' && comma_advantage >= 0.0;
+  }
+  file.decimal_separator = is_comma ? ',' : '.';
+  const bool is_expected =
+      recipe == nullptr ? is_comma || delimiter == ',' || !ambiguous.contains(',')
+                        : has_usual_syntax && file.decimal_separator == recipe->decimal_separator;
+  if (votes != 0 || ambiguous.empty() || is_expected) return;
+  file.notes.push_back(
+      fmt::format("numbers such as {} are ambiguous, and are read with a decimal {}; --decimal "
+                  "'{}' overrides this",
+                  quote_value(ambiguous), is_comma ? "comma" : "point", is_comma ? '.' : ','));
+}
+
+RecordCursor::RecordCursor(const TableChunk& chunk)
+    : file_(*chunk.file),
+      rest_(chunk.text.view().substr(chunk.header_bytes)),
+      line_(chunk.first_line + count_newlines(chunk.text.view().substr(0, chunk.header_bytes)) - 1),
+      reader_(rest_, file_.dialect, line_ + 1) {}
+
+bool RecordCursor::next() {
+  return status_ && (file_.format == InputFormat::kTable ? next_csv_record() : next_line());
+}
+
+bool RecordCursor::next_line() {
+  if (rest_.empty()) return false;
+  std::string_view line = record_ = take_line(rest_);
+  ++line_;
+  line_fields_[0] = line.contains('\t') ? take_until(line, '\t') : line.substr(0, 0);
+  line_fields_[1] = line;
+  fields_ = line_fields_;
+  return true;
+}
+
+bool RecordCursor::next_csv_record() {
+  while (reader_.next()) {
+    if ((reader_.record().empty() && file_.width() != 1) || is_repeated_header()) continue;
+    line_ = reader_.line();
+    if (file_.dialect.may_be_unquoted && reader_.has_quoted_field() &&
+        encloses_rows(reader_.record(), reader_.fields(), file_.dialect.delimiter)) {
+      status_ = error_at(file_.name, reader_.position(0),
+                         fmt::format("a quoted field joins {} lines that look like rows; use "
+                                     "--quoting none if they are rows, or else --quoting standard",
+                                     count_newlines(reader_.record()) + 1));
+      return false;
+    }
+    may_join_rows_ = file_.dialect.is_quoting_uncertain && reader_.has_quoted_field() &&
+                     has_lines_like_rows(reader_.record(), file_.dialect.delimiter, file_.width());
+    if (reader_.fields().size() != file_.width() && !fit_to_header()) return false;
+    for (const std::string& value : file_.partition_values) reader_.fields().emplace_back(value);
+    fields_ = reader_.fields();
+    record_ = reader_.record();
+    return true;
+  }
+  status_ = reader_.status();
+  if (!status_) status_.error().file = file_.name;
+  return false;
+}
+
+// This needs at least two columns, because a single column may have its own name as a value.
+bool RecordCursor::is_repeated_header() {
+  const std::vector<std::string>& header = file_.header;
+  const std::vector<std::string_view>& fields = reader_.fields();
+  if (header.size() < 2 || fields.size() != header.size() || fields[1] != header[1]) return false;
+  std::string_view first = fields.front();
+  if (first.starts_with(kByteOrderMark)) first.remove_prefix(kByteOrderMark.size());
+  if (first.size() > 1 && first.starts_with('"') && first.ends_with('"')) {
+    first = first.substr(1, first.size() - 2);  // The byte order mark has hidden these quotes.
+  }
+  return first == header.front() &&
+         std::equal(header.begin() + 1, header.end(), fields.begin() + 1);
+}
+
+// Spreadsheets omit or add empty trailing fields. Any other difference is an error.
+bool RecordCursor::fit_to_header() {
+  const std::span names(file_.names.data(), file_.width());
+  std::vector<std::string_view>& fields = reader_.fields();
+  while (fields.size() > names.size() && fields.back().empty()) fields.pop_back();
+  const std::size_t count = fields.size();
+  if (count <= names.size() && std::ranges::all_of(names.subspan(count), &std::string::empty)) {
+    fields.resize(names.size());
+    return true;
+  }
+  const bool may_be_quoted =
+      file_.dialect.quoting == Quoting::kNone && reader_.record().contains('"');
+  status_ = error_at(file_.name, reader_.position(std::min(count - 1, names.size())),
+                     fmt::format("{} fields; expected {}, as in the {}{}", count, names.size(),
+                                 file_.header.empty() ? "first row" : "header",
+                                 may_be_quoted ? ", or --quoting standard" : ""));
+  return false;
+}
+
+std::string format_column_names(const std::vector<std::string>& names, std::string_view wanted) {
+  constexpr std::size_t kMaxListed = 50;
+  auto listed = wanted.empty() ? names : find_similar_names(wanted, names, names.size());
+  std::erase(listed, "");
+  const std::size_t count = listed.size();
+  const bool may_be_title = count <= std::max<std::size_t>(1, names.size() - count);
+  listed.resize(std::min(count, kMaxListed));
+  return fmt::format(
+      "{}{}{}", fmt::join(listed, ", "), count > kMaxListed ? ", …" : "",
+      may_be_title ? "; if that is a title, delete the lines above the column names" : "");
+}
+
+}  // namespace hogwild::sgd

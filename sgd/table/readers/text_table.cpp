@@ -1,0 +1,129 @@
+#include "sgd/table/readers/text_table.hpp"
+
+#include <algorithm>
+#include <map>
+#include <mutex>
+#include <utility>
+
+namespace hogwild::sgd {
+namespace {
+
+class TextTable final : public TableReader {
+ public:
+  TextTable(const TableInput& input, const TableHints& hints, bool is_divided)
+      : input_(input), hints_(hints), is_divided_(is_divided) {}
+
+  Result<std::vector<std::uint64_t>> open(SourceFindings& /*findings*/) override {
+    std::vector<std::string> paths;
+    for (const TableInput::File& file : input_.files) paths.push_back(file.path);
+    std::vector<std::uint64_t> sizes;
+    std::size_t files = 0;
+    for (TextSegment& text : list_text_segments(paths, is_divided_)) {
+      if (text.first == 0) ++files;
+      sizes.push_back(text.bytes);
+      segments_.push_back({std::move(text), files - 1});
+    }
+    return sizes;
+  }
+
+  Result<TableSample> sample(const RecipeOptions& /*options*/) override {
+    return sample_table(input_, hints_);
+  }
+
+  Result<void> read(std::size_t index, const Request& request, const Consumer& consume) override {
+    Segment& segment = segments_[index];
+    const Recipe& recipe = request.recipe;
+    const auto known = segment.text.is_whole ? find_first_header(segment.file, recipe)
+                                             : inspect(segment.file, recipe);
+    if (!known) return std::unexpected(known.error());
+    const auto text =
+        segment.text.is_whole ? segment.text : align_to_records(segment.text, **known);
+    if (!text) return std::unexpected(text.error());
+    LoadProgress* const progress = request.options.progress;
+    TableFileReader reader =
+        text->is_whole ? open_file(segment.file, recipe, known->get(), progress)
+                       : TableFileReader(*known, *text, LineReader::kChunkBytes, progress);
+    if (!reader.status()) return reader.status();
+
+    const Result<void> done = reader.finish(consume([&] { return reader.next(); }, *text));
+    const std::lock_guard lock(mutex_);
+    segment.syntax = reader.file();
+    return done;
+  }
+
+  // A note that several files share appears once.
+  std::vector<std::string> list_guesses() const override {
+    std::set<std::string> seen;
+    std::vector<std::string> lines;
+    for (const Segment& segment : segments_) {
+      if (!segment.syntax) continue;
+      for (const std::string& note : segment.syntax->notes) {
+        if (seen.insert(note).second) lines.push_back(segment.syntax->name + ": " + note);
+      }
+    }
+    return lines;
+  }
+
+  bool has_columns() const override {
+    return std::ranges::any_of(segments_, [](const Segment& segment) {
+      return segment.syntax && !segment.syntax->names.empty();
+    });
+  }
+
+ private:
+  using SharedFile = std::shared_ptr<const TableFile>;
+
+  struct Segment {
+    TextSegment text;
+    std::size_t file;     ///< An index of input_.files.
+    SharedFile syntax{};  ///< From the last read().
+  };
+
+  [[nodiscard]] TableFileReader open_file(std::size_t file, const Recipe& recipe,
+                                          const TableFile* first, LoadProgress* progress) const {
+    return {input_.files[file],
+            {hints_.format, hints_.csv, &recipe},
+            first,
+            input_.files.size() > 1,
+            progress};
+  }
+
+  /// Returns the first file before `file` that has columns, or null. A file without a header has
+  /// these.
+  Result<SharedFile> find_first_header(std::size_t file, const Recipe& recipe) {
+    for (std::size_t earlier = 0; earlier < file; ++earlier) {
+      const auto stamp = stamp_file(input_.files[earlier].path);
+      if (!stamp) return std::unexpected(stamp.error());
+      if (!stamp->is_regular || stamp->bytes == 0) continue;
+      if (auto found = inspect(earlier, recipe); !found || !(*found)->names.empty()) return found;
+    }
+    return nullptr;
+  }
+
+  Result<SharedFile> inspect(std::size_t file, const Recipe& recipe) {
+    if (const std::lock_guard lock(mutex_); inspected_.contains(file)) return inspected_.at(file);
+    const auto first = find_first_header(file, recipe);
+    if (!first) return first;
+    const TableFileReader head = open_file(file, recipe, first->get(), nullptr);
+    if (!head.status()) return std::unexpected(head.status().error());
+    const std::lock_guard lock(mutex_);
+    return inspected_[file] = head.file();
+  }
+
+  const TableInput& input_;
+  const TableHints hints_;
+  const bool is_divided_;
+
+  std::mutex mutex_;  ///< Guards the changes that read() makes to the members below.
+  std::vector<Segment> segments_;
+  std::map<std::size_t, SharedFile> inspected_;
+};
+
+}  // namespace
+
+std::unique_ptr<TableReader> make_text_reader(const TableInput& input, const TableHints& hints,
+                                              bool is_divided) {
+  return std::make_unique<TextTable>(input, hints, is_divided);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,16 @@
+#pragma once
+
+#include <memory>
+
+#include "sgd/table/readers/table_reader.hpp"
+#include "sgd/table/readers/table_stream.hpp"
+
+namespace hogwild::sgd {
+
+/// Returns the reader of the CSV or text files of `input`, which must outlive it. If `is_divided`,
+/// large files have several segments.
+[[nodiscard]] std::unique_ptr<TableReader> make_text_reader(const TableInput& input,
+                                                            const TableHints& hints,
+                                                            bool is_divided);
+
+}  // namespace hogwild::sgd

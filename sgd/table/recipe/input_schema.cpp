@@ -1,0 +1,71 @@
+#include "sgd/table/recipe/input_schema.hpp"
+
+#include <fmt/format.h>
+
+namespace hogwild::sgd {
+namespace {
+
+std::string format_schema(const InputSchema& schema) {
+  if (schema.format == InputFormat::kTable) return "a CSV table with named columns";
+  if (schema.format == InputFormat::kText) return "lines of text";
+  if (schema.array_columns > 0) return fmt::format("an array of {} columns", schema.array_columns);
+  if (schema.feature_count == 0) return "sparse rows";
+  return fmt::format("sparse rows with ids up to {}", schema.feature_count);
+}
+
+std::string contrast_schemas(const InputSchema& trained, const InputSchema& given,
+                             std::string_view advice) {
+  return fmt::format("found {}, but the model is for {}; {}", format_schema(given),
+                     format_schema(trained), advice);
+}
+
+/// Returns true if sparse rows are so full that their highest id is their number of columns.
+bool is_full_table(const InputSchema& schema) {
+  constexpr std::uint64_t kMinRows = 10;
+  return schema.rows >= kMinRows && 4 * schema.nonzeros > 3 * schema.rows * schema.feature_count;
+}
+
+bool can_read(const InputSchema& trained, const InputSchema& given, bool is_converted) {
+  if (given.format) return given.format == trained.format;
+  if (trained.format) return given.array_columns == 0 && is_converted;
+  if (given.array_columns == 0) {
+    return trained.array_columns == 0 || given.feature_count <= trained.array_columns;
+  }
+  // Sparse rows do not show trailing columns that are always 0.
+  return trained.array_columns == 0 ? given.array_columns >= trained.feature_count
+                                    : given.array_columns == trained.array_columns;
+}
+
+}  // namespace
+
+std::expected<void, std::string> validate_input(const InputSchema& trained,
+                                                const InputSchema& given, bool is_converted) {
+  if (can_read(trained, given, is_converted)) return {};
+  std::string advice = "use the columns of the training data, in the same order";
+  if (trained.format) {
+    advice = fmt::format("use that format (--from {0}, or ?from={0} over HTTP)",
+                         enum_name(kInputFormatNames, *trained.format));
+    if (!given.format && given.array_columns == 0)
+      advice += "; for a file from hogwild data convert, add its --recipe";
+  } else if (given.format) {
+    advice = "use that format, or train with the --recipe that made the training data";
+  }
+  return std::unexpected(contrast_schemas(trained, given, advice));
+}
+
+std::optional<std::string> describe_input_assumption(const InputSchema& trained,
+                                                     const InputSchema& given) {
+  if (trained.format) return std::nullopt;
+  if (trained.array_columns == 0 && given.array_columns > trained.feature_count) {
+    return contrast_schemas(trained, given, "it has no weights for the further columns");
+  }
+  const std::uint32_t width =
+      trained.array_columns > 0 ? trained.array_columns : trained.feature_count;
+  if (given.array_columns == 0 && is_full_table(given) && width > 0 &&
+      given.feature_count != width) {
+    return contrast_schemas(trained, given, "check that the columns are the same");
+  }
+  return std::nullopt;
+}
+
+}  // namespace hogwild::sgd

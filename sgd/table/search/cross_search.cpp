@@ -1,0 +1,412 @@
+#include "sgd/table/search/cross_search.hpp"
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <limits>
+#include <map>
+#include <set>
+#include <tuple>
+#include <utility>
+
+#include "sgd/table/search/cell_gain.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// A reader can still look at the charts of this many crosses.
+constexpr std::size_t kMaxChosenCrosses = 16;
+// A cross must pass three limits: chance seldom gains this many nats in some thousand candidates,
+// a smaller share of the loss is not worth a term, and outliers seldom reach this significance.
+// Test: test_noise_gets_no_term.
+constexpr double kMinCrossGainNats = 6.0;
+constexpr double kMinCrossGainShare = 0.002;
+constexpr double kMinCrossSignificance = 3.5;
+// These limits bound the time. All pairs of so many axes get one look, and the best get more.
+constexpr std::size_t kMaxPairedAxes = 48;
+constexpr std::size_t kMaxRefinedPairs = 40;
+constexpr unsigned kMaxPairBins = 64;
+constexpr std::size_t kMaxCandidateCells = 20'000;
+
+/// A factor, with its level in each row of the sample.
+struct SampledFactor {
+  Factor factor;
+  Cells cells;
+};
+
+/// A cross that may be chosen.
+struct CrossCandidate {
+  std::vector<const SampledFactor*> factors;
+  double gain = 0.0;  ///< When it was last estimated. Further crosses seldom raise it.
+
+  [[nodiscard]] std::size_t count_cells() const {
+    return factors[0]->cells.count * (factors.size() > 1 ? factors[1]->cells.count : 1);
+  }
+  [[nodiscard]] Cells make_cells() const {
+    return factors.size() > 1 ? combine_cells(factors[0]->cells, factors[1]->cells)
+                              : factors[0]->cells;
+  }
+  /// Returns the column and the lane of each factor. Only one cross of the same axes is chosen.
+  [[nodiscard]] std::set<std::pair<std::size_t, std::size_t>> list_axes() const {
+    std::set<std::pair<std::size_t, std::size_t>> axes;
+    for (const SampledFactor* each : factors)
+      axes.emplace(each->factor.column, each->factor.find_lane());
+    return axes;
+  }
+};
+
+using CrossCandidates = std::vector<CrossCandidate>;
+
+/// One call of search_crosses(). An *axis* is a column, or one of kCalendarParts of a date.
+class CrossSearch {
+ public:
+  CrossSearch(const SearchSample& sample, const Recipe& recipe,
+              std::span<const ColumnSample> columns, Loss loss, unsigned threads)
+      : sample_(sample),
+        recipe_(recipe),
+        columns_(columns),
+        threads_(threads),
+        model_(sample, loss) {}
+
+  std::vector<Cross> run() && {
+    add_given_terms(/*has_curves=*/true);
+    while (chosen_.size() < kMaxChosenCrosses) {
+      fit_model();
+      if (!choose_among(list_candidates())) break;
+    }
+    return std::move(chosen_);
+  }
+
+  /// Returns the nats that steps would add to straight lines, over all columns with a curve.
+  double estimate_gain_of_bends() && {
+    add_given_terms(/*has_curves=*/false);
+    fit_model();
+
+    double total = 0.0;
+    for (std::size_t column = 0; column < columns_.size(); ++column) {
+      if (recipe_.columns[column].list_knots().empty()) continue;
+      double best = 0.0;
+      for (const unsigned bins : {4U, 8U, 16U}) {
+        best = std::max(best, estimate_gain({{get_factor(column, FactorView::kBins, bins)}}));
+      }
+      total += best;
+    }
+    return total / model_.dispersion();
+  }
+
+  /// Returns the fitted model of the columns and the given crosses.
+  AdditiveModel fit_given_terms(bool has_curves) && {
+    add_given_terms(has_curves);
+    model_.fit();
+    return std::move(model_);
+  }
+
+ private:
+  // ── Factors ──
+
+  const SampledFactor* get_factor(std::size_t column, FactorView view, std::size_t bins = 0) {
+    // More bins than values would change only the name.
+    if (const std::size_t values = columns_[column].histogram.size(); values <= kMaxPairBins)
+      bins = std::min(bins, std::max<std::size_t>(2, values));
+    const auto [found, is_new] = factors_.try_emplace({column, view, bins});
+    if (is_new) {
+      auto& [factor, cells] = found->second;
+      factor = {column, view, static_cast<unsigned>(bins)};
+      factor.fit(columns_[column]);
+      cells = assign_cells(factor, recipe_.columns[column], sample_);
+    }
+    return &found->second;
+  }
+
+  /// Returns `sampled` with so many `bins`, if it has bins.
+  const SampledFactor* rebin(const SampledFactor* sampled, unsigned bins) {
+    const Factor& factor = sampled->factor;
+    return factor.view == FactorView::kBins ? get_factor(factor.column, factor.view, bins)
+                                            : sampled;
+  }
+
+  // ── The terms that the real model has anyway ──
+
+  void add_given_terms(bool has_curves) {
+    for (std::size_t i = 0; i < recipe_.columns.size(); ++i) add_column(i, has_curves);
+    // The model is not fitted yet, so this keeps the axes that say most on their own.
+    if (axes_.size() > kMaxPairedAxes) keep_best(kMaxPairedAxes, axes_);
+    for (const Cross& cross : recipe_.crosses) add_given_cross(cross);
+  }
+
+  void fit_model() {
+    model_.fit();
+    estimator_ = {model_, sample_};
+  }
+
+  void add_column(std::size_t column, bool has_curves) {
+    const auto& lanes = sample_.positions[column];
+    if (lanes.empty()) return;
+    const Column& source = recipe_.columns[column];
+    const ValueSketch& histogram = columns_[column].histogram;
+    if (source.scale() == nullptr) return add_indicators(get_factor(column, FactorView::kWhole));
+    if (histogram.size() <= 2 && source.traits().is_quantity)
+      return add_indicators(get_factor(column, FactorView::kValues));
+    if (histogram.size() < 2) return;
+    std::vector<double> knots;
+    for (const WeightedValue quantile : columns_[column].quantiles) knots.push_back(quantile.value);
+    if (!source.traits().is_quantity) {
+      knots = {histogram.front().value, histogram.back().value};
+    } else if (knots.empty() || !has_curves) {
+      // The histogram may have merged the extremes of a long tail, where a line must not end.
+      NumberRange range = NumberStats::measure(lanes[0]).range;
+      range.merge({histogram.front().value, histogram.back().value});
+      knots = {range.min, range.max};
+    }
+    model_.add_curve(lanes[0], knots);
+    constexpr std::size_t kRowsForFineLook = 2'000;
+    axes_.push_back(
+        {{get_factor(column, FactorView::kBins, sample_.row_count() < kRowsForFineLook ? 4 : 8)}});
+    for (std::size_t lane = 1; lane < lanes.size(); ++lane)
+      add_indicators(get_factor(column, kCalendarViews[lane - 1]));
+  }
+
+  void add_indicators(const SampledFactor* factor) {
+    const std::vector<std::uint16_t>& cells = factor->cells.of_row;
+    if (std::ranges::count(cells, cells.front()) == std::ssize(cells)) return;
+    model_.add_cells(factor->cells);
+    axes_.push_back({{factor}});
+  }
+
+  void add_given_cross(const Cross& cross) {
+    CrossCandidate given{};
+    for (const Factor& factor : cross.factors) {
+      if (factor.has_slope(recipe_.columns[factor.column])) return;
+      given.factors.push_back(get_factor(factor.column, factor.view, factor.max_bins));
+    }
+    taken_.insert(given.list_axes());
+    if (given.count_cells() <= kMaxCandidateCells) model_.add_cells(given.make_cells());
+  }
+
+  // ── Candidates ──
+
+  [[nodiscard]] double estimate_gain(const CrossCandidate& candidate) const {
+    constexpr std::size_t kMaxCellsPerRow = 4;
+    const std::size_t limit = std::min(kMaxCandidateCells, kMaxCellsPerRow * sample_.row_count());
+    if (candidate.count_cells() > limit || taken_.contains(candidate.list_axes()))
+      return -std::numeric_limits<double>::infinity();
+    return estimator_.estimate_gain(candidate.make_cells());
+  }
+
+  /// Estimates the gains of the `candidates`, and keeps up to `count` of them, the best first.
+  void keep_best(std::size_t count, CrossCandidates& candidates) const {
+    parallel_for(candidates.size(), threads_,
+                 [&](std::size_t i) { candidates[i].gain = estimate_gain(candidates[i]); });
+    std::ranges::stable_sort(candidates, std::greater(), &CrossCandidate::gain);
+    candidates.resize(std::min(count, candidates.size()));
+  }
+
+  /// Returns the candidates that show more of one number than its curve does: its steps, or its
+  /// values if they are codes.
+  CrossCandidates list_single_candidates() {
+    CrossCandidates singles;
+    for (const CrossCandidate& axis : axes_) {
+      const Factor& factor = axis.factors[0]->factor;
+      const ColumnSample& column = columns_[factor.column];
+      if (factor.view != FactorView::kBins || column.histogram.size() <= column.quantiles.size())
+        continue;
+      const std::size_t values = column.frequent_values.size();
+      if (values > 0 && 2 * values <= sample_.row_count())
+        singles.push_back({{get_factor(factor.column, FactorView::kValues)}});
+      singles.push_back({{rebin(axis.factors[0], kMaxPairBins)}});
+    }
+    return singles;
+  }
+
+  CrossCandidates list_candidates() {
+    constexpr std::array<std::array<unsigned, 2>, 5> kGrids{
+        {{4, 4}, {8, 8}, {32, 32}, {2, 16}, {16, 2}}};
+    CrossCandidates pairs;
+    for (std::size_t a = 0; a < axes_.size(); ++a) {
+      for (std::size_t b = a + 1; b < axes_.size(); ++b)
+        pairs.push_back({{axes_[a].factors[0], axes_[b].factors[0]}});
+    }
+    keep_best(kMaxRefinedPairs, pairs);
+    CrossCandidates all = list_single_candidates();
+    for (const CrossCandidate& pair : pairs) {
+      for (const auto [first, second] : kGrids) {
+        const std::vector factors{rebin(pair.factors[0], first), rebin(pair.factors[1], second)};
+        if (std::ranges::count(all, factors, &CrossCandidate::factors) == 0)
+          all.push_back({factors});
+      }
+    }
+    keep_best(all.size(), all);
+    return all;
+  }
+
+  /// Halves or doubles the bins of each factor of `best` as long as that raises its gain.
+  CrossCandidate refine_bins(CrossCandidate best) {
+    const unsigned max_bins = best.factors.size() == 1 ? kMaxBins : kMaxPairBins;
+    while (true) {
+      CrossCandidates neighbours;
+      for (std::size_t i = 0; i < best.factors.size(); ++i) {
+        const unsigned bins = std::bit_ceil(best.factors[i]->factor.max_bins);
+        for (const unsigned other : {bins / 2, bins * 2}) {
+          const SampledFactor* const factor =
+              rebin(best.factors[i], std::clamp(other, 2U, max_bins));
+          if (factor != best.factors[i]) neighbours.emplace_back(best).factors[i] = factor;
+        }
+      }
+      keep_best(1, neighbours);
+      if (neighbours.empty() || neighbours[0].gain <= best.gain) return best;
+      best = neighbours[0];
+    }
+  }
+
+  // ── Choosing ──
+
+  /// Chooses greedily. Only the leading candidate needs a new estimate (Minoux 1978).
+  ///
+  /// A strong cross has hidden weak ones, and has disturbed the other terms like noise. So once the
+  /// loss has fallen by a fifth, or a pair has had to wait, this returns true, for a new fit and
+  /// new candidates.
+  bool choose_among(CrossCandidates candidates) {
+    const double loss_for_new_round = 0.8 * model_.reducible_loss();
+    while (!candidates.empty() && chosen_.size() < kMaxChosenCrosses) {
+      const auto leader = std::ranges::max_element(candidates, {}, &CrossCandidate::gain);
+      const double min_gain = std::max(kMinCrossGainNats * model_.dispersion(),
+                                       kMinCrossGainShare * model_.reducible_loss());
+      if (!(leader->gain > min_gain)) break;
+      leader->gain = estimate_gain(*leader);
+      if (leader->gain <= min_gain ||
+          leader != std::ranges::max_element(candidates, {}, &CrossCandidate::gain))
+        continue;
+
+      if (estimator_.measure_significance(leader->make_cells()) >= kMinCrossSignificance) {
+        const CrossCandidate best = refine_bins(*leader);
+        if (best.factors.size() == 2 && choose_singles_before(best)) return true;
+        choose(best);
+      }
+      if (model_.reducible_loss() < loss_for_new_round) return true;
+      candidates.erase(leader);
+    }
+    return false;
+  }
+
+  /// Returns the best single candidate of each number in `pair`, if it gains more than chance does.
+  CrossCandidates list_singles_of(const CrossCandidate& pair) {
+    CrossCandidates best;
+    for (const auto& axis : pair.list_axes()) {
+      CrossCandidates own = list_single_candidates();
+      std::erase_if(own,
+                    [&](const CrossCandidate& each) { return !each.list_axes().contains(axis); });
+      keep_best(1, own);
+      if (!own.empty() && own[0].gain > kMinCrossGainNats / 2 * model_.dispersion())
+        best.push_back(refine_bins(own[0]));
+    }
+    return best;
+  }
+
+  /// A pair collects what the curves of both of its columns have missed, so it beats either alone
+  /// even if their effects only add up. So if the two together gain about as much as `pair`, this
+  /// chooses them and returns true. The next round scores the pair again. Test:
+  /// test_additive_codes_get_no_pair.
+  bool choose_singles_before(const CrossCandidate& pair) {
+    constexpr double kMinShareOfPair = 0.85;  // It would be 1 if the gains were exact.
+    const CrossCandidates singles = list_singles_of(pair);
+    double gain = 0.0;
+    for (const CrossCandidate& single : singles) gain += single.gain;
+    if (gain < kMinShareOfPair * pair.gain) return false;
+
+    for (const CrossCandidate& single : singles) {
+      if (chosen_.size() < kMaxChosenCrosses) choose(single);
+    }
+    return true;
+  }
+
+  void choose(const CrossCandidate& candidate) {
+    Cross& cross = chosen_.emplace_back();
+    for (const SampledFactor* each : candidate.factors) cross.factors.push_back(each->factor);
+    taken_.insert(candidate.list_axes());
+    // Bins of a code mean nothing, so the next round pairs its values too.
+    if (cross.factors.size() == 1 && cross.factors[0].view == FactorView::kValues)
+      axes_.push_back(candidate);
+    model_.add_cells(candidate.make_cells());
+    model_.fit_last_term();
+    estimator_ = {model_, sample_};
+  }
+
+  // Fixed after construction.
+  const SearchSample& sample_;
+  const Recipe& recipe_;
+  std::span<const ColumnSample> columns_;
+  unsigned threads_;
+  /// All factors so far, by their column, view and bins.
+  std::map<std::tuple<std::size_t, FactorView, std::size_t>, SampledFactor> factors_;
+  CrossCandidates axes_;  ///< Each with the one factor by which its pairs get their first look.
+  // The progress.
+  AdditiveModel model_;
+  GainEstimator estimator_{model_, sample_};
+  std::set<std::set<std::pair<std::size_t, std::size_t>>> taken_;  ///< The axes of each cross.
+  std::vector<Cross> chosen_;
+};
+
+/// Returns the sum of the squared residuals of the rough model, by cross-validation.
+double cross_validate_terms(const SearchSample& sample, const Recipe& recipe,
+                            std::span<const ColumnSample> columns, Loss loss, bool has_curves) {
+  constexpr std::size_t kFolds = 5;
+  constexpr double kHeldOutWeight = 0x1p-30;  // Such a row has no influence, but still a gradient.
+
+  double squares = 0.0;
+  SearchSample rest = sample;
+  for (std::size_t fold = 0; fold < kFolds; ++fold) {
+    rest.weights = sample.weights;
+    for (std::size_t row = fold; row < sample.row_count(); row += kFolds) {
+      rest.weights[row] *= kHeldOutWeight;
+    }
+
+    const AdditiveModel model =
+        CrossSearch(rest, recipe, columns, loss, 1).fit_given_terms(has_curves);
+    for (std::size_t output = 0; output < model.output_count(); ++output) {
+      for (std::size_t row = fold; row < sample.row_count(); row += kFolds) {
+        const double residual = model.derivatives(output)[row].gradient / rest.weights[row];
+        squares += sample.weights[row] * residual * residual;
+      }
+    }
+  }
+  return squares;
+}
+
+}  // namespace
+
+std::vector<Cross> search_crosses(const SearchSample& sample, const Recipe& recipe,
+                                  std::span<const ColumnSample> columns, Loss loss,
+                                  unsigned threads) {
+  if (sample.row_count() == 0) return {};
+  return CrossSearch(sample, recipe, columns, loss, threads).run();
+}
+
+// Real numbers are seldom straight, and few rows hide their bends. So the lines must pass two
+// tests. Test: test_few_rows_of_straight_effects_lose_little.
+bool are_curves_worthwhile(const SearchSample& sample, const Recipe& recipe,
+                           std::span<const ColumnSample> columns, Loss loss) {
+  // A needless curve costs about one nat in all rows together, which is then 2 % of the RMSE.
+  constexpr std::ptrdiff_t kRowsPerHarmlessCurve = 50;
+  // It also clamps the new values beyond the training range, which are common after fewer rows.
+  constexpr std::ptrdiff_t kRowsForWholeRange = 2000;
+  const auto curves = std::ranges::count_if(
+      recipe.columns, [](const Column& column) { return !column.list_knots().empty(); });
+  const bool is_small =
+      std::ssize(sample.labels) < std::max(kRowsForWholeRange, kRowsPerHarmlessCurve * curves);
+  if (!is_small || curves == 0 || sample.labels.empty()) return true;
+
+  // Steps find about half of what a curve gains, and about one nat by chance.
+  const double gain = CrossSearch(sample, recipe, columns, loss, 1).estimate_gain_of_bends();
+  if (gain > 1.0 + static_cast<double>(curves) / 2) return true;
+
+  // A curve also tames the tail of a skewed column, which only held-out rows show.
+  // The rough curves lack the linear weight of the real ones, so the lines must win clearly.
+  constexpr double kHandicapOfRoughCurves = 1.25;
+  const double with_curves =
+      cross_validate_terms(sample, recipe, columns, loss, /*has_curves=*/true);
+  const double with_lines =
+      cross_validate_terms(sample, recipe, columns, loss, /*has_curves=*/false);
+  return with_curves < kHandicapOfRoughCurves * with_lines;
+}
+
+}  // namespace hogwild::sgd

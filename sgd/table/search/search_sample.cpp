@@ -1,0 +1,242 @@
+#include "sgd/table/search/search_sample.hpp"
+
+#include <algorithm>
+#include <atomic>
+#include <bit>
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <cmath>
+#include <numeric>
+#include <utility>
+
+#include "sgd/table/features/row_converter.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+using KeyCounts = boost::unordered_flat_map<std::uint64_t, double>;
+
+KeyCounts count_keys(const auto& keys) {
+  KeyCounts counts;
+  for (const auto key : keys) ++counts[std::bit_cast<std::uint64_t>(key)];
+  return counts;
+}
+
+/// Adds each of `values` to the hash of its row.
+void mix_into_hashes(std::span<const double> values, std::span<std::uint64_t> hashes) {
+  for (std::size_t row = 0; row < values.size(); ++row) {
+    const double value = std::isnan(values[row]) ? kMissingNumber : values[row];
+    hashes[row] = mix64(hashes[row] + std::bit_cast<std::uint64_t>(value));
+  }
+}
+
+/// Keeps a uniform sample of a stream of rows: those whose numbers have the smallest hashes.
+/// Thread safety: any thread may call is_done(). Calls of the other members must not overlap.
+class RowReservoir {
+ public:
+  RowReservoir(std::size_t columns, const std::optional<Holdout>& holdout)
+      : capacity_(std::clamp(kMaxKeptValues / columns, kMinKeptRows, kMaxKeptRows)),
+        max_seen_(std::clamp(kMaxSeenValues / columns, capacity_, kMaxSeenRows)),
+        held_out_(holdout.value_or(0.0)) {}
+
+  /// Returns true if further rows would be ignored.
+  [[nodiscard]] bool is_done() const { return is_done_; }
+
+  /// Takes the next rows of the stream.
+  void add(const ConvertedChunk& chunk) {
+    const RowBatch& rows = chunk.rows;
+    std::vector<std::size_t> chosen;
+    for (std::size_t row = 0; row < rows.label.size(); ++row) {
+      if (seen_ == max_seen_) {
+        is_done_ = true;
+        break;
+      }
+      const std::uint64_t key = mix64(++seen_);
+      if (held_out_.select_next(rows.row_group(row)) || key > max_key_ ||
+          std::isnan(rows.label[row]) || !std::isnormal(rows.row_weight(row)))
+        continue;
+      chosen.push_back(row);
+      keys_.push_back(key);
+      sample_.labels.push_back(rows.label[row]);
+      sample_.weights.push_back(rows.row_weight(row));
+      if (!rows.group.empty()) units_.push_back(rows.group[row]);
+    }
+    if (chosen.empty()) return;
+    sample_.positions.resize(chunk.positions.size());
+    for (std::size_t column = 0; column < chunk.positions.size(); ++column) {
+      sample_.positions[column].resize(chunk.positions[column].size());
+      for (std::size_t i = 0; const std::vector<double>& lane : chunk.positions[column])
+        append_rows(lane, chosen, sample_.positions[column][i++]);
+    }
+    if (keys_.size() > 2 * capacity_) shrink();
+  }
+
+  /// Returns the sample. `may_have_frequencies` is false if the weights have another meaning.
+  SearchSample finish(bool may_have_frequencies) && {
+    shrink();
+    if (is_done_) sample_.prefix_rows = seen_;
+    if (units_.empty()) examine_equal_rows(may_have_frequencies);
+    order_by_unit();
+    if (!sample_.has_frequencies) {
+      std::vector<double>& weights = sample_.weights;
+      const double total = std::accumulate(weights.begin(), weights.end(), 0.0);
+      for (double& weight : weights) weight *= static_cast<double>(weights.size()) / total;
+    }
+    return std::move(sample_);
+  }
+
+ private:
+  static constexpr std::size_t kMinKeptRows = 1'000;
+  static constexpr std::size_t kMaxKeptRows = 50'000;
+  static constexpr std::size_t kMaxKeptValues = 3'000'000;
+  // Reading this much takes a few seconds.
+  static constexpr std::size_t kMaxSeenRows = 5'000'000;
+  static constexpr std::size_t kMaxSeenValues = 50'000'000;
+
+  template <typename T>
+  static void append_rows(const std::vector<T>& from, std::span<const std::size_t> rows,
+                          std::vector<T>& to) {
+    const std::size_t first = to.size();
+    to.resize(first + rows.size());
+    for (std::size_t i = 0; i < rows.size(); ++i) to[first + i] = from[rows[i]];
+  }
+
+  /// Keeps only the `rows`, in that order.
+  void select(std::span<const std::size_t> rows) {
+    const auto keep = [&](auto& values) { append_rows(std::exchange(values, {}), rows, values); };
+    keep(keys_);
+    keep(sample_.labels);
+    keep(sample_.weights);
+    if (!units_.empty()) keep(units_);
+    for (auto& lanes : sample_.positions) std::ranges::for_each(lanes, keep);
+  }
+
+  void shrink() {
+    if (keys_.size() <= capacity_) return;
+    std::vector<std::uint64_t> keys = keys_;
+    const auto last = keys.begin() + static_cast<std::ptrdiff_t>(capacity_ - 1);
+    std::ranges::nth_element(keys, last);
+    max_key_ = *last;
+    std::vector<std::size_t> rows;
+    for (std::size_t row = 0; row < keys_.size(); ++row) {
+      if (keys_[row] <= max_key_) rows.push_back(row);
+    }
+    select(rows);
+  }
+
+  /// Returns true if the values of the columns allow over twice as many `distinct` rows.
+  [[nodiscard]] bool has_room_for_more_than(std::size_t distinct) const {
+    std::size_t combinations = 1;
+    for (const auto& lanes : sample_.positions) {
+      if (!lanes.empty()) combinations *= count_keys(lanes.front()).size();
+      if (combinations > 2 * distinct) return true;
+    }
+    return false;
+  }
+
+  /// Decides what rows with equal inputs mean, as the solver's Census does. If their labels agree,
+  /// they are copies, which would confirm any cross. If their labels always differ, whole weights
+  /// count observations. Tests: test_noise_gets_no_term, test_a_table_of_frequencies_gets_its_pair.
+  void examine_equal_rows(bool may_have_frequencies) {
+    std::vector<std::uint64_t> hashes(sample_.row_count());
+    for (const auto& lanes : sample_.positions) {
+      if (!lanes.empty()) mix_into_hashes(lanes.front(), hashes);
+    }
+    const std::size_t inputs = count_keys(hashes).size();
+    if (inputs == hashes.size()) return;
+    mix_into_hashes(sample_.labels, hashes);
+    const std::size_t distinct = count_keys(hashes).size();
+    if (10 * distinct <= 11 * inputs) {
+      // A rule also gives equal labels. Its inputs are very frequent, or fill most combinations.
+      constexpr std::size_t kMaxCopies = 12;
+      if (hashes.size() <= kMaxCopies * inputs && has_room_for_more_than(inputs))
+        units_ = std::move(hashes);
+      return;
+    }
+    const auto is_count = [](double weight) { return weight == std::floor(weight); };
+    sample_.has_frequencies = may_have_frequencies && distinct == hashes.size() &&
+                              std::ranges::all_of(sample_.weights, is_count);
+  }
+
+  void order_by_unit() {
+    const KeyCounts sizes = count_keys(units_);
+    std::vector<std::size_t> rows;
+    std::vector<std::pair<std::uint64_t, std::size_t>> members;
+    for (std::size_t row = 0; row < units_.size(); ++row)
+      sizes.at(units_[row]) == 1 ? rows.push_back(row) : members.push_back({units_[row], row});
+    std::ranges::sort(members);
+    for (std::size_t i = 0; i < members.size(); ++i) {
+      if (i == 0 || members[i].first != members[i - 1].first)
+        sample_.unit_starts.push_back(rows.size());
+      rows.push_back(members[i].second);
+    }
+    sample_.unit_starts.push_back(sample_.row_count());
+    if (!members.empty()) select(rows);
+  }
+
+  const std::size_t capacity_;
+  const std::size_t max_seen_;
+  // The stream.
+  HoldoutSelector held_out_;
+  std::uint64_t seen_ = 0;
+  std::atomic<bool> is_done_ = false;
+  // The rows whose keys are at most `max_key_`.
+  std::uint64_t max_key_ = UINT64_MAX;
+  SearchSample sample_;
+  std::vector<std::uint64_t> keys_;
+  std::vector<std::uint64_t> units_;  ///< Empty if each row is a unit.
+};
+
+Result<void> add_sampled_chunks(const TableSample& sample, const RowConverter& converter,
+                                unsigned threads, RowReservoir& reservoir) {
+  const auto add = [&](std::size_t index, std::size_t, OrderedTicket& ticket) {
+    // The pass over all rows reports any error, with its true line.
+    const auto converted = converter.convert(sample.chunks[index]);
+    if (converted && ticket.wait()) reservoir.add(*converted);
+    return Result<void>();
+  };
+  return parallel_for_ranges_ordered(sample.chunks.size(), 1, threads, add);
+}
+
+Result<void> add_leading_chunks(const SearchInput& input, const RowConverter& converter,
+                                unsigned threads, RowReservoir& reservoir) {
+  const auto consume = [&](const TableReader::ChunkStream& next, const TextSegment& origin) {
+    const auto add = [&](const TableChunk& chunk, OrderedTicket& ticket) -> Result<void> {
+      if (chunk.file->names.empty()) return {};  // The file has only blank lines.
+      const auto converted = converter.convert(chunk);
+      if (!converted) return std::unexpected(locate_error(origin, converted.error()));
+      if (ticket.wait()) reservoir.add(*converted);
+      return {};
+    };
+    return parallel_for_ordered(
+        threads, [&] { return reservoir.is_done() ? std::nullopt : next(); }, add);
+  };
+  const std::set<std::string> columns = converter.list_needed_columns();
+  Result<void> done;
+  for (std::size_t i = 0; done && i < input.segments && !reservoir.is_done(); ++i)
+    done = input.reader.read(i, {converter.recipe(), &columns, {threads}}, consume);
+  return done;
+}
+
+}  // namespace
+
+Result<SearchSample> draw_search_sample(const SearchInput& input, Recipe recipe,
+                                        ConversionOptions options,
+                                        const std::optional<Holdout>& holdout, unsigned threads) {
+  // Texts and curves would only take time.
+  for (Column& column : recipe.columns) {
+    if (column.find_hashed_role() == FeatureRole::kWord) column.reading = IgnoredColumn();
+    if (column.traits().is_quantity) column.fit({}, recipe.document_count);
+  }
+  options.lists_positions = true;
+  const RowConverter converter(recipe, options);
+  RowReservoir reservoir(recipe.columns.size(), holdout);
+  const TableSample& sample = input.sample;
+  const bool needs_row_numbers = holdout && !recipe.has_column(&ColumnTraits::is_group);
+  const Result<void> done = sample.is_complete || (sample.is_spread && !needs_row_numbers)
+                                ? add_sampled_chunks(sample, converter, threads, reservoir)
+                                : add_leading_chunks(input, converter, threads, reservoir);
+  if (!done) return std::unexpected(done.error());
+  return std::move(reservoir).finish(/*may_have_frequencies=*/!options.is_regression);
+}
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,369 @@
+#include "sgd/table/table_source.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cassert>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "sgd/data/io/file_type.hpp"
+#include "sgd/table/features/table_notes.hpp"
+#include "sgd/table/fitting/recipe_fitter.hpp"
+#include "sgd/table/fitting/undecided_columns.hpp"
+#include "sgd/table/parquet/parquet_table.hpp"
+#include "sgd/table/readers/frame_file.hpp"
+#include "sgd/table/readers/text_table.hpp"
+#include "sgd/table/recipe/input_schema.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Returns the error for a class that a test set has, but a model of two classes has not. It nearly
+/// always means that the files spell a label differently.
+Result<void> reject_third_class(const Recipe& recipe, const TableStats& stats) {
+  if (recipe.classes.size() != 2 || stats.labels.empty()) return {};
+  const Occurrences& first = stats.labels.begin()->second;
+  return first.error(
+      fmt::format("found the label {}; expected {} or {}, the classes of the training data",
+                  quote_value(first.value), recipe.classes[0], recipe.classes[1]));
+}
+
+class TableSource final : public Source {
+ public:
+  TableSource(const std::string& path, SourceOptions options)
+      : input_(path), options_(std::move(options)) {}
+
+  Result<void> open() {
+    if (auto opened = open_reader(); !opened) return opened;
+    if (options_.initial_recipe) {
+      initial_converter_.emplace(
+          *options_.initial_recipe,
+          ConversionOptions{.use = TableUse::kPredict,
+                            .skips_unlabeled = options_.fitting.needs_labels});
+    }
+
+    if (may_extend_recipe()) return extend_recipe();
+    if (options_.recipe) {
+      use_recipe(options_.recipe);
+      return {};
+    }
+    return options_.shard && options_.shard->request ? answer_round() : fit_recipe();
+  }
+
+  Result<void> read(std::size_t index, const ReadOptions& options, const BatchSink& sink) override {
+    TableStats stats;
+    const auto consume = [&](const TableReader::ChunkStream& next, const TextSegment& origin) {
+      return parallel_for_ordered(
+          options.threads, next, [&](TableChunk chunk, OrderedTicket& ticket) {
+            return convert_chunk(std::move(chunk), origin, sink, ticket, stats);
+          });
+    };
+    const std::set<std::string> columns = converter_->list_needed_columns();
+    const Result<void> done = reader_->read(
+        index, {*recipe_, options_.keeps_records ? nullptr : &columns, options}, consume);
+    const std::lock_guard lock(mutex_);
+    segment_stats_[index] = std::move(stats);
+    return done;
+  }
+
+  Result<bool> confirm() override {
+    if (needs_sample_) return revise_recipe();
+    TableStats stats;
+    for (TableStats& segment : segment_stats_) stats.merge(std::exchange(segment, {}));
+    findings().skipped_records = options_.fitting.needs_labels ? stats.unlabeled.count : 0;
+    if (fitter_) {
+      const Result<bool> is_confirmed = confirm_recipe(stats);
+      // The messages of a shard wait for the common recipe.
+      if (!is_confirmed || !*is_confirmed || options_.shard) return is_confirmed;
+    } else if (const auto valid = observe(stats); !valid) {
+      return std::unexpected(valid.error());
+    }
+    if (names_) findings().names = names_->list();
+    add_warnings("", reader_->list_guesses());
+    warn_of_values(stats);
+    return true;
+  }
+
+  Result<InputVersion> fetch_version() const override { return reader_->fetch_version(); }
+
+  DataError no_rows_error(const std::string& name) const override {
+    const auto has_records = [](const TableStats& stats) { return stats.unlabeled.count > 0; };
+    if (std::ranges::none_of(segment_stats_, has_records))
+      return empty_table_error(name, recipe_->format, reader_->has_columns());
+    const std::string reason = "no row has a label; expected ";
+    if (recipe_->format == InputFormat::kText)
+      return {.file = name, .reason = reason + "lines of LABEL<TAB>TEXT"};
+    return empty_input_error(
+        name, fmt::format(R"({}values in the column "{}")", reason, recipe_->label_column));
+  }
+
+ private:
+  Result<void> open_reader() {
+    const std::string& first = input_.files.front().path;
+    const TableHints hints{options_.fitting.format, options_.fitting.csv};
+    if (is_parquet(first)) {
+      reader_ = make_parquet_reader(input_);
+    } else if (read_file_prefix(input_.name, kFrameFileMagic.size()) == kFrameFileMagic) {
+      reader_ = make_frame_reader(input_.name, hints);
+    } else {
+      if (!options_.recipe || may_extend_recipe()) {
+        if (auto copied = input_.make_seekable(options_.create_file); !copied) return copied;
+      }
+      reader_ = make_text_reader(input_, {hints.format, hints.csv, options_.recipe.get()},
+                                 options_.is_divided);
+    }
+    const auto sizes = reader_->open(findings());
+    if (!sizes) return std::unexpected(sizes.error());
+    for (const std::uint64_t bytes : *sizes) add_segment(bytes);
+    segment_stats_.resize(sizes->size());
+    return {};
+  }
+
+  /// Converts `chunk`, passes it to `sink`, and adds it to `stats` in its turn.
+  Result<void> convert_chunk(TableChunk chunk, const TextSegment& origin, const BatchSink& sink,
+                             OrderedTicket& ticket, TableStats& stats) {
+    if (chunk.file->names.empty()) return {};  // The file has only blank lines.
+    auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr, options_.keeps_terms);
+    if (!converted) return std::unexpected(locate_error(origin, converted.error()));
+    converted->rows.first_byte = origin.first;
+    if (initial_converter_ && has_new_values(converted->stats)) {
+      const Result<void> added = add_rows_as_predicted(chunk, *converted);
+      if (!added) return std::unexpected(locate_error(origin, added.error()));
+    }
+    if (options_.use == TableUse::kPredict)
+      converted->rows.records = std::make_shared<const TableChunk>(std::move(chunk));
+    const Result<void> taken = sink(std::move(converted->rows), ticket);
+    if (!taken || !ticket.wait()) return taken;
+    stats.merge(std::move(converted->stats));
+    const std::lock_guard lock(mutex_);
+    if (names_) names_->add(converted->names);
+    return {};
+  }
+
+  /// Returns true if training rows with these `stats` have a value that the --init model has not
+  /// seen. Only such values get other features in prediction than in training.
+  [[nodiscard]] bool has_new_values(const TableStats& stats) const {
+    for (std::size_t i = 0; i < recipe_->columns.size(); ++i) {
+      const Column& old = options_.initial_recipe->columns[i];
+      const bool is_taken_up = old.traits().name != recipe_->columns[i].traits().name;
+      if (is_taken_up || stats.unlisted[i] > 0) return true;
+
+      if (old.scale() == nullptr || !old.scale()->range) continue;
+      const NumberRange known = *old.scale()->range;
+      const NumberRange seen = stats.numbers[i].range;
+      if (seen.min < known.min || seen.max > known.max) return true;
+    }
+    return false;
+  }
+
+  /// Converts `chunk` once more, as the --init model would, and adds the rows and their novel
+  /// values to `converted`. An update keeps the order of the columns.
+  Result<void> add_rows_as_predicted(const TableChunk& chunk, ConvertedChunk& converted) const {
+    auto predicted = initial_converter_->convert(chunk);
+    if (!predicted) return std::unexpected(predicted.error());
+    assert(predicted->rows.row_count() == converted.rows.row_count());
+
+    converted.rows.rows_as_predicted = std::move(predicted->rows.rows);
+    for (auto& [column, values] : predicted->stats.unexpected) {
+      converted.stats.unexpected[column].novel = std::move(values.novel);
+      converted.rows.has_clamped_outliers |= values.clamped_outliers.count > 0;
+    }
+    return {};
+  }
+
+  // ── The recipe ──
+
+  Result<void> fit_recipe() {
+    const auto sample = reader_->sample(options_.fitting);
+    if (!sample) return std::unexpected(sample.error());
+    fitter_.emplace(options_.fitting, input_.name, options_.shard.has_value());
+    if (auto fitted = fitter_->fit(*sample, options_.threads); !fitted) return fitted;
+    if (auto chosen = choose_crosses(*sample); !chosen) return chosen;
+    const auto recipe = std::make_shared<const Recipe>(
+        options_.is_divided ? fitter_->make_provisional_recipe() : fitter_->recipe());
+    if (options_.is_divided) report_decisions(*std::exchange(fitter_, std::nullopt));
+    use_recipe(recipe);
+    return {};
+  }
+
+  Result<void> choose_crosses(const TableSample& sample) {
+    return fitter_->choose_crosses(sample, *reader_, segment_bytes().size(), options_.threads);
+  }
+
+  [[nodiscard]] bool may_extend_recipe() const {
+    return options_.recipe && options_.extension != Extension::kNone &&
+           std::ranges::any_of(options_.recipe->columns, &Column::is_undecided);
+  }
+
+  Result<void> extend_recipe() {
+    const auto sample = reader_->sample(options_.fitting);
+    if (!sample) return std::unexpected(sample.error());
+    auto extended = take_up_columns(*options_.recipe, *sample, options_.fitting,
+                                    options_.extension == Extension::kDeclared, options_.threads);
+    if (!extended) return std::unexpected(extended.error());
+    add_warnings("", extended->notes);
+    use_recipe(std::make_shared<const Recipe>(std::move(extended->recipe)));
+    return {};
+  }
+
+  /// Takes round 2 or 3 of the agreement among shards.
+  Result<void> answer_round() {
+    const auto& [request, own] = *options_.shard;
+    const auto common = own->adopt(*request);
+    if (!common) return std::unexpected(common.error());
+    TableEvidence answer = own->share_profile();
+    answer.id = request->id;
+    if (request->sample) {
+      use_recipe(std::make_shared<const Recipe>(common->make_provisional_recipe()));
+      answer.recipe_hash = hash_recipe(recipe_);
+      report_decisions(*common);
+    } else {
+      const auto sample = reader_->sample(options_.fitting);
+      if (!sample) return std::unexpected(sample.error());
+      auto summary = own->share_sample(*common, *sample, options_.threads);
+      if (!summary) return std::unexpected(summary.error());
+      answer.sample = std::move(*summary);
+    }
+    return set_evidence(std::move(answer));
+  }
+
+  Result<void> set_evidence(TableEvidence answer) {
+    findings().evidence = share_evidence(std::move(answer));
+    if (findings().evidence) return {};
+    return file_error(input_.name, "its statistics are too large to share");
+  }
+
+  void report_decisions(const RecipeFitter& fitter) {
+    findings().summary = fitter.summary();
+    add_warnings("", fitter.warnings());
+  }
+
+  void use_recipe(const SharedRecipe& recipe) {
+    findings().recipe = recipe;
+    // The ranges do not cover the segments of other nodes yet, so they must not clamp any value.
+    recipe_ = options_.is_divided ? copy_without_ranges(recipe) : recipe;
+    const ConversionOptions given{.use = options_.is_divided ? TableUse::kTrainShare : options_.use,
+                                  .skips_unlabeled = options_.fitting.needs_labels,
+                                  .model_features = options_.model_features};
+    converter_.emplace(*recipe_, fitter_ ? fitter_->conversion_options() : given);
+    if (options_.finds_names) names_.emplace(*recipe_);
+  }
+
+  Result<bool> confirm_recipe(const TableStats& stats) {
+    // A new kind of a column changes its scale, and new classes change the set of rows. No table
+    // needs more passes than this, unless it changes while it is read.
+    constexpr int kMaxPasses = 6;
+    const Result<bool> is_confirmed = fitter_->confirm(stats);
+    if (!is_confirmed) return is_confirmed;
+    if (*is_confirmed) {
+      findings().recipe = std::make_shared<const Recipe>(fitter_->recipe());
+      const auto fitter =
+          std::make_shared<const RecipeFitter>(*std::exchange(fitter_, std::nullopt));
+      if (!options_.shard) {
+        report_decisions(*fitter);
+        return true;
+      }
+      findings().fitter = fitter;
+      if (auto shared = set_evidence(fitter->share_profile()); !shared)
+        return std::unexpected(shared.error());
+      return true;
+    }
+    if (++passes_ == kMaxPasses)
+      return file_error(input_.name,
+                        "the rows differ each time they are read; the files must not change");
+    needs_sample_ = true;
+    return revise_recipe();
+  }
+
+  /// Completes a correction of the recipe. Returns false, like confirm().
+  Result<bool> revise_recipe() {
+    // Reading the sample again saves its memory during the pass.
+    const auto sample = reader_->sample(options_.fitting);
+    if (!sample) return std::unexpected(sample.error());
+    if (auto listed = fitter_->observe_sample(*sample, options_.threads); !listed)
+      return std::unexpected(listed.error());
+    if (auto chosen = choose_crosses(*sample); !chosen) return std::unexpected(chosen.error());
+    needs_sample_ = false;
+    use_recipe(std::make_shared<const Recipe>(fitter_->recipe()));
+    return false;
+  }
+
+  /// Checks `stats` against a recipe that cannot be corrected, and widens its ranges.
+  Result<void> observe(const TableStats& stats) {
+    if (options_.use == TableUse::kTest) return reject_third_class(*recipe_, stats);
+    if (options_.use == TableUse::kPredict) {
+      for (const auto& [label, rows] : stats.labels) findings().unknown_classes.push_back(label);
+    }
+    if (options_.use == TableUse::kTrain) {
+      const auto widened = std::make_shared<Recipe>(*findings().recipe);
+      widen_ranges(stats, *widened);
+      findings().recipe = widened;
+    }
+    return options_.recipe || options_.shard
+               ? Result<void>()
+               : validate_column_kinds(*recipe_, stats, options_.fitting);
+  }
+
+  // ── Warnings ──
+
+  void add_warnings(const std::string& prefix, const std::vector<std::string>& lines) {
+    for (const std::string& line : lines) findings().warnings.push_back(prefix + line);
+  }
+
+  void warn_of_values(const TableStats& stats) {
+    const Recipe& recipe = *findings().recipe;
+    const bool is_test = options_.use == TableUse::kTest;
+    const std::string place = options_.is_divided ? "in this node's share, " : input_.name + ": ";
+    const std::string prefix = is_test || options_.is_divided ? place : "";
+    add_warnings(prefix, describe_invalid_values(recipe, stats));
+    if (options_.use == TableUse::kPredict)
+      return add_warnings(prefix, describe_novel_values(recipe, stats));
+    if (is_test) add_warnings(prefix, describe_novel_values(recipe, stats));
+    if (initial_converter_) {
+      for (const std::string& line : describe_novel_values(*options_.initial_recipe, stats)) {
+        findings().suspicious_values.push_back(prefix + "in the test of the old model, " + line);
+      }
+    }
+
+    const bool needs_labels = options_.fitting.needs_labels;
+    const Occurrences& unlabeled = stats.unlabeled;
+    if (unlabeled.count == 0 || (!needs_labels && unlabeled.count == stats.rows)) return;
+    add_warnings(place, {fmt::format("rows without a label{}: {}, the first is in {}",
+                                     needs_labels ? " are left out" : "", unlabeled.count,
+                                     unlabeled.format_place())});
+  }
+
+  TableInput input_;
+  SourceOptions options_;
+  std::unique_ptr<TableReader> reader_;
+  std::optional<RecipeFitter> fitter_;  ///< Set while the rows may still correct the recipe.
+  int passes_ = 0;
+  bool needs_sample_ = false;  ///< True while a correction of the recipe awaits the sample.
+  SharedRecipe recipe_;        ///< The recipe of `converter_`.
+  std::optional<RowConverter> converter_;
+  std::optional<RowConverter> initial_converter_;  ///< Applies SourceOptions::initial_recipe.
+
+  std::mutex mutex_;  ///< Guards the changes that read() makes to the members below.
+  std::vector<TableStats> segment_stats_;  ///< From the last read() of each.
+  std::optional<FeatureNames> names_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Source>> open_table(const std::string& path, InputFormat format,
+                                           SourceOptions options) {
+  if (options.recipe) {
+    if (auto valid = validate_input({options.recipe->format}, {format}); !valid)
+      return file_error(path, valid.error());
+  }
+  options.fitting.format = format;
+  auto source = std::make_unique<TableSource>(path, std::move(options));
+  if (const auto opened = source->open(); !opened) return std::unexpected(opened.error());
+  return source;
+}
+
+}  // namespace hogwild::sgd

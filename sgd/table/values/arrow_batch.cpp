@@ -1,0 +1,217 @@
+#include "sgd/table/values/arrow_batch.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+#include <cstring>
+#include <limits>
+
+#include "sgd/base/strings.hpp"
+#include "sgd/base/text_buffer.hpp"
+#include "sgd/table/values/parse_values.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+using ArrayType = ValueArray::Type;
+
+template <typename T>
+T load_element(std::string_view bytes, std::size_t index) {
+  T value;
+  std::memcpy(&value, bytes.data() + index * sizeof(T), sizeof(T));
+  return value;
+}
+
+bool load_bit(std::string_view bits, std::size_t index) {
+  return (static_cast<unsigned>(static_cast<unsigned char>(bits[index / 8])) >> index % 8 & 1U) !=
+         0;
+}
+
+/// Fills `out.numbers`, and `out.integers` if the array has them, from the element `first` on.
+template <typename T>
+void load_numbers(std::string_view bytes, std::size_t first, ValueArray& out) {
+  for (std::size_t i = 0; i < out.numbers.size(); ++i)
+    out.numbers[i] = static_cast<double>(load_element<T>(bytes, first + i));
+  if constexpr (std::is_integral_v<T>) {
+    out.integers.resize(out.type == ArrayType::kIntegers ? out.numbers.size() : 0);
+    for (std::size_t i = 0; i < out.integers.size(); ++i)
+      out.integers[i] = load_element<T>(bytes, first + i);
+  }
+}
+
+void load_booleans(std::string_view bits, std::size_t first, ValueArray& out) {
+  for (std::size_t i = 0; i < out.numbers.size(); ++i)
+    out.numbers[i] = load_bit(bits, first + i) ? 1.0 : 0.0;
+}
+
+/// Takes the numbers and the byte strings of a batch from its front. After the end, all are empty.
+class PartReader {
+ public:
+  explicit PartReader(std::string_view bytes) : rest_(bytes) {}
+
+  std::uint64_t take_number() {
+    const std::string_view bytes = take(sizeof(std::uint64_t));
+    return is_valid_ ? load_element<std::uint64_t>(bytes, 0) : 0;
+  }
+  std::string_view take_bytes() { return take(take_number()); }
+  [[nodiscard]] bool is_valid() const { return is_valid_; }
+  [[nodiscard]] bool is_at_end() const { return rest_.empty(); }
+
+ private:
+  std::string_view take(std::uint64_t size) {
+    is_valid_ &= size <= rest_.size();
+    const std::string_view part = rest_.substr(0, is_valid_ ? size : 0);
+    rest_.remove_prefix(part.size());
+    return part;
+  }
+
+  std::string_view rest_;
+  bool is_valid_ = true;
+};
+
+}  // namespace
+
+/// One of the format strings of Arrow's C data interface.
+struct ArrowBatch::Format {
+  std::string_view text;  ///< That of a timestamp is followed by its zone.
+  ArrayType type;
+  std::size_t bits;  ///< Per value, or per offset for strings. It is 0 for Arrow's null type.
+  void (*load)(std::string_view bytes, std::size_t first, ValueArray& out) = nullptr;
+  double units_per_second = 1.0;
+};
+
+const ArrowBatch::Format* ArrowBatch::find_format(std::string_view text) {
+  using enum ValueArray::Type;
+  constexpr auto kLoad32 = load_numbers<std::int32_t>;
+  constexpr auto kLoad64 = load_numbers<std::int64_t>;
+  static constexpr Format kFormats[] = {{"n", kStrings, 0},
+                                        {"u", kStrings, 32},
+                                        {"U", kStrings, 64},
+                                        {"b", kBooleans, 1, load_booleans},
+                                        {"c", kIntegers, 8, load_numbers<std::int8_t>},
+                                        {"C", kIntegers, 8, load_numbers<std::uint8_t>},
+                                        {"s", kIntegers, 16, load_numbers<std::int16_t>},
+                                        {"S", kIntegers, 16, load_numbers<std::uint16_t>},
+                                        {"i", kIntegers, 32, kLoad32},
+                                        {"I", kIntegers, 32, load_numbers<std::uint32_t>},
+                                        {"l", kIntegers, 64, kLoad64},
+                                        {"f", kFloats, 32, load_numbers<float>},
+                                        {"g", kDoubles, 64, load_numbers<double>},
+                                        {"tdD", kDates, 32, kLoad32},
+                                        {"tts", kTimesOfDay, 32, kLoad32},
+                                        {"ttm", kTimesOfDay, 32, kLoad32, 1e3},
+                                        {"ttu", kTimesOfDay, 64, kLoad64, 1e6},
+                                        {"ttn", kTimesOfDay, 64, kLoad64, 1e9},
+                                        {"tss:", kTimestamps, 64, kLoad64},
+                                        {"tsm:", kTimestamps, 64, kLoad64, 1e3},
+                                        {"tsu:", kTimestamps, 64, kLoad64, 1e6},
+                                        {"tsn:", kTimestamps, 64, kLoad64, 1e9},
+                                        {"tDs", kDurations, 64, kLoad64},
+                                        {"tDm", kDurations, 64, kLoad64, 1e3},
+                                        {"tDu", kDurations, 64, kLoad64, 1e6},
+                                        {"tDn", kDurations, 64, kLoad64, 1e9}};
+  const auto* const found = std::ranges::find_if(kFormats, [&](const Format& format) {
+    return format.type == kTimestamps ? text.starts_with(format.text) : text == format.text;
+  });
+  return found == std::end(kFormats) ? nullptr : found;
+}
+
+std::uint64_t ArrowBatch::Column::read_offset(std::size_t index) const {
+  return format->bits == 32 ? load_element<std::uint32_t>(offsets, index)
+                            : load_element<std::uint64_t>(offsets, index);
+}
+
+bool ArrowBatch::Column::has_rows(std::size_t rows) const {
+  const std::size_t end = offset + rows;
+  if (rows == 0 || format->bits == 0) return true;
+  if (!validity.empty() && 8 * validity.size() < end) return false;
+  if (format->type != ArrayType::kStrings) return 8 * values.size() >= end * format->bits;
+  if (8 * offsets.size() < (end + 1) * format->bits) return false;
+  for (std::size_t i = 0; i < end; ++i) {
+    if (read_offset(i + 1) < read_offset(i)) return false;
+  }
+  return read_offset(end) - read_offset(0) <= values.size();
+}
+
+std::expected<ArrowBatch, std::string> ArrowBatch::parse(std::string_view bytes) {
+  const auto damaged = [](const std::string& reason) {
+    return std::unexpected("the batch of columns is damaged: " + reason);
+  };
+  ArrowBatch batch;
+  PartReader parts(bytes);
+  batch.rows_ = parts.take_number();
+  if (batch.rows_ > kMaxRows)
+    return damaged(fmt::format("it has {} rows; expected at most {}", batch.rows_, kMaxRows));
+  for (std::uint64_t count = parts.take_number(); count > 0; --count) {
+    Column column{.name = trim(parts.take_bytes())};
+    const std::string_view format = parts.take_bytes();
+    const std::uint64_t writer_type = parts.take_number();
+    column.offset = parts.take_number();
+    column.validity = parts.take_bytes();
+    column.offsets = parts.take_bytes();
+    column.values = parts.take_bytes();
+    if (!parts.is_valid()) break;
+    column.format = find_format(format);
+    if (column.format == nullptr || writer_type >= kWriterTypes)
+      return damaged(fmt::format("column {} has an unknown type", quote_value(column.name)));
+    if (column.offset > kMaxRows || !column.has_rows(batch.rows_))
+      return damaged(fmt::format("column {} lacks some rows", quote_value(column.name)));
+    column.zone = format.substr(column.format->text.size());
+    column.writer_type = static_cast<WriterType>(writer_type);
+    batch.columns_.push_back(column);
+  }
+  if (!parts.is_valid() || !parts.is_at_end()) return damaged("its size does not fit its columns");
+  return batch;
+}
+
+std::vector<std::string> ArrowBatch::list_names() const {
+  std::vector<std::string> names;
+  for (const Column& column : columns_) names.emplace_back(column.name);
+  return names;
+}
+
+void ArrowBatch::decode_strings(const Column& column, std::size_t first, std::size_t count,
+                                char decimal_separator, ValueArray& out) {
+  out.strings.assign(count, {});
+  if (column.format->bits == 0) return;
+  const bool are_numbers =
+      column.writer_type == WriterType::kNumber || column.writer_type == WriterType::kNumberOrId;
+  const std::uint64_t origin = column.read_offset(0);
+  for (std::size_t i = 0; i < count; ++i) {
+    if (!column.validity.empty() && !load_bit(column.validity, first + i)) continue;
+    const std::uint64_t start = column.read_offset(first + i);
+    std::string_view& text = out.strings[i];
+    text =
+        trim({column.values.data() + (start - origin), column.read_offset(first + i + 1) - start});
+    if (!are_numbers || decimal_separator == '.') continue;
+    std::ranges::replace(rewritten_.emplace_back(text), '.', decimal_separator);
+    text = rewritten_.back();
+  }
+}
+
+void ArrowBatch::decode(std::size_t index, std::size_t first, std::size_t count,
+                        char decimal_separator, ValueArray& out) {
+  const Column& column = columns_[index];
+  const Format& format = *column.format;
+  first += column.offset;
+  out.type = format.type;
+  out.writer_type = column.writer_type;
+  out.zone = column.zone;
+  out.has_infinity = false;
+  if (format.type == ArrayType::kStrings)
+    return decode_strings(column, first, count, decimal_separator, out);
+  out.numbers.resize(count);
+  format.load(column.values, first, out);
+  if (format.type >= ArrayType::kDurations) {
+    for (double& time : out.numbers)
+      time = format.type == ArrayType::kDates ? time * kDaySeconds : time / format.units_per_second;
+  }
+  for (std::size_t i = 0; i < count && !column.validity.empty(); ++i) {
+    if (!load_bit(column.validity, first + i))
+      out.numbers[i] = std::numeric_limits<double>::quiet_NaN();
+  }
+  out.has_infinity = std::ranges::any_of(out.numbers, [](double x) { return std::isinf(x); });
+}
+
+}  // namespace hogwild::sgd

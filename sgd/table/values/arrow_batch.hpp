@@ -1,0 +1,70 @@
+#pragma once
+
+// The binary form in which Python sends DataFrames and Parquet; python/hogwild/_arrow.py writes it.
+//
+//   batch   ROWS COLUMNS column...
+//   column  name format WRITER_TYPE OFFSET validity offsets values
+//
+// Capitals are unsigned 64-bit numbers, and the other parts are bytes after their 64-bit length.
+// `format`, OFFSET and the three buffers are those of Arrow's C data interface, except that
+// `values` starts at the first of `offsets`. All numbers are little-endian. Arrow's own streams
+// wrap the same buffers in FlatBuffers, for which the program would need one more library.
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <expected>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sgd/table/values/record_batch.hpp"
+
+namespace hogwild::sgd {
+
+/// A validated view of a batch in Arrow's layout.
+class ArrowBatch {
+ public:
+  /// A batch has at most this many rows. Columns without values take no bytes, so the size of a
+  /// batch does not bound them.
+  static constexpr std::uint64_t kMaxRows = std::uint64_t{1} << 20U;
+
+  /// Checks all sizes and offsets in the untrusted `bytes`, which must outlive the result. Returns
+  /// a message for the user if they are invalid.
+  [[nodiscard]] static std::expected<ArrowBatch, std::string> parse(std::string_view bytes);
+
+  [[nodiscard]] std::size_t row_count() const { return rows_; }
+  /// Returns the trimmed names of the columns.
+  [[nodiscard]] std::vector<std::string> list_names() const;
+  /// Reads `count` rows of `column` from `first` on into `out`. Numbers that are stored as strings
+  /// get the `decimal_separator`. The strings are valid as long as this object.
+  /// REQUIRES: the column and the rows exist, and count > 0.
+  void decode(std::size_t column, std::size_t first, std::size_t count, char decimal_separator,
+              ValueArray& out);
+
+ private:
+  struct Format;
+  struct Column {
+    std::string_view name{};
+    const Format* format = nullptr;
+    std::string_view zone{};
+    WriterType writer_type = WriterType::kUnknown;
+    std::size_t offset = 0;
+    std::string_view validity{};  ///< Empty if no value is missing.
+    std::string_view offsets{};
+    std::string_view values{};
+
+    [[nodiscard]] bool has_rows(std::size_t rows) const;
+    [[nodiscard]] std::uint64_t read_offset(std::size_t index) const;
+  };
+
+  [[nodiscard]] static const Format* find_format(std::string_view text);
+  void decode_strings(const Column& column, std::size_t first, std::size_t count,
+                      char decimal_separator, ValueArray& out);
+
+  std::size_t rows_ = 0;
+  std::vector<Column> columns_;
+  std::deque<std::string> rewritten_;  ///< Decimals with a comma.
+};
+
+}  // namespace hogwild::sgd

@@ -1,0 +1,185 @@
+#include "sgd/table/values/tokenizer.hpp"
+
+#include <utf8proc.h>
+
+#include <utility>
+
+namespace hogwild::sgd {
+namespace {
+
+/// The Unicode blocks of the scripts that do not separate words by spaces.
+constexpr std::pair<std::int32_t, std::int32_t> kUnspacedBlocks[] = {
+    {0x0e00, 0x109f},    // Thai, Lao, Tibetan, Myanmar
+    {0x1780, 0x17ff},    // Khmer
+    {0x3005, 0x312f},    // iteration marks, hiragana, katakana, bopomofo
+    {0x31f0, 0x9fff},    // katakana extensions, CJK ideographs
+    {0xf900, 0xfaff},    // CJK compatibility ideographs
+    {0xff66, 0xff9f},    // half-width katakana
+    {0x20000, 0x3ffff},  // rare CJK ideographs
+};
+
+/// One decoded character of a text.
+struct Character {
+  enum class Role { kSeparator, kLetter, kMark, kUnspaced, kInvalid };
+  Role role;
+  std::size_t bytes;
+  std::int32_t code;
+};
+
+Character decode_character(std::string_view text) {
+  using enum Character::Role;
+  std::int32_t code = 0;
+  const auto bytes = utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data()),
+                                      std::ssize(text), &code);
+  if (bytes <= 0) return {kInvalid, 1, 0};
+  // The categories of letters, marks and numbers have consecutive values.
+  const utf8proc_category_t category = utf8proc_category(code);
+  const bool is_mark = category >= UTF8PROC_CATEGORY_MN && category <= UTF8PROC_CATEGORY_ME;
+  const auto has_code = [code](auto block) { return code >= block.first && code <= block.second; };
+  Character::Role role = is_mark ? kMark : kLetter;
+  if (std::ranges::any_of(kUnspacedBlocks, has_code)) role = kUnspaced;
+  if (category < UTF8PROC_CATEGORY_LU || category > UTF8PROC_CATEGORY_NO) role = kSeparator;
+  return {role, static_cast<std::size_t>(bytes), code};
+}
+
+/// Consumes one non-ASCII character of a word, and writes its lower case to `out`. Returns false
+/// if `text` does not start with one. `is_first` says whether the word would start with it.
+bool take_letter(std::string_view& text, char*& out, bool is_first) {
+  using enum Character::Role;
+  constexpr std::int32_t kFinalSigma = 0x3c2;
+  constexpr std::int32_t kSigma = 0x3c3;
+  const Character next = decode_character(text);
+  if (next.role == kInvalid) {
+    *out++ = text.front();
+  } else if (next.role == kLetter || (next.role == kMark && !is_first)) {
+    const std::int32_t lower = next.code == kFinalSigma ? kSigma : utf8proc_tolower(next.code);
+    out += utf8proc_encode_char(lower, reinterpret_cast<utf8proc_uint8_t*>(out));
+  } else {
+    return false;
+  }
+  text.remove_prefix(next.bytes);
+  return true;
+}
+
+bool starts_with_non_ascii(std::string_view text) {
+  return !text.empty() && static_cast<unsigned char>(text.front()) > 0x7f;
+}
+
+constexpr std::uint64_t kEachByte = 0x0101010101010101U;
+
+/// Sets the top bit of each byte of `bytes` that lies in [first, last], and clears all other bits.
+std::uint64_t match_range(std::uint64_t bytes, unsigned first, unsigned last) {
+  const std::uint64_t ascii = bytes & (0x7f * kEachByte);
+  return (ascii + (0x80 - first) * kEachByte) & ~(ascii + (0x7f - last) * kEachByte) & ~bytes &
+         (0x80 * kEachByte);
+}
+
+/// Consumes the ASCII letters, digits and underscores at the start of `text`, writes their lower
+/// case to `out`, and returns their number. It may write 8 more bytes. Testing 8 bytes at a time
+/// avoids a mispredicted branch in most words.
+[[gnu::always_inline]] inline std::size_t take_ascii_letters(std::string_view& text, char*& out) {
+  std::size_t length = 0;
+  for (std::size_t count = 8; count == 8; length += count) {
+    std::uint64_t bytes = 0;
+    if (text.size() >= 8) [[likely]] {
+      std::memcpy(&bytes, text.data(), 8);
+    } else {
+      text.copy(reinterpret_cast<char*>(&bytes), 8);
+    }
+    bytes |= match_range(bytes, 'A', 'Z') >> 2U;  // sets the bit 0x20
+    const std::uint64_t letters =
+        match_range(bytes, 'a', 'z') | match_range(bytes, '0', '9') | match_range(bytes, '_', '_');
+    count = static_cast<std::size_t>(std::countr_zero(~letters & (0x80 * kEachByte))) / 8;
+    std::memcpy(out, &bytes, 8);
+    out += count;
+    text.remove_prefix(count);
+  }
+  return length;
+}
+
+}  // namespace
+
+void Tokenizer::split(std::string_view text) {
+  // Pairs need the most space: each character twice, and a space.
+  words_.resize(std::max(words_.size(), 3 * text.size() + 8));
+  char* out = words_.data();
+  starts_.assign(1, out);
+  paired_characters_.clear();
+  while (!text.empty()) {
+    char* const word = out;
+    std::size_t length = take_ascii_letters(text, out);
+    if (starts_with_non_ascii(text)) [[unlikely]] {
+      // Separate variables keep the common path in registers.
+      std::string_view rest = text;
+      char* end = out;
+      while (starts_with_non_ascii(rest) && take_letter(rest, end, length == 0)) {
+        length += 1 + take_ascii_letters(rest, end);
+      }
+      text = rest;
+      out = end;
+    }
+    if (length < 2) {
+      out = word;
+    } else {
+      *out++ = ' ';
+      starts_.push_back(out);
+    }
+    if (starts_with_non_ascii(text)) [[unlikely]] {
+      std::string_view rest = text;
+      char* end = out;
+      split_into_pairs(rest, end);
+      text = rest.size() < text.size() ? rest : text.substr(decode_character(text).bytes);
+      out = end;
+    } else if (!text.empty()) {
+      text.remove_prefix(1);
+    }
+  }
+}
+
+void Tokenizer::split_into_pairs(std::string_view& text, char*& out) {
+  const auto write = [&](std::string_view word) {
+    out = std::ranges::copy(word, out).out;
+    *out++ = ' ';
+    starts_.push_back(out);
+  };
+  std::string_view previous;
+  std::size_t length = 0;
+  for (; starts_with_non_ascii(text); ++length) {
+    const Character next = decode_character(text);
+    if (next.role != Character::Role::kUnspaced) break;
+    if (length > 0) write({previous.data(), previous.size() + next.bytes});
+    previous = paired_characters_.emplace_back(text.substr(0, next.bytes));
+    text.remove_prefix(next.bytes);
+  }
+  if (length != 1) return;
+  write(previous);
+  paired_characters_.pop_back();
+}
+
+bool CharacterTokenizer::take_word(std::string_view& text) {
+  const auto starts_with_blank = [&] { return static_cast<unsigned char>(text.front()) <= ' '; };
+  while (!text.empty() && starts_with_blank()) text.remove_prefix(1);
+  if (text.empty()) return false;
+  word_.resize(std::max(word_.size(), 2 * text.size() + 2));  // Lower case may take more bytes.
+  char* out = word_.data();
+  starts_.assign(1, out);
+  *out++ = ' ';
+  while (!text.empty() && !starts_with_blank()) {
+    starts_.push_back(out);
+    if (!starts_with_non_ascii(text)) {
+      const char c = text.front();
+      *out++ = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+      text.remove_prefix(1);
+    } else if (!take_letter(text, out, /*is_first=*/false)) {
+      const std::size_t bytes = text.copy(out, decode_character(text).bytes);
+      out += bytes;
+      text.remove_prefix(bytes);
+    }
+  }
+  *out = ' ';
+  starts_.push_back(out);
+  starts_.push_back(out + 1);
+  return true;
+}
+
+}  // namespace hogwild::sgd
