@@ -126,14 +126,14 @@ sgd::RpcMessage NodeCore::on_tcp_request(Endpoint from, std::span<const std::byt
   trace(Direction::kReceived, sender, channel, Carrier::kTcpRequest, payload);
   sgd::RpcMessage response;
   if (channel == Channel::kReplication) {
-    response.exchange = run_.on_request(sgd::PeerId(sender), payload, now);
+    response.rpc_stream = run_.on_request(sgd::PeerId(sender), payload, now);
   } else {
     response.head = swim_.on_tcp_request(from, sender, payload, now);
     route_membership(now);
     if (response.head.empty()) return {};
   }
   trace(Direction::kSent, sender, channel, Carrier::kTcpResponse, response.head);
-  return {encode_head(cluster, channel, sender, response.head), response.exchange};
+  return {encode_head(cluster, channel, sender, response.head), response.rpc_stream};
 }
 
 std::expected<std::span<const std::byte>, membership::TcpFailure> NodeCore::open_response(

@@ -18,7 +18,7 @@
 #include "sgd/job/stages/initial_model_tester.hpp"
 #include "sgd/job/stages/plan.hpp"
 #include "sgd/job/stages/update_check.hpp"
-#include "sgd/table/fitting/table_evidence.hpp"
+#include "sgd/table/fitting/shard_statistics.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -206,7 +206,7 @@ DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit s
   // A recipe that has been extended once must not see the same rows as new evidence.
   if (is_train && learn_.job.init && recipe == given_recipe_)
     options.extension =
-        settings_.is_sharded ? sgd::Extension::kDeclared : sgd::Extension::kByEvidence;
+        settings_.is_sharded ? sgd::Extension::kDeclared : sgd::Extension::kByValues;
   if (settings_.is_sharded && !recipe) options.shard = round_;
   auto source = open_input(located, options, handlers_);
   if (!source) return explain(source.error(), split);
@@ -279,7 +279,7 @@ DataResult<void> RowLoader::read_own_rows() {
   }
   train_fingerprint_ = compute_fingerprint(train_);
   summary->fingerprint = train_fingerprint_ + learn_.shard_id.value_or(0);
-  if (evidence_) return share_profile(std::move(*summary));
+  if (shard_statistics_) return share_profile(std::move(*summary));
   if (is_shard) description_.shard = {summary->fingerprint, summary->rows()};
   if (holdout && !is_shard)
     description_.test_fingerprint = sgd::mix64(summary->fingerprint + summary->rows());
@@ -296,7 +296,7 @@ DataResult<void> RowLoader::share_profile(sgd::DataSummary summary) {
   summary = {
       .columns = {.rows = summary.rows()},
       .fingerprint = summary.fingerprint + sgd::hash_chunk(sgd::hash_recipe(description_.recipe)),
-      .evidence = evidence_};
+      .shard_statistics = shard_statistics_};
   description_.shard = {summary.fingerprint, summary.rows()};
   description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
   shard_records_ = sgd::RowSelection(train_).row_count() + skipped_records_;
@@ -304,15 +304,15 @@ DataResult<void> RowLoader::share_profile(sgd::DataSummary summary) {
   return {};
 }
 
-DataResult<void> RowLoader::answer_round(sgd::SharedEvidence request) {
-  assert(description_.shares_evidence());
+DataResult<void> RowLoader::answer_round(sgd::SharedShardStatistics request) {
+  assert(description_.shares_shard_statistics());
   round_.request = std::move(request);
   if (round_.request->sample) return read_shard_again(nullptr);
   if (const auto found = locate(sgd::DataSplit::kTrain); !found) return found;
   const auto source = open_source(sgd::DataSplit::kTrain, nullptr, /*is_divided=*/false);
   if (!source) return std::unexpected(source.error());
   const auto summary = std::make_shared<sgd::DataSummary>(*description_.summary);
-  summary->evidence = evidence_ = (*source)->findings().evidence;
+  summary->shard_statistics = shard_statistics_ = (*source)->findings().shard_statistics;
   description_.summary = summary;
   return {};
 }
@@ -329,7 +329,7 @@ DataResult<void> RowLoader::read_shard_again(const sgd::SharedRecipe& recipe) {
   auto summary = sgd::summarize_rows(rows, label_kind(), learn_.threads);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
   summary->fingerprint = description_.summary->fingerprint;
-  summary->evidence = evidence_;
+  summary->shard_statistics = shard_statistics_;
   // The other shards may show that a label such as "NA" is a class, or that it is none.
   description_.shard->rows = summary->rows();
   if (auto done = identify_test_rows(description_.recipe, /*is_read_in_parts=*/true); !done)
@@ -395,14 +395,14 @@ void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit spl
   description_.has_train = true;
   names_ = std::move(findings.names);
   skipped_records_ = findings.skipped_records;
-  if (findings.evidence) evidence_ = findings.evidence;
+  if (findings.shard_statistics) shard_statistics_ = findings.shard_statistics;
   if (findings.fitter) round_.fitter = findings.fitter;
   // Rows that are converted already do not show which dates and categories they had, so their
   // recipe must not clamp or drop any.
   description_.recipe = findings.recipe ? findings.recipe : sgd::copy_without_ranges(given_recipe_);
   // The classes of one shard alone do not decide the task.
-  const bool has_classes =
-      !sgd::list_class_names(description_.recipe).empty() && (!evidence_ || has_common_recipe_);
+  const bool has_classes = !sgd::list_class_names(description_.recipe).empty() &&
+                           (!shard_statistics_ || has_common_recipe_);
   description_.guesses_task = learn_.job.label_kind() == sgd::LabelKind::kGuess && !has_classes;
   if (!description_.guesses_task) description_.loss = settings_.loss;
 }
@@ -470,7 +470,7 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
   const sgd::RunConstants& constants = spec.constants;
   const std::uint64_t key = sgd::hash_encoding(constants);
   if (description_.encoding_key == key) return {};
-  if (evidence_ &&
+  if (shard_statistics_ &&
       (!has_common_recipe_ || sgd::hash_recipe(description_.recipe) != spec.settings.recipe)) {
     if (auto done = read_shard_again(spec.recipe); !done) return done;
   }

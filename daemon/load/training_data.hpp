@@ -93,9 +93,9 @@ class RowLoader {
   /// REQUIRES: open() has listed them, and there is one.
   [[nodiscard]] DataResult<void> summarize(std::span<const std::uint32_t> segments,
                                            const std::vector<std::uint64_t>& starts);
-  /// Answers the `request` of the shards that fit a recipe together; see table_evidence.hpp.
-  /// REQUIRES: LocalData::shares_evidence().
-  [[nodiscard]] DataResult<void> answer_round(std::shared_ptr<const sgd::TableEvidence> request);
+  /// Answers the `request` of the shards that fit a recipe together; see shard_statistics.hpp.
+  /// REQUIRES: LocalData::shares_shard_statistics().
+  [[nodiscard]] DataResult<void> answer_round(std::shared_ptr<const sgd::ShardStatistics> request);
   /// Encodes the rows for the run `spec`. Rows that were encoded differently are read again.
   [[nodiscard]] DataResult<void> encode(const sgd::RunSpec& spec);
   /// Adds the `split` of the run `spec` from the row file `path`, which another member has sent.
@@ -167,7 +167,7 @@ class RowLoader {
   std::uint64_t skipped_records_ = 0;
   // For a shard that fits its recipe with the others.
   sgd::ShardRound round_;
-  std::shared_ptr<const sgd::TableEvidence> evidence_;
+  std::shared_ptr<const sgd::ShardStatistics> shard_statistics_;
   std::uint64_t shard_records_ = 0;  ///< With or without a label, in round 1.
   bool has_common_recipe_ = false;
   std::shared_ptr<SplitSegments> segments_;  ///< Replaces `train_` if the nodes divide the files.

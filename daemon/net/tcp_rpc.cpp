@@ -160,7 +160,7 @@ struct TcpRpc::SharedState {
 class TcpRpc::Link : public std::enable_shared_from_this<Link> {
  public:
   enum class Role : std::uint8_t {
-    kStranger,  ///< Inbound, and has had no Exchange so far.
+    kStranger,  ///< Inbound, and has had no RpcStream so far.
     kServing,   ///< Inbound.
     kCalling,   ///< Outbound, with a request.
     kIdle,      ///< Outbound, and free for the next request.
@@ -170,7 +170,7 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
       : shared_(std::move(shared)), connection_(std::move(socket)), peer_(std::move(peer)) {}
   ~Link() { shared_->links.erase(entry_); }
 
-  /// Responds to requests until the connection fails, or a request has no Exchange.
+  /// Responds to requests until the connection fails, or a request has no RpcStream.
   asio::awaitable<void> serve([[maybe_unused]] std::shared_ptr<Link> self) {
     admit_as(Role::kStranger);
     configure_socket();
@@ -187,7 +187,7 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
     while (!error_) {
       const sgd::RpcMessage response = shared_->handler(to_endpoint(peer_), head, tls_ != nullptr);
       if (response.head.empty()) co_return;
-      const bool has_bodies = attach(response.exchange);
+      const bool has_bodies = attach(response.rpc_stream);
       connection_.set_timeout(kServerIdleTimeout);
       co_await write_frame(response.head);
       if (!has_bodies) co_return;
@@ -203,7 +203,7 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
   /// Carries out TcpRpc::request().
   asio::awaitable<void> call(std::shared_ptr<Link> self, sgd::RpcMessage request,
                              std::chrono::milliseconds timeout, ResponseCallback callback) {
-    const bool has_bodies = attach(request.exchange);
+    const bool has_bodies = attach(request.rpc_stream);
     sgd::Bytes head;
     connection_.set_timeout(timeout);
     if (!error_ && !connection_.socket().is_open()) head = co_await connect(request.head, timeout);
@@ -332,25 +332,25 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
     co_return co_await read_exactly(length);
   }
 
-  // ── Bodies. Between attach() and detach(), the Exchange exists unless there is an error. ──
+  // ── Bodies. Between attach() and detach(), the RpcStream exists unless there is an error. ──
 
-  /// Returns false if there is no Exchange to attach to.
-  bool attach(std::weak_ptr<sgd::Exchange> exchange) {
-    exchange_ = std::move(exchange);
-    if (exchange_.expired()) return false;
-    exchange_.lock()->attach([weak = weak_from_this()] {
+  /// Returns false if there is no RpcStream to attach to.
+  bool attach(std::weak_ptr<sgd::RpcStream> rpc_stream) {
+    rpc_stream_ = std::move(rpc_stream);
+    if (rpc_stream_.expired()) return false;
+    rpc_stream_.lock()->attach([weak = weak_from_this()] {
       const auto link = weak.lock();
       if (link) link->timer_.cancel();
-      if (link && link->exchange_.expired()) link->close();
+      if (link && link->rpc_stream_.expired()) link->close();
     });
     return true;
   }
 
   void detach() {
-    if (const auto exchange = exchange_.lock()) exchange->close(steady_clock::now());
+    if (const auto rpc_stream = rpc_stream_.lock()) rpc_stream->close(steady_clock::now());
   }
 
-  /// Waits until `time`, a change of the Exchange, or close().
+  /// Waits until `time`, a change of the RpcStream, or close().
   asio::awaitable<void> pause(steady_clock::time_point time = steady_clock::time_point::max()) {
     timer_.expires_at(time);
     co_await timer_.async_wait(kAwait);
@@ -358,9 +358,9 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
 
   asio::awaitable<void> send_body() {
     connection_.clear_timeout();
-    while (!error_ && !exchange_.lock()->has_body()) co_await pause();
+    while (!error_ && !rpc_stream_.lock()->has_body()) co_await pause();
     while (!error_) {
-      const sgd::Bytes chunk = exchange_.lock()->next_chunk(steady_clock::now());
+      const sgd::Bytes chunk = rpc_stream_.lock()->next_chunk(steady_clock::now());
       if (chunk.empty()) break;
       const auto turn = shared_->reserve_turn(chunk.size());
       while (!error_ && steady_clock::now() < turn) co_await pause(turn);
@@ -371,10 +371,10 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
 
   asio::awaitable<void> receive_body() {
     connection_.clear_timeout();
-    while (!error_ && !exchange_.lock()->has_arrived()) {
-      while (!error_ && !exchange_.lock()->has_room()) co_await pause();
+    while (!error_ && !rpc_stream_.lock()->has_arrived()) {
+      while (!error_ && !rpc_stream_.lock()->has_room()) co_await pause();
       sgd::Bytes chunk = co_await read_frame(sgd::kMaxChunkBytes);
-      if (!error_) exchange_.lock()->receive(std::move(chunk), steady_clock::now());
+      if (!error_) rpc_stream_.lock()->receive(std::move(chunk), steady_clock::now());
     }
   }
 
@@ -388,7 +388,7 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
   InFlightLimit in_flight_limit_;
   Role role_ = Role::kCalling;
   error_code error_;
-  std::weak_ptr<sgd::Exchange> exchange_;
+  std::weak_ptr<sgd::RpcStream> rpc_stream_;
 };
 
 asio::awaitable<void> TcpRpc::SharedState::accept(std::shared_ptr<SharedState> self) {
@@ -440,7 +440,7 @@ void TcpRpc::request(const membership::Endpoint& to, sgd::RpcMessage message,
   const auto executor = shared_->acceptor.get_executor();
   std::shared_ptr<Link> link;
   for (Link* open : shared_->links) {
-    if (!link && !message.exchange.expired() && open->try_reuse(peer))
+    if (!link && !message.rpc_stream.expired() && open->try_reuse(peer))
       link = open->shared_from_this();
   }
   if (!link) link = std::make_shared<Link>(shared_, tcp::socket(executor), peer);

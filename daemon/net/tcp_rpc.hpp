@@ -12,7 +12,7 @@
 
 #include "daemon/core/cluster_key.hpp"
 #include "membership/types/outbox.hpp"
-#include "sgd/cluster/messages/exchange.hpp"
+#include "sgd/cluster/messages/rpc_stream.hpp"
 
 namespace hogwild::daemon {
 
@@ -22,7 +22,7 @@ namespace hogwild::daemon {
 ///     request    head [chunk ... empty frame]
 ///     response   head [chunk ... empty frame]
 ///
-/// Messages with an sgd::Exchange have chunks, and their connection is kept for the next request.
+/// Messages with an sgd::RpcStream have chunks, and their connection is kept for the next request.
 /// Other requests get a new connection, because a probe tests whether a process still accepts one.
 ///
 /// With a key, the client first sends a greeting: the Envelope of its head and the u16 id of its
@@ -30,7 +30,7 @@ namespace hogwild::daemon {
 /// takes the greeting for a request, so that its RefusalHint can say what is wrong.
 ///
 /// The number of inbound connections, and the size and time of a head are limited. The owner of an
-/// Exchange limits its bodies. Buffers grow with the bytes that have arrived.
+/// RpcStream limits its bodies. Buffers grow with the bytes that have arrived.
 /// Thread safety: use it only on the network thread, which it never blocks.
 class TcpRpc {
  public:

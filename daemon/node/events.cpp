@@ -51,7 +51,7 @@ class EventHandler {
     using Type = membership::MemberEventType;
     const auto failure =
         event.type == Type::kLeft ? find_failure_report(event.member) : std::nullopt;
-    if (failure) event.evidence = failure->describe();
+    if (failure) event.shard_statistics = failure->describe();
     const std::string_view name = to_string(event.type);
     const std::string& member = event.member.profile.name;
     // At the default log level, only the oldest member logs a join or failure, so it appears once.
@@ -63,12 +63,12 @@ class EventHandler {
                         {"id", membership::to_string(event.member.profile.id)},
                         {"incarnation", event.member.incarnation},
                         {"gossip", to_host_port(event.member.profile.gossip).text()},
-                        {"evidence", event.evidence}});
+                        {"shard_statistics", event.shard_statistics}});
     services_.results.record_member_change(
-        {http::format_iso_8601(wall_now()), member, std::string(name), event.evidence});
+        {http::format_iso_8601(wall_now()), member, std::string(name), event.shard_statistics});
     if (is_join_or_failure || event.type == Type::kLeft)
       services_.timeline.record_event(name.substr(std::string_view("member_").size()), member,
-                                      event.evidence);
+                                      event.shard_statistics);
     const bool has_finished =
         event.type == Type::kLeft && !failure && context_.run().final_record();
     backend_.publish_member(event, has_finished ? "finished" : name);

@@ -20,7 +20,7 @@
 //     wait for an input, but no longer than until run.next_deadline():
 //       membership change:  run.set_members(members, now, out);
 //       datagram:           run.on_datagram(from, payload, now, out);
-//       TCP request:        carry the Exchange of run.on_request(from, head, now);
+//       TCP request:        carry the RpcStream of run.on_request(from, head, now);
 //       finished job:       completion(now, out);
 //       deadline:           run.on_tick(now, out);
 //     while the workers run: run.drive_workers(workers, link, now, out);
@@ -122,9 +122,9 @@ class Run {
   /// replies and resulting events to `out`.
   void on_datagram(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
   /// Handles the `head` of a TCP request (a TransferRequest) from member `from`. Returns the
-  /// Exchange for its body and its response, which has expired if the request is refused.
-  [[nodiscard]] std::weak_ptr<Exchange> on_request(PeerId from, std::span<const std::byte> head,
-                                                   Instant now);
+  /// RpcStream for its body and its response, which has expired if the request is refused.
+  [[nodiscard]] std::weak_ptr<RpcStream> on_request(PeerId from, std::span<const std::byte> head,
+                                                    Instant now);
   /// Lets other members download the run's training or test rows from this member.
   /// REQUIRES: joined().
   void offer_data(DataSplit split, Body file);

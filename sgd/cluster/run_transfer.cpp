@@ -177,20 +177,21 @@ void Run::offer_data(DataSplit split, Body file) {
   run_->row_files[to_transfer_kind(split)] = std::move(file);
 }
 
-std::weak_ptr<Exchange> Run::on_request(PeerId from, std::span<const std::byte> head, Instant now) {
+std::weak_ptr<RpcStream> Run::on_request(PeerId from, std::span<const std::byte> head,
+                                         Instant now) {
   const auto request = decode<TransferRequest>(head);
   if (!request || has_left()) return {};
   on_input(now);
   const auto [kind, run, offset] = *request;
   if (kind != TransferKind::kJob && run != (run_ ? run_->spec().id : 0)) return {};
-  const auto exchange = make_exchange(local_, now);
+  const auto rpc_stream = make_rpc_stream(local_, now);
   if (kind >= TransferKind::kTrain) {
     if (!run_ || !run_->row_files.contains(kind)) return {};
-    exchange->send(run_->row_files[kind], offset);
+    rpc_stream->send(run_->row_files[kind], offset);
   }
-  kind == TransferKind::kReduction ? reduce_server_.accept(from, exchange, now)
-                                   : donors_[kind].add(from, exchange);
-  return exchange;
+  kind == TransferKind::kReduction ? reduce_server_.accept(from, rpc_stream, now)
+                                   : donors_[kind].add(from, rpc_stream);
+  return rpc_stream;
 }
 
 void Run::serve_readers(Instant now, RunOutbox& out) {

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "sgd/data/dataset/labels.hpp"
-#include "sgd/table/fitting/table_evidence.hpp"
+#include "sgd/table/fitting/shard_statistics.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -173,7 +173,7 @@ void code(Codec& codec, DataSummary& summary) {
   codec.fixed(summary.fingerprint, summary.test_fingerprint);
   codec.list(summary.segments, kMaxSegments);
   codec.list(summary.ranges, kMaxFeatures);
-  code(codec, summary.evidence);
+  code(codec, summary.shard_statistics);
   codec.array(summary.groups, kMinGroups);
   // Unlike a shard, a segment may have no rows.
   codec.check([&] {

@@ -69,8 +69,8 @@ struct DataSummary {
   std::uint64_t test_fingerprint = 0;      ///< A hash of the shared test data, or 0 for none.
   std::vector<SegmentSummary> segments{};  ///< The segments that the rows are from, if any.
   std::vector<ColumnRange> ranges{};       ///< For a table; they widen those of the recipe.
-  /// The answer of a shard that fits its recipe with the others; see table_evidence.hpp.
-  std::shared_ptr<const TableEvidence> evidence{};
+  /// The answer of a shard that fits its recipe with the others; see shard_statistics.hpp.
+  std::shared_ptr<const ShardStatistics> shard_statistics{};
   /// The smallest values of RowBatch::group, held out or not: all, or kMinGroups of them.
   std::vector<std::uint32_t> groups{};
 

@@ -40,7 +40,9 @@ struct LocalData {
   UpdateTest update_test{};  ///< RunSpec::update_test for a run that this process creates.
 
   /// Returns true for a shard that must agree on a recipe with the other shards.
-  [[nodiscard]] bool shares_evidence() const { return summary && summary->evidence; }
+  [[nodiscard]] bool shares_shard_statistics() const {
+    return summary && summary->shard_statistics;
+  }
 };
 
 }  // namespace hogwild::sgd

@@ -215,7 +215,7 @@ class TableSource final : public Source {
     const auto& [request, own] = *options_.shard;
     const auto common = own->adopt(*request);
     if (!common) return std::unexpected(common.error());
-    TableEvidence answer = own->share_profile();
+    ShardStatistics answer = own->share_profile();
     answer.id = request->id;
     if (request->sample) {
       use_recipe(std::make_shared<const Recipe>(common->make_provisional_recipe()));
@@ -228,12 +228,12 @@ class TableSource final : public Source {
       if (!summary) return std::unexpected(summary.error());
       answer.sample = std::move(*summary);
     }
-    return set_evidence(std::move(answer));
+    return set_shard_statistics(std::move(answer));
   }
 
-  Result<void> set_evidence(TableEvidence answer) {
-    findings().evidence = share_evidence(std::move(answer));
-    if (findings().evidence) return {};
+  Result<void> set_shard_statistics(ShardStatistics answer) {
+    findings().shard_statistics = share_shard_statistics(std::move(answer));
+    if (findings().shard_statistics) return {};
     return file_error(input_.name, "its statistics are too large to share");
   }
 
@@ -268,7 +268,7 @@ class TableSource final : public Source {
         return true;
       }
       findings().fitter = fitter;
-      if (auto shared = set_evidence(fitter->share_profile()); !shared)
+      if (auto shared = set_shard_statistics(fitter->share_profile()); !shared)
         return std::unexpected(shared.error());
       return true;
     }

@@ -8,16 +8,16 @@
 
 namespace hogwild::sgd {
 
-/// One of the rounds in which private shards agree on a recipe; see table_evidence.hpp. The answer
-/// is in SourceFindings::evidence: at once in rounds 2 and 3, and after confirm() in round 1. The
-/// source of round 2 cannot be read.
+/// One of the rounds in which private shards agree on a recipe; see shard_statistics.hpp. The
+/// answer is in SourceFindings::evidence: at once in rounds 2 and 3, and after confirm() in
+/// round 1. The source of round 2 cannot be read.
 struct ShardRound {
-  std::shared_ptr<const TableEvidence> request{};  ///< Null in round 1.
-  std::shared_ptr<const RecipeFitter> fitter{};    ///< SourceFindings::fitter of round 1.
+  std::shared_ptr<const ShardStatistics> request{};  ///< Null in round 1.
+  std::shared_ptr<const RecipeFitter> fitter{};      ///< SourceFindings::fitter of round 1.
 };
 
 /// Says which undecided columns of a given recipe are taken up; see take_up_columns().
-enum class Extension : std::uint8_t { kNone, kDeclared, kByEvidence };
+enum class Extension : std::uint8_t { kNone, kDeclared, kByValues };
 
 /// How an input is to be read. Formats with numeric features need only `is_divided`.
 struct SourceOptions {

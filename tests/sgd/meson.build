@@ -4,7 +4,7 @@ sgd_learning_tests = files(
   'input/row_file_test.cpp', 'table/fit_column_test.cpp', 'data/column_scale_test.cpp', 'table/csv_test.cpp',
   'data/dense_layout_test.cpp', 'data/labels_test.cpp', 'data/line_reader_test.cpp', 'input/load_test.cpp',
   'table/parse_values_test.cpp', 'table/recipe_test.cpp', 'data/standardization_test.cpp', 'table/table_source_test.cpp',
-  'table/frame_file_test.cpp', 'table/table_evidence_test.cpp',
+  'table/frame_file_test.cpp', 'table/shard_statistics_test.cpp',
   'table/table_stream_test.cpp', 'table/tokenizer_test.cpp', 'data/train_test_split_test.cpp', 'data/training_rows_test.cpp',
   'learn/class_weight_test.cpp', 'learn/convergence_test.cpp', 'learn/dense_rows_test.cpp',
   'learn/evaluation_report_test.cpp', 'learn/kernels_test.cpp', 'learn/local_model_test.cpp', 'finish/mean_loss_test.cpp',

@@ -107,7 +107,7 @@ void SimCluster::enqueue_datagram(std::size_t to, bool is_data, Datagram datagra
 void SimCluster::send_tcp_request(std::size_t from, const daemon::OutgoingRequest& request) {
   trace(request.message.head);
   const auto rpc =
-      std::make_shared<TcpRequest>(TcpRequest{request.token, {from, request.message.exchange}});
+      std::make_shared<TcpRequest>(TcpRequest{request.token, {from, request.message.rpc_stream}});
   fail_tcp_request_after(request.timeout, rpc, TcpFailure::kTimeout);
   const auto to = node_at(request.to);
   if (!to) return fail_tcp_request_after(draw_latency(), rpc, TcpFailure::kRefused);
@@ -132,12 +132,13 @@ Duration SimCluster::serve_tcp_request(const std::shared_ptr<TcpRequest>& rpc, s
   const std::size_t client = rpc->client.node;
   if (intercept) intercept(server, request);
   if (log != nullptr) log->add_request(now(), client, server, request);
-  auto [response, exchange] = core(server).on_tcp_request(node_endpoint(address(client), 50000),
-                                                          request, options_.is_encrypted, now());
-  rpc->server = {server, exchange};
+  auto [response, rpc_stream] = core(server).on_tcp_request(node_endpoint(address(client), 50000),
+                                                            request, options_.is_encrypted, now());
+  rpc->server = {server, rpc_stream};
   for (const TcpEnd* end : {&rpc->client, &rpc->server}) {
-    if (end->exchange.expired()) continue;
-    end->exchange.lock()->attach([this, rpc] { schedule({}, [this, rpc] { move_bodies(rpc); }); });
+    if (end->rpc_stream.expired()) continue;
+    end->rpc_stream.lock()->attach(
+        [this, rpc] { schedule({}, [this, rpc] { move_bodies(rpc); }); });
   }
   watch_connection(rpc, now());
   const std::size_t size = response.size();
@@ -190,23 +191,23 @@ void SimCluster::move_bodies(const std::shared_ptr<TcpRequest>& rpc) {
   TcpEnd& client = rpc->client;
   TcpEnd& server = rpc->server;
   if (rpc->is_closed || is_path_broken(client.node, server.node)) return;
-  const bool is_refused = server.exchange.expired() && !server.has_sent_all;
-  if (is_refused || client.exchange.expired() || !is_up(client.node) || !is_up(server.node))
+  const bool is_refused = server.rpc_stream.expired() && !server.has_sent_all;
+  if (is_refused || client.rpc_stream.expired() || !is_up(client.node) || !is_up(server.node))
     return close_connection(*rpc);
   deliver_chunks(client, server);
   send_chunks(rpc, client, server.node);
   if (rpc->is_accepted) deliver_chunks(server, client);
   if (client.has_sent_all && client.in_flight.empty()) send_chunks(rpc, server, client.node);
   if (server.has_sent_all) close_end(server);
-  if (client.exchange.lock()->has_arrived()) close_connection(*rpc);
+  if (client.rpc_stream.lock()->has_arrived()) close_connection(*rpc);
 }
 
 void SimCluster::send_chunks(const std::shared_ptr<TcpRequest>& rpc, TcpEnd& from, std::size_t to) {
   constexpr std::size_t kWindowChunks = 8;
-  const auto exchange = from.exchange.lock();
-  while (!from.has_sent_all && can_run(from.node) && exchange->has_body() &&
+  const auto rpc_stream = from.rpc_stream.lock();
+  while (!from.has_sent_all && can_run(from.node) && rpc_stream->has_body() &&
          from.in_flight.size() < kWindowChunks) {
-    Bytes chunk = exchange->next_chunk(now());
+    Bytes chunk = rpc_stream->next_chunk(now());
     trace(chunk);
     const std::size_t size = chunk.size();
     from.has_sent_all = size == 0;
@@ -228,22 +229,22 @@ void SimCluster::send_chunks(const std::shared_ptr<TcpRequest>& rpc, TcpEnd& fro
 }
 
 void SimCluster::deliver_chunks(TcpEnd& from, TcpEnd& to) {
-  const auto exchange = to.exchange.lock();
+  const auto rpc_stream = to.rpc_stream.lock();
   while (!from.in_flight.empty() && from.in_flight.front() && can_run(to.node) &&
-         exchange->has_room()) {
+         rpc_stream->has_room()) {
     Bytes chunk = std::move(*from.in_flight.front());
     from.in_flight.pop_front();
     if (intercept && !chunk.empty()) intercept(to.node, chunk);
     const Duration cost = time_for_bytes(chunk.size(), options_.limits.cpu.receive_byte);
-    if (!exchange->has_arrived()) exchange->receive(std::move(chunk), now());
+    if (!rpc_stream->has_arrived()) rpc_stream->receive(std::move(chunk), now());
     post(to.node, [cost] { return cost; });
   }
 }
 
 void SimCluster::close_end(TcpEnd& end) {
-  const auto exchange = std::exchange(end.exchange, {}).lock();
-  if (!exchange) return;
-  exchange->close(now());
+  const auto rpc_stream = std::exchange(end.rpc_stream, {}).lock();
+  if (!rpc_stream) return;
+  rpc_stream->close(now());
   request_turn(end.node);
 }
 

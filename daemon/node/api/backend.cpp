@@ -220,7 +220,7 @@ void NodeBackend::publish_member(const membership::MemberEvent& event, std::stri
   if (event.type == membership::MemberEventType::kReaped) {
     last_transitions_.erase(id);
   } else if (event.type != membership::MemberEventType::kMetaChanged) {
-    last_transitions_[id] = {std::string(name), event.evidence};
+    last_transitions_[id] = {std::string(name), event.shard_statistics};
   }
   http::MemberStatus row = to_member_status(event.member);
   row.change = name;

@@ -281,7 +281,7 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
   if (const auto found = last_transitions_.find(member.short_id());
       found != last_transitions_.end()) {
     row.change = found->second.name;
-    row.evidence = found->second.evidence;
+    row.shard_statistics = found->second.shard_statistics;
   }
   const sgd::Run& run = context_.run();
   const sgd::PeerId id(member.short_id());

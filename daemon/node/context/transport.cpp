@@ -131,7 +131,7 @@ void Transport::send(NodeOutbox& outbox) {
         ->send(datagrams.to, bytes, datagrams.segment_bytes);
   }
   for (OutgoingRequest& request : outbox.tcp_requests) {
-    const bool is_watched = on_broken_request_ && request.message.exchange.expired();
+    const bool is_watched = on_broken_request_ && request.message.rpc_stream.expired();
     const auto on_response = [this, is_watched, token = request.token, to = request.to](auto head) {
       if (is_watched && !head && head.error() == membership::TcpFailure::kClosed)
         on_broken_request_(to);

@@ -10,7 +10,7 @@ void LocalMember::set_data(LocalData data) {
   // Later descriptions are of rows that were converted for a run, or downloaded from it.
   if (!data_ && data.has_train) {
     settings_.loss = data.loss.value_or(settings_.loss);
-    settings_.recipe = data.shares_evidence() ? "" : hash_recipe(data.recipe);
+    settings_.recipe = data.shares_shard_statistics() ? "" : hash_recipe(data.recipe);
     const bool has_all_rows = data.summary && !data.shard;
     set_job(RowIdentity{.loss = data.guesses_task ? std::nullopt : std::optional(settings_.loss),
                         .files_id = data.files_id,

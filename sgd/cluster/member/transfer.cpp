@@ -10,20 +10,20 @@ void code(Codec& codec, TransferRequest& request) {
   codec.fixed(request.run, request.offset);
 }
 
-std::shared_ptr<Exchange> make_exchange(LocalMember& local, Instant now) {
-  return std::make_shared<Exchange>([&local](Instant at) { local.ticks().wake_at(at); }, now);
+std::shared_ptr<RpcStream> make_rpc_stream(LocalMember& local, Instant now) {
+  return std::make_shared<RpcStream>([&local](Instant at) { local.ticks().wake_at(at); }, now);
 }
 
-std::shared_ptr<Exchange> start_request(LocalMember& local, PeerId to,
-                                        const TransferRequest& request, Instant now,
-                                        RunOutbox& out) {
-  auto exchange = make_exchange(local, now);
-  out.requests.push_back({to, {encode(request), exchange}});
-  return exchange;
+std::shared_ptr<RpcStream> start_request(LocalMember& local, PeerId to,
+                                         const TransferRequest& request, Instant now,
+                                         RunOutbox& out) {
+  auto rpc_stream = make_rpc_stream(local, now);
+  out.requests.push_back({to, {encode(request), rpc_stream}});
+  return rpc_stream;
 }
 
-bool has_ended(const Exchange& exchange, Instant now) {
-  return exchange.is_closed() || now - exchange.active_at() >= kStallDelay;
+bool has_ended(const RpcStream& rpc_stream, Instant now) {
+  return rpc_stream.is_closed() || now - rpc_stream.active_at() >= kStallDelay;
 }
 
 // ── Donor ──
@@ -31,8 +31,8 @@ bool has_ended(const Exchange& exchange, Instant now) {
 void Donor::on_tick(Instant now) {
   std::erase_if(readers_, [now](const auto& entry) { return has_ended(*entry.second, now); });
   if (copy_.expired() || now - copied_at_ > kSnapshotSharingWindow) return;
-  for (const auto& [reader, exchange] : readers_) {
-    if (!exchange->has_body()) exchange->send(make_body({}, copy_.lock()));
+  for (const auto& [reader, rpc_stream] : readers_) {
+    if (!rpc_stream->has_body()) rpc_stream->send(make_body({}, copy_.lock()));
   }
 }
 
@@ -87,33 +87,33 @@ void Fetcher::start(const FetchTarget& target, Instant now, RunOutbox& out) {
   next_start_at_ = now + kMinFetchInterval;
   request_ = target.request;
   donor_ = local_.peers().choose_source(donors, local_.random());
-  exchange_ = start_request(local_, donor_, request_, now, out);
-  exchange_->send(make_body({}));
+  rpc_stream_ = start_request(local_, donor_, request_, now, out);
+  rpc_stream_->send(make_body({}));
 }
 
 std::optional<FetchResult> Fetcher::fetch(const FetchTarget& target, Instant now, RunOutbox& out) {
   constexpr std::uint64_t kMaxBufferedRowBytes = 4U << 20U;
   if (target.request.kind != request_.kind || target.request.run != request_.run ||
       !local_.peers().contains(donor_))
-    exchange_.reset();
-  if (!exchange_) start(target, now, out);
-  if (!exchange_) return std::nullopt;
+    rpc_stream_.reset();
+  if (!rpc_stream_) start(target, now, out);
+  if (!rpc_stream_) return std::nullopt;
 
   const bool is_row_file = request_.kind >= TransferKind::kTrain;
-  exchange_->set_capacity(is_row_file ? kMaxBufferedRowBytes : Exchange::kMaxCapacity, now);
-  const std::uint64_t bytes = exchange_->buffered_bytes();
+  rpc_stream_->set_capacity(is_row_file ? kMaxBufferedRowBytes : RpcStream::kMaxCapacity, now);
+  const std::uint64_t bytes = rpc_stream_->buffered_bytes();
   // A small object is progress only if it can be used, which ends the wait anyway.
-  if (bytes >= kMaxChunkBytes && exchange_->active_at() > local_.waits().progress_at())
+  if (bytes >= kMaxChunkBytes && rpc_stream_->active_at() > local_.waits().progress_at())
     local_.waits().note_progress(now);
   const bool is_urgent = is_report(request_.kind) && target.donors.size() > 1;
-  const Instant stalls_at = exchange_->active_at() + (is_urgent ? report_patience_ : kStallDelay);
+  const Instant stalls_at = rpc_stream_->active_at() + (is_urgent ? report_patience_ : kStallDelay);
   if (is_urgent && now >= stalls_at)
     report_patience_ = std::min<std::chrono::nanoseconds>(2 * report_patience_, kStallDelay);
-  const bool is_over = exchange_->is_closed() || now >= stalls_at;
+  const bool is_over = rpc_stream_->is_closed() || now >= stalls_at;
   local_.ticks().wake_at(is_over ? now : stalls_at);
   if (!is_over && (!is_row_file || bytes == 0)) return std::nullopt;
 
-  FetchResult result{donor_, bytes, exchange_->take_chunks(), exchange_->has_arrived()};
+  FetchResult result{donor_, bytes, rpc_stream_->take_chunks(), rpc_stream_->has_arrived()};
   local_.peers().record_response(donor_, result.is_complete || !is_over, now);
   if (is_over) cancel();
   return result;

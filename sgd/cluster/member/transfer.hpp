@@ -1,8 +1,8 @@
 #pragma once
 
 // Everything that is too large for a datagram travels as one TCP request and its response; see
-// messages/exchange.hpp. TCP orders, repeats and paces the bytes. The classes here only choose whom
-// to ask, and when to give up. All of them belong to the network thread.
+// messages/rpc_stream.hpp. TCP orders, repeats and paces the bytes. The classes here only choose
+// whom to ask, and when to give up. All of them belong to the network thread.
 
 #include <map>
 
@@ -24,14 +24,14 @@ struct TransferRequest {
 /// Encodes or decodes a request, depending on the direction of `codec`.
 void code(Codec& codec, TransferRequest& request);
 
-/// Returns a new Exchange, each input of which is followed by a tick.
-[[nodiscard]] std::shared_ptr<Exchange> make_exchange(LocalMember& local, Instant now);
+/// Returns a new RpcStream, each input of which is followed by a tick.
+[[nodiscard]] std::shared_ptr<RpcStream> make_rpc_stream(LocalMember& local, Instant now);
 /// Adds `request` for the member `to` to `out`. The caller must send a body through the result.
-[[nodiscard]] std::shared_ptr<Exchange> start_request(LocalMember& local, PeerId to,
-                                                      const TransferRequest& request, Instant now,
-                                                      RunOutbox& out);
-/// Returns true if `exchange` is closed, or has made no progress for kStallDelay.
-[[nodiscard]] bool has_ended(const Exchange& exchange, Instant now);
+[[nodiscard]] std::shared_ptr<RpcStream> start_request(LocalMember& local, PeerId to,
+                                                       const TransferRequest& request, Instant now,
+                                                       RunOutbox& out);
+/// Returns true if `rpc_stream` is closed, or has made no progress for kStallDelay.
+[[nodiscard]] bool has_ended(const RpcStream& rpc_stream, Instant now);
 
 /// Holds the requests for one kind of object that this member serves.
 ///
@@ -40,9 +40,9 @@ void code(Codec& codec, TransferRequest& request);
 /// number of joiners therefore costs the memory of one snapshot.
 class Donor {
  public:
-  /// Keeps `exchange` until it has ended. It replaces an earlier request of `reader`.
-  void add(PeerId reader, std::shared_ptr<Exchange> exchange) {
-    readers_[reader] = std::move(exchange);
+  /// Keeps `rpc_stream` until it has ended. It replaces an earlier request of `reader`.
+  void add(PeerId reader, std::shared_ptr<RpcStream> rpc_stream) {
+    readers_[reader] = std::move(rpc_stream);
   }
   void drop(PeerId reader) { readers_.erase(reader); }
   /// Drops the requests that have ended, and shares a recent copy with the waiting ones.
@@ -57,7 +57,7 @@ class Donor {
   void set_copy(Bytes bytes, Instant now);
 
  private:
-  std::map<PeerId, std::shared_ptr<Exchange>> readers_;
+  std::map<PeerId, std::shared_ptr<RpcStream>> readers_;
   std::weak_ptr<const Bytes> copy_;
   Instant copied_at_{};
   bool is_encoding_ = false;
@@ -89,13 +89,13 @@ class Fetcher {
   [[nodiscard]] std::optional<FetchResult> fetch(const FetchTarget& target, Instant now,
                                                  RunOutbox& out);
   void cancel() {
-    exchange_.reset();
+    rpc_stream_.reset();
     known_donors_ = 0;
   }
   /// Prevents fetch() from sending a request before `time`.
   void wait_until(Instant time) { next_start_at_ = std::max(next_start_at_, time); }
   [[nodiscard]] bool is_fetching(TransferKind kind) const {
-    return exchange_ && request_.kind == kind;
+    return rpc_stream_ && request_.kind == kind;
   }
 
  private:
@@ -106,7 +106,7 @@ class Fetcher {
   LocalMember& local_;
   TransferRequest request_;
   PeerId donor_ = 0;
-  std::shared_ptr<Exchange> exchange_;
+  std::shared_ptr<RpcStream> rpc_stream_;
   Instant next_start_at_{};
   std::chrono::nanoseconds report_patience_ = kMinReportPatience;
   std::size_t known_donors_ = 0;

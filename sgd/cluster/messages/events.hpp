@@ -44,10 +44,10 @@ struct ReadSegments {
   std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
 };
 /// Compute the DataSummary of exactly these `segments`, or that of the local shard with the answer
-/// to `request`; see table_evidence.hpp. Then call Run::on_data_loaded().
+/// to `request`; see shard_statistics.hpp. Then call Run::on_data_loaded().
 struct ComputeStatistics {
   std::vector<std::uint32_t> segments;  ///< Ascending positions in LocalData::segment_bytes.
-  std::shared_ptr<const TableEvidence> request{};
+  std::shared_ptr<const ShardStatistics> request{};
   std::vector<std::uint64_t> segment_starts{};  ///< See ReduceRequest::segment_starts.
 };
 /// Encode the local rows by the run's constants, then call Run::on_data_loaded().

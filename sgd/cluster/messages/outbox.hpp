@@ -6,7 +6,7 @@
 
 #include "sgd/base/ids.hpp"
 #include "sgd/cluster/messages/events.hpp"
-#include "sgd/cluster/messages/exchange.hpp"
+#include "sgd/cluster/messages/rpc_stream.hpp"
 #include "sgd/data/dataset/row_batch.hpp"
 #include "sgd/replica/delta.hpp"
 

@@ -13,7 +13,7 @@
 #include "sgd/learn/rule/finite.hpp"
 #include "sgd/learn/rule/update_rule.hpp"
 #include "sgd/model/model_file.hpp"
-#include "sgd/table/fitting/table_evidence.hpp"
+#include "sgd/table/fitting/shard_statistics.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -384,7 +384,7 @@ void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
       [&] { return (request.kind <= ReduceKind::kStatistics) == (format.spec == nullptr); });
   if (format.spec == nullptr) {
     codec.array(request.segment_starts, kMaxSegments);
-    return code(codec, request.evidence);
+    return code(codec, request.shard_statistics);
   }
   const RunSpec& spec = *format.spec;
   if (request.kind == ReduceKind::kPass) {

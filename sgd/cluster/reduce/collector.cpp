@@ -263,7 +263,7 @@ std::set<PeerId> ReduceCollector::find_working_members(const Branch& branch) con
 // A member may compute for any time, as long as its heartbeats show progress.
 void ReduceCollector::watch_progress(const Branch& branch, Instant now) {
   if (branch.is_answered() || branch.has_failed(local_.peers(), now)) return;
-  if (branch.is_computed() && branch.exchange->has_room() &&
+  if (branch.is_computed() && branch.rpc_stream->has_room() &&
       !reduction_->first_failure_at.contains(branch.member()))
     local_.waits().note_progress(now);
   const std::set<PeerId> working = find_working_members(branch);
@@ -273,7 +273,7 @@ void ReduceCollector::watch_progress(const Branch& branch, Instant now) {
       active_at = now;
       continue;
     }
-    if (branch.exchange) active_at = std::max(active_at, branch.exchange->active_at());
+    if (branch.rpc_stream) active_at = std::max(active_at, branch.rpc_stream->active_at());
     const std::uint64_t progress =
         branch.own ? local_.progress() : local_.peers().find(member)->heartbeat.progress;
     if (std::exchange(last_progress, progress).value_or(progress) != progress) {

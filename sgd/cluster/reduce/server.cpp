@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "sgd/table/fitting/table_evidence.hpp"
+#include "sgd/table/fitting/shard_statistics.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -39,7 +39,7 @@ void merge_statistics(std::vector<std::shared_ptr<const DataSummary>>& summaries
 }  // namespace
 
 struct ReduceServer::Task {
-  std::shared_ptr<Exchange> exchange;
+  std::shared_ptr<RpcStream> rpc_stream;
   bool has_started = false;
   std::optional<TreeSum> sum;  ///< Set from the decoding of the task until its total is known.
   Instant decoded_at{};
@@ -60,14 +60,14 @@ void ReduceServer::enter_run(RunContext& run) {
   format_ = run.reduce_format();
 }
 
-void ReduceServer::accept(PeerId parent, std::shared_ptr<Exchange> exchange, Instant now) {
+void ReduceServer::accept(PeerId parent, std::shared_ptr<RpcStream> rpc_stream, Instant now) {
   const bool has_rows = run_ != nullptr ? run_->can_train() : local_.will_train();
   if (!has_rows || !local_.peers().contains(parent)) return;
   drop(parent);
   if (tasks_.size() >= kMaxServedParents) return;
-  exchange->set_capacity(find_max_task_bytes(format_), now);
+  rpc_stream->set_capacity(find_max_task_bytes(format_), now);
   tasks_[parent] = std::make_shared<Task>();
-  tasks_[parent]->exchange = std::move(exchange);
+  tasks_[parent]->rpc_stream = std::move(rpc_stream);
 }
 
 void ReduceServer::drop(PeerId parent) {
@@ -83,12 +83,13 @@ void ReduceServer::drop_all() {
 void ReduceServer::on_tick(Instant now, RunOutbox& out) {
   for (auto next = tasks_.begin(); next != tasks_.end();) {
     const auto& [parent, task] = *next++;
-    const Exchange& exchange = *task->exchange;
+    const RpcStream& rpc_stream = *task->rpc_stream;
     // Only the request can stall, because a parent may leave a large answer unread for long.
-    const bool is_over = exchange.has_arrived() ? exchange.is_closed() : has_ended(exchange, now);
+    const bool is_over =
+        rpc_stream.has_arrived() ? rpc_stream.is_closed() : has_ended(rpc_stream, now);
     if (is_over || !local_.peers().contains(parent)) {
       drop(parent);
-    } else if (exchange.has_arrived() && !std::exchange(task->has_started, true)) {
+    } else if (rpc_stream.has_arrived() && !std::exchange(task->has_started, true)) {
       decode_task(parent, out);
     } else if (task->sum) {
       task->sum->on_tick(now, out);
@@ -100,7 +101,7 @@ void ReduceServer::on_tick(Instant now, RunOutbox& out) {
 
 void ReduceServer::decode_task(PeerId parent, RunOutbox& out) {
   const std::shared_ptr<Task>& task = tasks_.at(parent);
-  auto read = [chunks = task->exchange->take_chunks(), format = format_]() mutable {
+  auto read = [chunks = task->rpc_stream->take_chunks(), format = format_]() mutable {
     auto decoded = decode<ReduceTask>(std::exchange(chunks, {}), format);
     // Only a further pass can reuse the spare vectors. The finished model needs their memory.
     if (!decoded || decoded->request.kind != ReduceKind::kPass) format.pool.release();
@@ -139,7 +140,7 @@ void ReduceServer::respond(PeerId parent, Instant now, RunOutbox& out) {
   task->sum.reset();
   const auto send = [this, parent, weak = std::weak_ptr(task)](Bytes bytes, Instant, RunOutbox&) {
     if (weak.expired()) return;
-    bytes.empty() ? drop(parent) : weak.lock()->exchange->send(make_body(std::move(bytes)));
+    bytes.empty() ? drop(parent) : weak.lock()->rpc_stream->send(make_body(std::move(bytes)));
   };
   local_.start_job(make_job(std::move(write), send), out);
 }
@@ -208,8 +209,9 @@ void ReduceServer::compute_statistics(Computation& work, RunOutbox& out) {
           std::ranges::equal(data.summary->segments, indices, {}, &SegmentSummary::index))) {
       return local_.request_data(command::ComputeStatistics{indices, nullptr, starts}, out);
     }
-    const SharedEvidence& request = work.request->evidence;
-    if (request && data.shares_evidence() && request->id != data.summary->evidence->id)
+    const SharedShardStatistics& request = work.request->shard_statistics;
+    if (request && data.shares_shard_statistics() &&
+        request->id != data.summary->shard_statistics->id)
       return local_.request_data(command::ComputeStatistics{{}, request}, out);
     work.answer = ReduceAnswer{.summaries = {data.summary}};
   }

@@ -39,12 +39,12 @@ bool Branch::has_failed(const Peers& peers, Instant now) const {
   if (is_answered()) return false;
   if (own) return own->is_done;
   if (!peers.contains(member())) return true;
-  return is_computed() ? has_ended(*exchange, now) : exchange->is_closed();
+  return is_computed() ? has_ended(*rpc_stream, now) : rpc_stream->is_closed();
 }
 
 void Branch::update_wait(Instant now) {
   if (waits_since) waited_s += seconds_between(*waits_since, now);
-  const bool is_waiting = !is_answered() && (own || exchange->has_room());
+  const bool is_waiting = !is_answered() && (own || rpc_stream->has_room());
   waits_since = is_waiting ? std::optional(now) : std::nullopt;
 }
 
@@ -104,17 +104,17 @@ const std::shared_ptr<const ReduceRequest>& TreeSum::request() const { return st
 
 Branch TreeSum::connect(Subtree shares, Instant now, RunOutbox& out) {
   Branch branch{std::move(shares), now};
-  branch.exchange = start_request(local_, branch.member(),
-                                  {TransferKind::kReduction, state_->format.run()}, now, out);
-  branch.exchange->set_capacity(kMaxChunkBytes, now);
+  branch.rpc_stream = start_request(local_, branch.member(),
+                                    {TransferKind::kReduction, state_->format.run()}, now, out);
+  branch.rpc_stream->set_capacity(kMaxChunkBytes, now);
   return branch;
 }
 
 // The first child starts the job that encodes the request for all of them.
 void TreeSum::send_task(const Branch& branch, RunOutbox& out) {
-  if (branch.own || branch.exchange->has_body()) return;
+  if (branch.own || branch.rpc_stream->has_body()) return;
   if (state_->encoded_request)
-    return branch.exchange->send(make_body(encode(branch.shares), state_->encoded_request));
+    return branch.rpc_stream->send(make_body(encode(branch.shares), state_->encoded_request));
   if (std::exchange(is_encoding_started_, true)) return;
   const auto write = [state = state_] { return encode(*state->request, state->format); };
   const auto keep = [state = state_](Bytes bytes, Instant, RunOutbox&) {
@@ -148,7 +148,7 @@ std::vector<BranchResult> TreeSum::on_tick(Instant now, RunOutbox& out) {
     if (branch.own) continue;
     send_task(branch, out);
     const bool is_next = position++ < kMaxHeldAnswers || !state_->format.spec;
-    branch.exchange->set_capacity(is_next ? Exchange::kMaxCapacity : kMaxChunkBytes, now);
+    branch.rpc_stream->set_capacity(is_next ? RpcStream::kMaxCapacity : kMaxChunkBytes, now);
     if (branch.is_answered()) peers.record_response(branch.member(), true, now);
   }
   for (Branch& branch : branches_) branch.update_wait(now);
@@ -162,7 +162,7 @@ void TreeSum::add_answers(RunOutbox& out) {
   std::vector<BranchAnswer> answers;
   for (Branch& branch : std::span(branches_.begin(), end)) {
     answers.push_back({std::move(branch.shares),
-                       branch.own ? std::vector<Bytes>() : branch.exchange->take_chunks(),
+                       branch.own ? std::vector<Bytes>() : branch.rpc_stream->take_chunks(),
                        branch.own ? std::move(branch.own->answer) : std::nullopt,
                        static_cast<float>(branch.waited_s)});
   }

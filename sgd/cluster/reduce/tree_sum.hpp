@@ -20,19 +20,19 @@ struct OwnAnswer {
 struct Branch {
   Subtree shares;
   Instant started_at;
-  std::shared_ptr<OwnAnswer> own{};      ///< Set for this member's share.
-  std::shared_ptr<Exchange> exchange{};  ///< Set for a child.
+  std::shared_ptr<OwnAnswer> own{};         ///< Set for this member's share.
+  std::shared_ptr<RpcStream> rpc_stream{};  ///< Set for a child.
   /// The time for which the answer was awaited, without the time for which it was held back.
   double waited_s = 0;
   std::optional<Instant> waits_since = started_at;  ///< The end of `waited_s`, while it grows.
 
   [[nodiscard]] PeerId member() const { return shares.front().member; }
   [[nodiscard]] bool is_answered() const {
-    return own ? own->is_done && own->answer : exchange->has_arrived();
+    return own ? own->is_done && own->answer : rpc_stream->has_arrived();
   }
   /// Returns true if the answer has at least begun to arrive.
   [[nodiscard]] bool is_computed() const {
-    return is_answered() || (exchange && exchange->buffered_bytes() > 0);
+    return is_answered() || (rpc_stream && rpc_stream->buffered_bytes() > 0);
   }
   [[nodiscard]] bool has_failed(const Peers& peers, Instant now) const;
   /// Brings `waited_s` up to date. Call it after each change of the exchange.

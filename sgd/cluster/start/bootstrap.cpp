@@ -9,7 +9,7 @@
 
 #include "sgd/cluster/start/compatibility.hpp"
 #include "sgd/job/stages/outcome.hpp"
-#include "sgd/table/fitting/table_evidence.hpp"
+#include "sgd/table/fitting/shard_statistics.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -386,32 +386,36 @@ std::optional<Wait> Bootstrap::await_statistics(const std::vector<PeerId>& reade
   return with_timer(std::move(wait), now);
 }
 
-void Bootstrap::start_reduction(ReduceKind kind, SharedEvidence evidence,
+void Bootstrap::start_reduction(ReduceKind kind, SharedShardStatistics shard_statistics,
                                 std::vector<std::uint64_t> segment_starts) {
   statistics_.reset();
-  evidence_ = evidence;
+  shard_statistics_ = shard_statistics;
   has_sent_starts_ = !segment_starts.empty();
-  collector_.start(std::make_shared<const ReduceRequest>(ReduceRequest{
-      .kind = kind, .evidence = std::move(evidence), .segment_starts = std::move(segment_starts)}));
+  collector_.start(std::make_shared<const ReduceRequest>(
+      ReduceRequest{.kind = kind,
+                    .shard_statistics = std::move(shard_statistics),
+                    .segment_starts = std::move(segment_starts)}));
   local_.ticks().note_change();
 }
 
 std::optional<Bootstrap::Step> Bootstrap::agree_on_recipe(Instant now) {
   if (!statistics_) return std::nullopt;
-  std::map<std::uint64_t, SharedEvidence> by_shard;  // Every creator merges them in this order.
+  std::map<std::uint64_t, SharedShardStatistics>
+      by_shard;  // Every creator merges them in this order.
   for (const auto& summary : statistics_->summaries) {
-    if (summary->evidence) by_shard[summary->fingerprint] = summary->evidence;
+    if (summary->shard_statistics) by_shard[summary->fingerprint] = summary->shard_statistics;
   }
   if (by_shard.empty()) return std::nullopt;
   if (by_shard.size() < statistics_->summaries.size())
     return Refusal{
         "only some shards are CSV or text; give all nodes the --recipe that converted the others"};
   const auto values = by_shard | std::views::values;
-  auto next = plan_next_round(evidence_, std::vector(values.begin(), values.end()));
+  auto next = plan_next_round(shard_statistics_, std::vector(values.begin(), values.end()));
   if (!next) return Refusal{std::move(next.error())};
   // The run gets the recipe of this member, which another creator may have led elsewhere since.
   const LocalData& own = *local_.data();
-  if (!*next && own.shares_evidence() && own.summary->evidence->id == evidence_->id)
+  if (!*next && own.shares_shard_statistics() &&
+      own.summary->shard_statistics->id == shard_statistics_->id)
     return std::nullopt;
   start_reduction(ReduceKind::kStatistics, std::move(*next));
   return with_timer(wait_for_own_data(), now);

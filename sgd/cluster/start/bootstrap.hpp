@@ -126,9 +126,10 @@ class Bootstrap {
   /// Returns nothing once this member must create the run, and has the statistics for it.
   [[nodiscard]] std::optional<Wait> await_statistics(const std::vector<PeerId>& readers,
                                                      Instant now, RunOutbox& out);
-  void start_reduction(ReduceKind kind, std::shared_ptr<const TableEvidence> evidence = nullptr,
+  void start_reduction(ReduceKind kind,
+                       std::shared_ptr<const ShardStatistics> shard_statistics = nullptr,
                        std::vector<std::uint64_t> segment_starts = {});
-  /// Merges the TableEvidence of the shards, and starts the next round if their recipe needs one.
+  /// Merges the ShardStatistics of the shards, and starts the next round if their recipe needs one.
   [[nodiscard]] std::optional<Step> agree_on_recipe(Instant now);
   void drop_checkpoint_of_other_shards();
   [[nodiscard]] std::optional<Wait> find_wait_to_resume(Instant now) const;
@@ -143,8 +144,9 @@ class Bootstrap {
   std::vector<Partition> partitions_;       ///< The last result of list_partitions().
   Instant reading_since_{};                 ///< When the members were asked to read `partitions_`.
   std::optional<ReduceAnswer> statistics_;  ///< The total over `partitions_`.
-  std::shared_ptr<const TableEvidence> evidence_;  ///< The request that they answer, if any.
-  bool has_sent_starts_ = false;                   ///< True if that request has the segment starts.
+  std::shared_ptr<const ShardStatistics>
+      shard_statistics_;          ///< The request that they answer, if any.
+  bool has_sent_starts_ = false;  ///< True if that request has the segment starts.
   std::set<ShardKey> unfit_shards_;
   bool is_collecting_ = false;  ///< See has_coordinator_task().
   std::optional<Snapshot> checkpoint_;

@@ -16,7 +16,7 @@ namespace hogwild::sgd {
 
 struct Recipe;
 class RecipeFitter;
-struct TableEvidence;
+struct ShardStatistics;
 
 /// The readable names of some hashed features. They reveal the data, so models never keep them.
 struct HashedNames {
@@ -44,9 +44,9 @@ struct SourceFindings {
   std::uint64_t skipped_records = 0;           ///< Those of a table that have no label.
   /// In an update, lines for the user about values far outside the range of the --init model.
   std::vector<std::string> suspicious_values{};
-  // For a shard that fits its recipe with the others; see table_evidence.hpp.
-  std::shared_ptr<const TableEvidence> evidence{};  ///< Its answer.
-  std::shared_ptr<const RecipeFitter> fitter{};     ///< What it has learned in round 1.
+  // For a shard that fits its recipe with the others; see shard_statistics.hpp.
+  std::shared_ptr<const ShardStatistics> shard_statistics{};  ///< Its answer.
+  std::shared_ptr<const RecipeFitter> fitter{};               ///< What it has learned in round 1.
 };
 
 /// The resources for reading rows.

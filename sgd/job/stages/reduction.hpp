@@ -39,7 +39,7 @@ struct ReduceRequest {
   /// null.
   std::shared_ptr<const TermStatistics> terms{};
   /// For kStatistics, what shards that fit a recipe together have told so far.
-  std::shared_ptr<const TableEvidence> evidence{};
+  std::shared_ptr<const ShardStatistics> shard_statistics{};
   /// For kStatistics, the number of the first row of each segment. It is empty unless
   /// RunSettings::needs_segment_starts(), and an earlier reduction has counted the rows.
   std::vector<std::uint64_t> segment_starts{};

@@ -24,7 +24,7 @@
 #endif
 
 #include "sgd/learn/kernels/block_body.hpp"
-#include "sgd/learn/kernels/kernel_body.hpp"
+#include "sgd/learn/kernels/sgd_loop.hpp"
 #include "sgd/learn/kernels/sparse_dot_x86.hpp"
 
 namespace hogwild::sgd {

@@ -7,7 +7,7 @@
 // the loops that miss the cache therefore run over all entries of a block at once, and other loops
 // relate entries to rows. With several outputs, the loops prefetch across the ends of rows.
 //
-// Like kernel_body.hpp, this header must be included after the pragma that selects the target.
+// Like sgd_loop.hpp, this header must be included after the pragma that selects the target.
 
 #include <algorithm>
 #include <cstddef>

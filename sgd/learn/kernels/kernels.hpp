@@ -11,7 +11,7 @@
 // it updates. The kernels take no locks, and allocate only for their first dense rows and for very
 // large products.
 //
-// kernel_body.hpp has the loops as templates. portable.cpp and avx2.cpp instantiate them, and
+// sgd_loop.hpp has the loops as templates. portable.cpp and avx2.cpp instantiate them, and
 // get_kernels() returns the function table for the CPU at run time.
 //
 // This is the only folder of the learner that knows how rows are stored. row_groups.hpp has what

@@ -1,7 +1,7 @@
 #include <atomic>
 
 #include "sgd/learn/kernels/block_body.hpp"
-#include "sgd/learn/kernels/kernel_body.hpp"
+#include "sgd/learn/kernels/sgd_loop.hpp"
 
 namespace hogwild::sgd {
 namespace {

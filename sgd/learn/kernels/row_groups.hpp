@@ -20,7 +20,7 @@
 //
 // The long loops are not inlined, so that they are compiled once and not for each loss.
 //
-// Like kernel_body.hpp, this header must be included after the pragma that selects the target.
+// Like sgd_loop.hpp, this header must be included after the pragma that selects the target.
 
 namespace hogwild::sgd {
 namespace {

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 
-// Like kernel_body.hpp, this header must be included after the pragma that selects the target.
+// Like sgd_loop.hpp, this header must be included after the pragma that selects the target.
 
 namespace hogwild::sgd {
 namespace {

@@ -99,7 +99,7 @@ void FeatureNames::add(const NameVotes& votes) {
         elections_.emplace_back();
         election_[bucket] = static_cast<std::uint32_t>(elections_.size());
       }
-      Election& election = elections_[election_[bucket] - 1];
+      MajorityVote& election = elections_[election_[bucket] - 1];
       if (election.lead == 0) {
         election.candidate = name;
         election.term = term;
@@ -116,7 +116,7 @@ HashedNames FeatureNames::list() const {
   for (std::uint32_t bucket = 0; bucket < election_.size(); ++bucket) {
     if (election_[bucket] == 0) continue;
     names.features.push_back(first_hashed_ + bucket);
-    const Election& election = elections_[election_[bucket] - 1];
+    const MajorityVote& election = elections_[election_[bucket] - 1];
     names.terms.push_back(election.term);
     std::ranges::replace_copy(election.candidate, std::back_inserter(names.joined), '\0', ' ');
     names.joined += '\0';

@@ -39,7 +39,7 @@ class FeatureNames {
   [[nodiscard]] HashedNames list() const;
 
  private:
-  struct Election {
+  struct MajorityVote {
     std::string candidate{};
     std::uint32_t term = 0;
     std::uint8_t lead = 0;
@@ -49,7 +49,7 @@ class FeatureNames {
   std::uint32_t first_hashed_;
   std::vector<std::atomic<bool>> is_decided_;  ///< One per hash bucket.
   std::vector<std::uint32_t> election_;        ///< Per bucket: 1 + its index in elections_, or 0.
-  std::vector<Election> elections_;
+  std::vector<MajorityVote> elections_;
 };
 
 }  // namespace hogwild::sgd

@@ -320,7 +320,7 @@ void ColumnProfile::copy_examples(const ColumnProfile& own) {
 }
 
 void code(Codec& codec, ColumnProfile& profile) {
-  for (TypeEvidence& type : profile.types) {
+  for (TypeCounts& type : profile.types) {
     codec.flags(type.is_present);
     codec.counter(type.values);
   }

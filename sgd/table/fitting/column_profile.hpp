@@ -66,7 +66,7 @@ struct WordProfile {
 };
 
 /// Records whether any file gives a column one WriterType, and whether it has values there.
-struct TypeEvidence {
+struct TypeCounts {
   bool is_present = false;
   std::uint64_t values = 0;  ///< A lower bound on the values that are not missing.
   std::string file{};        ///< The first file with such values. It never leaves its node.
@@ -82,7 +82,7 @@ struct ColumnProfile {
   /// Values with more words than this on average are texts, unless they come from a short list.
   static constexpr std::uint64_t kMaxCategoryWords = 3;
 
-  std::array<TypeEvidence, kWriterTypes> types{};
+  std::array<TypeCounts, kWriterTypes> types{};
   double rows = 0.0;         ///< The rows that the profile stands for.
   double weight = 0.0;       ///< Those of them that have a value.
   std::uint64_t values = 0;  ///< The sampled values that are not missing.
@@ -101,7 +101,7 @@ struct ColumnProfile {
   [[nodiscard]] static ColumnProfile from_values(std::span<const SampledValue> values, double rows,
                                                  std::optional<DateOrder> order = std::nullopt);
 
-  [[nodiscard]] const TypeEvidence& type(WriterType writer) const {
+  [[nodiscard]] const TypeCounts& type(WriterType writer) const {
     return types[static_cast<std::size_t>(writer)];
   }
   [[nodiscard]] const DateProfile& date(DateOrder order) const {

@@ -177,7 +177,7 @@ class ColumnFitter {
   /// Returns the column that the types of the writer imply, unless the values must decide.
   [[nodiscard]] std::optional<FittedColumn> follow_writer() const {
     // Only values vote, because writers give any type to a column without them.
-    const bool has_votes = std::ranges::any_of(profile_.types, &TypeEvidence::values);
+    const bool has_votes = std::ranges::any_of(profile_.types, &TypeCounts::values);
     const auto is = [&](WriterType type) {
       return has_votes ? has_values(type) : profile_.values == 0 && profile_.type(type).is_present;
     };

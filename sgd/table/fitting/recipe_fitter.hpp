@@ -7,7 +7,7 @@
 //                                             knots, words
 //
 // One machine takes these steps in turn. Private shards merge their profiles and their summaries in
-// between (table_evidence.hpp), and so get the recipe of one machine.
+// between (shard_statistics.hpp), and so get the recipe of one machine.
 //
 // The recipe is needed before the rows can be converted, so it comes from a sample that is spread
 // over the files. The pass then collects statistics of all rows. If they contradict the recipe, for
@@ -22,7 +22,7 @@
 
 #include "sgd/base/error.hpp"
 #include "sgd/table/fitting/fit_column.hpp"
-#include "sgd/table/fitting/table_evidence.hpp"
+#include "sgd/table/fitting/shard_statistics.hpp"
 
 namespace hogwild::sgd {
 
@@ -63,10 +63,10 @@ class RecipeFitter {
   // ── The three rounds of a shard. REQUIRES: confirm() has returned true. ──
 
   /// Returns the answer of round 1.
-  [[nodiscard]] TableEvidence share_profile() const;
+  [[nodiscard]] ShardStatistics share_profile() const;
   /// Returns a fitter whose kinds and classes come from the merged evidence of `all` shards. If
   /// that has a summary, the fitter has its make_provisional_recipe(). Fails like fit().
-  [[nodiscard]] Result<RecipeFitter> adopt(const TableEvidence& all) const;
+  [[nodiscard]] Result<RecipeFitter> adopt(const ShardStatistics& all) const;
   /// Returns this shard's summary of `sample` for round 2. `common` comes from adopt().
   [[nodiscard]] Result<SampleSummary> share_sample(const RecipeFitter& common,
                                                    const TableSample& sample,

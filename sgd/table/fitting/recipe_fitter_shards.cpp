@@ -1,4 +1,5 @@
-// The part of RecipeFitter in the rounds in which shards agree on a recipe; see table_evidence.hpp.
+// The part of RecipeFitter in the rounds in which shards agree on a recipe; see
+// shard_statistics.hpp.
 #include <algorithm>
 #include <utility>
 
@@ -6,7 +7,7 @@
 
 namespace hogwild::sgd {
 
-TableEvidence RecipeFitter::share_profile() const {
+ShardStatistics RecipeFitter::share_profile() const {
   TableProfile profile = profile_;
   profile.rows = stats_.rows;
   if (!profile.is_regression) profile.labels = stats_.labels;
@@ -25,7 +26,7 @@ TableEvidence RecipeFitter::share_profile() const {
   return {std::move(profile)};
 }
 
-Result<RecipeFitter> RecipeFitter::adopt(const TableEvidence& all) const {
+Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
   RecipeFitter common(options_, name_);
   common.is_sample_spread_ = is_sample_spread_;
   common.profile_ = all.profile;

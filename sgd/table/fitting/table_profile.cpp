@@ -32,7 +32,7 @@ class ChunkSample {
  public:
   struct Column {
     std::vector<SampledValue> values{};
-    std::array<TypeEvidence, kWriterTypes> types{};
+    std::array<TypeCounts, kWriterTypes> types{};
   };
 
   /// Reads the columns `names` from `chunk`, which must outlive this object, and follows
@@ -74,7 +74,7 @@ class ChunkSample {
  private:
   static void count_types(const ValueArray& values, const std::string& file, Column& column) {
     if (values.writer_type == WriterType::kUnknown) return;
-    TypeEvidence& type = column.types[static_cast<std::size_t>(values.writer_type)];
+    TypeCounts& type = column.types[static_cast<std::size_t>(values.writer_type)];
     type.is_present = true;
     if (values.type != ValueArray::Type::kStrings) {
       type.values += static_cast<std::uint64_t>(

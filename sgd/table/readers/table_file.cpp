@@ -129,7 +129,7 @@ bool encloses_rows(std::string_view record, std::span<const std::string_view> fi
 }
 
 /// Counts how the values of one column read with a decimal point and with a decimal comma.
-struct SeparatorEvidence {
+struct SeparatorCounts {
   std::size_t point_only = 0;
   std::size_t comma_only = 0;
   std::size_t neither = 0;
@@ -161,9 +161,8 @@ struct SeparatorEvidence {
 };
 
 /// Collects the evidence of each column that may hold numbers, from the first records of `chunks`.
-std::vector<SeparatorEvidence> collect_separator_evidence(std::span<const TableChunk> chunks,
-                                                          const Recipe* recipe,
-                                                          const TableFile& file) {
+std::vector<SeparatorCounts> count_separator_uses(std::span<const TableChunk> chunks,
+                                                  const Recipe* recipe, const TableFile& file) {
   constexpr std::size_t kMaxValues = 50'000;
   constexpr std::size_t kMaxValueBytes = 40;
   std::vector<std::pair<std::size_t, const NumericColumn*>> candidates;
@@ -179,7 +178,7 @@ std::vector<SeparatorEvidence> collect_separator_evidence(std::span<const TableC
       candidates.emplace_back(file.find_field(recipe->label_column), nullptr);
     std::erase_if(candidates, [](const auto& candidate) { return candidate.first == kNoField; });
   }
-  std::vector<SeparatorEvidence> evidence(candidates.size());
+  std::vector<SeparatorCounts> evidence(candidates.size());
   if (candidates.empty()) return evidence;
   for (const TableChunk& chunk : chunks) {
     RecordCursor records(chunk);
@@ -316,7 +315,7 @@ void detect_decimal_separator(std::span<const TableChunk> chunks, const TableHin
   int votes = 0;
   double comma_advantage = 0.0;
   std::string ambiguous;
-  for (const SeparatorEvidence& column : collect_separator_evidence(chunks, recipe, file)) {
+  for (const SeparatorCounts& column : count_separator_uses(chunks, recipe, file)) {
     votes += column.vote();
     comma_advantage += column.comma_advantage;
     if (column.neither == 0 && !ambiguous.contains(',') && !column.ambiguous.empty()) {

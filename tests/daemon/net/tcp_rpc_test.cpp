@@ -175,9 +175,9 @@ struct RpcPair {
     });
   }
 
-  static std::shared_ptr<sgd::Exchange> make_end() {
-    auto end = std::make_shared<sgd::Exchange>([](auto) {}, sgd::Exchange::Instant());
-    end->set_capacity(sgd::Exchange::kMaxCapacity, {});
+  static std::shared_ptr<sgd::RpcStream> make_end() {
+    auto end = std::make_shared<sgd::RpcStream>([](auto) {}, sgd::RpcStream::Instant());
+    end->set_capacity(sgd::RpcStream::kMaxCapacity, {});
     return end;
   }
   static ClusterKey make_key(std::uint16_t id, std::uint8_t secret) {
@@ -206,8 +206,8 @@ struct RpcPair {
   boost::asio::io_context context;
   TcpRpc client{context, kAnyPort, kRate};
   TcpRpc server;
-  std::shared_ptr<sgd::Exchange> asked;
-  std::shared_ptr<sgd::Exchange> served;
+  std::shared_ptr<sgd::RpcStream> asked;
+  std::shared_ptr<sgd::RpcStream> served;
   std::vector<std::uint16_t> ports;
   bool is_authenticated = false;
 };

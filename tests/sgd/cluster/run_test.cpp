@@ -119,19 +119,19 @@ struct SingleNode {
     receive(make_updates_delta({run.spec()->id, kFaultyOrigin, seq}, updates));
   }
   void respond(const RpcMessage& request) {
-    const auto exchange = request.exchange.lock();
+    const auto rpc_stream = request.rpc_stream.lock();
     if (response == Response::kTimeout) {
-      silent = exchange;
+      silent = rpc_stream;
       timeout_at = now + 10s;
     } else if (response == Response::kForward) {
-      reader = exchange;
+      reader = rpc_stream;
       forwarded = donor_run->on_request(kSelf, request.head, now);
     } else {
       if (response == Response::kObject) {
-        exchange->receive(object, now);
-        exchange->receive({}, now);
+        rpc_stream->receive(object, now);
+        rpc_stream->receive({}, now);
       }
-      exchange->close(now);
+      rpc_stream->close(now);
     }
   }
   void process_outbox() {
@@ -167,10 +167,10 @@ struct SingleNode {
   Response response = Response::kRefusal;
   Run* donor_run = &run;
   Bytes object;
-  std::weak_ptr<Exchange> silent;  ///< The request that fails at `timeout_at`.
+  std::weak_ptr<RpcStream> silent;  ///< The request that fails at `timeout_at`.
   Instant timeout_at{};
-  std::weak_ptr<Exchange> reader;  ///< The request that gets the response of `forwarded`.
-  std::weak_ptr<Exchange> forwarded;
+  std::weak_ptr<RpcStream> reader;  ///< The request that gets the response of `forwarded`.
+  std::weak_ptr<RpcStream> forwarded;
   std::optional<WorkerChannel> workers;
   std::vector<RunEvent> events;
   std::size_t jobs = 0;
@@ -465,9 +465,9 @@ BOOST_FIXTURE_TEST_CASE(
   response = Response::kTimeout;
   int served = 0;
   for (int second = 0; second < 300; ++second) {
-    const auto exchange = run.on_request(3, request, now);
+    const auto rpc_stream = run.on_request(3, request, now);
     step(1s);
-    served += !exchange.expired() && exchange.lock()->has_body() ? 1 : 0;
+    served += !rpc_stream.expired() && rpc_stream.lock()->has_body() ? 1 : 0;
   }
   BOOST_TEST(requests > 2U);
   BOOST_TEST(served > 180);

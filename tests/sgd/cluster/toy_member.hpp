@@ -36,7 +36,7 @@ Event last_event(const std::vector<RunEvent>& events) {
 }
 
 /// Passes the whole body of `from` to `to`, and closes both, as the transport does.
-inline void carry_body(Exchange& from, Exchange& to, Instant now) {
+inline void carry_body(RpcStream& from, RpcStream& to, Instant now) {
   while (!to.has_arrived()) to.receive(from.next_chunk(now), now);
   from.close(now);
   to.close(now);

@@ -21,7 +21,7 @@ struct FetchFixture {
   std::optional<FetchResult> fetch(TransferKind kind = TransferKind::kSnapshot) {
     return fetcher.fetch({{kind, 5}, {1, 2}}, now, out);
   }
-  Exchange& last_exchange() { return *out.requests.back().message.exchange.lock(); }
+  RpcStream& last_exchange() { return *out.requests.back().message.rpc_stream.lock(); }
 
   Instant now{1h};
   LocalMember local{RunOptions(), 3, 3, 1, now};
@@ -34,7 +34,7 @@ struct FetchFixture {
 BOOST_FIXTURE_TEST_CASE(an_object_of_many_chunks_takes_one_request, FetchFixture) {
   Bytes object(3 * kMaxChunkBytes + 17);
   for (std::size_t i = 0; i < object.size(); ++i) object[i] = static_cast<std::byte>(i % 251);
-  const auto donor = make_exchange(local, now);
+  const auto donor = make_rpc_stream(local, now);
   donor->send(make_body({object[0]}, std::make_shared<Bytes>(object.begin() + 1, object.end())));
   BOOST_TEST(!fetch());
   carry_body(*donor, last_exchange(), now);
@@ -51,7 +51,7 @@ BOOST_FIXTURE_TEST_CASE(only_a_donor_without_progress_is_replaced, FetchFixture)
   }
   now += 1s;
   BOOST_TEST(!fetch().value().is_complete);
-  BOOST_TEST(out.requests.at(0).message.exchange.expired());
+  BOOST_TEST(out.requests.at(0).message.rpc_stream.expired());
   BOOST_TEST(!fetch());
   BOOST_TEST(out.requests.at(1).to != out.requests.at(0).to);
 }
@@ -76,7 +76,7 @@ BOOST_FIXTURE_TEST_CASE(a_request_to_a_departed_member_is_abandoned, FetchFixtur
   BOOST_TEST(!fetch());
   local.peers().set_members({}, now);
   BOOST_TEST(!fetch());
-  BOOST_TEST(out.requests.at(0).message.exchange.expired());
+  BOOST_TEST(out.requests.at(0).message.rpc_stream.expired());
 }
 
 BOOST_FIXTURE_TEST_CASE(a_slow_disk_holds_the_donor_back_and_is_no_failure, FetchFixture) {
@@ -92,10 +92,10 @@ BOOST_FIXTURE_TEST_CASE(joiners_within_a_second_share_a_snapshot_and_later_ones_
                         FetchFixture) {
   Donor donor;
   const auto join = [&](PeerId reader) {
-    const auto exchange = make_exchange(local, now);
-    donor.add(reader, exchange);
+    const auto rpc_stream = make_rpc_stream(local, now);
+    donor.add(reader, rpc_stream);
     donor.on_tick(now);
-    return exchange->has_body();
+    return rpc_stream->has_body();
   };
   BOOST_TEST((!join(1) && donor.needs_copy()));
   donor.set_copy(Bytes(9), now);

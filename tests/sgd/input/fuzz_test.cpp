@@ -390,16 +390,16 @@ BOOST_FIXTURE_TEST_CASE(mutated_evidence_of_shards_is_rejected_or_gives_a_valid_
   const TableSample sample = valid(sample_table(TableInput(write_file("f", kValidTable)), {}));
   RecipeFitter own(options, "f", /*is_shard=*/true);
   BOOST_TEST_REQUIRE(own.fit(sample, 1).has_value());
-  TableEvidence evidence = own.share_profile();
-  evidence.sample = valid(own.share_sample(valid(own.adopt(evidence)), sample, 1));
-  const SharedEvidence honest = share_evidence(evidence);
+  ShardStatistics shard_statistics = own.share_profile();
+  shard_statistics.sample = valid(own.share_sample(valid(own.adopt(shard_statistics)), sample, 1));
+  const SharedShardStatistics honest = share_shard_statistics(shard_statistics);
   const Bytes encoded = encode(honest);
   fuzz(3000, [&](FuzzRandom& random) -> std::string {
     std::string bytes(reinterpret_cast<const char*>(encoded.data()), encoded.size());
     corrupt_bytes(random, bytes);
-    const auto forged = decode<SharedEvidence>(std::as_bytes(std::span(bytes)));
+    const auto forged = decode<SharedShardStatistics>(std::as_bytes(std::span(bytes)));
     if (!forged || !*forged) return "";
-    SharedEvidence request;
+    SharedShardStatistics request;
     for (int round = 1; round < 3; ++round) {
       request = plan_next_round(request, std::array{*forged, honest}).value_or(nullptr);
       if (!request) return "";

@@ -1,4 +1,4 @@
-#include "sgd/table/fitting/table_evidence.hpp"
+#include "sgd/table/fitting/shard_statistics.hpp"
 
 #include <algorithm>
 #include <vector>
@@ -8,47 +8,47 @@
 namespace hogwild::sgd {
 
 // This function is static, because Codec would not find it in an unnamed namespace.
-static void code(Codec& codec, TableEvidence& evidence) {
+static void code(Codec& codec, ShardStatistics& shard_statistics) {
   constexpr std::size_t kMaxHashBytes = 16;
-  code(codec, evidence.profile);
-  codec.flags(evidence.sample);
-  if (evidence.sample) code(codec, *evidence.sample);
-  codec.array(evidence.recipe_hash, kMaxHashBytes);
-  codec.fixed(evidence.id);
+  code(codec, shard_statistics.profile);
+  codec.flags(shard_statistics.sample);
+  if (shard_statistics.sample) code(codec, *shard_statistics.sample);
+  codec.array(shard_statistics.recipe_hash, kMaxHashBytes);
+  codec.fixed(shard_statistics.id);
 }
 
-void code(Codec& codec, SharedEvidence& evidence) {
-  bool is_present = evidence != nullptr;
+void code(Codec& codec, SharedShardStatistics& shard_statistics) {
+  bool is_present = shard_statistics != nullptr;
   codec.flags(is_present);
   if (!is_present) return;
   // A writing Codec only reads it.
-  if (!codec.is_reading()) return code(codec, const_cast<TableEvidence&>(*evidence));
-  const auto read = std::make_shared<TableEvidence>();
+  if (!codec.is_reading()) return code(codec, const_cast<ShardStatistics&>(*shard_statistics));
+  const auto read = std::make_shared<ShardStatistics>();
   code(codec, *read);
-  evidence = read;
+  shard_statistics = read;
 }
 
-SharedEvidence share_evidence(TableEvidence evidence) {
-  auto shared = decode<TableEvidence>(encode(evidence));
-  return shared ? std::make_shared<const TableEvidence>(std::move(*shared)) : nullptr;
+SharedShardStatistics share_shard_statistics(ShardStatistics shard_statistics) {
+  auto shared = decode<ShardStatistics>(encode(shard_statistics));
+  return shared ? std::make_shared<const ShardStatistics>(std::move(*shared)) : nullptr;
 }
 
-std::expected<SharedEvidence, std::string> plan_next_round(
-    const SharedEvidence& request, std::span<const SharedEvidence> answers) {
+std::expected<SharedShardStatistics, std::string> plan_next_round(
+    const SharedShardStatistics& request, std::span<const SharedShardStatistics> answers) {
   constexpr const char* kDisagreement =
       "the shards have derived different recipes from the same statistics; give all nodes the same "
       "options, and the same version of tzdata";
   if (request && request->sample) {
-    const auto agrees = [&](const SharedEvidence& answer) {
+    const auto agrees = [&](const SharedShardStatistics& answer) {
       return answer->recipe_hash == answers.front()->recipe_hash;
     };
     if (std::ranges::all_of(answers, agrees)) return nullptr;
     return std::unexpected(kDisagreement);
   }
-  TableEvidence next;
+  ShardStatistics next;
   if (request) {
     std::vector<const SampleSummary*> samples;
-    for (const SharedEvidence& answer : answers) {
+    for (const SharedShardStatistics& answer : answers) {
       if (!answer->sample) return std::unexpected(kDisagreement);
       samples.push_back(&*answer->sample);
     }
@@ -57,14 +57,14 @@ std::expected<SharedEvidence, std::string> plan_next_round(
     next = {request->profile, std::move(*sample)};
   } else {
     std::vector<const TableProfile*> profiles;
-    for (const SharedEvidence& answer : answers) profiles.push_back(&answer->profile);
+    for (const SharedShardStatistics& answer : answers) profiles.push_back(&answer->profile);
     auto profile = merge_profiles(profiles);
     if (!profile) return std::unexpected(std::move(profile.error()));
     next.profile = std::move(*profile);
   }
   const Bytes bytes = encode(next);
   next.id = hash_chunk({reinterpret_cast<const char*>(bytes.data()), bytes.size()}) | 1U;
-  if (SharedEvidence shared = share_evidence(std::move(next))) return shared;
+  if (SharedShardStatistics shared = share_shard_statistics(std::move(next))) return shared;
   return std::unexpected("the statistics of the shards are too large");
 }
 

@@ -23,7 +23,7 @@
 namespace hogwild::sgd {
 
 /// What one shard tells the others about its table, or what all of them have told.
-struct TableEvidence {
+struct ShardStatistics {
   TableProfile profile{};
   std::optional<SampleSummary> sample{};
   std::string recipe_hash{};  ///< In the answer of round 3, the result of hash_recipe().
@@ -31,18 +31,19 @@ struct TableEvidence {
 };
 
 /// Evidence that messages share. It is null for rows that need no recipe, or have one.
-using SharedEvidence = std::shared_ptr<const TableEvidence>;
+using SharedShardStatistics = std::shared_ptr<const ShardStatistics>;
 
 /// Returns the request that follows on the `answers` to `request`, which is null in round 1.
 /// Returns null after round 3, and a message for the user if the shards do not fit together.
 /// REQUIRES: there is an answer, and none is null.
-[[nodiscard]] std::expected<SharedEvidence, std::string> plan_next_round(
-    const SharedEvidence& request, std::span<const SharedEvidence> answers);
+[[nodiscard]] std::expected<SharedShardStatistics, std::string> plan_next_round(
+    const SharedShardStatistics& request, std::span<const SharedShardStatistics> answers);
 
-/// Returns `evidence` as the other nodes will see it, without its examples.
-[[nodiscard]] SharedEvidence share_evidence(TableEvidence evidence);
+/// Returns `shard_statistics` as the other nodes will see it, without its examples.
+[[nodiscard]] SharedShardStatistics share_shard_statistics(ShardStatistics shard_statistics);
 
-/// Encodes or decodes `evidence`, depending on the direction of `codec`. Decoding validates it.
-void code(Codec& codec, SharedEvidence& evidence);
+/// Encodes or decodes `shard_statistics`, depending on the direction of `codec`. Decoding validates
+/// it.
+void code(Codec& codec, SharedShardStatistics& shard_statistics);
 
 }  // namespace hogwild::sgd

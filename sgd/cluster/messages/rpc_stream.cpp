@@ -1,4 +1,4 @@
-#include "sgd/cluster/messages/exchange.hpp"
+#include "sgd/cluster/messages/rpc_stream.hpp"
 
 #include <algorithm>
 #include <cassert>
@@ -13,25 +13,25 @@ Body make_body(Bytes first, std::shared_ptr<const Bytes> shared) {
   };
 }
 
-void Exchange::send(Body body, std::uint64_t offset) {
+void RpcStream::send(Body body, std::uint64_t offset) {
   assert(!has_body());
   body_ = std::move(body);
   offset_ = offset;
   wake_transport_();
 }
 
-void Exchange::set_capacity(std::uint64_t bytes, Instant now) {
+void RpcStream::set_capacity(std::uint64_t bytes, Instant now) {
   if (!has_room()) active_at_ = now;
   if (std::exchange(capacity_, bytes) < bytes) wake_transport_();
 }
 
-std::vector<Bytes> Exchange::take_chunks() {
+std::vector<Bytes> RpcStream::take_chunks() {
   buffered_bytes_ = 0;
   wake_transport_();
   return std::exchange(chunks_, {});
 }
 
-Bytes Exchange::next_chunk(Instant now) {
+Bytes RpcStream::next_chunk(Instant now) {
   if (unsent_.empty()) unsent_ = body_(offset_);
   Bytes chunk(unsent_.data(), unsent_.data() + std::min(unsent_.size(), kMaxChunkBytes));
   unsent_ = unsent_.subspan(chunk.size());
@@ -41,7 +41,7 @@ Bytes Exchange::next_chunk(Instant now) {
   return chunk;
 }
 
-void Exchange::receive(Bytes chunk, Instant now) {
+void RpcStream::receive(Bytes chunk, Instant now) {
   has_arrived_ = chunk.empty();
   buffered_bytes_ += chunk.size();
   // Tiny chunks would take much more memory than the capacity accounts for.
@@ -54,7 +54,7 @@ void Exchange::receive(Bytes chunk, Instant now) {
   wake_protocol_(now);
 }
 
-void Exchange::close(Instant now) {
+void RpcStream::close(Instant now) {
   is_closed_ = true;
   attach([] {});
   wake_protocol_(now);

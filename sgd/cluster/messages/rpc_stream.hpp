@@ -24,23 +24,23 @@ using Body = std::function<std::span<const std::byte>(std::uint64_t offset)>;
 /// One end of a TCP request and its response. Each end sends one Body and receives one, of any size
 /// and at any time.
 ///
-/// The protocol owns the Exchange, and destroys it to cancel or refuse the request. The transport
+/// The protocol owns the RpcStream, and destroys it to cancel or refuse the request. The transport
 /// moves the bytes through a weak_ptr. It reads only while there is room, so TCP's flow control
 /// holds the sender back.
 ///
 /// Thread safety: network thread only.
-class Exchange {
+class RpcStream {
  public:
   using Instant = std::chrono::steady_clock::time_point;
   /// The capacity for a body that is collected in memory. A longer body stalls.
   static constexpr std::uint64_t kMaxCapacity = std::uint64_t{1} << 36U;
 
   /// `wake_protocol` is called when a chunk has arrived, and on close().
-  Exchange(std::function<void(Instant)> wake_protocol, Instant now)
+  RpcStream(std::function<void(Instant)> wake_protocol, Instant now)
       : wake_protocol_(std::move(wake_protocol)), active_at_(now) {}
-  Exchange(const Exchange&) = delete;
-  Exchange& operator=(const Exchange&) = delete;
-  ~Exchange() { wake_transport_(); }
+  RpcStream(const RpcStream&) = delete;
+  RpcStream& operator=(const RpcStream&) = delete;
+  ~RpcStream() { wake_transport_(); }
 
   // ── For the protocol ──
   /// Sends `body` from `offset` on. REQUIRES: !has_body().
@@ -86,7 +86,7 @@ class Exchange {
 /// A TCP request or response, as the transport gets it.
 struct RpcMessage {
   Bytes head{};  ///< The short part, which is sent at once. A server sends no empty head.
-  std::weak_ptr<Exchange> exchange{};  ///< Carries the bodies. Membership messages have none.
+  std::weak_ptr<RpcStream> rpc_stream{};  ///< Carries the bodies. Membership messages have none.
 };
 
 }  // namespace hogwild::sgd

@@ -1,4 +1,4 @@
-#include "sgd/table/fitting/table_evidence.hpp"
+#include "sgd/table/fitting/shard_statistics.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -13,7 +13,7 @@
 
 namespace hogwild::sgd {
 
-BOOST_FIXTURE_TEST_SUITE(table_evidence, Tables)
+BOOST_FIXTURE_TEST_SUITE(shard_statistics, Tables)
 
 namespace {
 
@@ -64,8 +64,8 @@ struct Agreement {
 std::expected<Agreement, std::string> agree(const Strings& paths, const RecipeOptions& options) {
   Agreement agreement;
   std::vector<ShardRound> rounds(paths.size());
-  for (SharedEvidence request;;) {
-    std::vector<SharedEvidence> answers;
+  for (SharedShardStatistics request;;) {
+    std::vector<SharedShardStatistics> answers;
     for (std::size_t i = 0; i < paths.size(); ++i) {
       rounds[i].request = request;
       const auto source =
@@ -80,7 +80,7 @@ std::expected<Agreement, std::string> agree(const Strings& paths, const RecipeOp
       const SourceFindings& findings = (*source)->findings();
       if (!request) rounds[i].fitter = findings.fitter;
       agreement.recipe = findings.recipe;
-      const Bytes bytes = encode(answers.emplace_back(findings.evidence));
+      const Bytes bytes = encode(answers.emplace_back(findings.shard_statistics));
       agreement.messages.append(reinterpret_cast<const char*>(bytes.data()), bytes.size());
     }
     const auto next = plan_next_round(request, answers);
