@@ -1,6 +1,19 @@
 # daemon/meson.build compiles these files together with the rest of the logic of a node.
 membership_sources = files(
-  'prober.cpp', 'swim.cpp', 'swim_probing.cpp', 'swim_reconnect.cpp', 'swim_tcp.cpp', 'swim_udp.cpp',
-  'types/endpoint.cpp', 'types/member.cpp', 'types/wire.cpp',
-  'view/broadcast_queue.cpp', 'view/member_table.cpp', 'view/suspicion.cpp', 'view/view.cpp', 'view/view_join.cpp',
-  'view/view_push_pull.cpp', 'view/view_suspicion.cpp')
+  'prober.cpp',
+  'swim.cpp',
+  'swim_probing.cpp',
+  'swim_reconnect.cpp',
+  'swim_tcp.cpp',
+  'swim_udp.cpp',
+  'types/endpoint.cpp',
+  'types/member.cpp',
+  'types/wire.cpp',
+  'view/broadcast_queue.cpp',
+  'view/member_table.cpp',
+  'view/suspicion.cpp',
+  'view/view.cpp',
+  'view/view_join.cpp',
+  'view/view_push_pull.cpp',
+  'view/view_suspicion.cpp',
+)

@@ -1,9 +1,28 @@
 sim_tests = files(
-  'checkpoint_sim_test.cpp', 'faults_sim_test.cpp', 'healing_sim_test.cpp', 'isolation_sim_test.cpp', 'joining_sim_test.cpp',
-  'leaving_sim_test.cpp', 'overload_sim_test.cpp', 'replication_sim_test.cpp', 'resources_sim_test.cpp',
-  'restarts_sim_test.cpp', 'rounds_sim_test.cpp', 'shards_sim_test.cpp', 'split_sim_test.cpp', 'termination_sim_test.cpp',
-  'sums_sim_test.cpp', 'transfer_sim_test.cpp', 'wide_sim_test.cpp')
-script_tests = files('script/guarantees.cpp', 'script/script.cpp', 'script/script_runner.cpp', 'script/traces_test.cpp')
+  'checkpoint_sim_test.cpp',
+  'faults_sim_test.cpp',
+  'healing_sim_test.cpp',
+  'isolation_sim_test.cpp',
+  'joining_sim_test.cpp',
+  'leaving_sim_test.cpp',
+  'overload_sim_test.cpp',
+  'replication_sim_test.cpp',
+  'resources_sim_test.cpp',
+  'restarts_sim_test.cpp',
+  'rounds_sim_test.cpp',
+  'shards_sim_test.cpp',
+  'split_sim_test.cpp',
+  'sums_sim_test.cpp',
+  'termination_sim_test.cpp',
+  'transfer_sim_test.cpp',
+  'wide_sim_test.cpp',
+)
+script_tests = files(
+  'script/guarantees.cpp',
+  'script/script.cpp',
+  'script/script_runner.cpp',
+  'script/traces_test.cpp',
+)
 
 # Unlike their scenarios, the simulators are optimized, because every simulated event passes through them.
 simulator_lib = static_library('simulator',
