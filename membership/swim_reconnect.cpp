@@ -59,8 +59,9 @@ std::vector<Endpoint> Swim::reconnect_targets() const {
   }
   std::vector<DatedAddress> reaped;
   for (const auto& [id, tombstone] : view_.tombstones().all()) {
-    if (tombstone.state == MemberState::kDead)
+    if (tombstone.state == MemberState::kDead) {
       reaped.emplace_back(tombstone.since, tombstone.gossip);
+    }
   }
   std::ranges::sort(dead, std::greater());
   std::ranges::sort(reaped, std::greater());
@@ -110,8 +111,9 @@ bool Swim::belongs_to_cluster(const TcpMessage& lookup_response, Endpoint addres
     missing_names.insert(name);
     had_this_address = had_this_address || (name == responder->name && gossip == address);
   };
-  for (const auto& [id, tombstone] : view_.tombstones().all())
+  for (const auto& [id, tombstone] : view_.tombstones().all()) {
     add_former_member(tombstone.name, tombstone.gossip);
+  }
   for (const Member& member : members().all()) {
     if (!member.is_live()) add_former_member(member.profile.name, member.profile.gossip);
   }

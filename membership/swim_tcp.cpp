@@ -31,8 +31,9 @@ void Swim::refresh_from_seed(Instant /*now*/) {
   if (view_.has_left()) return;
   for (const Seed& seed : seeds_) {
     const Member* member = members().find(seed.responder_id);
-    if (member != nullptr && member->is_live() && !member->is_self)
+    if (member != nullptr && member->is_live() && !member->is_self) {
       return start_push_pull(member->profile.gossip, seed.responder_id);
+    }
   }
 }
 
@@ -190,8 +191,9 @@ void Swim::on_push_pull_response(const PendingTcpRequest& pending, const TcpMess
     gossip(kJoinGossipFanout, now);
   }
   std::vector<MemberUpdate> wanted;
-  for (const std::uint64_t id : response.wanted)
+  for (const std::uint64_t id : response.wanted) {
     std::ranges::move(view_.make_full_updates(id), std::back_inserter(wanted));
+  }
   send_updates(wanted, pending.to, response.member);
 }
 

@@ -113,8 +113,9 @@ void Swim::on_ack(const Packet& packet, Endpoint from, std::uint64_t sender, Ins
 void Swim::on_ping_request(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now) {
   if (view_.has_left()) return;
   const Member* target = members().find(packet.target);
-  if (target == nullptr || target->is_self || relays_.size() >= kMaxRelays)
+  if (target == nullptr || target->is_self || relays_.size() >= kMaxRelays) {
     return send({.type = PacketType::kNack, .sequence = packet.sequence}, from, sender);
+  }
   // Time out early enough for the nack to reach the requester before its probe ends.
   const Duration limit = std::min(kMaxProbeTimeout, kIndirectProbeTimeout * 2 / 5);
   const Duration timeout = view_.ack_timeout(*target, limit);
@@ -162,8 +163,9 @@ void Swim::apply_updates(const std::vector<MemberUpdate>& updates, Endpoint from
 /// can refute it.
 void Swim::forward_to_accused(const MemberUpdate& update) {
   const Member* subject = members().find(update.subject);
-  if (subject == nullptr || !subject->is_live() || precedence(update) <= precedence(*subject))
+  if (subject == nullptr || !subject->is_live() || precedence(update) <= precedence(*subject)) {
     return;
+  }
   send({.type = PacketType::kGossip, .updates = {update}}, subject->profile.gossip, update.subject);
 }
 

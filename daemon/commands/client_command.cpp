@@ -111,8 +111,9 @@ std::expected<std::string, CommandError> request_stop_or_leave(const NodeClient&
   const Options& options = node.options;
   const bool is_stop = options.command == kStopCommand;
   std::string body;
-  if (!options.reason.empty())
+  if (!options.reason.empty()) {
     body = http::format_json_value(json::object{{"reason", options.reason}});
+  }
   const auto response =
       node.request(is_stop ? "/v1/stop" : "/v1/leave", "application/json", std::move(body));
   if (!response || options.format == OutputFormat::kJson) return response;
@@ -128,8 +129,9 @@ constexpr int kActiveRunPriority = 3;
 NodePriority compute_priority(const http::NodeStatus& status) {
   using enum http::NodeState;
   const http::NodeState state = status.node.state;
-  if (state == kTraining || state == kFollowing || state == kFinishing)
+  if (state == kTraining || state == kFollowing || state == kFinishing) {
     return {kActiveRunPriority, {}};
+  }
   const bool is_over = state == kFinished || state == kFailed;
   return {status.cluster.mode == "idle" ? 0 : is_over ? 1 : 2, status.run.started_at};
 }
@@ -152,8 +154,9 @@ HostPort find_local_node() {
     const NodePriority priority = compute_priority(status);
     // The start times on nodes of one run differ by milliseconds, so keep the run's first node.
     if (priority <= best_priority ||
-        (priority.first == best_priority.first && status.run.id == best_run))
+        (priority.first == best_priority.first && status.run.id == best_run)) {
       continue;
+    }
     best = request.server;
     best_priority = priority;
     best_run = status.run.id;
@@ -179,10 +182,12 @@ int run_client(Options options) {
   const NodeClient node{options, std::move(token)};
   const auto width = terminal_width(STDOUT_FILENO);
   auto text = is_mutation ? request_stop_or_leave(node) : fetch_view(node, width.has_value());
-  if (!text)
+  if (!text) {
     return report_error(command_name(options.command), text.error().text, text.error().exit_code);
-  if (width && !is_mutation && options.format == OutputFormat::kText)
+  }
+  if (width && !is_mutation && options.format == OutputFormat::kText) {
     text = http::clip_to_screen(*text, *width, text->size());
+  }
   print_to(stdout, "{}{}", *text, text->ends_with('\n') ? "" : "\n");
   return kDone;
 }

@@ -141,8 +141,9 @@ void print_classes(const sgd::Recipe& recipe) {
 /// Opens --model for the recipe that will be fitted to `source`. Returns null if there is none.
 std::expected<std::unique_ptr<OutputFile>, std::string> open_recipe_output(
     const Options& options, const sgd::DataSource& source) {
-  if (source.kind != sgd::DataSource::Kind::kTableOrText || !options.learn.recipe.empty())
+  if (source.kind != sgd::DataSource::Kind::kTableOrText || !options.learn.recipe.empty()) {
     return nullptr;
+  }
   if (std::error_code error;
       is_regular_file(options.model, error) && sgd::load_model(options.model)) {
     return std::unexpected(
@@ -155,8 +156,9 @@ std::expected<std::unique_ptr<OutputFile>, std::string> open_recipe_output(
 
 void print_findings(const sgd::SourceFindings& findings) {
   for (const std::string& line : findings.summary) print_prose(stderr, line);
-  if (!findings.summary.empty() && findings.recipe->has_auto_features)
+  if (!findings.summary.empty() && findings.recipe->has_auto_features) {
     print_prose(stderr, describe_chosen_features(*findings.recipe));
+  }
   for (const std::string& line : findings.warnings) print_prose(stderr, line);
   const sgd::SharedRecipe& recipe = findings.recipe;
   if (recipe && sgd::has_too_many_classes(recipe->classes.size(), recipe->document_count)) {
@@ -204,8 +206,9 @@ int run_data(const Options& options) {
   if (!options.learn.recipe.empty()) {
     auto recipe =
         read_with_retries([&] { return sgd::load_recipe(options.learn.recipe.string()); });
-    if (!recipe)
+    if (!recipe) {
       return report_error("data", recipe.error().message(), to_exit_code(recipe.error()));
+    }
     format = format.value_or((*recipe)->format);
     reading.recipe = *recipe;
   }
@@ -231,8 +234,9 @@ int run_data(const Options& options) {
   const auto batches = sgd::read_all_rows(**source, input.path, sgd::RowStore(limits),
                                           {threads, display.progress()});
   display.finish();
-  if (!batches)
+  if (!batches) {
     return report_error("data", batches.error().message(), to_exit_code(batches.error()));
+  }
   print_findings((*source)->findings());
   const auto written = write_rows(*batches, (*source)->findings(), options, **output, fit->get());
   return written ? kDone : report_error("data", written.error(), kFailed);

@@ -40,8 +40,9 @@ int run_export(const Options& options) {
   auto model = read_with_retries([&] { return sgd::load_model(options.model.string()); });
   if (!model) return report_error("export", model.error().message(), to_exit_code(model.error()));
   if (options.learn.job.threshold) {
-    if (!model->can_have_threshold())
+    if (!model->can_have_threshold()) {
       return report_error("export", sgd::kThresholdRequirement, kBadData);
+    }
     model->threshold = options.learn.job.threshold;
   }
   if (!options.keeps_state) model->drop_training_state();

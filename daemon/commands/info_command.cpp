@@ -48,8 +48,9 @@ void add_input(const sgd::LinearModel& model, const http::ModelSummary& interfac
              ? fmt::format("an array with {} columns", model.array_columns)
              : fmt::format("svmlight rows with the features 1 to {}", model.feature_count)});
   }
-  if (model.recipe->format == sgd::InputFormat::kText)
+  if (model.recipe->format == sgd::InputFormat::kText) {
     return summary.push_back({"input", "lines of text"});
+  }
   std::string text = "a table with these columns";
   for (const std::string_view kind : sgd::kColumnKindNames) {
     std::vector<std::string> names;
@@ -68,9 +69,10 @@ std::vector<std::string> list_recipe_options(const sgd::LinearModel& model) {
   std::vector<std::string> options = list_feature_options(recipe);
   for (const sgd::Column& column : recipe.columns) {
     const sgd::ColumnTraits& traits = column.traits();
-    if (traits.presence == sgd::ColumnTraits::Presence::kWhileFitting)
+    if (traits.presence == sgd::ColumnTraits::Presence::kWhileFitting) {
       options.push_back("--columns " +
                         http::shell_quote(fmt::format("{}={}", column.name, traits.name)));
+    }
   }
   return options;
 }
@@ -83,8 +85,9 @@ std::string describe_training(const sgd::LinearModel& model) {
   text += fmt::format(", lambda {:.3g}{}", settings.lambda,
                       settings.is_lambda_automatic ? " (automatic)" : "");
   if (settings.l1 > 0) text += fmt::format(", l1 {}", settings.l1);
-  if (!settings.class_weight.empty())
+  if (!settings.class_weight.empty()) {
     text += ", class weights " + http::to_printable(settings.class_weight);
+  }
   return text;
 }
 
@@ -97,9 +100,10 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
   }
   add_input(model, interface, summary);
   summary.push_back({"trained", describe_training(model)});
-  if (const auto options = list_recipe_options(model); !options.empty())
+  if (const auto options = list_recipe_options(model); !options.empty()) {
     summary.push_back(
         {"options", '\t' + http::to_printable(fmt::to_string(fmt::join(options, " ")))});
+  }
   summary.push_back({"weights", fmt::format("{} nonzero; digest {}", model.nonzero_weights(),
                                             *interface.digest)});
   summary.push_back({"state", model.has_training_state()
@@ -112,8 +116,9 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
 boost::json::object to_model_json(const sgd::LinearModel& model,
                                   const http::ModelSummary& interface) {
   boost::json::object fields = http::to_json(interface).as_object();
-  for (const char* of_server : {"state_digest", "updates", "loaded_at", "reload_error"})
+  for (const char* of_server : {"state_digest", "updates", "loaded_at", "reload_error"}) {
     fields.erase(of_server);
+  }
   fields["objective"] = nullptr;
   if (const auto& settings = model.settings) {
     fields["objective"] = {{"lambda", settings->lambda},

@@ -97,8 +97,9 @@ class LocalCluster {
                                       options_.upload));
     }
     std::fflush(stdout);
-    if (const auto loaded = load_rows(); !loaded)
+    if (const auto loaded = load_rows(); !loaded) {
       return report_error("local", loaded.error().message, loaded.error().exit_code);
+    }
     const int start_code = start_nodes();
     if (start_code == kDone && signal_ == 0) {
       print_nodes();
@@ -155,8 +156,9 @@ class LocalCluster {
                                                             : sgd::hash_text(first.string()));
     }
     sgd::JobOptions& job = options_.learn.job;
-    if (!job.expect)
+    if (!job.expect) {
       job.expect = static_cast<unsigned>(nodes_.size());  // Each node states the job.
+    }
     cpus_ = is_explicit("threads") ? 0 : options_.learn.threads;
     if (options_.command == kDemoCommand) {
       if (!is_explicit("rate")) options_.rate = 20'000.0 / static_cast<double>(nodes_.size());
@@ -188,8 +190,9 @@ class LocalCluster {
     const auto data = std::make_shared<TrainingData>(loader.take_data());
     data->reading_s =
         std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
-    for (const SensitiveText& note : options_.log.level > 0 ? data->notes : data->warnings)
+    for (const SensitiveText& note : options_.log.level > 0 ? data->notes : data->warnings) {
       print_prose(stdout, note.text);
+    }
     data->notes = data->warnings = {};
     inputs_ = {inputs->initial, data};
     ::malloc_trim(0);  // Each node would otherwise inherit the loader's free buffers.
@@ -223,8 +226,9 @@ class LocalCluster {
         ::sigprocmask(SIG_SETMASK, &previous_mask, nullptr);
         return run_node(make_node_options(i), &inputs_);
       });
-      if (nodes_[i].pid < 0)
+      if (nodes_[i].pid < 0) {
         return report_error("local", "cannot start another process; use fewer nodes", kFailed);
+      }
       if (i > 0 && i + 1 < nodes_.size()) continue;
       for (const NodeProcess& node : std::span(nodes_).first(i + 1)) {
         while (node.facts->gossip_port == 0 && signal_ == 0) {
@@ -315,15 +319,17 @@ class LocalCluster {
   void suggest_election(const std::string& name) const {
     if (!options_.rate) return;
     for (std::size_t i = 0; i + 1 < nodes_.size(); ++i) {
-      if (format_node_name(i) == name)
+      if (format_node_name(i) == name) {
         suggest_command("Kill it:", "kill -9", std::to_string(nodes_[i].pid));
+      }
     }
   }
 
   void start_watcher() {
     std::vector<HostPort> endpoints;
-    for (const NodeProcess& node : nodes_)
+    for (const NodeProcess& node : nodes_) {
       endpoints.push_back({"127.0.0.1", node.facts->http_port});
+    }
     watcher_ = watch_own_nodes(options_, endpoints, stop_watcher_.get_token(),
                                [this](const std::string& name) { suggest_election(name); });
   }
@@ -372,8 +378,9 @@ class LocalCluster {
       }
       const auto deadline = std::chrono::steady_clock::now() + kShutdownTimeout;
       while (is_any_running() && std::exchange(signal_, 0) == 0 &&
-             std::chrono::steady_clock::now() < deadline)
+             std::chrono::steady_clock::now() < deadline) {
         wait(seconds(1));
+      }
     }
     return signal;
   }

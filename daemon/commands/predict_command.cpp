@@ -68,21 +68,24 @@ int report_metrics(const Options& options, const sgd::Predictor& predictor,
   const NodeReport report = make_prediction_report(options, predictor, metrics, classes);
   if (metrics.rows > 0 && !use_json_errors) {
     http::Summary summary = summarize_result(report, {});
-    if (stats.unknown_labels > 0)
+    if (stats.unknown_labels > 0) {
       summary.push_back(
           {"warning", fmt::format("{} labels are unknown to the model and count as wrong",
                                   stats.unknown_labels)});
+    }
     print_summary(stderr, summary);
     print_prose(stderr, format_details(report));
   }
   if (const std::string label = options.learn.job.table.label.value_or("");
-      !label.empty() && metrics.rows == 0)
+      !label.empty() && metrics.rows == 0) {
     report_data_warning(fmt::format("--label: no row has a value in a column \"{}\"", label));
+  }
   if (file == nullptr) return kDone;
   const bool is_page = is_html_path(options.report);
-  if (is_page && metrics.rows == 0)
+  if (is_page && metrics.rows == 0) {
     return report_error("predict", "--report: no row has a label, which the page needs; use .json",
                         kBadData);
+  }
   boost::json::object fields = {{"version", report.version},
                                 {"model", options.model.string()},
                                 {"data", options.data},
@@ -91,8 +94,9 @@ int report_metrics(const Options& options, const sgd::Predictor& predictor,
                                 {"accuracy", http::to_json(report.result.test_accuracy)},
                                 {"unknown_labels", stats.unknown_labels},
                                 {"measures", http::to_json(report.result.measures)}};
-  if (options.contributions)
+  if (options.contributions) {
     fields["contributions"] = http::to_json(predictor.contribution_names());
+  }
   const auto written = file->commit(is_page ? render_report(options.report, report)
                                             : http::format_json_value(fields) + "\n");
   return written ? kDone : report_error("predict", written.error(), kFailed);
@@ -125,8 +129,9 @@ sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const Lo
   const bool is_converted = !options.learn.recipe.empty();
   // Text in another format would otherwise be reported as malformed.
   if (const auto valid = sgd::validate_input(model.input(), {}, is_converted);
-      !valid && input.kind == sgd::DataSource::Kind::kSvmlight)
+      !valid && input.kind == sgd::DataSource::Kind::kSvmlight) {
     return sgd::file_error(input.name(), valid.error());
+  }
   const auto source = open_input(
       located, {.recipe = recipe,
                 .fitting = {.csv = sgd::resolve_recipe_options(options.learn.job.table).csv},
@@ -137,8 +142,9 @@ sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const Lo
   if (!source) return std::unexpected(source.error());
 
   // Keep the input's byte order mark, which Excel needs to detect UTF-8.
-  if (table && sgd::read_file_prefix(options.data, 3) == sgd::kByteOrderMark)
+  if (table && sgd::read_file_prefix(options.data, 3) == sgd::kByteOrderMark) {
     static_cast<void>(write(sgd::kByteOrderMark));
+  }
   LoadDisplay display("predicting");
   if (is_terminal(options.output)) display.finish();  // The predictions show the progress.
   const sgd::ReadOptions reading{options.learn.threads, display.progress()};
@@ -179,16 +185,18 @@ int run_predict(const Options& options) {
                         to_exit_code(model.error()));
   }
   if (options.learn.job.threshold) {
-    if (!model->can_have_threshold())
+    if (!model->can_have_threshold()) {
       return report_error("predict", sgd::kThresholdRequirement, kBadData);
+    }
     model->threshold = options.learn.job.threshold;
   }
   const auto recipe = model->recipe ? std::make_shared<sgd::Recipe>(*model->recipe) : nullptr;
   if (recipe && !options.learn.recipe.empty()) {
     const auto given =
         read_with_retries([&] { return sgd::load_recipe(options.learn.recipe.string()); });
-    if (!given)
+    if (!given) {
       return report_error("predict", given.error().message(), to_exit_code(given.error()));
+    }
     if (sgd::hash_recipe(*given) != sgd::hash_recipe(model->recipe)) {
       return report_error("predict", "--recipe: the model was trained with another one", kBadData);
     }
@@ -214,12 +222,14 @@ int run_predict(const Options& options) {
     if (const auto valid = sgd::validate_probability_support(*model); !valid) {
       return report_error("predict", options.model.string() + ": " + valid.error(), kBadData);
     }
-    if (sgd::has_shifted_probabilities(*model))
+    if (sgd::has_shifted_probabilities(*model)) {
       report_data_warning(options.model.string() + ": " + sgd::kShiftedProbabilitiesWarning);
+    }
   }
   if (options.contributions) {
-    if (const auto valid = sgd::validate_contribution_support(*model); !valid)
+    if (const auto valid = sgd::validate_contribution_support(*model); !valid) {
       return report_error("predict", options.model.string() + ": " + valid.error(), kBadData);
+    }
     if (!source.format) {
       return report_error("predict",
                           "--contributions: expected a table or text, but " + source.name() +
@@ -240,14 +250,16 @@ int run_predict(const Options& options) {
                          ? find_table_format(options.output)
                          : std::nullopt;
   const sgd::Predictor predictor(*model, classes);
-  if (options.binary_scores && (find_table_format(options.output) || is_terminal(options.output)))
+  if (options.binary_scores && (find_table_format(options.output) || is_terminal(options.output))) {
     return report_error(
         "predict", "--binary-scores: expected an --output such as scores.out, or a pipe", kUsage);
+  }
   if (find_table_format(options.output) && !table &&
       (options.contributions ||
-       !writes_single_column(predictor, select_prediction_format(options))))
+       !writes_single_column(predictor, select_prediction_format(options)))) {
     return report_error("predict", "--output: only the predictions for CSV form a table; use .txt",
                         kUsage);
+  }
   const auto output = OutputFile::open(options.output, OutputFile::CompressionMode::kByExtension);
   if (!output) return report_error("predict", output.error(), kFailed);
   sgd::WriteResult written;

@@ -20,8 +20,9 @@ void print_report(const NodeReport& report, const std::filesystem::path& directo
     return exists(directory / name, ignored) ? (directory / name).string() : "";
   };
   http::Summary summary = summarize_result(report, {find("model.bin"), find("report.html")});
-  for (const auto& [name, link] : report.links.value_or(ReportedLinks()))
+  for (const auto& [name, link] : report.links.value_or(ReportedLinks())) {
     summary.push_back(describe_link(name, link));
+  }
   print_summary(stdout, summary);
 }
 

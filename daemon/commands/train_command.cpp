@@ -82,8 +82,9 @@ class Interruption {
       ::_exit(128 + signal);
     }
     request(128 + signal);
-    if (signal == SIGINT)
+    if (signal == SIGINT) {
       write_notice("\nFinishing with the model so far; press Ctrl-C again to abort\n");
+    }
   }
   static void write_notice(std::string_view text) {
     if (use_json_errors) return;
@@ -134,8 +135,9 @@ struct TrainJob {
 EventSink make_event_sink(const TrainJob& job, std::FILE* stream) {
   return [&job, stream](LogLevel level, std::string_view event, std::span<const LogField> fields) {
     if (job.log) job.log->event(level, event, fields);
-    if (stream != nullptr && static_cast<int>(level) <= job.options.log.level)
+    if (stream != nullptr && static_cast<int>(level) <= job.options.log.level) {
       print_json_event(stream, level, event, {fields.begin(), fields.end()});
+    }
   };
 }
 
@@ -153,8 +155,9 @@ std::string describe_objective(const TrainJob& job) {
               : fmt::format("{:.6g}{}", settings.lambda,
                             settings.is_lambda_automatic ? " (automatic)" : "");
   if (settings.l1 > 0) text += fmt::format(", l1 {}", settings.l1);
-  if (!settings.class_weight.empty())
+  if (!settings.class_weight.empty()) {
     text += ", class weights " + settings.class_weight.to_string();
+  }
   return text;
 }
 
@@ -256,10 +259,12 @@ class ProgressPrinter final : public sgd::TrainingObserver {
 
 void print_result(const TrainJob& job, const NodeReport& report, const ResultPaths& paths) {
   if (use_json_errors) {
-    for (const boost::json::value& warning : report.train.at("data_warnings").as_array())
+    for (const boost::json::value& warning : report.train.at("data_warnings").as_array()) {
       report_data_warning(warning.get_string());
-    if (report.result.advice && !report.result.diverged)
+    }
+    if (report.result.advice && !report.result.diverged) {
       print_json_event(stderr, LogLevel::kMinimal, "advice", {{"hint", *report.result.advice}});
+    }
   }
   log_result(report, /*directory=*/{}, make_event_sink(job));
   if (job.prints_text(2)) print_prose(stdout, format_details(report));
@@ -318,8 +323,9 @@ DataResult<sgd::TrainedModel> train_job(const TrainJob& job) {
                             printer);
   show_status(job, "");
   if (trained) return std::move(*trained);
-  if (!trained.error().has_overflowed)
+  if (!trained.error().has_overflowed) {
     return data_failure(Interruption::cause(), "interrupted: nothing was saved");
+  }
   return data_failure(kFailed,
                       fmt::format("{}: values are too large (rows have norms up to {:.3g}, "
                                   "after {} updates); scale the columns to a similar size",
@@ -341,8 +347,9 @@ DataResult<sgd::EvaluationReport> evaluate_fold(const TrainJob& job, sgd::Fold f
   auto trained = train_job(part);
   if (!trained) return std::unexpected(trained.error());
   if (Interruption::is_requested()) return data_failure(Interruption::cause(), "training failed");
-  if (trained->evaluation.has_diverged)
+  if (trained->evaluation.has_diverged) {
     return data_failure(kFailed, std::string(sgd::kDivergedWarning));
+  }
   trained->evaluation.solution.reset();  // Frees the weights.
   return std::move(trained->evaluation);
 }
@@ -373,8 +380,9 @@ StageResult cross_validate(TrainJob& job) {
     show_status(job, "training  " + name);
     auto result = evaluate_fold(job, sgd::Fold::create(index, count, groups));
     show_status(job, "");
-    if (!result)
+    if (!result) {
       return data_failure(result.error().exit_code, name + ": " + result.error().message.text);
+    }
     results.push_back(std::move(*result));
   }
   job.cross_validation = summarize_folds(results);
@@ -442,8 +450,9 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
   const sgd::EvaluationReport& evaluation = trained.evaluation;
   const sgd::Outcome outcome = sgd::derive_outcome(job.spec, evaluation, {trained.stop_reason});
   if (!job.options.out.empty()) {
-    if (const auto moved = archive_earlier_files(job.options.out); !moved)
+    if (const auto moved = archive_earlier_files(job.options.out); !moved) {
       report_error("train", moved.error(), kDone);
+    }
   }
   writer.write_model(sgd::to_linear_model(trained.state, job.spec, trained.rule,
                                           &job.data.encoding->index, job.learn.threads),
@@ -455,8 +464,9 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
 
   const std::string& model = result.paths.model;
   for (const std::string& error : result.errors) report_error("train", error, kFailed);
-  for (const std::string& path : result.kept_files)
+  for (const std::string& path : result.kept_files) {
     report_error("train", path + " was not written, because the model is incomplete", kFailed);
+  }
   if (result.is_rescued) report_error("train", model + " has the model instead", kFailed);
   const bool is_refused = outcome.shortfall == sgd::Shortfall::kUpdateRefused;
   NodeReport printed = report;
@@ -465,8 +475,9 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
   const bool is_written = result.errors.empty() && upload_if_requested(job, report);
   const int cause = outcome.is_incomplete() ? Interruption::cause() : kDone;
   const int code = choose_exit_code(outcome, is_written ? cause : kFailed);
-  if (report.result.diverged && !job.prints_text(0))
+  if (report.result.diverged && !job.prints_text(0)) {
     report_error("train", sgd::kDivergedWarning, code);
+  }
   if (result.is_rescued) return code;
   if (is_refused) return report_error("train", describe_refusal(job.data), code);
   if (outcome.is_incomplete()) {
@@ -494,8 +505,9 @@ int run_train(const Options& options) {
   const auto lock =
       options.out.empty() ? std::nullopt : std::optional(DirectoryLock::acquire(options.out));
   if (lock && !*lock) return fail({kFailed, "--out " + lock->error().message});
-  if (const auto valid = validate_output_names(options); !valid)
+  if (const auto valid = validate_output_names(options); !valid) {
     return fail({kUsage, valid.error()});
+  }
   ResultWriter writer(options, wait_briefly_for_room());
   if (const auto opened = writer.open(); !opened) return fail({kFailed, opened.error()});
   TrainJob job(options);

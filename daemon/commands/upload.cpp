@@ -45,16 +45,19 @@ void print_links(const http::UploadOutcome& outcome) {
 }
 
 void print_upload_errors(std::string_view command, const http::UploadOutcome& outcome) {
-  for (const auto& [name, reason] : outcome.errors)
+  for (const auto& [name, reason] : outcome.errors) {
     print_prose(stderr, fmt::format("hogwild {}: {} was not sent: {}", command, name, reason));
-  if (outcome.errors.empty() && !outcome.first_error.empty())
+  }
+  if (outcome.errors.empty() && !outcome.first_error.empty()) {
     print_prose(stderr, fmt::format("hogwild {}: {}", command, outcome.first_error));
+  }
 }
 
 int rewrite_reports(std::string_view command, NodeOptions options, const NodeReport& report) {
   std::error_code ignored;
-  if (options.report == "-" || !is_regular_file(resolve_trusted_links(options.report), ignored))
+  if (options.report == "-" || !is_regular_file(resolve_trusted_links(options.report), ignored)) {
     options.report.clear();
+  }
   ResultWriter writer(options);
   writer.write_reports(report);
   const auto& errors = writer.result().errors;

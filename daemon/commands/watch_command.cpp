@@ -71,8 +71,9 @@ std::string format_live_line(const http::NodeStatus& status,
   std::string text = to_display(status.node.state);
   if (training.finishing) return text + "  " + http::format_finishing(*training.finishing);
   if (training.epoch) text += "  epoch " + format_fixed(training.epoch, 2);
-  if (training.updates_per_second > 0)
+  if (training.updates_per_second > 0) {
     text += "  " + http::format_si(*training.updates_per_second) + " rows/s";
+  }
   text += "  " + format_count(status.cluster.members.alive, "node");
   if (!history.empty()) text += "  " + format_quality(history.back());
   if (training.eta_seconds) text += "  " + http::format_elapsed(*training.eta_seconds) + " left";
@@ -113,8 +114,9 @@ class RunWatcher {
       }
       const bool is_lost = !is_any_node_up || Clock::now() - last_response > kUnreachableTimeout;
       if (!live_.empty() && is_lost) redraw_line(stdout);
-      if (members_.empty() && !owns_nodes())
+      if (members_.empty() && !owns_nodes()) {
         return std::unexpected(reason + (is_any_node_up ? "" : kNoNodeHint));
+      }
       if (is_lost) return std::unexpected("no node of the run can be reached any more: " + reason);
       std::this_thread::sleep_for(std::chrono::milliseconds(200));
     }
@@ -184,8 +186,9 @@ class RunWatcher {
         request, {.request_timeout = kEventTimeout},
         [&](std::string_view chunk) { return events.read(chunk, handle) && !has_ended_; });
     if (!response) return response.error();
-    if (response->status != 200)
+    if (response->status != 200) {
       return {node.text() + ": " + http::describe_error_response(*response)};
+    }
     return {node.text() + " has ended", true};
   }
 
@@ -214,12 +217,14 @@ class RunWatcher {
       print_to(stdout, "{}",
                table.format(is_live ? thin_history(history_, kMaxRowsOnScreen) : history_));
     }
-    if (options_.log.level >= 2)
+    if (options_.log.level >= 2) {
       print_prose(stdout, fmt::to_string(fmt::join(end_->report.details, "\n")));
+    }
     print_to(stdout, "\n");
     print_summary(stdout, summary);
-    if (options_.on_finish == OnFinish::kServe && passes_check(node, "/readyz"))
+    if (options_.on_finish == OnFinish::kServe && passes_check(node, "/readyz")) {
       print_to(stdout, "Serving the result; Ctrl-C ends it\n");
+    }
     std::fflush(stdout);
     const auto& result = end_->status.result;
     if (!result || result->outcome != "incomplete") return kDone;
@@ -233,8 +238,9 @@ class RunWatcher {
       handle_member(member, !is_first);
     }
     const auto rows = get<http::History>(node, "/v1/training/history").points;
-    if (is_first && !rows.empty())
+    if (is_first && !rows.empty()) {
       print_old_run_notice(get<http::NodeStatus>(node, "/v1/status"), rows.back());
+    }
     for (const auto& row : rows) handle_evaluation(node, row);
   }
 
@@ -254,10 +260,12 @@ class RunWatcher {
   void handle_event(const HostPort& node, std::string_view type, const json::value& event) {
     if (type == "evaluation") handle_evaluation(node, from_json<http::HistoryRow>(event));
     if (type == "member") handle_member(from_json<http::MemberStatus>(event), true);
-    if (type == "coordinator")
+    if (type == "coordinator") {
       handle_coordinator(from_json<http::CoordinatorEvent>(event).coordinator);
-    if (type == "uploading" || type == "finished")
+    }
+    if (type == "uploading" || type == "finished") {
       handle_finished(node, from_json<http::FinishedEvent>(event));
+    }
     if (type == "status") handle_status(node, from_json<http::NodeStatus>(event));
   }
 
@@ -282,8 +290,9 @@ class RunWatcher {
     const auto& wait_reason = status.node.waiting_for;
     const bool is_persistent = wait_reason == std::exchange(last_wait_reason_, wait_reason);
     if (!is_persistent || !wait_reason ||
-        wait_reason == std::exchange(printed_wait_reason_, *wait_reason))
+        wait_reason == std::exchange(printed_wait_reason_, *wait_reason)) {
       return;
+    }
     print_prose(stdout, format_live_line(status, history_));
   }
 
@@ -349,8 +358,9 @@ class RunWatcher {
       end_ = end;
       awaited_uploader_ = end.report.uploader;
       announce_resumption(end.status);
-      if (!node.is_loopback() && end.report.directory)
+      if (!node.is_loopback() && end.report.directory) {
         end_->status.summary.push_back({"files", "on " + end.status.node.name});
+      }
     }
     const auto upload = end.report.upload.value_or(http::UploadStatus());
     if (!end.report.complete) {

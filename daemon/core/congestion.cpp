@@ -106,8 +106,9 @@ std::size_t CongestionControl::repair_budget(Instant now) {
 CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt sample) {
   const bool in_slow_start = is_slow_start(now);
   if (sample.sent < kMinSampleDatagrams) return Change::kNone;
-  if (now - adapted_at_ < (in_slow_start ? kSlowStartAdaptInterval : kMinAdaptInterval))
+  if (now - adapted_at_ < (in_slow_start ? kSlowStartAdaptInterval : kMinAdaptInterval)) {
     return Change::kNone;
+  }
   const double loss = 1 - static_cast<double>(sample.arrived) / sample.sent;
   // If most of the sent data are still queued, nothing is lost yet, but the rate must not grow.
   const bool is_queued = sample.arrived * kFullDatagramBytes < used_bytes_ / 3;

@@ -63,8 +63,9 @@ std::expected<Envelope, RefusalReason> decode_envelope(std::span<const std::byte
   if (channel < 1 || channel >= kHintChannel) return std::unexpected(RefusalReason::kBadChannel);
   if (header.cluster != cluster) return std::unexpected(RefusalReason::kOtherCluster);
   if (header.sender == 0) return std::unexpected(RefusalReason::kWrongProtocol);
-  if (header.recipient != 0 && header.recipient != self)
+  if (header.recipient != 0 && header.recipient != self) {
     return std::unexpected(RefusalReason::kOtherProcess);
+  }
   return Envelope{static_cast<Channel>(channel), channel != header.channel, header.sender,
                   header.recipient};
 }

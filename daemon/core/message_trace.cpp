@@ -48,8 +48,9 @@ MessageKind classify_datagram(Channel channel, std::span<const std::byte> payloa
 MessageKind classify_message(Channel channel, Carrier carrier, std::span<const std::byte> payload) {
   if (carrier == Carrier::kDatagram) return classify_datagram(channel, payload);
   const bool is_request = carrier == Carrier::kTcpRequest;
-  if (channel == Channel::kMembership)
+  if (channel == Channel::kMembership) {
     return {is_request ? "membership_request" : "membership_response"};
+  }
   return {is_request ? "transfer_request" : "transfer_response"};
 }
 

@@ -87,8 +87,9 @@ void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, I
   auto payload = decrypted->payload;
   if (decrypted->envelope.recipient != 0) {
     UnicastTrailer trailer;
-    if (payload.size() < sizeof trailer)
+    if (payload.size() < sizeof trailer) {
       return record_refusal(RefusalReason::kTruncated, from, now);
+    }
     std::memcpy(&trailer, payload.last(sizeof trailer).data(), sizeof trailer);
     payload = payload.first(payload.size() - sizeof trailer);
     peer.receipt = {trailer.sent, static_cast<std::uint32_t>(peer.datagrams_received_total)};
@@ -103,8 +104,9 @@ std::expected<Envelope, RefusalReason> NodeCore::check_head(std::string_view clu
                                                             bool has_key) const {
   using enum RefusalReason;
   const auto envelope = decode_envelope(head, hash_cluster_name(cluster), self_);
-  if (envelope && envelope->is_encrypted != channel_.is_encrypted())
+  if (envelope && envelope->is_encrypted != channel_.is_encrypted()) {
     return std::unexpected(envelope->is_encrypted ? kEncrypted : kNotEncrypted);
+  }
   if (envelope && envelope->is_encrypted && !has_key) return std::unexpected(kUnknownKey);
   return envelope;
 }
@@ -303,9 +305,10 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now) {
                             static_cast<std::ptrdiff_t>(++flushes_ % actions.broadcast_to.size()));
     const auto batches = encode_broadcasts(actions.broadcasts);
     for (const sgd::PeerId peer : actions.broadcast_to) {
-      for (std::size_t i = 0; is_tracing_ && i < actions.broadcasts.size(); ++i)
+      for (std::size_t i = 0; is_tracing_ && i < actions.broadcasts.size(); ++i) {
         trace(Direction::kSent, peer.bits, Channel::kReplication, Carrier::kDatagram,
               actions.broadcasts[i]);
+      }
       for (const OutgoingDatagrams& batch : batches) {
         send_to_peer(peer, batch);
         congestion_.on_deltas_sent(batch.size);
@@ -360,15 +363,17 @@ void NodeCore::meet_initial_members(Instant now) {
   const auto is_unknown = [this](sgd::PeerId id) {
     return swim_.members().find(id.bits) == nullptr;
   };
-  if (run_.spec() != nullptr && std::ranges::any_of(run_.spec()->initial_members, is_unknown))
+  if (run_.spec() != nullptr && std::ranges::any_of(run_.spec()->initial_members, is_unknown)) {
     call_swim(now, &Swim::refresh_from_seed);
+  }
 }
 
 OutgoingDatagrams NodeCore::encode_datagram(Channel channel, std::uint64_t recipient,
                                             std::span<const std::byte> payload) {
   const std::size_t begin = outbox_.bytes.size();
-  if (!channel_.encrypt_datagram(channel, recipient, payload, outbox_.bytes))
+  if (!channel_.encrypt_datagram(channel, recipient, payload, outbox_.bytes)) {
     ++traffic_.encrypt_failures_total;
+  }
   const std::size_t size = outbox_.bytes.size() - begin;
   return {{}, channel == Channel::kReplication, begin, size, size};
 }

@@ -16,8 +16,9 @@ using ErrorCause = sgd::DataError::Cause;
 
 /// Returns `result`, in which a missing file is a fault of the storage if it `was_present`.
 sgd::Result<void> blame_storage(sgd::Result<void> result, bool was_present) {
-  if (!result && was_present && result.error().cause == ErrorCause::kInaccessible)
+  if (!result && was_present && result.error().cause == ErrorCause::kInaccessible) {
     result.error().cause = ErrorCause::kUnreadable;
+  }
   return result;
 }
 
@@ -33,13 +34,15 @@ sgd::Result<void> stamp_files(LocatedInput& input) {
   using enum sgd::DataSource::Kind;
   const sgd::DataSource& source = input.source;
   input.files.clear();
-  if (source.kind == kSynthetic || source.kind == kLyrl2004 || sgd::is_bucket_url(source.path))
+  if (source.kind == kSynthetic || source.kind == kLyrl2004 || sgd::is_bucket_url(source.path)) {
     return {};
+  }
   std::vector<std::string> paths;
   for (const std::string& path : sgd::list_source_files(source.text)) {
     paths.push_back(path);
-    if (source.kind == kSvmlight && sgd::has_weight_file(path))
+    if (source.kind == kSvmlight && sgd::has_weight_file(path)) {
       paths.push_back(path + std::string(sgd::kWeightSuffix));
+    }
   }
   for (const std::string& path : paths) {
     auto stamp = sgd::stamp_file(path);
@@ -65,8 +68,9 @@ sgd::Result<std::uint64_t> hash_sample(const sgd::FileStamp& file, std::size_t f
   const sgd::InputFile reader(file.path);
   std::uint64_t hash = 0;
   for (std::uint64_t i = 0; i <= steps; ++i) {
-    if (const auto done = reader.read_at(i == steps ? last : last * i / steps, block); !done)
+    if (const auto done = reader.read_at(i == steps ? last : last * i / steps, block); !done) {
       return std::unexpected(done.error());
+    }
     hash = sgd::mix64(hash) + sgd::hash_chunk(block);
   }
   return hash;
@@ -106,8 +110,9 @@ class GuardedSource final : public sgd::Source {
     std::uint32_t delivered = 0;
     return retry.run([&]() -> sgd::Result<void> {
       if (!options.is_verified) {
-        if (auto same = check_probes([this] { return accept_copies(); }); !same)
+        if (auto same = check_probes([this] { return accept_copies(); }); !same) {
           return blame_storage(same, input_.was_present);
+        }
       }
       const auto deliver = [&, first = delivered](sgd::RowBatch batch,
                                                   const sgd::OrderedTicket& ticket) {
@@ -161,15 +166,17 @@ class GuardedSource final : public sgd::Source {
       if (!file.is_regular) continue;
       const auto now = sgd::stamp_file(file.path);
       if (!now) return blame_storage(std::unexpected(now.error()), input_.was_present);
-      if (now->bytes != file.bytes || (!ignores_time && now->modified_ns != file.modified_ns))
+      if (now->bytes != file.bytes || (!ignores_time && now->modified_ns != file.modified_ns)) {
         return sgd::changed_file_error(file.path);
+      }
     }
     if (!bucket_version_) return {};
     const auto now = source_->fetch_version();
     if (!now) return blame_storage(std::unexpected(now.error()), input_.was_present);
     if (now->hash != bucket_version_->hash ||
-        (!ignores_time && now->changed_unix_ms != bucket_version_->changed_unix_ms))
+        (!ignores_time && now->changed_unix_ms != bucket_version_->changed_unix_ms)) {
       return sgd::changed_file_error(input_.source.path);
+    }
     return {};
   }
 
@@ -199,8 +206,9 @@ class GuardedSource final : public sgd::Source {
       if (!now->is_regular || now->modified_ns == file.modified_ns) continue;
       const auto hash = hash_sample(*now, input_.files.size());
       if (!hash) return std::unexpected(hash.error());
-      if (now->bytes != file.bytes || *hash != samples_[i])
+      if (now->bytes != file.bytes || *hash != samples_[i]) {
         return sgd::changed_file_error(file.path);
+      }
       file = *now;
     }
     if (bucket_version_) {

@@ -24,9 +24,10 @@ DataResult<LearnOptions> adopt_reading_options(const sgd::JobOptions& job, Learn
                                   inputs.was_train_present, handlers);
   if (!input) return std::unexpected(input.error());
   if (!input->source.format) return own;
-  if (const auto conflict = sgd::find_conflict(required, given))
+  if (const auto conflict = sgd::find_conflict(required, given)) {
     return data_failure(kRefused,
                         fmt::format("the job has another {0}; omit {0}", conflict->option));
+  }
   own.job.table.recipe = job.table.recipe;
   return own;
 }

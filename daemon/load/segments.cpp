@@ -66,8 +66,9 @@ class SplitSegments::Encoder {
                                     {.holdout = holdout_, .first_row = slot.first_row});
     if (!encoded) return encoded;
     if (encoded->rows.row_count() != slot.summary.rows ||
-        encoded->held_out.row_count() != slot.summary.test_rows)
+        encoded->held_out.row_count() != slot.summary.test_rows) {
       return files_->mismatch_error({});
+    }
 
     encoded->rows.set_initial_sums(std::move(initial_sums));
     if (!store.is_overfull()) return slot.encoded.emplace(*encoded);
@@ -112,8 +113,9 @@ void SplitSegments::describe(sgd::LocalData& data) const {
   data.files_changed_unix_ms = changed_unix_ms;
   // The threads can share a segment of plain text, but only one can decompress a file.
   const std::vector<std::string> files = sgd::list_source_files(name_);
-  if (sgd::is_parquet(files.front()) || std::ranges::any_of(files, sgd::is_compressed_file))
+  if (sgd::is_parquet(files.front()) || std::ranges::any_of(files, sgd::is_compressed_file)) {
     data.parallel_segments = threads_;
+  }
 }
 
 double SplitSegments::compute_share(std::span<const std::uint32_t> indices) const {
@@ -129,14 +131,16 @@ sgd::Result<bool> SplitSegments::keep(std::span<const std::uint32_t> indices,
   sgd::RowStore store = store_.share(compute_share(missing));
   auto segments = sgd::read_segments(*source_, missing, store, {threads_, progress});
   if (!segments) return std::unexpected(segments.error());
-  for (std::size_t i = 0; i < segments->size(); ++i)
+  for (std::size_t i = 0; i < segments->size(); ++i) {
     kept_[missing[i]].batches = std::move((*segments)[i]);
+  }
   sgd::parallel_for(segments->size(), threads_, [&](std::size_t i) {
     auto& [summary, batches] = kept_.at(missing[i]);
     const sgd::RowSelection rows(batches);
     summary = {rows.row_count(), sgd::compute_fingerprint(batches, 1), missing[i]};
-    if (rows.has_groups())
+    if (rows.has_groups()) {
       summary.test_rows = sgd::RowSelection(batches, holdout_, sgd::DataSplit::kTest).row_count();
+    }
   });
   return !store.is_overfull();
 }
@@ -208,8 +212,9 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize_in_rounds(
       if (!*has_room) kept_.erase(index);
     }
   }
-  if (const auto confirmed = source_->confirm(); !confirmed)
+  if (const auto confirmed = source_->confirm(); !confirmed) {
     return std::unexpected(confirmed.error());
+  }
   all.value().segments = std::move(summaries);
   all->fingerprint = indices.front();
   return std::move(*all);
@@ -225,8 +230,9 @@ sgd::Result<sgd::Batches> SplitSegments::take(const sgd::SegmentSummary& expecte
                                               const sgd::CancelCheck& is_cancelled) {
   std::unique_lock lock(mutex_);
   auto kept = kept_.extract(expected.index);
-  if (kept && kept.mapped().summary.fingerprint == expected.fingerprint)
+  if (kept && kept.mapped().summary.fingerprint == expected.fingerprint) {
     return std::move(kept.mapped().batches);
+  }
   lock.unlock();
   const auto read = [self = shared_from_this(), expected](const sgd::CancelCheck& is_abandoned) {
     return self->read_verified(expected, is_abandoned);
@@ -247,8 +253,9 @@ sgd::Result<sgd::Batches> SplitSegments::read_verified(const sgd::SegmentSummary
   auto segments = sgd::read_segments(*source_, {&expected.index, 1}, store,
                                      {.is_cancelled = is_cancelled, .is_verified = true});
   if (!segments) return std::unexpected(segments.error());
-  if (sgd::compute_fingerprint(segments->front(), 1) != expected.fingerprint)
+  if (sgd::compute_fingerprint(segments->front(), 1) != expected.fingerprint) {
     return mismatch_error(segments->front());
+  }
   return std::move(segments->front());
 }
 
@@ -258,8 +265,9 @@ sgd::Result<sgd::EncodedRows> SplitSegments::encode(const sgd::RunSpec& spec,
   const std::vector<sgd::SegmentSummary>& segments = spec.constants.segments;
   if (!std::ranges::equal(segments,
                           std::views::iota(std::size_t{0}, source_->segment_bytes().size()), {},
-                          &sgd::SegmentSummary::index))
+                          &sgd::SegmentSummary::index)) {
     return mismatch_error({});
+  }
   sgd::RowStore unlimited;
   const sgd::EncodedRows empty = sgd::encode_rows({}, *encoding, unlimited).value();
   const auto encoder =

@@ -46,8 +46,9 @@ std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_
         labels.labels.size());
   }
   if (is_loss_given) return std::nullopt;
-  if (!labels.is_regression())
+  if (!labels.is_regression()) {
     return "the labels are classes, so this is a logistic regression; --loss chooses another model";
+  }
   return "the labels are many different numbers, so this is a regression with the squared loss; "
          "--loss logistic treats them as classes, and --loss poisson as counts";
 }
@@ -143,12 +144,14 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
   description_.initial = inputs_.initial;
   if (inputs_.initial) trained_ = inputs_.initial->model.input();
   if (settings_.is_split) {
-    if (const auto found = locate(sgd::DataSplit::kTrain); !found)
+    if (const auto found = locate(sgd::DataSplit::kTrain); !found) {
       return std::unexpected(found.error());
+    }
   }
   const bool divides = settings_.is_split && context_.handlers && can_divide();
-  if (const auto done = divides ? open_segments() : read_own_rows(); !done)
+  if (const auto done = divides ? open_segments() : read_own_rows(); !done) {
     return std::unexpected(done.error());
+  }
   if (divides || settings_.is_sharded) return std::nullopt;
 
   auto spec = decide();
@@ -204,9 +207,10 @@ DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit s
   options.fitting.holdout = find_holdout(settings_);
   if (is_train && learn_.job.init) options.initial_recipe = given_recipe_;
   // A recipe that has been extended once must not see the same rows as new evidence.
-  if (is_train && learn_.job.init && recipe == given_recipe_)
+  if (is_train && learn_.job.init && recipe == given_recipe_) {
     options.extension =
         settings_.is_sharded ? sgd::Extension::kDeclared : sgd::Extension::kByValues;
+  }
   if (settings_.is_sharded && !recipe) options.shard = round_;
   auto source = open_input(located, options, handlers_);
   if (!source) return explain(source.error(), split);
@@ -235,8 +239,9 @@ DataResult<void> RowLoader::open_segments() {
   }
   auto source = open_source(sgd::DataSplit::kTrain, given_recipe_, /*is_divided=*/true);
   if (!source) return std::unexpected(source.error());
-  if (std::ranges::all_of((*source)->segment_bytes(), std::logical_not()))
+  if (std::ranges::all_of((*source)->segment_bytes(), std::logical_not())) {
     return bad_data((*source)->no_rows_error(learn_.train));
+  }
   adopt_findings((*source)->findings(), sgd::DataSplit::kTrain);
   segments_ = std::make_shared<SplitSegments>(std::move(*source), learn_.train, learn_.threads,
                                               find_holdout(settings_), *context_.handlers);
@@ -250,8 +255,9 @@ DataResult<void> RowLoader::read_own_rows() {
   auto batches = read(sgd::DataSplit::kTrain, given_recipe_);
   if (!batches) {
     const auto& cause = batches.error().cause;
-    if (!is_shard || !cause || cause->cause != sgd::DataError::Cause::kNoRows)
+    if (!is_shard || !cause || cause->cause != sgd::DataError::Cause::kNoRows) {
       return std::unexpected(batches.error());
+    }
     data_.notes.emplace_back(learn_.train + " has no rows, so this node does not train");
     return {};
   }
@@ -259,15 +265,17 @@ DataResult<void> RowLoader::read_own_rows() {
   const auto holdout = find_holdout(settings_);
   const sgd::RowSelection rows(train_, holdout);
   const sgd::InputSchema schema = sgd::InputSchema::from_rows(train_);
-  if (auto valid = validate_schema(schema, sgd::DataSplit::kTrain, given_recipe_); !valid)
+  if (auto valid = validate_schema(schema, sgd::DataSplit::kTrain, given_recipe_); !valid) {
     return valid;
+  }
   trained_ = schema;
   description_.has_test = rows.row_count() < schema.rows;
   // A small shard may leave the testing to the others.
   if (const auto valid =
           sgd::validate_holdout(schema.rows - rows.row_count(), schema.rows, rows.has_groups());
-      holdout && !valid && (description_.has_test || !is_shard))
+      holdout && !valid && (description_.has_test || !is_shard)) {
     return bad_data({.file = learn_.train, .reason = valid.error()});
+  }
 
   auto summary = sgd::summarize_rows(rows, label_kind(), learn_.threads);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
@@ -281,8 +289,9 @@ DataResult<void> RowLoader::read_own_rows() {
   summary->fingerprint = train_fingerprint_ + learn_.shard_id.value_or(0);
   if (shard_statistics_) return share_profile(std::move(*summary));
   if (is_shard) description_.shard = {summary->fingerprint, summary->rows()};
-  if (holdout && !is_shard)
+  if (holdout && !is_shard) {
     description_.test_fingerprint = sgd::mix64(summary->fingerprint + summary->rows());
+  }
   if (auto done = identify_test_rows(description_.recipe, is_shard); !done) return done;
   return set_summary(std::move(*summary));
 }
@@ -290,8 +299,9 @@ DataResult<void> RowLoader::read_own_rows() {
 // The shard keeps the fingerprint of this first reading, which a restarted node can repeat alone.
 // Its test rows wait for the common recipe.
 DataResult<void> RowLoader::share_profile(sgd::DataSummary summary) {
-  if (!can_divide())
+  if (!can_divide()) {
     return data_failure(kUsage, "--shard reads CSV or text twice; use regular files, or --recipe");
+  }
   // The features of this reading mean nothing to the other shards, and may reveal ignored columns.
   summary = {
       .columns = {.rows = summary.rows()},
@@ -323,8 +333,9 @@ DataResult<void> RowLoader::read_shard_again(const sgd::SharedRecipe& recipe) {
   if (!batches) return std::unexpected(batches.error());
   train_ = std::move(*batches);
   train_fingerprint_ = compute_fingerprint(train_);
-  if (sgd::RowSelection(train_).row_count() + skipped_records_ != shard_records_)
+  if (sgd::RowSelection(train_).row_count() + skipped_records_ != shard_records_) {
     return bad_data({.file = learn_.train, .reason = kChangedRowsMessage});
+  }
   const sgd::RowSelection rows(train_, find_holdout(settings_));
   auto summary = sgd::summarize_rows(rows, label_kind(), learn_.threads);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
@@ -332,8 +343,9 @@ DataResult<void> RowLoader::read_shard_again(const sgd::SharedRecipe& recipe) {
   summary->shard_statistics = shard_statistics_;
   // The other shards may show that a label such as "NA" is a class, or that it is none.
   description_.shard->rows = summary->rows();
-  if (auto done = identify_test_rows(description_.recipe, /*is_read_in_parts=*/true); !done)
+  if (auto done = identify_test_rows(description_.recipe, /*is_read_in_parts=*/true); !done) {
     return done;
+  }
   return set_summary(std::move(*summary));
 }
 
@@ -367,10 +379,12 @@ DataResult<void> RowLoader::validate_schema(const sgd::InputSchema& given, sgd::
   if (!trained || input.kind == sgd::DataSource::Kind::kTableOrText) return {};
   // Without --train, the fingerprint of the run's test rows vouches for the conversion.
   const bool is_converted = !learn_.recipe.empty() || learn_.train.empty();
-  if (const auto valid = sgd::validate_input(*trained, given, is_converted); !valid)
+  if (const auto valid = sgd::validate_input(*trained, given, is_converted); !valid) {
     return bad_data({.file = input.name(), .reason = valid.error()});
-  if (const auto note = sgd::describe_input_assumption(*trained, given))
+  }
+  if (const auto note = sgd::describe_input_assumption(*trained, given)) {
     add_warning(input.name() + ": " + *note);
+  }
   return {};
 }
 
@@ -385,8 +399,9 @@ void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit spl
       findings.summary.emplace_back("--auto-features often finds a better model, but takes longer");
     }
   }
-  for (const std::string& line : std::exchange(findings.summary, {}))
+  for (const std::string& line : std::exchange(findings.summary, {})) {
     data_.notes.emplace_back(line);
+  }
   for (const std::string& line : std::exchange(findings.warnings, {})) add_warning(line);
   for (const std::string& line : std::exchange(findings.suspicious_values, {})) {
     add_suspicious_value(line);
@@ -439,14 +454,16 @@ DataResult<void> RowLoader::summarize(std::span<const std::uint32_t> segments,
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
   adopt_findings(segments_->source().findings(), sgd::DataSplit::kTrain);
   if (auto valid = validate_schema(summary->schema(), sgd::DataSplit::kTrain, given_recipe_);
-      !valid)
+      !valid) {
     return valid;
+  }
   return set_summary(std::move(*summary));
 }
 
 DataResult<void> RowLoader::set_summary(sgd::DataSummary summary) {
-  if (const auto valid = sgd::validate_declared_labels(summary.labels, settings_.labels); !valid)
+  if (const auto valid = sgd::validate_declared_labels(summary.labels, settings_.labels); !valid) {
     return data_failure(kBadData, learn_.train + " has " + valid.error());
+  }
   if (description_.recipe) summary.ranges = sgd::list_ranges(*description_.recipe);
   summary.test_fingerprint = description_.test_fingerprint;
   description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
@@ -520,8 +537,9 @@ DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec
   if (!segments_ && train_.empty()) {
     auto batches = read(sgd::DataSplit::kTrain, description_.recipe);
     if (!batches) return std::unexpected(batches.error());
-    if (compute_fingerprint(*batches) != train_fingerprint_)
+    if (compute_fingerprint(*batches) != train_fingerprint_) {
       return bad_data({.file = learn_.train, .reason = kChangedRowsMessage});
+    }
     train_ = std::move(*batches);
   }
 
@@ -538,8 +556,9 @@ DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec
                 std::exchange(train_, {}), *data_.encoding, store,
                 {.holdout = holdout, .threads = learn_.threads, .progress = context_.progress});
   if (!encoded) return bad_data(encoded.error());
-  if (!description_.shard && encoded->rows.row_count() != spec.constants.rows)
+  if (!description_.shard && encoded->rows.row_count() != spec.constants.rows) {
     return bad_data({.file = learn_.train, .reason = "has other rows than the run"});
+  }
   encoded->rows.set_initial_sums(*initial_sums);
   return std::move(*encoded);
 }
@@ -548,15 +567,17 @@ DataResult<void> RowLoader::encode_training_rows(const sgd::RunSpec& spec) {
   auto encoded = encode_own_rows(spec);
   if (!encoded) return std::unexpected(encoded.error());
   if (spec.settings.holdout > 0 && !spec.is_read_in_parts() &&
-      encoded->held_out.labels().mean_weight() == 0)
+      encoded->held_out.labels().mean_weight() == 0) {
     return bad_data({.file = "--test " + learn_.test, .reason = sgd::kNoWeightMessage});
+  }
   data_.train = std::move(encoded->rows);
   if (encoded->held_out.row_count() > 0) data_.test = std::move(encoded->held_out);
   data_.unknown_test_entries = encoded->unknown_entries;
   data_.feature_warning =
       sgd::describe_outliers(spec.constants.outliers, spec.constants.feature_ids, spec.recipe);
-  if (const auto note = describe_task(spec, !spec.settings.is_loss_automatic))
+  if (const auto note = describe_task(spec, !spec.settings.is_loss_automatic)) {
     data_.notes.emplace_back(*note);
+  }
   const std::vector<std::string> classes = sgd::list_class_names(spec.recipe);
   if (spec.constants.positive == 0 && !learn_.job.positive &&
       !sgd::find_positive_by_name(classes)) {
@@ -581,21 +602,25 @@ DataResult<void> RowLoader::encode_test_rows(const sgd::RunSpec& spec) {
   if (!batches) return std::unexpected(batches.error());
   if (auto valid = validate_schema(sgd::InputSchema::from_rows(*batches), sgd::DataSplit::kTest,
                                    spec.recipe);
-      !valid)
+      !valid) {
     return valid;
-  if (const auto valid = validate_known_labels(*batches, spec.constants.labels); !valid)
+  }
+  if (const auto valid = validate_known_labels(*batches, spec.constants.labels); !valid) {
     return bad_data(valid.error());
+  }
   for (const sgd::RowBatch& batch : *batches) {
     if (const auto valid = sgd::validate_targets(batch, sgd::traits(spec.settings.loss).targets);
-        !valid)
+        !valid) {
       return bad_data(valid.error());
+    }
   }
   sgd::RowStore store = sgd::RowStore(limits_).share(kTestMemoryShare);
   auto encoded = sgd::encode_rows(std::move(*batches), *data_.encoding, store,
                                   {.split = sgd::DataSplit::kTest, .threads = learn_.threads});
   if (!encoded) return bad_data(encoded.error());
-  if (encoded->rows.labels().mean_weight() == 0)
+  if (encoded->rows.labels().mean_weight() == 0) {
     return bad_data({.file = learn_.test, .reason = sgd::kNoWeightMessage});
+  }
   data_.test = std::move(encoded->rows);
   data_.unknown_test_entries = encoded->unknown_entries;
   return {};
@@ -625,8 +650,9 @@ DataResult<void> RowLoader::add_download(const std::string& path, sgd::DataSplit
                                   {.split = split, .is_shuffled = true, .threads = learn_.threads});
   if (!encoded) return bad_data(encoded.error());
   const bool is_train = split == sgd::DataSplit::kTrain;
-  if (is_train && encoded->rows.row_count() != constants.rows)
+  if (is_train && encoded->rows.row_count() != constants.rows) {
     return bad_data({.file = path, .reason = "has other rows than the run"});
+  }
   (is_train ? data_.train : data_.test) = std::move(encoded->rows);
   (is_train ? description_.has_train : description_.has_test) = true;
   return {};

@@ -32,8 +32,10 @@ std::expected<sgd::JobOptions, std::string> continue_options(const sgd::JobOptio
   if (model.is_binary()) {
     const std::vector<std::string> names = sgd::list_class_names(model.recipe);
     kept.positive = sgd::format_label(model.labels[0], names);
-    if (kept.threshold && given.positive && sgd::is_label(*given.positive, model.labels[1], names))
+    if (kept.threshold && given.positive &&
+        sgd::is_label(*given.positive, model.labels[1], names)) {
       kept.threshold = 1 - *kept.threshold;
+    }
   }
   if (const auto& settings = model.settings) {
     if (!settings->is_lambda_automatic) kept.lambda = {settings->lambda};
@@ -66,8 +68,9 @@ DataResult<void> validate_update(const sgd::LinearModel& model, const LearnOptio
                             ? "it predicts numbers; use " + sgd::list_losses(is_similar)
                             : "it predicts classes; use a classification --loss, such as hinge");
   }
-  if (!model.intercept.empty() && given.bias == false)
+  if (!model.intercept.empty() && given.bias == false) {
     return init_failure(kUsage, path, "it has an intercept; add --bias");
+  }
   // The weights are valid only for features that are scaled and numbered by the same recipe.
   const sgd::Job of_model{.options = {.table = {.recipe = model.recipe}}};
   if (const auto conflict = sgd::find_conflict({.options = given}, of_model)) {
@@ -92,13 +95,16 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool states_job) {
   }
   if (learn.init.empty()) return inputs;
   const std::string path = learn.init.string();
-  if (job.solver == sgd::SolverKind::kSgd)
+  if (job.solver == sgd::SolverKind::kSgd) {
     return init_failure(kUsage, path, "--solver sgd would forget its rows; omit --solver");
+  }
   auto model = read_with_retries([&] { return sgd::load_model(path); });
-  if (!model)
+  if (!model) {
     return data_failure(to_exit_code(model.error()), "--init: " + model.error().message());
-  if (const auto valid = validate_update(*model, learn); !valid)
+  }
+  if (const auto valid = validate_update(*model, learn); !valid) {
     return std::unexpected(valid.error());
+  }
   auto continued = continue_options(job, *model);
   if (!continued) return init_failure(kBadData, path, continued.error());
   if (states_job) job = std::move(*continued);

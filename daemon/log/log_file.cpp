@@ -69,8 +69,9 @@ void LogFile::flush() {
     const std::string_view written(pending_.data(), pending_.size() - rest.size());
     const std::size_t partial_line_bytes = written.size() - (written.rfind('\n') + 1);
     const off_t end = ::lseek(descriptor_, 0, SEEK_END);
-    if (partial_line_bytes > 0)
+    if (partial_line_bytes > 0) {
       static_cast<void>(!::ftruncate(descriptor_, end - static_cast<off_t>(partial_line_bytes)));
+    }
   }
   pending_.clear();
 }

@@ -71,8 +71,9 @@ std::string format_json_line(const LogRecord& record) {
     append_value(line, field.value, /*is_json=*/true);
     const auto* const text = find_message(field);
     if (text == nullptr) continue;
-    if (const auto parts = format_message_parts(*text))
+    if (const auto parts = format_message_parts(*text)) {
       line += fmt::format(R"(,"{}_parts":{})", field.key, *parts);
+    }
   }
   return line + '}';
 }

@@ -19,8 +19,9 @@ namespace ip = boost::asio::ip;
 
 IpAddress resolve(const http::HostPort& host, std::string_view flag, bool prefers_v4) {
   const auto found = http::resolve_blocking(host);
-  if (!found)
+  if (!found) {
     throw std::runtime_error(fmt::format("--{} {}: {}", flag, host.text(), found.error()));
+  }
   const auto is_v4 = [](const auto& endpoint) { return endpoint.address().is_v4(); };
   const auto v4 = prefers_v4 ? std::ranges::find_if(*found, is_v4) : found->end();
   return (v4 != found->end() ? *v4 : found->front()).address();
@@ -46,8 +47,9 @@ IpAddress guess_local_address(bool is_v6) {
   const std::unique_ptr<ifaddrs, decltype(&::freeifaddrs)> owner(first, &::freeifaddrs);
   for (const ifaddrs* entry = first; entry != nullptr; entry = entry->ifa_next) {
     constexpr unsigned kIsUp = IFF_UP | IFF_RUNNING;
-    if (entry->ifa_addr == nullptr || (entry->ifa_flags & (kIsUp | IFF_LOOPBACK)) != kIsUp)
+    if (entry->ifa_addr == nullptr || (entry->ifa_flags & (kIsUp | IFF_LOOPBACK)) != kIsUp) {
       continue;
+    }
     const bool has_v4 = entry->ifa_addr->sa_family == AF_INET;
     if (!has_v4 && (entry->ifa_addr->sa_family != AF_INET6 || !is_v6)) continue;
     ip::udp::endpoint found;

@@ -253,8 +253,9 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
     constexpr int kKeepAliveSeconds = 2;
     set_socket_option(connection_.socket(), IPPROTO_TCP, TCP_NODELAY, 1);
     set_socket_option(connection_.socket(), SOL_SOCKET, SO_KEEPALIVE, 1);
-    for (const int name : {TCP_KEEPIDLE, TCP_KEEPINTVL})
+    for (const int name : {TCP_KEEPIDLE, TCP_KEEPINTVL}) {
       set_socket_option(connection_.socket(), IPPROTO_TCP, name, kKeepAliveSeconds);
+    }
   }
 
   /// Takes an inbound `role`. Beyond its limit, closes the least recently used connection of the
@@ -302,8 +303,9 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
       const std::size_t room =
           is_paced ? in_flight_limit_.find_room(connection_.socket(), content.size())
                    : content.size();
-      if (prefix.size() + room > 0)
+      if (prefix.size() + room > 0) {
         check(co_await connection_.write(prefix, content.substr(0, room)));
+      }
       prefix = {};
       content.remove_prefix(room);
       if (content.empty()) break;
@@ -440,8 +442,9 @@ void TcpRpc::request(const membership::Endpoint& to, sgd::RpcMessage message,
   const auto executor = shared_->acceptor.get_executor();
   std::shared_ptr<Link> link;
   for (Link* open : shared_->links) {
-    if (!link && !message.rpc_stream.expired() && open->try_reuse(peer))
+    if (!link && !message.rpc_stream.expired() && open->try_reuse(peer)) {
       link = open->shared_from_this();
+    }
   }
   if (!link) link = std::make_shared<Link>(shared_, tcp::socket(executor), peer);
   const auto limit = std::chrono::ceil<std::chrono::milliseconds>(timeout);

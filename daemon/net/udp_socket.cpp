@@ -268,16 +268,18 @@ std::span<const std::byte> UdpSocket::send_some(const membership::Endpoint& to,
         datagrams.first(std::min(datagrams.size(), has_segmentation_ ? max_bytes : segment_bytes));
     bool is_sent = send_once(socket_.native_handle(), destination, batch, segment_bytes);
     // The error may belong to an earlier datagram, to any peer. Retry, since nothing was sent.
-    if (!is_sent && errno != EAGAIN)
+    if (!is_sent && errno != EAGAIN) {
       is_sent = send_once(socket_.native_handle(), destination, batch, segment_bytes);
+    }
     if (!is_sent && errno == EAGAIN) return datagrams;
     if (!is_sent && batch.size() > segment_bytes &&
         (errno == EIO || errno == EINVAL || errno == EMSGSIZE)) {
       has_segmentation_ = false;  // The route does not support it. Send datagrams singly.
       continue;
     }
-    if (!is_sent)
+    if (!is_sent) {
       counters_.send_failures_total += (batch.size() + segment_bytes - 1) / segment_bytes;
+    }
     datagrams = datagrams.subspan(batch.size());
   }
   return datagrams;

@@ -39,8 +39,9 @@ class EventHandler {
   void operator()(const NodeOutbox& outbox) {
     for (const AdoptionEvent& adoption : outbox.adoptions) on_adoption(adoption);
     for (const membership::MemberEvent& event : outbox.member_events) on_member_event(event);
-    for (const sgd::RunEvent& event : outbox.run_events)
+    for (const sgd::RunEvent& event : outbox.run_events) {
       std::visit([this](const auto& content) { handle(content); }, event);
+    }
     for (const RefusalEvent& refusal : outbox.refusals) on_refusal(refusal);
   }
 
@@ -66,15 +67,17 @@ class EventHandler {
                         {"shard_statistics", event.shard_statistics}});
     services_.results.record_member_change(
         {http::format_iso_8601(wall_now()), member, std::string(name), event.shard_statistics});
-    if (is_join_or_failure || event.type == Type::kLeft)
+    if (is_join_or_failure || event.type == Type::kLeft) {
       services_.timeline.record_event(name.substr(std::string_view("member_").size()), member,
                                       event.shard_statistics);
+    }
     const bool has_finished =
         event.type == Type::kLeft && !failure && context_.run().final_record();
     backend_.publish_member(event, has_finished ? "finished" : name);
     services_.seeds.save_members();
-    if (event.type == Type::kLeft || event.type == Type::kFailed)
+    if (event.type == Type::kLeft || event.type == Type::kFailed) {
       last_data_failure_ = failure && failure->exit_code == kBadData ? failure : std::nullopt;
+    }
     if (event.type == Type::kNameConflict) {
       context_.log.warning(
           "name_in_use",
@@ -175,9 +178,10 @@ class EventHandler {
         [this, number](sgd::StepwiseEvaluation::Step step) {
           if (number != evaluation_.number) return;  // This node has entered another run.
           if (auto* request = std::get_if<sgd::ReduceRequest>(&step)) {
-            if (request->kind == sgd::ReduceKind::kPass)
+            if (request->kind == sgd::ReduceKind::kPass) {
               context_.log.event(LogLevel::kMembership, "exact_pass",
                                  {{"pass", request->passes()}});
+            }
             return context_.run().start_reduction(number, std::move(*request), Clock::now());
           }
           backend_.observe_evaluation_duration(
@@ -204,8 +208,9 @@ class EventHandler {
   // members that stay, so it is held back until this node has left them.
   void on_evaluated(const sgd::EvaluationReport& report) {
     constexpr std::chrono::milliseconds kPollInterval{10};
-    if (context_.is_leaving && is_failure(context_.exit_code) && !context_.run().has_left())
+    if (context_.is_leaving && is_failure(context_.exit_code) && !context_.run().has_left()) {
       return context_.schedule(kPollInterval, [this, report] { on_evaluated(report); });
+    }
     context_.call_run(&sgd::Run::on_evaluated, report);
   }
 

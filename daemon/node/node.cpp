@@ -77,8 +77,9 @@ void Node::open_ports() {
   };
   for (int attempts_left = kMaxPortAttempts;; --attempts_left) {
     try {
-      if (std::ranges::any_of(options.join, is_own_seed))
+      if (std::ranges::any_of(options.join, is_own_seed)) {
         throw PortInUse(options.sources.contains("gossip") ? "http" : "gossip", "no port is free");
+      }
       services_.transport.open();
       backend_->listen();
       break;
@@ -114,10 +115,12 @@ void Node::init_name_and_directories() {
       throw std::runtime_error("--out " + locked.error());
     }
   }
-  if (const auto valid = validate_output_names(options); !valid)
+  if (const auto valid = validate_output_names(options); !valid) {
     throw std::invalid_argument(valid.error());
-  if (const auto opened = ResultWriter(options).open(); !opened)
+  }
+  if (const auto opened = ResultWriter(options).open(); !opened) {
     throw std::runtime_error(opened.error());
+  }
   backend_->configure_access();
 }
 
@@ -133,8 +136,9 @@ void Node::create_core(KeyRing keys) {
   core.cluster = context_.options.cluster;
   core.adopts_cluster_name = context_.options.adopts_cluster_name;
   core.keys = std::move(keys);
-  if (const auto bits = context_.options.bandwidth_bits_per_second)
+  if (const auto bits = context_.options.bandwidth_bits_per_second) {
     core.max_bytes_per_second = static_cast<double>(*bits) / 8;
+  }
   core.random_seed = random_uint64();
   core.run = make_run_options(context_.options);
   core.run.reads_by_job =
@@ -195,8 +199,9 @@ void Node::log_start() {
                          {{"reason", "no private directory for a token"},
                           {"hint", "--http-token-file FILE allows stop and leave"}});
   }
-  for (const std::string& notice : context_.options.notices)
+  for (const std::string& notice : context_.options.notices) {
     context_.log.event(LogLevel::kEvaluations, "notice", {{"text", notice}});
+  }
 }
 
 // ── Event loop ──
@@ -222,11 +227,13 @@ void Node::run_turn() {
   services_.trainer.step(now);
   drain_outbox();
   services_.checkpointer.save_if_run_changed();
-  if (context_.run().has_left() || context_.run().phase() == sgd::Phase::kDone)
+  if (context_.run().has_left() || context_.run().phase() == sgd::Phase::kDone) {
     context_.cancels_finish = true;
+  }
   end_.resume();
-  if (is_tick_due)
+  if (is_tick_due) {
     backend_->publish_coordinator();  // This scans all members, so it is rate-limited.
+  }
   services_.transport.log_traffic(now);
   arm_timer();
 }
@@ -313,8 +320,9 @@ Coroutine Node::run_to_end() {
     if (services_.results.start_upload()) {
       backend_->publish_result();
       if (context_.members().all().size() > 1) earliest_exit = Clock::now() + kWatcherHandoverTime;
-      while (services_.results.stage() == Stage::kUploading && context_.exit_code != kInterrupted)
+      while (services_.results.stage() == Stage::kUploading && context_.exit_code != kInterrupted) {
         co_await kNextTurn;
+      }
     }
     services_.results.complete();
     backend_->publish_result();
@@ -328,8 +336,9 @@ Coroutine Node::run_to_end() {
 
   // Leave. HTTP clients may still fetch the result.
   while (!has_left() || services_.checkpointer.flush_before_exit()) co_await kNextTurn;
-  while (Clock::now() < earliest_exit || backend_->is_page_awaiting_result(Clock::now()))
+  while (Clock::now() < earliest_exit || backend_->is_page_awaiting_result(Clock::now())) {
     co_await kNextTurn;
+  }
   shut_down();
 }
 

@@ -36,10 +36,12 @@ std::vector<std::string> list_feature_options(const sgd::Recipe& recipe) {
   }
   const bool has_text = std::ranges::any_of(recipe.columns, has_words);
   if (has_text && recipe.has_char_ngrams) options.emplace_back("--char-ngrams");
-  if (has_text && recipe.ngrams != defaults.ngrams)
+  if (has_text && recipe.ngrams != defaults.ngrams) {
     options.push_back(fmt::format("--ngrams {}", recipe.ngrams));
-  if (recipe.hash_bits != defaults.hash_bits)
+  }
+  if (recipe.hash_bits != defaults.hash_bits) {
     options.push_back(fmt::format("--hash {}", recipe.hash_bits));
+  }
   return options;
 }
 

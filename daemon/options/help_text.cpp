@@ -66,8 +66,9 @@ std::string format_option_line(const OptionSpec& option, const CommandSpec& comm
   std::string text(option.summary());
   if (!option.default_value.empty()) text += fmt::format(" [{}]", option.default_value);
   for (const Shorthand& shorthand : command.shorthands) {
-    if (shorthand.option == option.name)
+    if (shorthand.option == option.name) {
       text = fmt::format("The same as {}", shorthand.placeholder);
+    }
   }
   return format_help_line(format_flag(option), text);
 }
@@ -122,25 +123,31 @@ std::string format_general_help(HelpLength length) {
     }
   }
   notes += "help, version.\n\n";
-  if (length == HelpLength::kFull)
+  if (length == HelpLength::kFull) {
     notes += fmt::format("{}\n\nExit codes: {}\n\n", kSourcesHelp, kExitCodesHelp);
+  }
   notes += "`hogwild COMMAND -h` shows the common options, and --help shows all.";
   return text + wrap_text(notes, kHelpColumns, 0);
 }
 
 std::string format_command_help(const CommandSpec& command, HelpLength length) {
   std::string text = fmt::format("usage: {}\n{}.\n\n", format_usage(command), command.summary);
-  for (std::string_view rest = command.examples; !rest.empty();)
+  for (std::string_view rest = command.examples; !rest.empty();) {
     text += fmt::format("    {}\n", http::take_until(rest, '\n'));
+  }
   text += '\n';
-  for (const OptionSpec& each : command.positionals)
+  for (const OptionSpec& each : command.positionals) {
     text += format_help_line(each.value.placeholder, each.summary());
-  for (const Shorthand& each : command.shorthands)
+  }
+  for (const Shorthand& each : command.shorthands) {
     text += format_help_line(each.placeholder, each.help);
-  if (length == HelpLength::kFull || command.common_options.empty())
+  }
+  if (length == HelpLength::kFull || command.common_options.empty()) {
     return text + format_option_lines(command) + "\n`hogwild help options` explains each option.\n";
-  for (std::string_view rest = command.common_options; !rest.empty();)
+  }
+  for (std::string_view rest = command.common_options; !rest.empty();) {
     text += format_option_line(*find_option(http::take_until(rest, ' ')), command);
+  }
   return text + fmt::format("\n`hogwild {} --help` shows all options.\n", command.name);
 }
 
@@ -156,10 +163,12 @@ std::string format_manual(const Markup& markup) {
     add(markup.paragraph, fmt::format("`{}`", format_usage(command)));
     add(markup.paragraph, fmt::format("{}.", command.summary));
     add(markup.example, command.examples.substr(0, command.examples.rfind('\n')));
-    for (const OptionSpec& each : command.positionals)
+    for (const OptionSpec& each : command.positionals) {
       add(markup.paragraph, fmt::format("`{}`: {}", each.value.placeholder, each.help));
-    for (const auto& [option, placeholder, help] : command.shorthands)
+    }
+    for (const auto& [option, placeholder, help] : command.shorthands) {
       add(markup.paragraph, fmt::format("`{}`: {}. The same as --{}.", placeholder, help, option));
+    }
   }
   for (const OptionSpec& option : option_table()) {
     if (const auto heading = find_heading(option)) add(markup.section, *heading);

@@ -299,8 +299,9 @@ inline ParseResult<void> set_test_data(const OptionSpec& option, std::string_vie
   }
   values.learn.job.holdout = percent.transform(percent_to_share);
   if (const auto share = parse_finite_double(text); share && !std::filesystem::exists(text)) {
-    if (*share <= 0 || *share >= 1)
+    if (*share <= 0 || *share >= 1) {
       return std::unexpected("expected DATA, or a share of the training rows such as 10% or 0.1");
+    }
     values.learn.job.holdout = *share;
   }
   return set_option<parse_value<std::string>, &Options::learn, &LearnOptions::test>(option, text,
@@ -434,8 +435,9 @@ inline ParseResult<sgd::DeclaredColumn> parse_column_kind(const OptionSpec& opti
   const auto kind = parse_value<sgd::ColumnKind>(option, sgd::take_until(rest, ':'));
   if (equals == std::string_view::npos || !kind) {
     std::string kinds;
-    for (const std::string_view name : sgd::kColumnKindNames)
+    for (const std::string_view name : sgd::kColumnKindNames) {
       (kinds += kinds.empty() ? "" : name == sgd::kColumnKindNames.back() ? " or " : ", ") += name;
+    }
     return std::unexpected("expected NAME=KIND, where KIND is " + kinds);
   }
   sgd::DeclaredColumn column{.name = std::string(text.substr(0, equals)), .kind = *kind};

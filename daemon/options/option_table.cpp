@@ -35,8 +35,10 @@ constexpr auto kLossHelp = [] {
   const auto append = [&](std::string_view part) { end = std::ranges::copy(part, end).out; };
   append("Loss function, such as logistic, hinge or squared.");
   for (const sgd::LossTraits& loss : sgd::kLossTraits) {
-    for (const auto part : std::array<std::string_view, 5>{" ", loss.name, ": ", loss.purpose, "."})
+    for (const auto part :
+         std::array<std::string_view, 5>{" ", loss.name, ": ", loss.purpose, "."}) {
       append(part);
+    }
   }
   return text;
 }();
@@ -416,8 +418,9 @@ constexpr OptionSpec kOptions[] = {
 
 std::string format_bound(const OptionSpec& option, double bound) {
   const ValueKind kind = option.value.kind;
-  if (kind == ValueKind::kBandwidth)
+  if (kind == ValueKind::kBandwidth) {
     return http::format_bandwidth(static_cast<std::uint64_t>(bound));
+  }
   if (kind != ValueKind::kDuration) return http::format_rounded(bound);
   return http::format_duration(
       std::chrono::duration_cast<Duration>(std::chrono::duration<double>(bound)));
@@ -452,12 +455,14 @@ http::Config make_config_response(const NodeOptions& options,
   for (const OptionSpec& option : kOptions) {
     const auto to_json = option.target.to_json;
     if (to_json == nullptr || !option.belongs_to(kNodeCommand) ||
-        run_settings.contains(option.name))
+        run_settings.contains(option.name)) {
       continue;
+    }
     config.add(option.name, to_json(option, options), source_kind(option.name));
   }
-  for (const auto& [name, value] : run_settings)
+  for (const auto& [name, value] : run_settings) {
     config.add(name, value, has_run ? "cluster" : source_kind(name));
+  }
   return config;
 }
 

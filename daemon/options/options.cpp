@@ -161,8 +161,9 @@ std::vector<std::string_view> list_output_endings(std::string_view option, const
   if (option == "weights-csv") return {".csv"};
   if (option == "report") return {".json", ".html", ".htm"};
   if (option == "output") return {".csv", ".tsv", ".txt", ".gz"};
-  if (option == "log-file" && options.log.format == LogFormat::kJson)
+  if (option == "log-file" && options.log.format == LogFormat::kJson) {
     return {".log", ".jsonl", ".json"};
+  }
   if (option == "log-file") return {".log"};
   if (options.command == kExportCommand) return {".model", ".bin", ".liblinear", ".csv"};
   return {".svm", ".hwd", ".svmlight", ".libsvm", ".gz"};
@@ -381,12 +382,14 @@ void apply_dependent_defaults(Options& options) {
   sgd::JobOptions& job = options.learn.job;
   // `--mode idle` describes only this node, so it cannot conflict with the mode of a run.
   if (options.mode == NodeMode::kSync) job.mode = sgd::Mode::kSync;
-  if (options.mode == NodeMode::kAsync && options.sources.contains("mode"))
+  if (options.mode == NodeMode::kAsync && options.sources.contains("mode")) {
     job.mode = sgd::Mode::kAsync;
+  }
   options.learn.default_seed = std::random_device{}();
   if (options.http.host.empty()) options.http.host = "127.0.0.1";
-  if (!options.sources.contains("http"))
+  if (!options.sources.contains("http")) {
     options.http.port = options.command == kServeCommand ? kDefaultServePort : kDefaultHttpPort;
+  }
   if (options.command == kDemoCommand) {  // It shows the original system: SGD trains an SVM.
     const LearnOptions& learn = options.learn;
     if (!job.solver && learn.init.empty()) job.solver = sgd::SolverKind::kSgd;
@@ -394,8 +397,9 @@ void apply_dependent_defaults(Options& options) {
   }
   if (options.command == kLocalCommand || options.command == kDemoCommand) {
     options.gossip.host = "127.0.0.1";
-    if (options.learn.train.empty() && options.learn.test.empty())
+    if (options.learn.train.empty() && options.learn.test.empty()) {
       options.learn.test = "synth:rcv1";
+    }
     if (options.learn.train.empty()) options.learn.train = "synth:rcv1";
   }
   const bool has_default_host = options.gossip.host.empty();
@@ -423,8 +427,9 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
   options.command = command.command;
   options.learn.threads = std::max(cpus, 1U);
   for (const OptionSpec& option : option_table()) {
-    if (!option.default_value.empty() && !option.target.is_of_job)
+    if (!option.default_value.empty() && !option.target.is_of_job) {
       option.target.set(option, option.default_value, options).value();
+    }
   }
   for (const auto& [option, source, values] : raw_options) {
     for (const std::string& text : values) {
@@ -478,8 +483,9 @@ std::expected<Options, std::string> parse_options(std::span<const std::string> a
   if (arguments.empty() || is_help(arguments[0])) {
     return make_print_command(format_general_help(length));
   }
-  if (is_help_command && arguments[0] == "options")
+  if (is_help_command && arguments[0] == "options") {
     return make_print_command(format_markdown_manual());
+  }
   if (arguments[0] == "version" || arguments[0] == "--version" || arguments[0] == "-V") {
     const std::string built_from = git_commit().empty() ? "" : fmt::format(" ({})", git_commit());
     return make_print_command(fmt::format("hogwild {}{}\n", version(), built_from));

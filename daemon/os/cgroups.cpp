@@ -18,8 +18,9 @@ std::vector<std::filesystem::path> cgroup_directories(const std::filesystem::pat
     std::string_view group = line;
     const bool is_unified = http::take_until(group, ':') == "0";
     const std::string controllers(http::take_until(group, ':'));
-    if (!is_unified && !(',' + controllers + ',').contains(',' + std::string(controller) + ','))
+    if (!is_unified && !(',' + controllers + ',').contains(',' + std::string(controller) + ',')) {
       continue;
+    }
     has_unified |= is_unified;
     groups.push_back(mounts / controllers);
     for (const auto& component : std::filesystem::path(group).relative_path()) {

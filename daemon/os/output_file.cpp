@@ -91,8 +91,9 @@ fs::path resolve_trusted_links(fs::path path) {
 
 int open_anonymous_file(const fs::path& directory, mode_t mode) {
   const int anonymous = ::open(directory.c_str(), O_RDWR | O_TMPFILE | O_CLOEXEC, mode);
-  if (anonymous >= 0 || (errno != EOPNOTSUPP && errno != EISDIR && errno != EINVAL))
+  if (anonymous >= 0 || (errno != EOPNOTSUPP && errno != EISDIR && errno != EINVAL)) {
     return anonymous;
+  }
   const fs::path name = make_sibling_name(directory / "output");
   const int named = ::open(name.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, mode);
   if (named >= 0) ::unlink(name.c_str());
@@ -103,8 +104,9 @@ std::expected<std::unique_ptr<OutputFile>, std::string> OutputFile::open(
     const fs::path& path, CompressionMode compression, mode_t mode) {
   std::unique_ptr<OutputFile> file(
       new OutputFile(path.empty() || path == "/dev/stdout" ? "-" : path));
-  if (auto opened = file->open_descriptor(mode); !opened)
+  if (auto opened = file->open_descriptor(mode); !opened) {
     return std::unexpected(std::move(opened.error()));
+  }
   if (compression == CompressionMode::kByExtension && path.extension() == ".gz") {
     file->gzip_ = ::gzdopen(::fcntl(file->descriptor_, F_DUPFD_CLOEXEC, 0), "wb6");
     if (file->gzip_ == nullptr) return file->write_error();

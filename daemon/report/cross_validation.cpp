@@ -37,9 +37,10 @@ CrossValidationReport summarize_folds(std::span<const sgd::EvaluationReport> fol
   } else {
     report.accuracy = summarize_metric(folds, &Report::test_accuracy);
   }
-  if (metrics.regression.deviance)
+  if (metrics.regression.deviance) {
     report.deviance =
         summarize_metric(folds, [](const Report& fold) { return 2 * fold.test_loss; });
+  }
   return report;
 }
 

@@ -22,8 +22,9 @@ std::string format_title(const NodeReport& report) {
                               : report.node.state != "finished" ? "Not finished"
                               : result.outcome == "incomplete"  ? "Incomplete"
                                                                 : "Finished";
-  if (result.measures && result.measures->deviance)
+  if (result.measures && result.measures->deviance) {
     return outcome + ": deviance " + http::to_display(*result.measures->deviance);
+  }
   if (result.test_rmse) return outcome + ": RMSE " + http::to_display(result.test_rmse);
   if (!result.test_accuracy) return outcome;
   return outcome + ": " + http::format_percent(result.test_accuracy) + " accuracy";

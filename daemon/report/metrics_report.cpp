@@ -40,8 +40,9 @@ std::vector<http::ThresholdReport> list_thresholds(const sgd::Metrics& metrics,
 std::vector<http::CalibrationReport> list_calibration(std::span<const sgd::ProbabilityBin> bins,
                                                       std::size_t positive) {
   std::array<sgd::ProbabilityBin, 10> tenths;
-  for (std::size_t i = 0; i < bins.size(); ++i)
+  for (std::size_t i = 0; i < bins.size(); ++i) {
     tenths[static_cast<std::size_t>(10 * sgd::kProbabilityBinEdges[i])] += bins[i];
+  }
   std::vector<http::CalibrationReport> points;
   for (const sgd::ProbabilityBin& bin : tenths) {
     const double rows = bin.rows[0] + bin.rows[1];
@@ -98,8 +99,9 @@ std::optional<http::MetricsReport> make_metrics_report(const sgd::Metrics& metri
     report.average_precision = metrics.average_precision;
     const bool has_probabilities = std::isfinite(metrics.log_loss);
     report.thresholds = list_thresholds(metrics, has_probabilities);
-    if (has_probabilities)
+    if (has_probabilities) {
       report.calibration = list_calibration(metrics.probability_bins, positive);
+    }
   }
   report.log_loss = metrics.log_loss;
   report.macro_precision = metrics.macro_precision();

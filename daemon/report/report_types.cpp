@@ -28,10 +28,12 @@ json::value setting_to_json(std::string_view name, const std::string& text) {
   const json::string_view string = text;
   // Seeds and hashes may look like numbers, but must stay strings.
   if (name == "seed" || name == "init" || name == "recipe" || name == "positive") return string;
-  if (text == "0" && std::ranges::find(kOptionalSettings, name) != kOptionalSettings.end())
+  if (text == "0" && std::ranges::find(kOptionalSettings, name) != kOptionalSettings.end()) {
     return {};
-  if (const auto time = http::parse_duration(text))
+  }
+  if (const auto time = http::parse_duration(text)) {
     return json::string(http::format_duration(*time));
+  }
   const auto number = http::parse_finite_double(text);
   if (!number) return string;
   if (name == "max-time") {
@@ -112,10 +114,12 @@ void add_times(std::span<const sgd::HistoryPoint> history, http::ResultInfo& res
 DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& info,
                         const sgd::Metrics& metrics) {
   DataNames names{.classes = model.class_names};
-  for (const auto& [name, label, effect] : sgd::rank_features(model, info))
+  for (const auto& [name, label, effect] : sgd::rank_features(model, info)) {
     names.effects.push_back({name, label, effect});
-  for (const auto& [actual, predicted] : metrics.predictions)
+  }
+  for (const auto& [actual, predicted] : metrics.predictions) {
     names.predictions.push_back({actual, predicted});
+  }
   const sgd::SharedRecipe& recipe = model.recipe;
   if (!recipe) return names;
   names.classes = recipe->classes;
@@ -126,8 +130,9 @@ DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& i
 void explain_terms(const sgd::LinearModel& model, const sgd::FeatureInfo& info, DataNames& names) {
   if (!model.recipe) return;
   names.charts = sgd::compute_term_charts(model, info);
-  for (const auto& [name, label, effect] : sgd::rank_words(model, info))
+  for (const auto& [name, label, effect] : sgd::rank_words(model, info)) {
     names.words.push_back({name, label, effect});
+  }
 }
 
 json::object settings_to_json(const sgd::RunSettings& settings) {
@@ -221,8 +226,9 @@ std::vector<http::HistoryRow> thin_history(std::span<const http::HistoryRow> row
   const std::size_t finished = rows.back().exact_passes > 0 ? 1 : 0;
   const std::size_t steps = max_rows - finished - 1;
   std::vector<http::HistoryRow> kept;
-  for (std::size_t i = 0; i <= steps; ++i)
+  for (std::size_t i = 0; i <= steps; ++i) {
     kept.push_back(rows[i * (rows.size() - finished - 1) / steps]);
+  }
   if (finished > 0) kept.push_back(rows.back());
   return kept;
 }

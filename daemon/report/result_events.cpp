@@ -53,8 +53,9 @@ void log_result(NodeReport report, std::string_view directory, const EventSink& 
   fields["lambda"] = http::get_member(report.settings, "lambda");
   if (!directory.empty()) fields["files"] = directory;
   log_scalars(LogLevel::kMinimal, "result", result, sink);
-  if (report.result.measures)
+  if (report.result.measures) {
     log_scalars(LogLevel::kMinimal, "result_metrics", fields["measures"], sink);
+  }
 }
 
 std::string format_upload_command(const NodeOptions& options) {

@@ -128,9 +128,10 @@ void add_quality(const NodeReport& report, http::Summary& summary) {
                              scores->folds.size(), format(scores->stddev))});
   }
   if (report.result.init_loss) summary.push_back({"before", describe_update_test(report)});
-  if (summary.empty())
+  if (summary.empty()) {
     summary.push_back(
         {metric, std::string(report.has_test_data() ? "not measured" : http::kNoTestData)});
+  }
 }
 
 /// Names the leading columns of a table, or else the leading words of the first two classes.
@@ -140,8 +141,9 @@ std::string list_leading_effects(std::span<const http::FeatureEffect> effects) {
     if (groups.empty() || groups.back().first != effect.label) groups.push_back({effect.label, {}});
     groups.back().second.push_back(effect.name);
   }
-  if (groups[0].first.empty() || groups.size() == 1)
+  if (groups[0].first.empty() || groups.size() == 1) {
     return join_to_fit(groups[0].second, kSummaryTextColumns);
+  }
   for (auto& [label, names] : groups) names.front().insert(0, label + ": ");
   constexpr std::size_t kHalf = kSummaryTextColumns / 2 - 1;
   return join_to_fit(groups[0].second, kHalf) + "; " + join_to_fit(groups[1].second, kHalf);
@@ -156,8 +158,9 @@ std::string describe_time(const http::ResultInfo& result) {
   };
   std::string text = fmt::format("{}: reading {}, Hogwild! {}", format(total),
                                  format(result.reading_seconds), format(result.sgd_seconds));
-  if (result.exact_passes == 0)
+  if (result.exact_passes == 0) {
     return text + fmt::format(" for {} epochs", format_fixed(result.epochs, 2));
+  }
   return text + fmt::format(", {} exact {} {}", result.exact_passes,
                             result.exact_passes == 1 ? "pass" : "passes",
                             format(result.exact_seconds));
@@ -165,8 +168,9 @@ std::string describe_time(const http::ResultInfo& result) {
 
 // Before a run ends, its members confirm that their models are equal, bit for bit.
 std::string describe_model(const http::ResultInfo& result, const std::string& path) {
-  if (result.outcome_reason == sgd::Outcome{sgd::Shortfall::kUpdateRefused}.reason())
+  if (result.outcome_reason == sgd::Outcome{sgd::Shortfall::kUpdateRefused}.reason()) {
     return "unchanged";
+  }
   const std::string place = !path.empty()      ? path
                             : result.nodes > 0 ? "not saved on this node"
                                                : "not saved; --model FILE saves it";
@@ -178,16 +182,21 @@ std::string describe_model(const http::ResultInfo& result, const std::string& pa
 void add_problems(const NodeReport& report, http::Summary& summary) {
   const http::ResultInfo& result = report.result;
   const bool has_epochs = http::get_member(report.settings, "init").is_null();
-  if (has_epochs && result.stop_reason && result.stop_reason != to_string(sgd::StopReason::kEpochs))
+  if (has_epochs && result.stop_reason &&
+      result.stop_reason != to_string(sgd::StopReason::kEpochs)) {
     summary.push_back({"stopped", fmt::format("{}, after {} epochs", *result.stop_reason,
                                               format_fixed(result.epochs, 2))});
-  if (!result.lost.empty())
+  }
+  if (!result.lost.empty()) {
     summary.push_back({"lost", fmt::to_string(fmt::join(result.lost, ", "))});
-  if (result.outcome_reason)
+  }
+  if (result.outcome_reason) {
     summary.push_back({"outcome", http::format_outcome(result.outcome, result.outcome_reason)});
+  }
   if (result.advice) summary.push_back({result.diverged ? "FAILED" : "advice", *result.advice});
-  if (report.data && report.data->leak_warning)
+  if (report.data && report.data->leak_warning) {
     summary.push_back({"warning", *report.data->leak_warning});
+  }
 }
 
 // ── Details ──
@@ -198,8 +207,9 @@ std::string format_class_tables(const NodeReport& report, const http::MetricsRep
   if (!measures.labels || measures.labels->size() > kMaxClasses) return {};
   std::vector<std::string> names;
   std::size_t width = 9;
-  for (const http::LabelReport& label : *measures.labels)
+  for (const http::LabelReport& label : *measures.labels) {
     width = std::max(width, names.emplace_back(name_class(report, label.label)).size());
+  }
   constexpr std::string_view kLine = "{:>{}} {:>10} {:>10} {:>9} {:>9} {:>9}\n";
   std::string text = fmt::format(kLine, measures.majority_accuracy ? "class" : "label", width,
                                  "rows", "predicted", "precision", "recall", "F1");
@@ -212,8 +222,9 @@ std::string format_class_tables(const NodeReport& report, const http::MetricsRep
   text += fmt::format("{0:>{1}} {2:>{1}}\n", "true/pred", width, fmt::join(names, " "));
   for (std::size_t i = 0; i < names.size(); ++i) {
     text += fmt::format("{:>{}}", names[i], width);
-    for (const auto count : (*measures.confusion)[i])
+    for (const auto count : (*measures.confusion)[i]) {
       text += fmt::format(" {:>{}}", to_display(count), width);
+    }
     text += '\n';
   }
   return text;
@@ -221,10 +232,11 @@ std::string format_class_tables(const NodeReport& report, const http::MetricsRep
 
 std::string format_other_metrics(const http::MetricsReport& measures) {
   if (measures.rmse) return fmt::format("MAE {}\n", format_rounded(measures.mae));
-  if (measures.balanced_accuracy)
+  if (measures.balanced_accuracy) {
     return fmt::format("balanced accuracy {}, macro-F1 {}\n",
                        format_percent(measures.balanced_accuracy),
                        format_fixed(measures.macro_f1, 4));
+  }
   return fmt::format("macro precision {}, macro recall {}\n",
                      format_fixed(measures.macro_precision, 4),
                      format_fixed(measures.macro_recall, 4));
@@ -237,14 +249,16 @@ http::Summary summarize_result(const NodeReport& report, const ResultPaths& path
   http::Summary summary;
   add_quality(report, summary);
   if (!report.run) return summary;
-  if (report.data && !report.data->effects.empty())
+  if (report.data && !report.data->effects.empty()) {
     summary.push_back({"matters", list_leading_effects(report.data->effects)});
+  }
   if (result.elapsed_seconds) summary.push_back({"time", describe_time(result)});
   if (result.digest) summary.push_back({"model", describe_model(result, paths.model)});
   if (!paths.report.empty()) summary.push_back({"report", paths.report});
-  if (!result.outcome)
+  if (!result.outcome) {
     summary.push_back({"outcome", fmt::format("none: {} {} before the end", report.node.name,
                                               report.node.state)});
+  }
   add_problems(report, summary);
   return summary;
 }
@@ -273,12 +287,14 @@ std::string format_details(const NodeReport& report) {
                                           : "accuracy " + format_percent(result.train_accuracy),
                         to_display(result.nonzero_weights));
   }
-  if (result.measures)
+  if (result.measures) {
     text += format_class_tables(report, *result.measures) + format_other_metrics(*result.measures);
+  }
   if (!report.data) return text;
   std::vector<sgd::FeatureImportance> effects;
-  for (const auto& [name, label, effect] : report.data->effects)
+  for (const auto& [name, label, effect] : report.data->effects) {
     effects.push_back({name, label, effect});
+  }
   return text + sgd::format_feature_importance(effects, report.is_regression());
 }
 

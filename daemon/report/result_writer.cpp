@@ -48,8 +48,9 @@ void ResultWriter::write_model(const sgd::LinearModel& model, const sgd::RunSpec
                                const PathPredicate& is_newer) {
   const sgd::FeatureInfo features = sgd::make_feature_info(model, spec);
   result_.names = explain_model(model, features, evaluation.metrics);
-  if (!options_.report.empty() || !options_.out.empty())
+  if (!options_.report.empty() || !options_.out.empty()) {
     explain_terms(model, features, result_.names);
+  }
   result_.names.leak_warning = sgd::describe_leak(spec, model, evaluation);
   // The explanation has released its copy of the weights before the file takes as much memory.
   const sgd::SerializedModel bytes = sgd::serialize_model(model);
@@ -77,8 +78,9 @@ void ResultWriter::write_model(const sgd::LinearModel& model, const sgd::RunSpec
   } else if (!options_.model.empty() || !options_.out.empty()) {
     result_.errors.push_back("the model cannot be written: " + bytes.error());
   }
-  if (!options_.weights.empty())
+  if (!options_.weights.empty()) {
     write({place(options_.weights, sgd::to_weights_csv(model, features))});
+  }
 }
 
 void ResultWriter::write_statistics(std::span<const http::HistoryRow> history) {
@@ -91,8 +93,9 @@ void ResultWriter::write_reports(const NodeReport& report) {
   for (const auto& path : {in_out("report.json"), in_out("report.html")}) {
     if (!path.empty()) write({{path, render_report(path, report, list_run_files(options_.out))}});
   }
-  if (!options_.report.empty() && report.result.digest)
+  if (!options_.report.empty() && report.result.digest) {
     write({{options_.report, render_report(options_.report, report)}});
+  }
 }
 
 std::filesystem::path ResultWriter::in_out(const char* name) const {
@@ -119,12 +122,15 @@ bool ResultWriter::write(std::vector<File> files) {
     for (File& file : files) attempt(file);
     std::erase_if(files, [](const File& file) { return file.error.empty(); });
     if (files.empty()) return true;
-    if (!result_.errors.empty() || !std::ranges::all_of(files, &File::can_retry) || !should_wait())
+    if (!result_.errors.empty() || !std::ranges::all_of(files, &File::can_retry) ||
+        !should_wait()) {
       break;
+    }
     if (policy_.on_first_wait) std::exchange(policy_.on_first_wait, {})(files.front().error);
     for (auto polls = kFullDiskRetryInterval / kStopPollInterval; polls > 0 && should_wait();
-         --polls)
+         --polls) {
       std::this_thread::sleep_for(kStopPollInterval);
+    }
   }
   for (const File& file : files) result_.errors.push_back(file.error);
   return false;

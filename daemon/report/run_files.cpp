@@ -36,8 +36,9 @@ NodeReport read_earlier_report(const std::filesystem::path& directory) {
 void keep_crash_logs(const std::filesystem::path& directory) {
   std::error_code ignored;
   if (exists(directory / "report.json", ignored)) return;
-  for (const std::string log : {"filtered_logs.txt", "all_logs.txt"})
+  for (const std::string log : {"filtered_logs.txt", "all_logs.txt"}) {
     rename(directory / log, directory / (log + ".crashed"), ignored);
+  }
 }
 
 }  // namespace
@@ -90,12 +91,14 @@ std::expected<void, std::string> validate_output_names(const NodeOptions& option
   std::error_code error;
   for (const std::filesystem::path& path : named) {
     const auto file = absolute(resolve_trusted_links(path), error);
-    if (options.out.empty() || std::ranges::count(kRunFiles, file.filename().native()) == 0)
+    if (options.out.empty() || std::ranges::count(kRunFiles, file.filename().native()) == 0) {
       continue;
+    }
     for (const char* directory : {".", "earlier", "earlier/incomplete"}) {
-      if (equivalent(file.parent_path(), options.out / directory, error))
+      if (equivalent(file.parent_path(), options.out / directory, error)) {
         return std::unexpected(path.string() +
                                ": each run replaces this file of --out; expected another name");
+      }
     }
   }
   return {};

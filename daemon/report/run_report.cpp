@@ -49,8 +49,9 @@ void add_cluster_result(const sgd::Run& run, http::ResultInfo& result) {
   const sgd::Replica& replica = *run.replica();
   result.state_digest = sgd::hex(replica.digest());
   if (const auto& record = run.final_record()) {
-    if (const auto warning = describe_absent_shards(*record); warning && !result.diverged)
+    if (const auto warning = describe_absent_shards(*record); warning && !result.diverged) {
       result.advice = warning;
+    }
     result.stop_reason = record->stop.text();
     result.missing_rows = record->missing_rows();
     result.shards = list_shards(*record);

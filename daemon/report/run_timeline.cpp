@@ -29,8 +29,9 @@ void RunTimeline::add_rates(double begin_s, double end_s, std::span<const NodeRa
   extend_to(end_s);
   accumulate(observed_s_, begin_s, end_s, 1);
   for (const NodeRate& rate : rates) {
-    if (rate.rows_per_second > 0)
+    if (rate.rows_per_second > 0) {
       accumulate(find_or_add_series(rate.name).rows, begin_s, end_s, rate.rows_per_second);
+    }
   }
 }
 

@@ -55,8 +55,9 @@ class KeyAudit {
     if (unknown_.empty()) return std::vector<std::string>();
     const std::string keys =
         format_keys(std::vector<std::string>(unknown_.begin(), unknown_.end()));
-    if (has_known_)
+    if (has_known_) {
       return std::vector{"the model does not know these keys, and ignores them: " + keys};
+    }
     return std::unexpected(
         fmt::format("the model knows none of the keys {}; expected an array of objects with {}",
                     keys, expected));
@@ -102,8 +103,9 @@ class JsonTable final : public sgd::BatchReader {
     warn_of_absent_columns(*warnings);
     auto converted = converter_.convert(*this, keeps_terms);
     if (!converted) return row_error(converted.error().line - 1, converted.error().reason);
-    for (const auto describe : {sgd::describe_invalid_values, sgd::describe_novel_values})
+    for (const auto describe : {sgd::describe_invalid_values, sgd::describe_novel_values}) {
       std::ranges::move(describe(recipe_, converted->stats), std::back_inserter(*warnings));
+    }
     return JsonInput{std::move(converted->rows), std::move(*warnings), std::move(converted->stats)};
   }
 
@@ -117,9 +119,10 @@ class JsonTable final : public sgd::BatchReader {
     batch.columns.resize(fields.size());
     for (std::size_t i = 0; i < fields.size(); ++i) {
       batch.columns[i].assign_missing(rows);
-      if (fields[i] != sgd::kNoField)
+      if (fields[i] != sgd::kNoField) {
         std::copy_n(values_.data() + fields[i] * rows_ + first_, rows,
                     batch.columns[i].strings.data());
+      }
     }
     batch.lines.resize(rows);
     std::iota(batch.lines.begin(), batch.lines.end(), first_ + 1);
@@ -214,8 +217,9 @@ std::expected<void, std::string> append_svmlight_row(const JsonRow& row,
         R"(expected an array of numbers, or an object keyed by feature id such as {"1": 0.5})");
   }
   if (auto valid = sgd::validate_input(trained, {.array_columns = count_array_columns(row)});
-      !valid)
+      !valid) {
     return valid;
+  }
   lines += '0';  // The label keeps a row without features from being skipped as a blank line.
   for (std::size_t i = 0; i < row.fields.size(); ++i) {
     const JsonField& field = row.fields[i];
@@ -256,8 +260,10 @@ std::expected<JsonInput, std::string> convert_json_features(std::span<const Json
   }
   auto batch = sgd::parse_svmlight_lines(sgd::TextBuffer::copy_of(lines), "body");
   if (!batch) return row_error(batch.error().line - 1, batch.error().reason);
-  if (auto valid = sgd::validate_input(trained, sgd::InputSchema::from_rows({&*batch, 1})); !valid)
+  if (auto valid = sgd::validate_input(trained, sgd::InputSchema::from_rows({&*batch, 1}));
+      !valid) {
     return std::unexpected(valid.error());
+  }
   return JsonInput{std::move(*batch), std::move(*warnings)};
 }
 

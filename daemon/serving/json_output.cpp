@@ -73,8 +73,9 @@ class PredictionWriter {
     std::vector<double> by_class(model_.output_count());
     out += R"(,"contributions":{)";
     for (std::size_t i = 0; i < terms_.size(); ++i) {
-      for (std::size_t c = 0; c < by_class.size(); ++c)
+      for (std::size_t c = 0; c < by_class.size(); ++c) {
         by_class[c] = contributions[c * terms_.size() + i];
+      }
       http::append_key(out, terms_[i]);
       by_class.size() > 1 ? append_by_class("", by_class, out)
                           : http::append_json(out, by_class[0]);

@@ -160,8 +160,9 @@ void ModelServer::wait_for_signal() {
   signals_.async_wait([this](const boost::system::error_code& error, int signal) {
     if (error) return;
     if (signal == SIGINT && exit_code_) ::_exit(kInterrupted);
-    if (!exit_code_)
+    if (!exit_code_) {
       signal == SIGHUP && !terminal_.has_hung_up() ? reload_files() : shut_down(signal);
+    }
     wait_for_signal();
   });
 }
@@ -210,8 +211,9 @@ void ModelServer::finish_model_reload(sgd::Result<LoadedModel> loaded) {
 
 // Only JSON responses have room for warnings, so the log has this one too.
 void ModelServer::warn_of_shifted_probabilities() {
-  if (sgd::has_shifted_probabilities(model_.served->model()))
+  if (sgd::has_shifted_probabilities(model_.served->model())) {
     log_.warning("probabilities_shifted", {{"reason", sgd::kShiftedProbabilitiesWarning}});
+  }
 }
 
 }  // namespace hogwild::daemon

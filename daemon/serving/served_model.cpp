@@ -81,8 +81,9 @@ http::ModelSummary describe_interface(const sgd::LinearModel& model) {
   summary.link = sgd::to_string(sgd::traits(model.loss).link);
   summary.has_probabilities = sgd::validate_probability_support(model).has_value();
   const std::vector<std::string>& names = recipe != nullptr ? recipe->classes : model.class_names;
-  for (const float label : model.ascending_labels())
+  for (const float label : model.ascending_labels()) {
     summary.classes.push_back(sgd::format_label(label, names));
+  }
   if (!model.is_regression() && model.output_count() == 1) {
     summary.positive_class = sgd::format_label(model.labels.front(), names);
   }
@@ -123,8 +124,9 @@ http::PredictResult ServedModel::predict(const http::PredictionQuery& query,
     }
   }
   if (query.with_contributions) {
-    if (auto valid = sgd::validate_contribution_support(model_); !valid)
+    if (auto valid = sgd::validate_contribution_support(model_); !valid) {
       return api_error(ApiError::kInvalid, valid.error());
+    }
   }
   if (query.rows.starts_with("--") && query.rows.contains("\r\nContent-Disposition: form-data")) {
     return api_error(
@@ -164,8 +166,9 @@ ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query
   auto input = model_.recipe ? convert_json_records(*rows, *converter_, query.with_contributions)
                              : convert_json_features(*rows, model_.input());
   if (!input) return std::unexpected(input.error());
-  if (sgd::has_shifted_probabilities(model_))
+  if (sgd::has_shifted_probabilities(model_)) {
     input->warnings.emplace_back(sgd::kShiftedProbabilitiesWarning);
+  }
 
   counters.add_rows(input->rows.row_count());
   if (model_.recipe) counters.add_values(*model_.recipe, input->stats);
@@ -181,15 +184,18 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
       (query.from == RowFormat::kTextOrSvmlight && trained.format == sgd::InputFormat::kText)) {
     given.format = sgd::InputFormat::kText;
   }
-  if (const auto valid = sgd::validate_input(trained, given); !valid)
+  if (const auto valid = sgd::validate_input(trained, given); !valid) {
     return std::unexpected(valid.error() + suggest_request(query.rows));
-  if (const auto valid = sgd::validate_text_prefix(query.rows); !valid)
+  }
+  if (const auto valid = sgd::validate_text_prefix(query.rows); !valid) {
     return std::unexpected("body: " + valid.error());
+  }
   const auto input = parse_request_rows(sgd::TextBuffer::copy_of(query.rows), converter_,
                                         query.with_contributions);
   if (!input) return std::unexpected(input.error().message() + suggest_request(query.rows));
-  if (input->rows.row_count() == 0)
+  if (input->rows.row_count() == 0) {
     return std::unexpected("body: no rows to predict" + suggest_request(query.rows));
+  }
   if (const auto valid = validate_row_count(input->rows.row_count(), query); !valid) {
     return std::unexpected(valid.error());
   }

@@ -13,8 +13,9 @@ namespace hogwild::http {
 std::optional<Response> check_host(const Request& request, std::optional<std::string_view> host,
                                    const AccessPolicy& access) {
   for (const std::string header : {"Host", "Origin", "Authorization"}) {
-    if (request.count(header) > 1)
+    if (request.count(header) > 1) {
       return make_error_response(400, "the " + header + " header appears more than once");
+    }
   }
   if (request.count("Host") == 0 && request.version() > 10) {
     return make_error_response(400, "the Host header is missing");

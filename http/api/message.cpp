@@ -69,8 +69,9 @@ std::optional<Response> check_header(const Request& request, std::uint64_t conte
   const auto differs = [&](std::string_view name, std::string_view supported) {
     return request.count(name) > 0 && !ascii_iequal(request[name], supported);
   };
-  if (request.target().size() > kMaxTargetBytes)
+  if (request.target().size() > kMaxTargetBytes) {
     return make_error_response(414, "the path and query are too long");
+  }
   // With any other coding, it is unclear where the next request begins (RFC 9112, 6.1).
   if (differs("Transfer-Encoding", "chunked")) {
     return make_error_response(501, "only the transfer coding chunked is supported");

@@ -275,8 +275,9 @@ json::object describe_content(const Route& route) {
   if (route.response_type.contains('/')) return {{route.response_type, describe_text()}};
   json::object content = {{kJsonType, {{"schema", make_schema_ref(route.response_type)}}},
                           {"text/plain", describe_text()}};
-  if (route.response_type == "History" || route.response_type == "Predictions")
+  if (route.response_type == "History" || route.response_type == "Predictions") {
     content["text/csv"] = describe_text();
+  }
   if (route.response_type == "Timeline") content.erase("text/plain");
   return content;
 }

@@ -133,8 +133,9 @@ HandlerResult get_members(const ApiCall& call) {
 
 HandlerResult get_history(const ApiCall& call) {
   const auto since = call.get_integer<std::uint64_t>("since", 0, UINT64_MAX, 0);
-  if (!since)
+  if (!since) {
     return make_parameter_error("since", "a number of updates, as in a row of the history");
+  }
   History history = call.node().history();
   if (call.target.find("since")) {
     std::erase_if(history.points, [&](const auto& point) { return point.updates <= *since; });
@@ -260,8 +261,9 @@ HandlerResult make_action_response(const ApiResult<void>& outcome, unsigned stat
 
 HandlerResult post_stop(const ApiCall& call) {
   const auto reason = call.target.find("reason").value_or("requested");
-  if (!is_valid_stop_reason(reason))
+  if (!is_valid_stop_reason(reason)) {
     return make_parameter_error("reason", "a line of 1 to 200 bytes in UTF-8");
+  }
   return make_action_response(call.node().request_stop(reason), 202, {{"stopping", true}});
 }
 
@@ -342,8 +344,9 @@ constexpr Route kRoutes[] = {
 /// Returns the routes that `backend` supports.
 std::vector<Route> list_routes(PredictionBackend& backend) {
   std::vector<Route> routes(std::begin(kRoutes), std::end(kRoutes));
-  if (backend.as_node() == nullptr)
+  if (backend.as_node() == nullptr) {
     std::erase_if(routes, [](const Route& each) { return !each.is_shared; });
+  }
   return routes;
 }
 
@@ -415,8 +418,9 @@ std::optional<Response> check_parameters(const Route& found, ApiCall& call) {
   };
   auto& query = call.target.query;
   for (const auto& [name, value] : query) {
-    if (!is_known(name))
+    if (!is_known(name)) {
       return make_error_response(400, "unknown query parameter '" + to_printable(name) + "'");
+    }
     if (std::ranges::count(query, name, [](const auto& each) { return each.first; }) > 1) {
       return make_parameter_error(name, "given once");
     }
@@ -425,10 +429,12 @@ std::optional<Response> check_parameters(const Route& found, ApiCall& call) {
   const json::value body = parse_json(text);
   if (!body.is_object()) return make_error_response(400, "the body must be empty or a JSON object");
   for (const auto& [name, value] : body.get_object()) {
-    if (!is_known(name))
+    if (!is_known(name)) {
       return make_error_response(400, "unknown field in the JSON body: " + to_printable(name));
-    if (!value.is_string() && !value.is_number())
+    }
+    if (!value.is_string() && !value.is_number()) {
       return make_parameter_error(name, "a string or a number");
+    }
     if (call.target.find(name)) return make_parameter_error(name, "given once");
     query.emplace_back(
         name, value.is_string() ? std::string(value.get_string()) : format_json_value(value));
@@ -446,9 +452,10 @@ std::string toggle_version(std::string_view path) {
 RouteResult route_request(const Request& request, const AccessPolicy& access,
                           PredictionBackend& backend) {
   const auto target = parse_target(request.target());
-  if (!target)
+  if (!target) {
     return {"other", make_error_response(
                          400, "the request target must be a path with valid percent-encoding")};
+  }
   std::optional<std::string_view> host = target->authority;  // RFC 9112, 3.2.2
   if (!host && request.count("Host") > 0) host = request["Host"];
   if (auto error = check_host(request, host, access)) return {"other", std::move(*error)};

@@ -227,11 +227,13 @@ std::string format_text(const MemberList& list) {
   std::string failures;
   for (const MemberStatus& member : list.members) {
     ++counts[static_cast<std::size_t>(member.state)];
-    for (const std::string& role : member.roles)
+    for (const std::string& role : member.roles) {
       roles += to_printable(role + ": " + member.name) + '\n';
+    }
     std::string note = member.self ? "this node" : " ";
-    if (!member.suspected_by.empty())
+    if (!member.suspected_by.empty()) {
       note = "suspected by " + join_with_commas(member.suspected_by);
+    }
     if (member.exit_code) {
       note = fmt::format("exit code {}", *member.exit_code);
       failures += to_printable(member.name + " failed: " + member.failure.value_or("-")) + '\n';
@@ -293,8 +295,9 @@ std::string format_finishing(const FinishingInfo& finishing) {
   const std::vector<std::string>& names = finishing.working_nodes;
   std::string text = "exact pass " + std::to_string(finishing.pass);
   if (names.size() > kMaxNames) return text + " on " + std::to_string(names.size()) + " nodes";
-  for (std::size_t i = 0; i < names.size(); ++i)
+  for (std::size_t i = 0; i < names.size(); ++i) {
     text += (i == 0 ? " on " : ", ") + to_display(names[i]);
+  }
   return text;
 }
 
@@ -308,12 +311,14 @@ std::string format_status_summary(const NodeStatus& status, std::string_view sch
   add_row(summary, "waiting", {format_if_known("for {}", node.waiting_for)});
   add_cluster(summary, status.cluster, status.rounds);
   if (status.result) {
-    for (const auto& [label, text] : status.summary)
+    for (const auto& [label, text] : status.summary) {
       add_row(summary, to_printable(label), {to_printable(text)});
+    }
   } else if (status.run.id) {
     add_training(summary, status.run, status.training);
-    if (const auto& finishing = status.training.finishing)
+    if (const auto& finishing = status.training.finishing) {
       add_row(summary, "finish", {format_finishing(*finishing)});
+    }
     add_state(summary, status);
     add_row(summary, "stopped", {status.training.stop_reason.value_or("")});
   } else {

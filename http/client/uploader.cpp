@@ -162,8 +162,9 @@ class Uploader::UploadTask {
     }
     // A server may reject the file and close early. Its response says more than the write error.
     const AttemptResult response = co_await read_response(upload.name);
-    if (error && response.kind == AttemptResult::kRetryable)
+    if (error && response.kind == AttemptResult::kRetryable) {
       co_return make_retryable_error("interrupted the upload", error);
+    }
     co_return response;
   }
 

@@ -297,10 +297,11 @@ class Server::Session {
 
   asio::awaitable<bool> send(Response response, bool keep_alive = false, bool is_head = false) {
     auto body = BodyReader::open(std::move(response.body));
-    if (!body)
+    if (!body) {
       co_return co_await send(
           make_error_response(404, "the file no longer exists or cannot be read"), keep_alive,
           is_head);
+    }
     if (response.result_int() != 304) response.set("Content-Length", std::to_string(body->size()));
     std::string head = format_response_head(response, keep_alive);
     if (is_head) co_return co_await write(head);
@@ -444,8 +445,9 @@ void Server::drain(std::chrono::milliseconds timeout, std::move_only_function<vo
     return asio::post(shared_->timer.get_executor(), std::move(on_drained));
   }
   shared_->on_drained = std::move(on_drained);
-  for (ClientSlot* const slot : shared_->limiter.slots())
+  for (ClientSlot* const slot : shared_->limiter.slots()) {
     slot->is_idle ? slot->close() : slot->wake();
+  }
   shared_->timer.expires_after(timeout);
   shared_->timer.async_wait([shared = shared_](const Connection::Error& cancelled) {
     if (cancelled) return;

@@ -246,8 +246,9 @@ template <typename T>
                    {to_printable(name), from_json<typename T::value_type::second_type>(each)});
     }
   } else if (from.is_array()) {
-    for (const auto& each : from.get_array())
+    for (const auto& each : from.get_array()) {
       value.push_back(from_json<typename T::value_type>(each));
+    }
   }
   return value;
 }

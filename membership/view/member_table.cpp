@@ -95,8 +95,9 @@ void MemberTable::adjust_totals(const Member& member, bool add) {
 void TombstoneSet::add(Tombstone tombstone) {
   const std::uint64_t id = tombstone.short_id;
   const auto age = [](const auto& entry) { return std::pair(entry.second.since, entry.first); };
-  if (by_id_.size() == kMaxTombstones && !by_id_.contains(id))
+  if (by_id_.size() == kMaxTombstones && !by_id_.contains(id)) {
     by_id_.erase(std::ranges::min_element(by_id_, {}, age));
+  }
   by_id_[id] = std::move(tombstone);
 }
 

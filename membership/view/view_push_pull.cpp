@@ -73,8 +73,9 @@ View::ViewDiff View::reconcile(const std::vector<MemberSummary>& remote, std::ui
     } else if (const Tombstone* tombstone = tombstones_.find(summary.short_id);
                tombstone != nullptr &&
                precedence(tombstone->state, tombstone->incarnation) >= remote_precedence) {
-      if (!is_gone)
+      if (!is_gone) {
         add_updates({make_update(tombstone->state, summary.short_id, tombstone->incarnation)});
+      }
     } else if (!is_gone) {
       difference.wanted.push_back(summary.short_id);
     }

@@ -27,8 +27,9 @@ inline constexpr std::size_t kMaxKnots = (1U << kSplineLevels) + 1;
                                                       double number) {
   if (points.empty()) return 0;
   std::size_t first = 0;
-  for (std::size_t size = points.size(); size > 1; size -= size / 2)
+  for (std::size_t size = points.size(); size > 1; size -= size / 2) {
     first += points[first + size / 2] <= number ? size / 2 : 0;
+  }
   return static_cast<std::uint32_t>(first) + (points[first] <= number ? 1U : 0U);
 }
 

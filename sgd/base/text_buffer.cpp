@@ -61,8 +61,9 @@ std::string quote_value(std::string_view text, bool escape_non_ascii, std::size_
 std::uint64_t count_newlines(std::string_view text) {
   // memchr is several times as fast as std::count for lines of usual length.
   std::uint64_t count = 0;
-  for (auto at = text.find('\n'); at != std::string_view::npos; at = text.find('\n', at + 1))
+  for (auto at = text.find('\n'); at != std::string_view::npos; at = text.find('\n', at + 1)) {
     ++count;
+  }
   return count;
 }
 

@@ -69,8 +69,9 @@ RunStatus Run::status(Instant now) const {
   if (!run_) return status;
   status.lacks_coordinator =
       rounds() && phase() <= Phase::kStopped && rounds()->lacks_coordinator(now);
-  if (!status.lacks_coordinator)
+  if (!status.lacks_coordinator) {
     status.coordinator = rounds() ? rounds()->coordinator() : coordinator();
+  }
   status.rate_limit = run_->feeder.rate_limit();
   status.elapsed_s = run_->elapsed_s(now);
   status.rows_missing = run_->rows_missing();
@@ -79,11 +80,13 @@ RunStatus Run::status(Instant now) const {
 
   status.cluster_rate = status.local_rate = run_->feeder.rate();
   for (const auto& [id, peer] : peers().in_run()) {
-    if (peer.heartbeat.phase == Phase::kTraining)
+    if (peer.heartbeat.phase == Phase::kTraining) {
       status.cluster_rate += static_cast<double>(peer.heartbeat.running->rate);
+    }
   }
-  if (const double limit = spec()->settings.max_time_s; limit > 0)
+  if (const double limit = spec()->settings.max_time_s; limit > 0) {
     status.remaining_s = std::max(0.0, limit - status.elapsed_s);
+  }
   if (const double limit = spec()->max_updates(); limit > 0 && status.cluster_rate > 0) {
     const double updates = limit - static_cast<double>(run_->updates() - run_->repeated_updates());
     status.remaining_s =
@@ -127,8 +130,9 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
   // A restart makes up for an interruption, missing rows or a skipped step. Any other end is final.
   if (phase() >= Phase::kConfirmed) {
     const std::optional<Shortfall> shortfall = judge_record().shortfall;
-    if (!shortfall || shortfall == Shortfall::kDiverged || shortfall == Shortfall::kOverflowed)
+    if (!shortfall || shortfall == Shortfall::kDiverged || shortfall == Shortfall::kOverflowed) {
       copy->state.final_record = final_record();
+    }
   }
   if (stop_order() && (stop_order()->reason == StopReason::kInterrupted ||
                        stop_order()->reason == StopReason::kDataMissing)) {
@@ -190,22 +194,25 @@ void Run::on_workers_stopped(WorkerChannel& workers, Instant now, RunOutbox& out
   if (lifecycle().state() == Lifecycle::State::kTraining) local_.lifecycle().stop_workers(now, out);
   if (!has_overflowed_) run_->mode().publish_rest(workers.pending, now, out);
   local_.lifecycle().on_workers_stopped(now);
-  if (auto next = std::exchange(next_run_, std::nullopt))
+  if (auto next = std::exchange(next_run_, std::nullopt)) {
     on_run_prepared(std::move(*next), SnapshotSource::kDonor, now, out);
+  }
 }
 
 void Run::on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out) {
   auto outcome = run_ ? run_->evaluator().complete(report) : std::nullopt;
   if (!outcome) return;
   on_input(now);
-  if (outcome->kind != EvaluationKind::kPeriodic)
+  if (outcome->kind != EvaluationKind::kPeriodic) {
     return run_->termination.on_evaluated(report, std::move(*outcome), now, out);
+  }
   run_->stop_rules.on_evaluated(std::move(*outcome), now, out);
 }
 
 void Run::start_reduction(std::uint64_t evaluation, ReduceRequest request, Instant now) {
-  if (run_->evaluator().is_busy_with(evaluation))
+  if (run_->evaluator().is_busy_with(evaluation)) {
     run_->final_reductions.start(std::move(request), now);
+  }
   on_input(now);
 }
 
@@ -218,8 +225,9 @@ void Run::on_datagram(PeerId from, std::span<const std::byte> payload, Instant n
     case MessageType::kDelta:
       return on_delta(payload, now, out);
     case MessageType::kHeartbeat:
-      if (const auto heartbeat = decode<Heartbeat>(payload))
+      if (const auto heartbeat = decode<Heartbeat>(payload)) {
         return on_heartbeat(from, *heartbeat, now, out);
+      }
       break;
     case MessageType::kNack:
       if (const auto nack = decode<Nack>(payload)) {

@@ -33,8 +33,9 @@ class VersionVectorRotation {
         retired_(replica.next_retired_entries(kRetiredOriginsPerHeartbeat)),
         turn_(first_turn) {
     for (const VersionVectorEntry& entry : all_) {
-      if (entry.origin != self_)
+      if (entry.origin != self_) {
         (peers.find_owner(entry.origin) != 0 ? live_ : ended_).push_back(entry);
+      }
     }
   }
 
@@ -120,8 +121,9 @@ Instant Run::send_heartbeats_if_due(Instant now, RunOutbox& out) {
 }
 
 RowState Run::row_state() const {
-  if (local_.will_train())
+  if (local_.will_train()) {
     return run_ && !run_->can_train() ? RowState::kEncoding : RowState::kReady;
+  }
   if (!options().brings_rows()) return RowState::kNone;
   return local_.data() ? RowState::kEmpty : RowState::kLoading;
 }
@@ -205,8 +207,9 @@ void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& 
             : 0;
     heartbeat.knows_receiver_leaves = peer.heartbeat.is_leaving;
     if (rotation) rotation->choose(peer, heartbeat.running->version_vector);
-    for (Bytes& fragment : encode_heartbeat(heartbeat))
+    for (Bytes& fragment : encode_heartbeat(heartbeat)) {
       out.datagrams.push_back({id, std::move(fragment)});
+    }
   }
 }
 

@@ -17,9 +17,10 @@ namespace {
 std::size_t estimate_snapshot_bytes(const RunPlan& plan) {
   constexpr std::size_t kBytesPerCell = 12;
   std::size_t cells = plan.data->initial ? plan.data->initial->model.weight.size() : 0;
-  for (const auto& summary : plan.summaries)
+  for (const auto& summary : plan.summaries) {
     cells +=
         summary->columns.features.size() * std::max<std::size_t>(1, summary->labels.classes.size());
+  }
   return kBytesPerCell * cells;
 }
 
@@ -55,8 +56,9 @@ void Run::request_rows(RunOutbox& out) {
   if (local_.awaits_data() || !options().is_trainer || !lifecycle().is_staying()) return;
   if (!run_ || run_->has_encoded_rows()) return;
   // Downloaded rows arrive encoded.
-  if (run_->will_train() || run_->spec().is_read_in_parts())
+  if (run_->will_train() || run_->spec().is_read_in_parts()) {
     local_.request_data(command::EncodeRows{}, out);
+  }
 }
 
 void Run::start_workers_if_ready(Instant now, RunOutbox& out) {

@@ -113,8 +113,10 @@ void Run::maintain_run(Instant now, RunOutbox& out) {
     return run_->spec().settings.divides_rows() && peer.heartbeat.has_train() &&
            !peers().is_fresh(peer, now) && now - peer.last_heartbeat_at < kStallDelay;
   };
-  if (!final_record() && (run_->find_wait_for_partitions() || peers().any_in_run(is_silent_owner)))
+  if (!final_record() &&
+      (run_->find_wait_for_partitions() || peers().any_in_run(is_silent_owner))) {
     run_->discount_pause(now - last_tick_at_, now);
+  }
   run_->continue_evaluation(now, out);
   if (final_record()) run_->final_reductions.abandon(out);
 }
@@ -164,21 +166,25 @@ std::optional<Wait> Run::find_training_wait(Instant now) {
     return wait;
   }
   const auto has_train = [](const Peer& peer) { return peer.heartbeat.has_train(); };
-  if (run_->downloads.contains(DataSplit::kTrain) && !run_->can_train())
+  if (run_->downloads.contains(DataSplit::kTrain) && !run_->can_train()) {
     return peers().wait_for_transfer("the rows of the run", peers().filter_in_run(has_train));
-  if (rounds() != nullptr && rounds()->lacks_coordinator(now))
+  }
+  if (rounds() != nullptr && rounds()->lacks_coordinator(now)) {
     return Wait{Wait::Reason::kPeers, "the members of the run", /*ends_by_itself=*/true};
+  }
 
-  if (now - std::max(last_update_at_, run_->entered_at()) < timeouts().extended(kStallDelay))
+  if (now - std::max(last_update_at_, run_->entered_at()) < timeouts().extended(kStallDelay)) {
     return std::nullopt;
+  }
   // Under --rate, any time may pass between two updates.
   const auto is_limited = [](const Peer& peer) {
     return peer.heartbeat.running && peer.heartbeat.running->rate_limit;
   };
   const auto trainers = peers().filter_in_run(
       [](const Peer& peer) { return peer.heartbeat.rows != RowState::kNone; });
-  if (trainers.empty() || run_->feeder.rate_limit() || peers().any_in_run(is_limited))
+  if (trainers.empty() || run_->feeder.rate_limit() || peers().any_in_run(is_limited)) {
     return std::nullopt;
+  }
   return Wait{Wait::Reason::kPeers, "updates from " + peers().format_names(trainers)};
 }
 

@@ -65,8 +65,9 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
     });
     return FetchTarget{{TransferKind::kSnapshot, target}, std::move(donors), /*is_for_all=*/true};
   }
-  if (auto donors = bootstrap_.list_job_donors(last_tick_at_); !donors.empty())
+  if (auto donors = bootstrap_.list_job_donors(last_tick_at_); !donors.empty()) {
     return FetchTarget{{TransferKind::kJob, 0}, std::move(donors)};
+  }
   if (!run_) return std::nullopt;
   const RunId run = run_->spec().id;
   if (auto donors = run_->anti_entropy.donors(); !donors.empty()) {
@@ -82,8 +83,9 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
     const TransferKind kind = has_model ? TransferKind::kBriefReport : TransferKind::kReport;
     if (!donors.empty()) return FetchTarget{{kind, run}, std::move(donors), /*is_for_all=*/true};
   }
-  if (auto donors = run_->find_members_ahead_in_finish(); !donors.empty())
+  if (auto donors = run_->find_members_ahead_in_finish(); !donors.empty()) {
     return FetchTarget{{TransferKind::kReport, run}, std::move(donors), /*is_for_all=*/true};
+  }
   return std::nullopt;
 }
 
@@ -102,8 +104,9 @@ void Run::fetch_missing_state(Instant now, RunOutbox& out) {
 
 void Run::on_job(FetchResult fetched, Instant now, RunOutbox& out) {
   auto received = decode<Job>(fetched.chunks);
-  if (!received || !received->is_stated)
+  if (!received || !received->is_stated) {
     return local_.peers().record_response(fetched.from, false, now);
+  }
   local_.load_rows(std::move(*received), out);
 }
 
@@ -213,8 +216,9 @@ void Run::serve_readers(Instant now, RunOutbox& out) {
 
 void Run::encode_snapshot_for_readers(Instant now, RunOutbox& out) {
   // A member that is about to leave this run, or is missing the final state, has no snapshot.
-  if (lifecycle().target_run() != 0 || (final_record() && phase() < Phase::kConfirmed))
+  if (lifecycle().target_run() != 0 || (final_record() && phase() < Phase::kConfirmed)) {
     return donors_[TransferKind::kSnapshot].set_copy({}, now);
+  }
   auto copy = try_copy_run(now);
   if (!copy) return local_.ticks().wake_at(now);  // The next tick copies another slice.
   copy->state.final_record = final_record();

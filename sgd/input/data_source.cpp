@@ -61,8 +61,9 @@ std::expected<void, std::string> parse_settings(std::string_view text, DataSourc
   // Split at the last '?', so a directory name may contain one if another follows.
   const bool is_synthetic = source.kind == Kind::kSynthetic;
   source.path = text.substr(0, is_synthetic ? text.find('?') : text.rfind('?'));
-  if (is_synthetic && source.path != "rcv1")
+  if (is_synthetic && source.path != "rcv1") {
     return std::unexpected("the only synthetic set is synth:rcv1");
+  }
   if (source.path.empty()) return std::unexpected(fmt::format("no directory; {}", kSourceSyntax));
   text.remove_prefix(std::min(source.path.size() + 1, text.size()));
   for (std::set<std::string_view> seen; !text.empty();) {
@@ -102,8 +103,9 @@ DataSource file_source(const std::string& path, std::optional<InputFormat> forma
 
 std::string DataSource::name() const {
   const char* const split_name = split == DataSplit::kTrain ? "train" : "test";
-  if (kind == Kind::kSynthetic)
+  if (kind == Kind::kSynthetic) {
     return fmt::format("synth:rcv1?n={}&seed={}&part={}", rows, seed, split_name);
+  }
   if (kind == Kind::kNpy) return text;
   if (kind != Kind::kLyrl2004) return path;
   return fmt::format("lyrl2004:{}?{}part={}", path, topic.empty() ? "" : "topic=" + topic + "&",
@@ -119,8 +121,9 @@ std::expected<DataSource, std::string> parse_data_source(std::string_view text,
   if (text.empty()) return fail(kSourceSyntax);
   if (text.contains('\0')) return fail("a path cannot contain a zero byte");
   const bool is_synthetic = text.starts_with("synth:");
-  if (!is_synthetic && !text.starts_with("lyrl2004:"))
+  if (!is_synthetic && !text.starts_with("lyrl2004:")) {
     return file_source(std::string(text), format);
+  }
   DataSource source{.kind = is_synthetic ? Kind::kSynthetic : Kind::kLyrl2004,
                     .text = std::string(text),
                     .split = default_split};
@@ -131,8 +134,10 @@ std::expected<DataSource, std::string> parse_data_source(std::string_view text,
 
 bool is_table_by_name(const std::string& text, std::optional<InputFormat> format) {
   const bool may_be_arrays = text.contains(',') || text.ends_with(".npy");
-  if (text.empty() || may_be_arrays || text.starts_with("synth:") || text.starts_with("lyrl2004:"))
+  if (text.empty() || may_be_arrays || text.starts_with("synth:") ||
+      text.starts_with("lyrl2004:")) {
     return false;
+  }
   const std::string first = list_files(text).front();
   return format || has_csv_ending(first) || first.ends_with(".parquet");
 }

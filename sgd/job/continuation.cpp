@@ -133,8 +133,9 @@ void import_expansion(const LossExpansion& saved, const RunSpec& spec, double un
   }
   prior.head.resize(saved.head_size, saved.head_size);
   for (std::uint32_t a = 0; a < saved.head_size; ++a) {
-    for (std::uint32_t b = 0; b < saved.head_size; ++b)
+    for (std::uint32_t b = 0; b < saved.head_size; ++b) {
       prior.head(b, a) = scales[a] * scales[b] * saved.head[packed_index(a, b)];
+    }
   }
 }
 
@@ -171,11 +172,13 @@ void guess_expansion(const RunSpec& spec, const Problem& problem, LaplacePrior& 
 /// only for their share. Test: test_daily_tables_are_as_good_as_all_at_once.
 std::vector<double> inherit_penalty_scales(std::vector<double> scales, const RunSpec& spec) {
   if (!spec.settings.is_lambda_automatic || spec.settings.l1 > 0.0 ||
-      plan_selection(spec) == L2Selection::kEvidence)
+      plan_selection(spec) == L2Selection::kEvidence) {
     return {};
+  }
   if (is_small_model(spec.layout().features(), spec.layout().outputs())) return scales;
-  for (double& scale : scales)
+  for (double& scale : scales) {
     scale = std::max(scale, std::pow(scale, 1.0 - compute_new_share(spec)));
+  }
   return scales;
 }
 
@@ -201,8 +204,9 @@ DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encodi
   }
   // The rare features of text are not scaled.
   std::size_t count = columns.entries.size();
-  while (count > kMaxSparseTableColumns && columns.entries[count - 1].share < kRareFraction)
+  while (count > kMaxSparseTableColumns && columns.entries[count - 1].share < kRareFraction) {
     --count;
+  }
   for (std::uint32_t j = 0; j < count; ++j) {
     const ValueSketch sketch = columns.describe(j);
     profile.sizes.push_back(static_cast<std::uint32_t>(sketch.size()));
@@ -219,8 +223,9 @@ DataSummary summarize_earlier_rows(const InitialModel& initial, const DataSummar
   const LinearModel& model = initial.model;
   TrainingState assumed;
   if (!model.state) {
-    for (const FeatureSize& feature : new_rows.columns.features)
+    for (const FeatureSize& feature : new_rows.columns.features) {
       assumed.features.push_back(feature.id);
+    }
     assumed.profile = make_profile(new_rows, {model.ascending_labels(), model.is_multilabel});
   }
   const TrainingState& state = model.state ? *model.state : assumed;
@@ -324,8 +329,9 @@ void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& prob
       .diagonal = zeros,
       .centres = zeros,
       .head_index = std::vector(problem.size.parameters(), LaplacePrior::kNotInHead)};
-  for (std::uint32_t c = 0; c < weights.output_count(); ++c)
+  for (std::uint32_t c = 0; c < weights.output_count(); ++c) {
     prior.origin[c] = (weights.bias[c] - centre) / unit;
+  }
   prior.origin.tail(count) = Eigen::VectorXd::Map(weights.w.data(), count) / unit;
   if (const LossExpansion* saved = find_expansion(spec)) {
     import_expansion(scale_loss(restore_expansion(spec.initial->model), 1.0 / rate), spec, unit,

@@ -184,8 +184,9 @@ void code(Codec& codec, DataSummary& summary) {
 
 InputSchema DataSummary::schema() const {
   InputSchema schema{.array_columns = array_columns, .rows = rows(), .nonzeros = columns.nonzeros};
-  for (const FeatureSize& feature : columns.features)
+  for (const FeatureSize& feature : columns.features) {
     schema.feature_count = std::max(schema.feature_count, feature.id + 1);
+  }
   return schema;
 }
 

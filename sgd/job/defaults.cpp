@@ -18,16 +18,18 @@ double mean_squared_norm(const RunSpec& spec) {
   double sum = 0.0;
   const float absent = compute_preconditioner({0.0}, spec.constants.rows).front();
   for (const double root : spec.constants.preconditioner) {
-    if (root > absent)
+    if (root > absent) {
       sum += std::min(1.0, std::ldexp(root * root, -2 * spec.constants.scale_exponent));
+    }
   }
   return sum;
 }
 
 Finish choose_finish(const RunSpec& spec) {
   const RunSettings& settings = spec.settings;
-  if (settings.solver == SolverKind::kSgd || (spec.nonzeros == 0 && !spec.initial))
+  if (settings.solver == SolverKind::kSgd || (spec.nonzeros == 0 && !spec.initial)) {
     return Finish::kNone;
+  }
   if (spec.initial && !can_revise_lambda(spec)) return Finish::kExact;
   return settings.is_lambda_automatic && settings.l1 == 0 ? Finish::kExactWithLambda
                                                           : Finish::kExact;
@@ -107,8 +109,9 @@ void apply_defaults(RunSpec& spec) {
     settings.epochs = 0;
     settings.updates = 1;
   }
-  if (!settings.has_length() && spec.nonzeros > 0)
+  if (!settings.has_length() && spec.nonzeros > 0) {
     settings.epochs = choose_epochs(spec, measure_problem(spec));
+  }
 }
 
 }  // namespace hogwild::sgd

@@ -82,8 +82,9 @@ std::vector<std::uint32_t> find_penalty_groups(const Recipe& recipe,
     if (counts.listed > 0) by_first_feature[layout.columns[i].listed] = group;
   }
   std::vector<std::uint32_t> groups;
-  for (const std::uint32_t id : features)
+  for (const std::uint32_t id : features) {
     groups.push_back(std::prev(by_first_feature.upper_bound(id))->second);
+  }
   return groups;
 }
 
@@ -101,8 +102,9 @@ std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec) {
 std::vector<double> choose_first_scales(const RunSpec& spec) {
   constexpr double kCrossScale = 0.5;
   if (!spec.recipe || spec.recipe->crosses.empty() ||
-      plan_selection(spec) != L2Selection::kValidation)
+      plan_selection(spec) != L2Selection::kValidation) {
     return {};
+  }
   std::vector<double> scales(kFirstCrossGroup, 1.0);
   scales.resize(kFirstCrossGroup + spec.recipe->crosses.size(), kCrossScale);
   return scales;

@@ -51,8 +51,9 @@ std::vector<double> unstandardize_intercepts(const Weights& weights, const RunCo
     const double mean = constants.subtracted_mean(index);
     if (mean == 0.0) continue;
     const double scale = constants.total_scale(index);
-    for (std::size_t c = 0; c < outputs; ++c)
+    for (std::size_t c = 0; c < outputs; ++c) {
       intercept[c] -= converter.convert(weights.w[index * outputs + c], scale) * mean;
+    }
   }
   return intercept;
 }
@@ -143,8 +144,9 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
   model.term_means = terms.means;
   model.column_shares = terms.shares;
   if (constants.positive == 0) {
-    for (auto* numbers : {&model.weight, &model.intercept, &model.term_means})
+    for (auto* numbers : {&model.weight, &model.intercept, &model.term_means}) {
       std::ranges::transform(*numbers, numbers->begin(), std::negate());
+    }
   }
   model.threshold = spec.settings.threshold;
   model.recipe = spec.recipe;

@@ -85,8 +85,9 @@ UpdateRule RunSpec::rule() const {
       std::ldexp(settings.lambda, 2 * constants.scale_exponent) * target.unit * target.unit / scale;
   std::vector<float> preconditioner = constants.preconditioner;
   // These features then take the steps that they would take with their deviation as their unit.
-  for (const OutlierFeature& outlier : constants.outliers)
+  for (const OutlierFeature& outlier : constants.outliers) {
     preconditioner[outlier.index] *= outlier.ratio;
+  }
   return {
       .loss = settings.loss,
       .has_bias = settings.bias,

@@ -40,8 +40,9 @@ std::vector<Partition> RunSpec::partitions() const {
   if (!partitions.empty()) return partitions;
   // Rows that all members have are cut into a few hundred ranges of whole blocks.
   const std::uint64_t step = std::max<std::uint64_t>(std::bit_floor(constants.rows / 256), 256);
-  for (std::uint64_t first = 0; first < constants.rows; first += step)
+  for (std::uint64_t first = 0; first < constants.rows; first += step) {
     partitions.push_back({first, std::min(step, constants.rows - first)});
+  }
   return partitions;
 }
 
@@ -148,8 +149,9 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   if (spec.settings.is_split ? spec.settings.is_sharded : spec.constants.files_id != 0) {
     return std::unexpected("the --split setting does not match the run's data");
   }
-  if (spec.settings.is_sharded == spec.constants.shards.empty())
+  if (spec.settings.is_sharded == spec.constants.shards.empty()) {
     return std::unexpected("the --shard setting does not match the run's data");
+  }
   if (spec.settings.divides_rows() && spec.block_count() > BlockCounts::kMaxBlocksPerEpoch) {
     return std::unexpected(std::to_string(spec.constants.rows) +
                            " rows are too many to divide; the limit is 17 billion");
@@ -171,8 +173,9 @@ std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   }
   if (const auto threshold = spec.settings.threshold) {
     if (!labels.is_binary() || !traits(spec.settings.loss).has_probabilities() ||
-        !is_valid_threshold(*threshold))
+        !is_valid_threshold(*threshold)) {
       return std::unexpected(kThresholdRequirement);
+    }
   }
   return validate_class_weights(spec.settings.class_weight, labels, list_class_names(spec.recipe));
 }

@@ -24,8 +24,9 @@ Result<std::optional<std::vector<ClassCount>>> count_classes(const RowSelection&
     if (!classes.try_emplace(label, ClassCount{label}).second) return;
     has_fraction |= label != std::nearbyint(label);
     const bool are_numbers = may_be_targets && has_fraction && classes.size() > 2;
-    if (are_numbers || classes.size() > kMaxOutputs || std::abs(label) > kMaxClassLabel)
+    if (are_numbers || classes.size() > kMaxOutputs || std::abs(label) > kMaxClassLabel) {
       unfit = label;
+    }
   };
   for (const RowBatch& batch : rows.batches()) {
     for (std::size_t row = 0; row < batch.label.size(); ++row) {
@@ -59,16 +60,19 @@ ValueSketch sketch_targets(const RowSelection& rows, std::span<const ClassCount>
   } else {
     rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
       const double weight = batch.row_weight(row);
-      if (weight > 0.0)
+      if (weight > 0.0) {
         targets.push_back({batch.label[row], kind == LabelKind::kCounts ? weight : 1.0});
-      if (targets.size() >= kMaxBufferedTargets)
+      }
+      if (targets.size() >= kMaxBufferedTargets) {
         targets = compress_values(std::move(targets), 2 * kTargetResolution);
+      }
     });
   }
   if (kind == LabelKind::kCounts) {
     const double total = measure_moments(targets).weight();
-    for (WeightedValue& target : targets)
+    for (WeightedValue& target : targets) {
       target.weight *= static_cast<double>(rows.row_count()) / total;
+    }
   }
   return compress_values(std::move(targets), kTargetResolution);
 }
@@ -81,8 +85,9 @@ Result<LabelSummary> summarize_labels(const RowSelection& rows, LabelKind kind) 
   for (const RowBatch& batch : rows.batches()) {
     Result<void> valid = validate_weights(batch);
     if (valid) valid = validate_targets(batch, kind);
-    if (valid && !labels.is_multilabel)
+    if (valid && !labels.is_multilabel) {
       valid = validate_single_labels(batch, labels.may_be_classes ? "a class" : "a number");
+    }
     if (!valid) return std::unexpected(valid.error());
   }
   if (labels.may_be_classes) {

@@ -103,8 +103,9 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
   const bool has_offset =
       settings.bias && (kind == LabelKind::kRegression || kind == LabelKind::kGuess);
   if (is_regression) return LabelEncoding::regression(has_offset ? choose_offset(all) : 0.0);
-  if (auto valid = validate_declared_labels(labels, settings.labels); !valid)
+  if (auto valid = validate_declared_labels(labels, settings.labels); !valid) {
     return std::unexpected("a shard has " + valid.error());
+  }
   std::set<float> classes(settings.labels.begin(), settings.labels.end());
   std::set<float> trained = classes;
   for (const ClassCount& count : labels.classes) {
@@ -119,8 +120,9 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
                     all.rows(), format_label(*trained.begin(), list_class_names(recipe))));
   }
   if (!labels.is_multilabel && settings.labels.empty()) {
-    if (auto valid = validate_class_count(classes.size(), all.rows()); !valid)
+    if (auto valid = validate_class_count(classes.size(), all.rows()); !valid) {
       return std::unexpected(valid.error());
+    }
   }
   return LabelEncoding{{classes.begin(), classes.end()}, labels.is_multilabel};
 }
@@ -164,8 +166,9 @@ std::expected<std::uint32_t, std::string> choose_positive(const RunSettings& set
 /// Checks that the rows of `all` have the groups that `recipe` declares, and enough of them.
 std::expected<void, std::string> validate_groups(const DataSummary& all, const SharedRecipe& recipe,
                                                  bool is_update) {
-  if (all.groups.empty() && recipe && recipe->has_column(&ColumnTraits::is_group))
+  if (all.groups.empty() && recipe && recipe->has_column(&ColumnTraits::is_group)) {
     return std::unexpected("the rows lack the group column of the model or the recipe");
+  }
   // An update does not choose λ by its groups.
   if (is_update || all.groups.empty() || all.groups.size() == kMinGroups) return {};
   return std::unexpected(fmt::format(
@@ -176,8 +179,9 @@ std::expected<void, std::string> validate_groups(const DataSummary& all, const S
 /// Returns the segments of all summaries, in the order of the files.
 std::vector<SegmentSummary> merge_segments(std::span<const DataSummary* const> summaries) {
   std::vector<SegmentSummary> segments;
-  for (const DataSummary* summary : summaries)
+  for (const DataSummary* summary : summaries) {
     segments.insert(segments.end(), summary->segments.begin(), summary->segments.end());
+  }
   std::ranges::sort(segments, {}, &SegmentSummary::index);
   return segments;
 }
@@ -312,9 +316,10 @@ std::expected<RunConstants, std::string> merge_summaries(
   constants.has_groups = !all.groups.empty();
   auto valid = validate_widths(parts, all.array_columns);
   if (valid) valid = validate_groups(all, recipe, initial != nullptr);
-  if (std::ranges::any_of(parts,
-                          [&](auto* part) { return part->groups.empty() == constants.has_groups; }))
+  if (std::ranges::any_of(
+          parts, [&](auto* part) { return part->groups.empty() == constants.has_groups; })) {
     return std::unexpected(kMixedGroupsMessage);
+  }
   if (!valid) return std::unexpected(valid.error());
   if (initial != nullptr) {
     valid = validate_declared_labels(all.labels, initial->model.ascending_labels());
@@ -341,12 +346,14 @@ std::expected<RunConstants, std::string> merge_summaries(
   const auto positive = choose_positive(settings, constants, list_class_names(recipe));
   if (!positive) return std::unexpected(positive.error());
   constants.positive = *positive;
-  if (settings.holdout > 0 && !constants.segments.empty())
+  if (settings.holdout > 0 && !constants.segments.empty()) {
     valid = hold_out_of_segments(settings.holdout, constants);
+  }
   if (!valid) return std::unexpected(valid.error());
   if (settings.is_sharded) {
-    for (const DataSummary* part : parts)
+    for (const DataSummary* part : parts) {
       constants.shards.push_back({part->fingerprint, part->rows()});
+    }
   }
   return constants;
 }

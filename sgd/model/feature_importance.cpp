@@ -53,8 +53,9 @@ class EffectMatrix {
     centre_categories();
     const std::vector<double> spreads = cap_word_spreads();
     for (std::size_t i = 0; i < info.features.size(); ++i) {
-      for (std::size_t k = i * outputs_; k < (i + 1) * outputs_; ++k)
+      for (std::size_t k = i * outputs_; k < (i + 1) * outputs_; ++k) {
         effects_[k] = has_effect(i) ? effects_[k] * spreads[i] : 0.0;
+      }
     }
   }
 
@@ -122,8 +123,9 @@ class EffectMatrix {
           sum += info_.frequency[i] * effects_[i * outputs_ + c];
           rows += info_.frequency[i];
         }
-        for (const std::size_t i : features)
+        for (const std::size_t i : features) {
           effects_[i * outputs_ + c] -= sum / std::max(1.0, rows);
+        }
       }
     }
   }
@@ -161,8 +163,9 @@ std::vector<double> compute_scores(const LinearModel& model, const ScoreLine& li
   for (const auto [feature, value] : line.parts) {
     const auto found = std::ranges::equal_range(model.feature, feature);
     const auto row = static_cast<std::size_t>(found.begin() - model.feature.begin());
-    for (std::size_t c = 0; c < outputs && !found.empty(); ++c)
+    for (std::size_t c = 0; c < outputs && !found.empty(); ++c) {
       scores[c] += value * model.weight[row * outputs + c];
+    }
   }
   return scores;
 }
@@ -222,8 +225,9 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   out.reserve(typical_line_bytes * model.nonzero_weights());
   std::vector<std::string> label_fields(outputs);
   if (is_named || outputs > 1) {
-    for (std::size_t c = 0; c < outputs; ++c)
+    for (std::size_t c = 0; c < outputs; ++c) {
       append_field(escape_formula(output_name(model, c, info)), label_fields[c] += ',');
+    }
   }
   const auto append_lines = [&](std::optional<std::uint32_t> id, const double* weight,
                                 std::string_view name, const double* effect, const Column* number) {
@@ -244,8 +248,9 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   };
   if (!model.intercept.empty()) append_lines(0, model.intercept.data(), {}, nullptr, nullptr);
   if (!is_named) {
-    for (std::size_t i = 0; i < model.feature.size(); ++i)
+    for (std::size_t i = 0; i < model.feature.size(); ++i) {
       append_lines(model.feature[i] + 1, &model.weight[i * outputs], {}, nullptr, nullptr);
+    }
     return out;
   }
   const EffectMatrix effects(model, info);
@@ -267,9 +272,10 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
   const std::vector<double> zeros(outputs);
   const std::vector<const Column*> numbers = list_number_columns(model.recipe);
   for (std::uint32_t feature = 0; feature < numbers.size(); ++feature) {
-    if (!std::ranges::binary_search(model.feature, feature))
+    if (!std::ranges::binary_search(model.feature, feature)) {
       append_lines(feature + 1, zeros.data(), numbers[feature]->name,
                    info.spread.empty() ? nullptr : zeros.data(), numbers[feature]);
+    }
   }
   const TermLayout layout(*model.recipe);
   for (std::size_t i = 0; i < model.recipe->columns.size(); ++i) {
@@ -278,9 +284,10 @@ std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
       append_lines(std::nullopt, &model.term_means[layout.first_slot(i) * outputs],
                    column.name + "@unseen", nullptr, nullptr);
     }
-    for (const ScoreLine& line : column.list_score_lines(layout.features().columns[i]))
+    for (const ScoreLine& line : column.list_score_lines(layout.features().columns[i])) {
       append_lines(std::nullopt, compute_scores(model, line).data(), column.name + line.suffix,
                    nullptr, nullptr);
+    }
   }
   return out;
 }
@@ -306,8 +313,9 @@ std::vector<FeatureImportance> rank_features(const LinearModel& model, const Fea
 }
 
 std::vector<FeatureImportance> rank_words(const LinearModel& model, const FeatureInfo& info) {
-  if (std::ranges::count(info.features, FeatureRole::kWord, &FeatureDescription::role) == 0)
+  if (std::ranges::count(info.features, FeatureRole::kWord, &FeatureDescription::role) == 0) {
     return {};
+  }
   return list_largest_effects(model, info, FeatureRole::kWord);
 }
 

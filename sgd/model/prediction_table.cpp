@@ -54,8 +54,9 @@ class TableJoiner {
       }
     }
     if (has_contributions_) {
-      for (const std::string& key : predictor_.list_contribution_keys('_'))
+      for (const std::string& key : predictor_.list_contribution_keys('_')) {
         add("contribution_" + key);
+      }
     }
     std::string line;
     for (const std::string& name : names) append(name, line);
@@ -89,8 +90,9 @@ class TableJoiner {
       ++next;
       if (!row.labels.empty()) append(escape_formula(predictor_.label_name(row.labels[0])), out);
       const bool has_scores = format_ == PredictionFormat::kScores || row.labels.empty();
-      for (const double number : has_scores ? row.scores : row.probabilities)
+      for (const double number : has_scores ? row.scores : row.probabilities) {
         append(format_score(number), out);
+      }
       for (const double number : row.contributions) append(format_score(number), out);
       out.back() = '\n';
     });
@@ -124,8 +126,9 @@ class TableJoiner {
 Result<std::string> predict_batch(const RowBatch& batch, const Predictor& predictor,
                                   PredictionFormat format) {
   std::optional<TableJoiner> joiner;
-  if (can_predict_table(predictor.model()))
+  if (can_predict_table(predictor.model())) {
     joiner.emplace(predictor, format, batch, TableFormat::kCsv);
+  }
   std::string lines = joiner ? joiner->format_header(*predictor.model().recipe) : "";
   const auto stats =
       joiner ? joiner->join(batch, lines) : predictor.predict_lines(batch, format, lines);
@@ -165,8 +168,9 @@ Result<PredictionStats> predict_source(Source& source, const std::string& name,
   };
   const auto done = stream_rows(source, name, options.reading, predict);
   if (!done) return std::unexpected(done.error());
-  if (const auto note = describe_input_assumption(trained, given); note && !recipe)
+  if (const auto note = describe_input_assumption(trained, given); note && !recipe) {
     source.findings().warnings.push_back(name + ": " + *note);
+  }
   return sum;
 }
 

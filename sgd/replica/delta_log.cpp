@@ -53,8 +53,9 @@ DeltaLog::DatagramMap::iterator DeltaLog::erase(DatagramMap::iterator at) {
 
 void DeltaLog::discard_up_to(OriginId origin, std::uint64_t seq) {
   auto at = datagrams_.lower_bound({origin, 0});
-  while (at != datagrams_.end() && at->first.first == origin && at->first.second <= seq)
+  while (at != datagrams_.end() && at->first.first == origin && at->first.second <= seq) {
     at = erase(at);
+  }
   // Drop stale keys. evict() removes them only from the front, and only if the log is full.
   if (by_age_.size() > 2 * datagrams_.size() + kMaxStaleKeys) {
     std::erase_if(by_age_, [this](const Key& key) { return !datagrams_.contains(key); });

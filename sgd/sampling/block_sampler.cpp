@@ -136,8 +136,9 @@ void BlockSampler::claim_leftovers(const BlockCounts& counts,
     if (member != self_key_) end_epoch = std::min(end_epoch, participant.epoch);
   }
   for (; leftover_epoch_ < end_epoch; ++leftover_epoch_) {
-    if (counts.has_epoch(leftover_epoch_))
+    if (counts.has_epoch(leftover_epoch_)) {
       claim_leftovers(leftover_epoch_, counts, compute_share(leftover_epoch_));
+    }
   }
 }
 

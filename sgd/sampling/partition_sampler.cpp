@@ -57,8 +57,9 @@ PartitionSampler::PartitionSampler(std::span<const Partition> partitions,
       self_key_(self),
       slots_(lay_out_blocks(partitions)) {
   assert(rows_ > 0);
-  for (std::size_t i = 0; i < slots_.size(); ++i)
+  for (std::size_t i = 0; i < slots_.size(); ++i) {
     slots_[i].is_readable = partitions[i].shard == shard;
+  }
   if (is_shuffled || shard) return;
   const std::uint64_t max_rows = std::ranges::max(partitions, {}, &Partition::rows).rows;
   stall_timeout_ += kReadTimePerRow * static_cast<std::int64_t>(max_rows);
@@ -87,8 +88,9 @@ std::vector<double> PartitionSampler::count_epochs(std::span<const Partition> pa
   std::vector<double> epochs;
   for (const Slot& slot : lay_out_blocks(partitions)) {
     double trained = 0;
-    for (std::uint64_t block = slot.first_block; block < slot.end_block; ++block)
+    for (std::uint64_t block = slot.first_block; block < slot.end_block; ++block) {
       trained += counts.is_trained(epoch, block) ? 1 : 0;
+    }
     const auto blocks = static_cast<double>(slot.end_block - slot.first_block);
     epochs.push_back(static_cast<double>(epoch) + trained / std::max(1.0, blocks));
   }

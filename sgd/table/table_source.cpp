@@ -92,11 +92,13 @@ class TableSource final : public Source {
 
   DataError no_rows_error(const std::string& name) const override {
     const auto has_records = [](const TableStats& stats) { return stats.unlabeled.count > 0; };
-    if (std::ranges::none_of(segment_stats_, has_records))
+    if (std::ranges::none_of(segment_stats_, has_records)) {
       return empty_table_error(name, recipe_->format, reader_->has_columns());
+    }
     const std::string reason = "no row has a label; expected ";
-    if (recipe_->format == InputFormat::kText)
+    if (recipe_->format == InputFormat::kText) {
       return {.file = name, .reason = reason + "lines of LABEL<TAB>TEXT"};
+    }
     return empty_input_error(
         name, fmt::format(R"({}values in the column "{}")", reason, recipe_->label_column));
   }
@@ -134,8 +136,9 @@ class TableSource final : public Source {
       const Result<void> added = add_rows_as_predicted(chunk, *converted);
       if (!added) return std::unexpected(locate_error(origin, added.error()));
     }
-    if (options_.use == TableUse::kPredict)
+    if (options_.use == TableUse::kPredict) {
       converted->rows.records = std::make_shared<const TableChunk>(std::move(chunk));
+    }
     const Result<void> taken = sink(std::move(converted->rows), ticket);
     if (!taken || !ticket.wait()) return taken;
     stats.merge(std::move(converted->stats));
@@ -268,13 +271,15 @@ class TableSource final : public Source {
         return true;
       }
       findings().fitter = fitter;
-      if (auto shared = set_shard_statistics(fitter->share_profile()); !shared)
+      if (auto shared = set_shard_statistics(fitter->share_profile()); !shared) {
         return std::unexpected(shared.error());
+      }
       return true;
     }
-    if (++passes_ == kMaxPasses)
+    if (++passes_ == kMaxPasses) {
       return file_error(input_.name,
                         "the rows differ each time they are read; the files must not change");
+    }
     needs_sample_ = true;
     return revise_recipe();
   }
@@ -284,8 +289,9 @@ class TableSource final : public Source {
     // Reading the sample again saves its memory during the pass.
     const auto sample = reader_->sample(options_.fitting);
     if (!sample) return std::unexpected(sample.error());
-    if (auto listed = fitter_->observe_sample(*sample, options_.threads); !listed)
+    if (auto listed = fitter_->observe_sample(*sample, options_.threads); !listed) {
       return std::unexpected(listed.error());
+    }
     if (auto chosen = choose_crosses(*sample); !chosen) return std::unexpected(chosen.error());
     needs_sample_ = false;
     use_recipe(std::make_shared<const Recipe>(fitter_->recipe()));
@@ -320,8 +326,9 @@ class TableSource final : public Source {
     const std::string place = options_.is_divided ? "in this node's share, " : input_.name + ": ";
     const std::string prefix = is_test || options_.is_divided ? place : "";
     add_warnings(prefix, describe_invalid_values(recipe, stats));
-    if (options_.use == TableUse::kPredict)
+    if (options_.use == TableUse::kPredict) {
       return add_warnings(prefix, describe_novel_values(recipe, stats));
+    }
     if (is_test) add_warnings(prefix, describe_novel_values(recipe, stats));
     if (initial_converter_) {
       for (const std::string& line : describe_novel_values(*options_.initial_recipe, stats)) {
@@ -357,8 +364,9 @@ class TableSource final : public Source {
 Result<std::unique_ptr<Source>> open_table(const std::string& path, InputFormat format,
                                            SourceOptions options) {
   if (options.recipe) {
-    if (auto valid = validate_input({options.recipe->format}, {format}); !valid)
+    if (auto valid = validate_input({options.recipe->format}, {format}); !valid) {
       return file_error(path, valid.error());
+    }
   }
   options.fitting.format = format;
   auto source = std::make_unique<TableSource>(path, std::move(options));

@@ -17,8 +17,9 @@ class Training {
 
   std::expected<TrainedModel, LocalProgress> run() && {
     const LocalProgress& progress = trained_.progress;
-    while (!progress.is_done && !stop_reason_ && !is_interrupted_())
+    while (!progress.is_done && !stop_reason_ && !is_interrupted_()) {
       report_failure_of(&Training::train_and_evaluate);
+    }
     const bool has_no_model = (!trained_.state.sums || progress.updates == 0) && is_interrupted_();
     if (progress.has_overflowed || has_no_model) return std::unexpected(progress);
     trainer_.release();

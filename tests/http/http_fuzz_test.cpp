@@ -57,8 +57,9 @@ std::expected<void, std::string> validate_responses(std::string_view received) {
       received.remove_prefix(25);
       continue;
     }
-    if (!received.starts_with("HTTP/1.1 "))
+    if (!received.starts_with("HTTP/1.1 ")) {
       return std::unexpected("expected a response, got  " + std::string(received.substr(0, 80)));
+    }
     const int status = std::atoi(std::string(received.substr(9, 3)).c_str());
     if (!kExpected.contains(status)) return std::unexpected("status " + std::to_string(status));
     const auto end = received.find("\r\n\r\n");

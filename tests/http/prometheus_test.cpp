@@ -37,8 +37,9 @@ BOOST_AUTO_TEST_CASE(process_metrics_have_plausible_values, *real_kernel()) {
   std::istringstream text(std::move(out).text());
   std::map<std::string, double> found;
   for (std::string line; std::getline(text, line);) {
-    if (!line.starts_with('#'))
+    if (!line.starts_with('#')) {
       found[line.substr(0, line.find(' '))] = std::stod(line.substr(line.find(' ')));
+    }
   }
   BOOST_TEST(found.at("process_cpu_seconds_total") >= 0);
   BOOST_TEST(found.at("process_start_time_seconds") > 1e9);

@@ -42,8 +42,9 @@ struct Node : FakeBackend {
     auto [pattern, result] = route_request(request, access, *this);
     Response response(200, "text/event-stream", {});
     if (auto* immediate = std::get_if<Response>(&result)) response = *immediate;
-    if (auto* deferred = std::get_if<DeferredResponse>(&result))
+    if (auto* deferred = std::get_if<DeferredResponse>(&result)) {
       (*deferred)([&](Response delivered) { response = delivered; });
+    }
     std::string out = fmt::format("{} {}\n", response.result_int(), pattern);
     for (const auto& field : response) {
       out.append(field.name_string()).append(": ").append(field.value()) += '\n';
@@ -61,11 +62,13 @@ struct Node : FakeBackend {
     const std::string response = send_request(request);
     BOOST_TEST_CONTEXT(request << "\ngot " << response.substr(0, 800)) {
       BOOST_TEST(std::stoi(response) == status);
-      for (const std::string& fragment : fragments)
+      for (const std::string& fragment : fragments) {
         BOOST_TEST(response.contains(fragment), fragment);
+      }
       // parse() throws if the JSON is invalid.
-      if (response.contains("problem+json") && calls.empty())
+      if (response.contains("problem+json") && calls.empty()) {
         boost::json::parse(response.substr(response.find("\n\n")));
+      }
       if (status >= 400 && status != 503 && outcome && predictions) BOOST_TEST(calls.empty());
     }
   }
@@ -100,8 +103,9 @@ BOOST_AUTO_TEST_CASE(each_path_has_one_method_and_get_also_allows_head) {
   for (const Texts& paths : {kTables, kOtherPaths, kFilePaths}) {
     check_all(200, "GET ", paths,
               {"nosniff", "no-referrer", "frame-ancestors 'none'", "Ranges: none"});
-    for (const std::string& path : paths)
+    for (const std::string& path : paths) {
       BOOST_TEST((send_request("HEAD " + path) == send_request("GET " + path)), path);
+    }
     for (const std::string method :
          {"POST", "PUT", "DELETE", "OPTIONS", "PATCH", "TRACE", "get", "X"}) {
       check_all(405, method + ' ', paths, {"Allow: GET, HEAD\n"});
@@ -282,8 +286,9 @@ BOOST_AUTO_TEST_CASE(members_and_history_are_filtered) {
   members_value.members[1].state = MemberState::kDead;
   check("GET /v1/members?format=text", 200, {"3 members: 2 alive"});
   check("GET /v1/members?format=text&state=dead", 200, {"1 member: 0 alive, 0 suspect, 1 dead"});
-  for (const std::uint64_t updates : {10U, 20U, 30U})
+  for (const std::uint64_t updates : {10U, 20U, 30U}) {
     history_value.emplace_back().updates = updates;
+  }
   BOOST_TEST(send_request("GET /v1/training/history?since=20&format=csv")
                  .ends_with("exact_passes\n0,30,,,,,,0\n"));
 }
@@ -367,8 +372,9 @@ BOOST_AUTO_TEST_CASE(assets_are_compressed_if_the_client_accepts_gzip) {
     check(get + "If-None-Match: " + tag + '"', 304, {"ETag: " + tag + '"'});
     // External and inline resources would violate the page's CSP, or need internet access.
     if (file.name != "index.html" && file.name != "page.css") continue;
-    for (const char* foreign : {"//", "style=", "onclick"})
+    for (const char* foreign : {"//", "style=", "onclick"}) {
       BOOST_TEST(!file.uncompressed.contains(foreign), foreign);
+    }
   }
   check("GET /assets/page.js", 200, {"text/javascript; charset=utf-8"});
 }

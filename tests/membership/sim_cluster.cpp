@@ -154,8 +154,9 @@ void SimCluster::step(NodeIndex node, const std::function<void(Swim&)>& step) {
 
 void SimCluster::process_outbox(NodeIndex node, Outbox& out) {
   for (const MemberEvent& event : out.events) record_event(node, event);
-  if (const auto message = find_broken_invariant(*nodes_[node].swim, out); !message.empty())
+  if (const auto message = find_broken_invariant(*nodes_[node].swim, out); !message.empty()) {
     fail(node, message);
+  }
   for (const Datagram& datagram : out.datagrams) send(node, datagram);
   for (const TcpRequest& request : out.tcp_requests) send_tcp_request(node, request);
 }
@@ -248,8 +249,9 @@ void SimCluster::arm_timer(NodeIndex index) {
     }
     nodes_[index].timer = kNever;
     call(index, &Swim::on_tick);
-    if (nodes_[index].swim->next_deadline() <= local_time(index))
+    if (nodes_[index].swim->next_deadline() <= local_time(index)) {
       fail(index, "a deadline is still due after on_tick()");
+    }
   });
 }
 
@@ -258,8 +260,9 @@ void SimCluster::record_event(NodeIndex node, const MemberEvent& event) {
   nodes_[node].events.emplace_back(now_, event);
   const auto subject = process_with_id(event.member.short_id());
   if (!subject || nodes_[*subject].state == ProcessState::kGone ||
-      nodes_[*subject].swim->members().self().state == MemberState::kLeft)
+      nodes_[*subject].swim->members().self().state == MemberState::kLeft) {
     return;
+  }
   if (event.type == MemberEventType::kFailed) ++false_deaths_;
   if (event.type == MemberEventType::kSuspected) ++false_suspicions_;
 }
@@ -366,8 +369,9 @@ bool SimCluster::is_converged() const {
 bool SimCluster::all_observe(NodeIndex subject, MemberState state) const {
   for (NodeIndex i = 0; i < nodes_.size(); ++i) {
     if (i != subject && nodes_[i].state == ProcessState::kRunning &&
-        observed_state(i, subject) != state)
+        observed_state(i, subject) != state) {
       return false;
+    }
   }
   return true;
 }
@@ -383,8 +387,9 @@ std::size_t SimCluster::count_events(NodeIndex observer, MemberEventType type,
 
 std::optional<SimCluster::NodeIndex> SimCluster::process_at(const Endpoint& endpoint) const {
   for (NodeIndex i = nodes_.size(); i > 0; --i) {
-    if (nodes_[i - 1].endpoint == endpoint && nodes_[i - 1].state != ProcessState::kGone)
+    if (nodes_[i - 1].endpoint == endpoint && nodes_[i - 1].state != ProcessState::kGone) {
       return i - 1;
+    }
   }
   return std::nullopt;
 }

@@ -111,8 +111,9 @@ BOOST_AUTO_TEST_CASE(packets_stay_within_the_size_limit_with_many_rumors) {
   for (int i = 0; i < 50; ++i) node.tick_to_deadline();
   BOOST_TEST(node.out.datagrams.size() > 100U);
   std::size_t max_bytes = 0;
-  for (const Datagram& datagram : node.out.datagrams)
+  for (const Datagram& datagram : node.out.datagrams) {
     max_bytes = std::max(max_bytes, datagram.bytes.size());
+  }
   BOOST_TEST(max_bytes <= kMaxPayloadBytes);
   BOOST_TEST(max_bytes > kMaxPayloadBytes - 300);
 }

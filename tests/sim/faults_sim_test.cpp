@@ -108,8 +108,9 @@ struct FaultInjector {
     cluster.run_for(milliseconds(random_below(2000)));
     cluster.crash(stranger);
     cluster.node(stranger).violations.clear();  // It may have been refused.
-    for (const std::size_t node : cluster.up_nodes())
+    for (const std::size_t node : cluster.up_nodes()) {
       BOOST_TEST(cluster.run(node).spec()->settings.epochs == usual.epochs);
+    }
   }
 
   /// Breaks a link of the coordinator for the rest of the run, one way or both.
@@ -132,8 +133,9 @@ struct FaultInjector {
     for (const std::size_t node : before) {
       cluster.run_for(milliseconds(random_below(200)));
       if (!cluster.is_up(node) || !cluster.run(node).spec() ||
-          cluster.run(node).phase() == sgd::Phase::kDone)
+          cluster.run(node).phase() == sgd::Phase::kDone) {
         continue;
+      }
       saved.push_back(cluster.checkpoint(node));
     }
     cluster.run_for(milliseconds(random_below(300)));
@@ -177,8 +179,9 @@ void repair_as_operator(SimCluster& cluster) {
   cluster.options().drop = std::min(cluster.options().drop, 0.2);
   cluster.run_for(5s);                                // Let the leaving nodes exit.
   if (cluster.up_nodes().empty()) cluster.start({});  // Several nodes may have left at once.
-  while (cluster.up_nodes().size() < cluster.options().expect)
+  while (cluster.up_nodes().size() < cluster.options().expect) {
     cluster.start({cluster.up_nodes().front()});
+  }
   // It is possible that no survivor has data, or states the job.
   cluster.options().states_job = true;
   cluster.start({cluster.up_nodes().front()});
@@ -255,8 +258,9 @@ BOOST_AUTO_TEST_CASE(after_any_faults_all_survivors_keep_training_and_their_upda
     cluster.run_for(6s);
     std::map<std::size_t, std::uint64_t> rounds_done;
     for (const std::size_t node : cluster.up_nodes()) {
-      if (cluster.run(node).is_training())
+      if (cluster.run(node).is_training()) {
         rounds_done[node] = cluster.run(node).rounds()->contributed_round();
+      }
     }
     // Heavy loss makes rounds last up to a second, and a late member sits out the next one.
     require_within(cluster, 20s, [&] {

@@ -18,8 +18,9 @@ constexpr double kEndlessEpochs = 100'000;
 std::uint64_t count_exported_updates(SimCluster& cluster) {
   std::uint64_t updates = 0;
   for (std::size_t index = 0; index < cluster.size(); ++index) {
-    if (const auto& model = cluster.node(index).model)
+    if (const auto& model = cluster.node(index).model) {
       updates = std::max(updates, model->sums->updates());
+    }
   }
   return updates;
 }

@@ -104,8 +104,10 @@ void MessageLog::add_datagram(sgd::Instant now, std::size_t from, std::size_t to
         return add_message(now, from, to, "report",
                            "round " + std::to_string(message.report.contributed_round));
       }
-      for (const auto& link : {std::pair(from, to), std::pair(to, from)})  // Show the next round's.
+      for (const auto& link :
+           {std::pair(from, to), std::pair(to, from)}) {  // Show the next round's.
         last_content_.erase({link.first, link.second, "deltas"});
+      }
       return add_message(now, from, to, "commit", describe_commit(message.commit));
   }
 }

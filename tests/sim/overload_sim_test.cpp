@@ -102,8 +102,9 @@ void check_run(SimCluster& cluster) {
   BOOST_TEST(idle_nodes == 0U);
   BOOST_TEST(lost_live_nodes == 0U);
   // Only a crash may lose work, so each node's updates are part of the result.
-  if (cluster.up_nodes().size() == cluster.size())
+  if (cluster.up_nodes().size() == cluster.size()) {
     BOOST_TEST(updates == cluster.total_trained_updates());
+  }
 
   BOOST_TEST(has_ended, "the run did not end" << cluster.describe());
   has_ended ? require_consistent_result(cluster, 0s) : check_invariants(cluster);

@@ -146,8 +146,9 @@ BOOST_AUTO_TEST_CASE(the_result_covers_the_private_test_rows_of_all_shards) {
   in_both_modes(options, [](SimCluster& cluster) {
     require_consistent_result(cluster, 30s);
     double mean_loss = 0;
-    for (const std::size_t node : cluster.up_nodes())
+    for (const std::size_t node : cluster.up_nodes()) {
       mean_loss += cluster.evaluate(node).test_loss / 3;
+    }
     BOOST_TEST(cluster.run(2).final_record()->result.test_loss == mean_loss,
                boost::test_tools::tolerance(1e-9));
   });

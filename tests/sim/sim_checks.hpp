@@ -26,8 +26,9 @@ struct StartedCluster : SimCluster {
 /// Reports a test error for each invariant violation that any node has recorded.
 inline void check_invariants(SimCluster& cluster) {
   for (std::size_t i = 0; i < cluster.size(); ++i) {
-    for (const auto& violation : cluster.node(i).violations)
+    for (const auto& violation : cluster.node(i).violations) {
       BOOST_ERROR("node " << i << ": " << violation);
+    }
   }
 }
 
@@ -78,8 +79,9 @@ inline void require_consistent_result(SimCluster& cluster, milliseconds timeout,
       // The loss of a shard pauses a run, even before its first update.
       BOOST_TEST((record.updates > 0U || record.missing_rows() > 0U));
       BOOST_TEST(run.history().back().updates == record.updates);
-      if (const auto& sums = cluster.node(node).model->sums)
+      if (const auto& sums = cluster.node(node).model->sums) {
         BOOST_TEST(record.updates == sums->updates());
+      }
       // The result may not have clearly fewer updates than a node had, unless it was lost.
       const auto misses_node = [&](std::size_t other) {
         return lists_as_lost(cluster, other, node);

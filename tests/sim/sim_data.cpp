@@ -45,8 +45,9 @@ float generate_row(const SimFile& file, std::uint64_t row, std::span<std::uint32
   // The target is the sum of a fixed weight in [−100, 100] per feature, plus bell-shaped noise.
   const std::uint64_t noise_range = file.task == SimTask::kNoisyRegression ? 400 : 40;
   std::int64_t sum = 0;
-  for (const std::uint32_t feature : entries)
+  for (const std::uint32_t feature : entries) {
     sum += static_cast<std::int64_t>(sgd::mix64(feature) % 201) - 100;
+  }
   for (int i = 0; i < 4; ++i) sum += static_cast<std::int64_t>(random() % noise_range);
   return static_cast<float>(sum) / 64;
 }
@@ -105,8 +106,9 @@ std::optional<sgd::TrainingRows> encode_file(const SimFile& file, sgd::DataSplit
     batches.push_back(read_rows(file, 0, file.rows));
     sgd::RowStore store;
     if (const auto encoded =
-            sgd::encode_rows(std::move(batches), sgd::make_encoding(constants), store, {split}))
+            sgd::encode_rows(std::move(batches), sgd::make_encoding(constants), store, {split})) {
       entry->second = encoded->rows;
+    }
   }
   return entry->second;
 }
@@ -117,14 +119,16 @@ SimData::SimData(const SimFiles& files, const sgd::RunSettings& settings) : file
   if (!files.train) return;
   sgd::DataSummary summary = summarize_file(*files.train);
   description_ = {.has_train = true, .has_test = files.test.has_value()};
-  if (files.test && settings.holdout == 0)
+  if (files.test && settings.holdout == 0) {
     description_.test_fingerprint = summary.test_fingerprint =
         summarize_file(*files.test).fingerprint;
+  }
   if (files.text_segments > 0) {
     description_.files_id = summary.fingerprint % sgd::ByteReader::kMaxCounter + 1;
     // As in real text, the bytes are only roughly proportional to the rows.
-    for (std::uint32_t i = 0; i < files.text_segments; ++i)
+    for (std::uint32_t i = 0; i < files.text_segments; ++i) {
       description_.segment_bytes.push_back(1 + locate_segment(files, i).count() * (100 + i % 5));
+    }
     return;
   }
   description_.summary = std::make_shared<const sgd::DataSummary>(summary);

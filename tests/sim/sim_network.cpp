@@ -42,8 +42,9 @@ bool SimCluster::draw_bernoulli(double probability) {
 std::optional<std::size_t> SimCluster::node_at(Endpoint endpoint) const {
   const auto found =
       node_by_address_.find(std::size_t{endpoint.address[14]} << 8U | endpoint.address[15]);
-  if (found == node_by_address_.end() || node_endpoint(found->first, endpoint.port) != endpoint)
+  if (found == node_by_address_.end() || node_endpoint(found->first, endpoint.port) != endpoint) {
     return std::nullopt;
+  }
   return found->second;
 }
 
@@ -117,10 +118,12 @@ void SimCluster::send_tcp_request(std::size_t from, const daemon::OutgoingReques
   const Duration with_handshake = draw_latency() * 3;
   send_tcp_message(from, *to, request.message.head.size(), with_handshake,
                    [this, rpc, to = *to, bytes = request.message.head]() mutable {
-                     if (!is_up(to))
+                     if (!is_up(to)) {
                        return fail_tcp_request_after(draw_latency(), rpc, TcpFailure::kRefused);
-                     if (!can_run(to))
+                     }
+                     if (!can_run(to)) {
                        return fail_tcp_request_after(seconds(2), rpc, TcpFailure::kTimeout);
+                     }
                      post(to, [this, rpc, to, bytes = std::move(bytes)]() mutable {
                        return serve_tcp_request(rpc, to, bytes);
                      });
@@ -192,8 +195,9 @@ void SimCluster::move_bodies(const std::shared_ptr<TcpRequest>& rpc) {
   TcpEnd& server = rpc->server;
   if (rpc->is_closed || is_path_broken(client.node, server.node)) return;
   const bool is_refused = server.rpc_stream.expired() && !server.has_sent_all;
-  if (is_refused || client.rpc_stream.expired() || !is_up(client.node) || !is_up(server.node))
+  if (is_refused || client.rpc_stream.expired() || !is_up(client.node) || !is_up(server.node)) {
     return close_connection(*rpc);
+  }
   deliver_chunks(client, server);
   send_chunks(rpc, client, server.node);
   if (rpc->is_accepted) deliver_chunks(server, client);

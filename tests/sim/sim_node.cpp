@@ -98,8 +98,9 @@ sgd::LocalData SimNode::describe_data() const {
 
 void SimNode::leave(LeaveCause cause, Instant now) {
   if (leave_cause == LeaveCause::kNone) leave_cause = cause;
-  if (cause == LeaveCause::kRefused || cause == LeaveCause::kTimedOut)
+  if (cause == LeaveCause::kRefused || cause == LeaveCause::kTimedOut) {
     core.set_leave_reason(Bytes(1));
+  }
   core.leave(now);
 }
 
@@ -126,8 +127,9 @@ bool SimNode::store_chunk(const sgd::FetchedRows& chunk, Instant now) {
     leave(LeaveCause::kDiskFull, now);
     return false;
   }
-  for (const Bytes& part : chunk.chunks)
+  for (const Bytes& part : chunk.chunks) {
     downloaded.insert(downloaded.end(), part.begin(), part.end());
+  }
   core.run().on_chunk_stored(sgd::DataSplit::kTrain, now);
   if (!chunk.is_last) return false;
   for (std::uint64_t i = 0; i < downloaded.size(); ++i) {
@@ -180,8 +182,9 @@ std::optional<Duration> SimNode::step_worker() {
 // ── Invariants ──
 
 void SimNode::require(bool condition, const char* violation) {
-  if (!condition && std::ranges::count(violations, violation) == 0)
+  if (!condition && std::ranges::count(violations, violation) == 0) {
     violations.emplace_back(violation);
+  }
 }
 
 bool SimNode::check_progress() {

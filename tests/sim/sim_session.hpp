@@ -93,8 +93,9 @@ class SimSession {
 
   std::optional<sgd::RowRange> take_from_barrier() {
     if (is_parked_) {
-      if (!channel.barrier->is_running() || !channel.barrier->wait_for_round(0))
+      if (!channel.barrier->is_running() || !channel.barrier->wait_for_round(0)) {
         return std::nullopt;
+      }
       is_parked_ = false;
       if (learner_) learner_->begin_round();
     }

@@ -72,8 +72,9 @@ BOOST_AUTO_TEST_CASE(only_the_segments_of_a_dead_member_are_summarized_again) {
   cluster.start(cluster.up_nodes());
   require_consistent_result(cluster, 60s);
   std::size_t summarized = 0;
-  for (const auto& request : cluster.events<command::ComputeStatistics>())
+  for (const auto& request : cluster.events<command::ComputeStatistics>()) {
     summarized += request.segments.size();
+  }
   BOOST_TEST(summarized == 100 + lost);
   BOOST_TEST(cluster.run(cluster.size() - 1).spec()->constants.rows == 20'000U);
 }
@@ -118,8 +119,9 @@ BOOST_AUTO_TEST_CASE(no_shard_trains_while_others_still_lay_out_their_rows) {
   in_both_modes({.rows = 4'000, .epochs = 2, .expect = 3, .is_sharded = true, .layout_time = 12s},
                 [](SimCluster& cluster) {
                   require_consistent_result(cluster, 40s);
-                  for (const std::size_t node : cluster.up_nodes())
+                  for (const std::size_t node : cluster.up_nodes()) {
                     BOOST_TEST(cluster.trained_updates(node) == 8'000U);
+                  }
                   BOOST_TEST(cluster.run(0).final_record()->missing_rows() == 0U);
                 });
 }
@@ -187,12 +189,14 @@ BOOST_AUTO_TEST_CASE(a_death_during_the_reading_loses_no_segment) {
 
 BOOST_AUTO_TEST_CASE(only_the_segments_of_a_dead_member_or_for_a_joiner_change_their_owner) {
   std::vector<sgd::Partition> partitions;
-  for (const std::uint64_t key : {1U, 2U, 3U})
+  for (const std::uint64_t key : {1U, 2U, 3U}) {
     partitions.insert(partitions.end(), 40 * key, {.bytes = 100, .parsed_by = key});
+  }
   const auto count_moves = [&](const sgd::MemberKeys& members) {
     int moves = 0;
-    for (std::size_t i = 0; const std::uint64_t key : sgd::assign_owners(partitions, members))
+    for (std::size_t i = 0; const std::uint64_t key : sgd::assign_owners(partitions, members)) {
       moves += key != partitions[i++].parsed_by ? 1 : 0;
+    }
     return moves;
   };
   BOOST_TEST(count_moves({1, 2, 3}) == 0);

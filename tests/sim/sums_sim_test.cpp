@@ -93,8 +93,9 @@ BOOST_AUTO_TEST_CASE(several_members_reach_the_result_of_one) {
     options.is_encrypted = true;
     in_both_modes(options, [&](SimCluster& cluster) {
       await_sum(cluster, 2);
-      for (const std::size_t node : cluster.up_nodes())
+      for (const std::size_t node : cluster.up_nodes()) {
         BOOST_TEST(cluster.run(node).joined()->finish().last_pass() > 0U);
+      }
       check_same_quality(require_finish(cluster), alone);
     });
   }
@@ -119,8 +120,9 @@ BOOST_AUTO_TEST_CASE(the_death_of_any_node_in_any_sum_loses_at_most_five_sums) {
   const SimOptions options = make_finished_job(Division::kSplit);
   const sgd::EvaluationReport expected = finish_undisturbed(options);
   for (std::size_t number = 1; number <= expected.solution->passes + 1; ++number) {
-    for (std::size_t victim = 0; victim < options.expect; ++victim)
+    for (std::size_t victim = 0; victim < options.expect; ++victim) {
       check_crash(options, expected, victim, number, 21ms);
+    }
   }
 }
 

@@ -26,8 +26,9 @@ struct CleanEnvironment {
     for (char** next = environ; *next != nullptr; ++next) {
       const std::string_view entry = *next;
       const auto is_prefix = [entry](std::string_view prefix) { return entry.starts_with(prefix); };
-      if (std::ranges::none_of(kKeptPrefixes, is_prefix))
+      if (std::ranges::none_of(kKeptPrefixes, is_prefix)) {
         names.emplace_back(entry.substr(0, entry.find('=')));
+      }
     }
     for (const std::string& name : names) ::unsetenv(name.c_str());
   }

@@ -38,8 +38,9 @@ http::ApiResult<std::string> format_model(sgd::LinearModel model, const sgd::Run
     if (!bytes) return api_error(ApiError::kConflict, bytes.error());
     return std::move(*bytes);
   }
-  if (format != http::ModelFormat::kLiblinear)
+  if (format != http::ModelFormat::kLiblinear) {
     return sgd::to_weights_csv(model, sgd::make_feature_info(model, spec));
+  }
   std::string text;
   const auto written = sgd::write_liblinear(model, sgd::make_string_sink(text));
   if (!written) return api_error(ApiError::kConflict, written.error());
@@ -130,11 +131,13 @@ http::ReportStatus NodeBackend::report() const {
   report.complete = services_.results.stage() == RunResults::Stage::kComplete;
   report.effects = services_.results.effects();
   report.upload = services_.results.upload_status();
-  if (const auto& id = services_.results.uploader_id())
+  if (const auto& id = services_.results.uploader_id()) {
     report.uploader = membership::to_string(*id);
+  }
   const std::string details = format_details(services_.results.build_short_report());
-  for (std::string_view rest = details; !rest.empty();)
+  for (std::string_view rest = details; !rest.empty();) {
     report.details.emplace_back(http::take_until(rest, '\n'));
+  }
   if (!services_.results.directory()) return report;
   report.directory = services_.results.directory()->string();
   report.files = list_run_files(*report.directory);
@@ -157,9 +160,10 @@ void NodeBackend::with_model(std::move_only_function<void(ModelSource)> use) {
 }
 
 void NodeBackend::export_model(http::ModelFormat format, http::ExportCallback completion) {
-  if (export_jobs_.use_count() > kMaxPendingExports)
+  if (export_jobs_.use_count() > kMaxPendingExports) {
     return completion(
         api_error(ApiError::kUnavailable, "too many requests are waiting; try again"));
+  }
   waiting_exports_.push_back({format, export_jobs_, std::move(completion)});
   start_next_export();
 }
@@ -173,8 +177,9 @@ void NodeBackend::start_next_export() {
     const http::ModelFormat format = waiting_exports_.front().format;
     const auto spec = context_.run().joined()->shared_spec();
     std::vector<ExportRequest> served;
-    for (ExportRequest& request : std::exchange(waiting_exports_, {}))
+    for (ExportRequest& request : std::exchange(waiting_exports_, {})) {
       (request.format == format ? served : waiting_exports_).push_back(std::move(request));
+    }
     context_.run_on(
         context_.serving_thread,
         [source = std::move(source), spec, format]() -> http::ApiResult<std::string> {
@@ -260,8 +265,9 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
     return api_error(ApiError::kConflict,
                      "the run is over; hogwild leave HOST:PORT ends a node that serves its result");
   }
-  if (context_.is_leaving)
+  if (context_.is_leaving) {
     return api_error(ApiError::kConflict, "this node is leaving; ask another node");
+  }
   if (awaits_file) {  // The final sums would wait for that file again.
     context_.cancels_finish = true;
     context_.run().give_up_on_rows();

@@ -74,8 +74,9 @@ void NodeBackend::predict(http::PredictionQuery query, http::PredictCallback com
         std::make_shared<CachedModel>(CachedModel{model_tag(), Clock::now(), std::move(source)});
     start_predictions();
     context_.schedule(kMaxCachedModelAge, [this, cached = std::weak_ptr(cached_model_)] {
-      if (cached_model_ && cached_model_ == cached.lock() && cached_model_->tag != model_tag())
+      if (cached_model_ && cached_model_ == cached.lock() && cached_model_->tag != model_tag()) {
         drop_cached_model();
+      }
     });
   });
 }

@@ -63,8 +63,9 @@ http::NodeState NodeBackend::state() const {
   const sgd::Run& run = context_.run();
   if (context_.has_failed) return State::kFailed;
   if (services_.results.stage() == RunResults::Stage::kComplete &&
-      !run.lifecycle().is_interrupted())
+      !run.lifecycle().is_interrupted()) {
     return State::kFinished;
+  }
   if (run.phase() > sgd::Phase::kTraining) return State::kFinishing;
   if (context_.run_status().lacks_coordinator) return State::kWaiting;
   if (run.stop_order()) return State::kFinishing;
@@ -219,8 +220,9 @@ http::NodeStatus NodeBackend::status() const {
                  sgd::seconds_between(context_.started_at, Clock::now()),
                  to_host_port(self.profile.gossip).text(),
                  context_.options.http.text()};
-  if (services_.loader.is_loading())
+  if (services_.loader.is_loading()) {
     status.node.loaded_ratio = loaded_ratio(services_.loader.progress());
+  }
   status.cluster = cluster();
   status.rounds = rounds_info();
   status.training = training();
@@ -299,8 +301,9 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
 http::MemberList NodeBackend::members() const {
   const membership::MemberTable& table = context_.members();
   http::MemberList list;
-  for (const membership::Member& member : table.all())
+  for (const membership::Member& member : table.all()) {
     list.members.push_back(to_member_status(member));
+  }
   list.now = wall_now();
   std::ranges::sort(list.members, {}, &http::MemberStatus::id);
   std::ranges::stable_sort(list.members, node_name_less, &http::MemberStatus::name);

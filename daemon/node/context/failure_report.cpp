@@ -41,8 +41,9 @@ std::optional<FailureReport> find_failure_report(const membership::Member& membe
 
 std::string redact_data_error(const sgd::DataError& error) {
   using enum sgd::DataError::Cause;
-  if (error.cause == kUnreadable || error.cause == kInaccessible)
+  if (error.cause == kUnreadable || error.cause == kInaccessible) {
     return error.file + ": " + error.reason;
+  }
   if (error.line == 0) return error.file + ": invalid or changed data";
   return fmt::format("{}:{}: invalid data", error.file, error.line);
 }

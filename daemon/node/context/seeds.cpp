@@ -44,8 +44,9 @@ std::expected<std::vector<HostPort>, std::string> read_saved_members(
     std::string_view line = http::take_until(text, '\n');
     if (line.empty() || line.starts_with('#')) continue;
     const auto address = parse_host_port(http::take_until(line, ' '));
-    if (!address)
+    if (!address) {
       return std::unexpected(fmt::format("{}, line {}: {}", prefix, number, address.error()));
+    }
     members.push_back(*address);
   }
   return members;

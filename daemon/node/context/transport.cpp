@@ -74,8 +74,9 @@ void Transport::find_advertised_address() {
 Bytes Transport::member_meta(const KeyRing& keys) const {
   MemberMeta meta{context_.options.http.text(), std::string(version())};
   // Clients replace the wildcard by the gossip address.
-  if (meta.http.size() > MemberMeta::kMaxHttpBytes)
+  if (meta.http.size() > MemberMeta::kMaxHttpBytes) {
     meta.http = HostPort{"0.0.0.0", context_.options.http.port}.text();
+  }
   for (const ClusterKey& key : keys) meta.keys.push_back(key.id);
   meta.has_upload_url =
       !context_.options.upload.empty() && context_.options.mode != NodeMode::kIdle;
@@ -133,8 +134,9 @@ void Transport::send(NodeOutbox& outbox) {
   for (OutgoingRequest& request : outbox.tcp_requests) {
     const bool is_watched = on_broken_request_ && request.message.rpc_stream.expired();
     const auto on_response = [this, is_watched, token = request.token, to = request.to](auto head) {
-      if (is_watched && !head && head.error() == membership::TcpFailure::kClosed)
+      if (is_watched && !head && head.error() == membership::TcpFailure::kClosed) {
         on_broken_request_(to);
+      }
       return context_.core->on_tcp_response(token, head, Clock::now());
     };
     tcp_->request(request.to, std::move(request.message), request.timeout, on_response);
@@ -189,8 +191,9 @@ void Transport::reload_keys() {
   context_.core->set_keys(*keys);
   membership::Profile self = context_.members().self().profile;
   self.meta = member_meta(*keys);
-  if (!context_.is_leaving)
+  if (!context_.is_leaving) {
     context_.core->call_swim(Clock::now(), &membership::Swim::set_profile, self);
+  }
 }
 
 void Transport::close() {

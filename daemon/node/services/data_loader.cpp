@@ -160,8 +160,9 @@ void DataLoader::on_loaded(DataResult<TrainingData> loaded) {
 }
 
 void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& command) {
-  if (command.request)
+  if (command.request) {
     return start_loading([command](RowLoader& rows) { return rows.answer_round(command.request); });
+  }
   const std::vector<std::uint32_t>& segments = command.segments;
   context_.log.event(
       LogLevel::kMembership, "statistics_pass_started",
@@ -196,8 +197,9 @@ void DataLoader::obtain_rows() {
   downloads_ = {};
   downloads_began_at_ = Clock::now();
   if (!data_ || !data_->train) start_download(sgd::DataSplit::kTrain);
-  if (context_.options.learn.test.empty() && spec.constants.test_fingerprint != 0)
+  if (context_.options.learn.test.empty() && spec.constants.test_fingerprint != 0) {
     start_download(sgd::DataSplit::kTest);
+  }
   load_downloads();
 }
 
@@ -281,16 +283,18 @@ bool DataLoader::retry_download(const DataFailure& failure) {
     context_.log.warning(
         "fetched_data_unusable",
         {{"hint", "the data are downloaded again, from another node if possible"}});
-    for (const sgd::DataSplit split : kSplits)
+    for (const sgd::DataSplit split : kSplits) {
       context_.run().report_corrupt_data(split, Clock::now());
+    }
   } else {
     context_.log.warning("stored_data_unusable", {{"directory", context_.options.state.string()}});
   }
   for (const sgd::DataSplit split : kSplits) {
     const auto& download = downloads_[static_cast<std::size_t>(split)];
     std::error_code ignored;
-    if (download && !context_.options.state.empty())
+    if (download && !context_.options.state.empty()) {
       std::filesystem::remove(download->path, ignored);
+    }
   }
   downloads_run_ = 0;
   obtain_rows();

@@ -42,8 +42,10 @@ void ReadMonitor::poll() {
   const auto stall = stalls_.poll();
   if (context_.is_leaving && (stall || unreadable_file_)) *has_given_up_ = true;
   // A node that has the result needs no rows any more.
-  if (!stall || stall->duration < kMinReportedStall || context_.run().phase() == sgd::Phase::kDone)
+  if (!stall || stall->duration < kMinReportedStall ||
+      context_.run().phase() == sgd::Phase::kDone) {
     return stalled_file_.reset();
+  }
   const sgd::DataError error = stall->to_error();
   if (!std::exchange(stalled_file_, error.message())) {
     context_.log.warning("file_unreadable",

@@ -61,8 +61,9 @@ NodeReport RunResults::build_report() const {
   NodeReport report = build_short_report();
   report.node = {context_.options.name, is_failure(context_.exit_code) ? "failed" : "left"};
   if (saved_.digest && !context_.run().lifecycle().is_interrupted()) report.node.state = "finished";
-  if (const sgd::RunSpec* spec = context_.run().spec())
+  if (const sgd::RunSpec* spec = context_.run().spec()) {
     report.history = make_history_rows(*spec, context_.run().history());
+  }
   for (const membership::Member& member : context_.members().all()) {
     ReportedNode node{membership::to_string(member.profile.id), member.profile.name,
                       std::string(membership::to_string(member.state)),
@@ -174,15 +175,17 @@ void RunResults::write_model(sgd::ModelState state,
         ResultWriter writer(options, {warn, [&] { return !is_leaving; }});
         writer.write_model(model, *spec, result, outcome, is_newer);
         writer.write_statistics(make_history_rows(*spec, history));
-        for (const std::string& path : writer.result().kept_files)
+        for (const std::string& path : writer.result().kept_files) {
           warn_of_kept_file(path, outcome, options.out, log);
+        }
         return writer.result();
       },
       [this](SavedResult saved) {
         saved_ = std::move(saved);
         for (const std::string& error : saved_.errors) fail_export(error);
-        if (saved_.is_rescued)
+        if (saved_.is_rescued) {
           context_.log.warning("model_rescued", {{"file", saved_.paths.model}});
+        }
         stage_ = Stage::kExported;
       },
       /*on_error=*/
@@ -222,8 +225,10 @@ void RunResults::choose_uploader() {
 }
 
 bool RunResults::must_outlast_uploader(Instant now) const {
-  if (!uploader_id_ || uploader_id_ == context_.id || http::get_env("JOB_COMPLETION_INDEX").empty())
+  if (!uploader_id_ || uploader_id_ == context_.id ||
+      http::get_env("JOB_COMPLETION_INDEX").empty()) {
     return false;
+  }
   const membership::Member* uploader = context_.members().find(uploader_id_->short_id());
   return uploader != nullptr && (uploader->is_live() || now - uploader->since < kPodExitTime);
 }
@@ -281,8 +286,9 @@ void RunResults::write_report() {
   if (!out_) return;
   NodeOptions options = context_.options;  // A restart keeps the reports of the run itself.
   if (keeps_records_) options.out.clear();
-  if (std::error_code error; keeps_records_ && exists(options.report, error))
+  if (std::error_code error; keeps_records_ && exists(options.report, error)) {
     options.report.clear();
+  }
   const NodeReport report = build_report();
   ResultWriter writer(options);
   if (!saved_.digest) writer.write_statistics(report.history);  // They otherwise go with the model.
@@ -308,16 +314,18 @@ void RunResults::log_outcome() {
     log.event(LogLevel::kEvaluations, "advice",
               {{"hint", fmt::format("the {} is {}", metric, http::kNoTestData)}});
   }
-  if (result.advice && !result.diverged)
+  if (result.advice && !result.diverged) {
     log.event(LogLevel::kMinimal, "advice", {{"hint", *result.advice}});
+  }
   if (context_.options.log.has_viewer) return;  // Its summary has the warnings.
   if (result.outcome_reason) {
     const std::string outcome = http::format_outcome(result.outcome, result.outcome_reason);
     log.warning("result_incomplete", {{"reason", "the result is " + outcome}});
   }
   if (result.diverged) log.warning("diverged", {{"reason", sgd::kDivergedWarning}});
-  if (const auto& leak = saved_.names.leak_warning)
+  if (const auto& leak = saved_.names.leak_warning) {
     log.log_sensitive(LogLevel::kMinimal, "data_warning", "reason", *leak);
+  }
 }
 
 void RunResults::complete() {

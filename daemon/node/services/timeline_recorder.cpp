@@ -51,8 +51,9 @@ std::vector<NodeRate> TimelineRecorder::current_rates(Instant now) const {
   std::vector<NodeRate> rates{{context_.options.name, context_.run_status().local_rate}};
   for (const auto& [id, peer] : run.peers().in_run()) {
     // A member that hangs keeps its last heartbeat until it is declared dead.
-    if (peer.heartbeat.phase == sgd::Phase::kTraining && run.peers().is_fresh(peer, now))
+    if (peer.heartbeat.phase == sgd::Phase::kTraining && run.peers().is_fresh(peer, now)) {
       rates.push_back({peer.name, static_cast<double>(peer.heartbeat.running->rate)});
+    }
   }
   std::ranges::sort(rates, node_name_less, &NodeRate::name);
   return rates;

@@ -92,8 +92,9 @@ void Trainer::update_waiting_ratio(Instant now) {
   const bool is_waiting = context_.run().joined()->mode().is_waiting_for_network();
   waiting_ratio_ +=
       ((is_waiting ? 1 : 0) - waiting_ratio_) * (1 - std::exp(-seconds / kWaitingTimeConstantS));
-  if (waiting_ratio_ < kWaitingRatioThreshold || std::exchange(has_logged_saturation_, true))
+  if (waiting_ratio_ < kWaitingRatioThreshold || std::exchange(has_logged_saturation_, true)) {
     return;
+  }
   context_.log.event(LogLevel::kEvaluations, "network_is_full",
                      {{"waiting_ratio", waiting_ratio_},
                       {"hint", "workers wait for the network: more nodes will not help"}});

@@ -54,8 +54,9 @@ std::string WaitMonitor::describe_join_failure() const {
   }
   if (!seeds_.error().empty()) return seeds_.error();
   const HostPort& seed = context_.options.join.front();
-  if (seed.is_loopback())
+  if (seed.is_loopback()) {
     return "no response; hogwild members lists the gossip addresses of live nodes";
+  }
   return "no response; it may be down, behind a firewall, or listen on 127.0.0.1 only because it "
          "has no --key-file";
 }
@@ -64,8 +65,9 @@ std::string WaitMonitor::describe_join_failure() const {
 std::optional<WaitStatus> WaitMonitor::status() const {
   using Reason = http::WaitReason;
   const sgd::Run& run = context_.run();
-  if (const auto file = loader_.read_monitor().unreadable_file())
+  if (const auto file = loader_.read_monitor().unreadable_file()) {
     return WaitStatus{Reason::kFile, "a training file; " + *file};
+  }
   if (run.joined() == nullptr && loader_.is_loading()) {
     const std::string percent = format_percent_loaded(loader_.progress());
     return WaitStatus{Reason::kLoading,

@@ -125,8 +125,9 @@ bool FinalReductions::should_give_up(Instant now) const {
 }
 
 std::optional<Wait> FinalReductions::find_wait() const {
-  if (collector_.lacks_reader())
+  if (collector_.lacks_reader()) {
     return run_.find_wait_for_partitions().value_or(wait_for_own_data());
+  }
   std::vector<PeerId> failing = collector_.list_failing_members();
   if (failing.empty()) return std::nullopt;
   std::erase_if(failing, [this](PeerId id) { return !run_.peers().contains(id); });

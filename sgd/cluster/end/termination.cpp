@@ -13,8 +13,9 @@ void Termination::on_heartbeat(const Heartbeat& heartbeat, Instant now, RunOutbo
   assert(heartbeat.ending && heartbeat.run == run_.spec().id);
   run_.lifecycle().adopt_stop(heartbeat.ending->stop, now, out);
   if (heartbeat.ending->is_finish_cancelled) reductions_.cancel(now);
-  if (heartbeat.phase == Phase::kDone && done_origins_.size() < kMaxRunMembers)
+  if (heartbeat.phase == Phase::kDone && done_origins_.size() < kMaxRunMembers) {
     done_origins_.insert(heartbeat.origin());
+  }
 }
 
 void Termination::end_alone(Instant now, RunOutbox& out) {
@@ -63,15 +64,17 @@ std::optional<Wait> Termination::find_wait_for_barrier(Instant now) const {
   const auto wait_for = [](std::string text) {
     return Wait{Wait::Reason::kPeers, std::move(text), /*ends_by_itself=*/true};
   };
-  if (now - run_.lifecycle().state_since() > run_.timeouts().extended(kMaxBarrierWait))
+  if (now - run_.lifecycle().state_since() > run_.timeouts().extended(kMaxBarrierWait)) {
     return std::nullopt;
+  }
   if (!is_barrier_passed()) {
     const auto late = run_.peers().filter([this](const Peer& peer) { return !has_stopped(peer); });
     return wait_for(run_.peers().format_names(late) + " to stop with the same updates");
   }
   // A resumed run may reach its end before the test rows are loaded.
-  if (run_.spec().constants.test_fingerprint != 0 && run_.can_train() && !run_.can_evaluate())
+  if (run_.spec().constants.test_fingerprint != 0 && run_.can_train() && !run_.can_evaluate()) {
     return wait_for("a node with the test rows");
+  }
   return std::nullopt;
 }
 
@@ -145,10 +148,12 @@ void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcom
   Evaluator& evaluator = run_.evaluator();
   evaluator.drop_finished_point();  // It belongs to a record that this member does not have.
   if (report.solution) outcome.point.t_seconds = run_.elapsed_s(now);
-  if (report.solution || !has_point_of_final_state())
+  if (report.solution || !has_point_of_final_state()) {
     evaluator.append(outcome.point, outcome.sums->scalars, out);
-  if (outcome.kind == EvaluationKind::kEndOfSgd)
+  }
+  if (outcome.kind == EvaluationKind::kEndOfSgd) {
     return run_.begin_evaluation(EvaluationKind::kFinal, now, out);
+  }
   Replica& replica = run_.replica();
   feeder_.close_passed_epochs(now);
   FinalRecord record{.run = run_.spec().id,
@@ -162,8 +167,9 @@ void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcom
                      .closed_epochs = replica.block_counts().closed_epochs()};
   record.shards = run_.list_shards(/*has_given_up=*/!reductions_.may_wait());
   if (reductions_.has_run_out_of_time() && record.stop.reason != StopReason::kDataMissing &&
-      record.stop.reason != StopReason::kOverflow)
+      record.stop.reason != StopReason::kOverflow) {
     record.stop.reason = StopReason::kMaxTime;
+  }
   if (run_.lifecycle().is_interrupted()) record.stop.reason = StopReason::kInterrupted;
   adopt(record, now, out);
 }
@@ -208,8 +214,9 @@ bool Termination::prefers_record(std::uint64_t updates, std::uint64_t id) const 
 
 bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
   if (run_.phase() == Phase::kDone) return false;
-  if (heartbeat.final_record_id() == 0 || heartbeat.final_record_id() == abandoned_record_id_)
+  if (heartbeat.final_record_id() == 0 || heartbeat.final_record_id() == abandoned_record_id_) {
     return false;
+  }
   // A member that has confirmed a record has as many updates as the record.
   return !run_.final_record() ||
          (heartbeat.phase >= Phase::kConfirmed &&
@@ -295,8 +302,9 @@ std::optional<Wait> Termination::find_wait_to_exit(Instant now) const {
   const auto late = peers.filter([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
     if (!peer.has_heartbeat || heartbeat.is_leaving ||
-        find_run_conflict(heartbeat.job, run_.spec(), /*is_finished=*/true))
+        find_run_conflict(heartbeat.job, run_.spec(), /*is_finished=*/true)) {
       return false;
+    }
     return peers.is_in_run(peer) ? heartbeat.phase != Phase::kDone : heartbeat.run == 0;
   });
   // After a restart, the joiners wait for a member with the job before they return its result.

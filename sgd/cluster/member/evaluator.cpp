@@ -26,8 +26,9 @@ void Evaluator::schedule_after(std::uint64_t updates, Instant now) {
   const Interval& interval = spec_.settings.loss_interval;
   const double epoch = spec_.to_epochs(updates);
   next_milestone_ = next_milestone_epoch(epoch);
-  if (spec_.settings.stops_on_test_loss())
+  if (spec_.settings.stops_on_test_loss()) {
     next_milestone_ = std::min(next_milestone_, std::floor(epoch) + 1);
+  }
   next_at_ = now + std::chrono::milliseconds(interval.in_updates ? 0 : interval.amount);
   next_updates_ = updates + std::min(interval.amount, ByteReader::kMaxCounter);
 }

@@ -49,8 +49,9 @@ void LocalMember::note_progress(Instant now) {
   if (lifecycle_.phase() == Phase::kDone) return;
   ++progress_;
   waits_.note_progress(now);
-  if (lifecycle_.phase() < Phase::kTraining)
+  if (lifecycle_.phase() < Phase::kTraining) {
     ticks_.announce_change(now);  // Heartbeats may be rare.
+  }
 }
 
 bool LocalMember::try_inherit_job(const Job& job) {

@@ -73,8 +73,9 @@ std::string Peers::format_names(const std::vector<PeerId>& ids) const {
     names.push_back(std::to_string(ids.size() - kMaxNames) + " others");
   }
   std::string phrase = names.empty() ? "another node" : names.front();
-  for (std::size_t i = 1; i < names.size(); ++i)
+  for (std::size_t i = 1; i < names.size(); ++i) {
     phrase += (i + 1 < names.size() ? ", " : " and ") + names[i];
+  }
   return phrase;
 }
 
@@ -96,8 +97,9 @@ std::string Peers::find_shard_holder(const ShardKey& shard) const {
 bool Peers::record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now) {
   Peer& peer = live_.at(from);
   // Ignore reordered heartbeats, but not for long, because the higher number may have been forged.
-  if (peer.has_heartbeat && heartbeat.number < peer.heartbeat.number && is_fresh(peer, now))
+  if (peer.has_heartbeat && heartbeat.number < peer.heartbeat.number && is_fresh(peer, now)) {
     return false;
+  }
   measure_round_trip(peer, heartbeat, now);
   if (peer.heartbeat.origin() != heartbeat.origin()) {
     const auto old = owners_.find(peer.heartbeat.origin());
@@ -115,20 +117,24 @@ bool Peers::record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant no
   if (auto& running = peer.heartbeat.running) {
     for (VersionVectorEntry& entry : running->version_vector) {
       const OriginId origin = entry.origin;
-      if (peer.version_vector.size() < Replica::kMaxOrigins || peer.version_vector.contains(origin))
+      if (peer.version_vector.size() < Replica::kMaxOrigins ||
+          peer.version_vector.contains(origin)) {
         peer.version_vector.insert_or_assign(origin, std::move(entry));
+      }
     }
     running->version_vector.clear();
     running->recent_rows.clear();
   }
-  if (heartbeat.shard && shard_holders_.size() < kMaxRunMembers)
+  if (heartbeat.shard && shard_holders_.size() < kMaxRunMembers) {
     shard_holders_[*heartbeat.shard] = peer.name;
+  }
   return true;
 }
 
 void Peers::measure_round_trip(Peer& peer, const Heartbeat& heartbeat, Instant now) {
-  if (heartbeat.echo_us <= to_timestamp(stalled_until_) || heartbeat.echo_us > to_timestamp(now))
+  if (heartbeat.echo_us <= to_timestamp(stalled_until_) || heartbeat.echo_us > to_timestamp(now)) {
     return;
+  }
   const std::chrono::nanoseconds measured =
       std::chrono::microseconds(static_cast<std::int64_t>(to_timestamp(now) - heartbeat.echo_us));
   peer.best_round_trip = std::min(peer.best_round_trip, measured);

@@ -102,8 +102,9 @@ std::optional<Wait> RunContext::find_wait_for_partitions() const {
   for (const auto& [id, peer] : peers().in_run()) {
     if (std::erase(missing, peer.heartbeat.shard) > 0) loading.push_back(id);
   }
-  if (missing.empty())
+  if (missing.empty()) {
     return Wait{Wait::Reason::kPeers, peers().format_names(loading) + " to load its data"};
+  }
   const std::string holder = peers().find_shard_holder(missing.front());
   std::string text = "a node with the shard of " +
                      (holder.empty() ? std::to_string(missing.front().rows) + " rows" : holder);
@@ -134,8 +135,9 @@ std::vector<ShardResult> RunContext::list_shards(bool has_given_up) const {
 CoordinatorRanking RunContext::ranking(Instant seen_since) const {
   std::uint64_t max_seen = updates();
   for (const auto& [id, peer] : peers().in_run()) {
-    if (const auto& running = peer.heartbeat.running)
+    if (const auto& running = peer.heartbeat.running) {
       max_seen = std::max(max_seen, running->updates);
+    }
   }
   const std::optional<PeerId> incumbent = mode_->coordinator();
   const std::optional<FinalRecord>& record = final_record();
@@ -276,8 +278,9 @@ std::optional<Wait> RunContext::find_wait_for_rows() const {
     const RowState rows = peer.heartbeat.rows;
     return rows == RowState::kLoading || (rows == RowState::kEncoding && peers().is_in_run(peer));
   });
-  if (loading.empty())
+  if (loading.empty()) {
     return Wait{Wait::Reason::kTrainingRows, "a node with training data, see --train"};
+  }
   return Wait{Wait::Reason::kPeers, peers().format_names(loading) + " to load its data"};
 }
 

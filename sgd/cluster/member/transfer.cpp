@@ -94,8 +94,9 @@ void Fetcher::start(const FetchTarget& target, Instant now, RunOutbox& out) {
 std::optional<FetchResult> Fetcher::fetch(const FetchTarget& target, Instant now, RunOutbox& out) {
   constexpr std::uint64_t kMaxBufferedRowBytes = 4U << 20U;
   if (target.request.kind != request_.kind || target.request.run != request_.run ||
-      !local_.peers().contains(donor_))
+      !local_.peers().contains(donor_)) {
     rpc_stream_.reset();
+  }
   if (!rpc_stream_) start(target, now, out);
   if (!rpc_stream_) return std::nullopt;
 
@@ -103,12 +104,14 @@ std::optional<FetchResult> Fetcher::fetch(const FetchTarget& target, Instant now
   rpc_stream_->set_capacity(is_row_file ? kMaxBufferedRowBytes : RpcStream::kMaxCapacity, now);
   const std::uint64_t bytes = rpc_stream_->buffered_bytes();
   // A small object is progress only if it can be used, which ends the wait anyway.
-  if (bytes >= kMaxChunkBytes && rpc_stream_->active_at() > local_.waits().progress_at())
+  if (bytes >= kMaxChunkBytes && rpc_stream_->active_at() > local_.waits().progress_at()) {
     local_.waits().note_progress(now);
+  }
   const bool is_urgent = is_report(request_.kind) && target.donors.size() > 1;
   const Instant stalls_at = rpc_stream_->active_at() + (is_urgent ? report_patience_ : kStallDelay);
-  if (is_urgent && now >= stalls_at)
+  if (is_urgent && now >= stalls_at) {
     report_patience_ = std::min<std::chrono::nanoseconds>(2 * report_patience_, kStallDelay);
+  }
   const bool is_over = rpc_stream_->is_closed() || now >= stalls_at;
   local_.ticks().wake_at(is_over ? now : stalls_at);
   if (!is_over && (!is_row_file || bytes == 0)) return std::nullopt;

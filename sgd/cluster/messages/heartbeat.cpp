@@ -99,8 +99,9 @@ void code(Codec& codec, Heartbeat& heartbeat) {
 }
 
 std::vector<Bytes> encode_heartbeat(const Heartbeat& complete) {
-  if (Bytes bytes = encode(complete); bytes.size() <= kMaxPayloadBytes || !complete.running)
+  if (Bytes bytes = encode(complete); bytes.size() <= kMaxPayloadBytes || !complete.running) {
     return {std::move(bytes)};
+  }
   Heartbeat heartbeat = complete;
   std::vector<VersionVectorEntry> version_vector =
       std::exchange(heartbeat.running->version_vector, {});

@@ -80,8 +80,9 @@ std::optional<RoundCommit> CommitAssembler::add(PeerId from, const RoundMessage&
     fragments_.assign(message.fragment_count, std::nullopt);
   }
   fragments_[message.fragment_index] = message.commit;
-  if (!std::ranges::all_of(fragments_, [](const auto& fragment) { return fragment.has_value(); }))
+  if (!std::ranges::all_of(fragments_, [](const auto& fragment) { return fragment.has_value(); })) {
     return {};
+  }
   RoundCommit complete = message.commit;
   complete.roster.clear();
   for (const auto& fragment : fragments_) {

@@ -49,10 +49,12 @@ double add_all(const MetricSums& sums) {
   double total = sums.weight + sums.loss + sums.correct + sums.log_loss + sums.log_loss_weight +
                  sums.absolute_error + sums.squared_error + sums.target_mean + sums.target_scatter +
                  (sums.deviance ? sums.deviance->at_zero : 0.0);
-  for (const LabelCounts& each : sums.labels)
+  for (const LabelCounts& each : sums.labels) {
     total += each.actual + each.predicted + each.true_positives;
-  for (const ProbabilityBin& bin : sums.probability_bins)
+  }
+  for (const ProbabilityBin& bin : sums.probability_bins) {
     total += bin.rows[0] + bin.rows[1] + bin.probability_sum;
+  }
   for (const auto& [key, weight] : sums.unseen) total += weight;
   for (const auto& scores : sums.scores) {
     for (const WeightedValue& score : scores) total += score.weight;
@@ -116,8 +118,9 @@ static void code(Codec& codec, MetricSums& sums, const LabelEncoding& encoding) 
   codec.array(unseen, Codec::kAnySize);
   for (const UnseenCount& count : unseen) {
     codec.check([&] { return std::isfinite(count.label) && count.predicted < sums.labels.size(); });
-    if (codec.is_reading() && codec.ok())
+    if (codec.is_reading() && codec.ok()) {
       sums.unseen[{count.label, count.predicted}] = count.weight;
+    }
   }
 }
 
@@ -339,8 +342,9 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
     codec.list(const_cast<CorrectionPairs&>(state.finish->pass->pairs), kMaxCorrectionPairs,
                measure_problem(spec).parameters());
   }
-  if (state.final_record)
+  if (state.final_record) {
     code(codec, *state.final_record, spec, state.finish ? state.finish->model : nullptr);
+  }
   if (state.commit) code(codec, *state.commit);
   codec.check([&] {
     return state.elapsed_s >= 0 && state.elapsed_s < kMaxRunSeconds &&
@@ -429,8 +433,9 @@ void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
       codec.fixed(sums.zero_loss);
       codec.flags(sums.has_clamped_outliers);
       codec.array(sums.column_moments, Codec::kAnySize);
-      if (format.spec->has_private_test())
+      if (format.spec->has_private_test()) {
         code(codec, answer.private_test, format.spec->constants.labels);
+      }
   }
   // The sender declares an overflow, so that damage on the way never passes for one.
   codec.tag(static_cast<std::uint8_t>(has_finite_sums(answer)));

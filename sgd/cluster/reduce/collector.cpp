@@ -29,8 +29,9 @@ struct AnswerValidator {
         request->kind == ReduceKind::kMetrics || request->kind == ReduceKind::kUpdateTest;
     if (!is_gradient && !is_loss) return false;
     int attempts = 0;
-    for (const std::uint32_t index : share.partitions.indices)
+    for (const std::uint32_t index : share.partitions.indices) {
       attempts = std::max(attempts, ++overflows[index]);
+    }
     return attempts >= 3;
   }
 
@@ -39,9 +40,10 @@ struct AnswerValidator {
     std::multiset<std::variant<ShardKey, std::uint32_t>> expected;
     auto found = expected;
     for (const Share& share : shares) {
-      for (const std::uint32_t index : share.partitions.indices)
+      for (const std::uint32_t index : share.partitions.indices) {
         partitions[index].shard ? expected.emplace(*partitions[index].shard)
                                 : expected.emplace(index);
+      }
     }
     for (const auto& summary : answer.summaries) {
       if (summary->segments.empty()) found.emplace(ShardKey{summary->fingerprint, summary->rows()});
@@ -118,8 +120,9 @@ std::optional<ReduceAnswer> ReduceCollector::on_tick(const std::vector<PeerId>& 
   for (const BranchResult& result : sum.on_tick(now, out)) on_branch_ended(result, now);
   if (sum.is_idle() && reduction_->unassigned.empty()) {
     PartialSum total = sum.take_total();
-    if (adapts_to_speed && sum.request()->kind == ReduceKind::kPass)
+    if (adapts_to_speed && sum.request()->kind == ReduceKind::kPass) {
       relieve_slow_members(std::move(total.times), out);
+    }
     reduction_.reset();
     return std::move(total.sums);
   }
@@ -171,8 +174,9 @@ void ReduceCollector::assign_partitions(const std::vector<PeerId>& readers, Inst
   reduction_->assigned_at = now;
   if (reduction_->started_branches == 0) {
     for (auto& [member, share] : owners_.find_lost_shares()) {
-      if (!trials_.contains(member))
+      if (!trials_.contains(member)) {
         trials_.emplace(member, start_branch({{member, std::move(share)}}, now, out));
+      }
     }
   }
   TreeSum& sum = reduction_->sum;
@@ -264,8 +268,9 @@ std::set<PeerId> ReduceCollector::find_working_members(const Branch& branch) con
 void ReduceCollector::watch_progress(const Branch& branch, Instant now) {
   if (branch.is_answered() || branch.has_failed(local_.peers(), now)) return;
   if (branch.is_computed() && branch.rpc_stream->has_room() &&
-      !reduction_->first_failure_at.contains(branch.member()))
+      !reduction_->first_failure_at.contains(branch.member())) {
     local_.waits().note_progress(now);
+  }
   const std::set<PeerId> working = find_working_members(branch);
   for (const auto& [member, share] : branch.shares) {
     auto& [active_at, last_progress] = reduction_->activities.at(member);
@@ -339,8 +344,9 @@ void ReduceCollector::relieve_slow_predecessors(const std::vector<PeerId>& reade
   for (const auto& [id, peer] : local_.peers()) {
     const auto& running = peer.heartbeat.running;
     if (running && running->is_slow && !owners_.is_relieved(id) &&
-        std::ranges::count(readers, id) > 0)
+        std::ranges::count(readers, id) > 0) {
       std::ignore = owners_.try_relieve(id);
+    }
   }
 }
 

@@ -51,8 +51,9 @@ void ReduceOwners::set_readers(const std::vector<PeerId>& readers) {
 }
 
 void ReduceOwners::set_suspect(PeerId member, bool is_suspect) {
-  if (is_suspect ? suspects_.insert(member).second : suspects_.erase(member) > 0)
+  if (is_suspect ? suspects_.insert(member).second : suspects_.erase(member) > 0) {
     owners_ = divide(suspects_);
+  }
 }
 
 void ReduceOwners::note_loaded(PeerId member, const PartitionSet& partitions) {
@@ -98,8 +99,9 @@ std::optional<double> ReduceOwners::estimate_move_s(const std::set<PeerId>& memb
   for (std::uint32_t i = 0; i < next.size(); ++i) {
     if (!members.contains(owners_[i])) continue;
     if (avoided.contains(next[i]) || relieved_.contains(next[i])) return std::nullopt;
-    if (!loaded_.contains({next[i], i}))
+    if (!loaded_.contains({next[i], i})) {
       max_bytes = std::max(max_bytes, unread_bytes[next[i]] += partitions_[i].bytes);
+    }
   }
   return reading_s_per_byte_ * static_cast<double>(max_bytes);
 }
@@ -144,8 +146,9 @@ std::vector<PeerId> ReduceOwners::divide(const std::set<PeerId>& avoided) const 
 std::map<std::uint64_t, PeerId> ReduceOwners::choose_by_key(std::vector<PeerId> members) const {
   if (max_owners_) members.resize(std::min({members.size(), *max_owners_, partitions_.size()}));
   std::map<std::uint64_t, PeerId> by_key;
-  for (std::uint64_t position = 0; const PeerId id : members)
+  for (std::uint64_t position = 0; const PeerId id : members) {
     by_key[max_owners_ ? position++ : find_name_key(id)] = id;
+  }
   return by_key;
 }
 

@@ -124,8 +124,9 @@ void ReduceServer::start_task(PeerId parent, ReduceTask decoded, Instant now, Ru
   shares.erase(shares.begin());
   std::erase_if(shares,
                 [this](const Share& each) { return !local_.peers().contains(each.member); });
-  for (Subtree& subtree : split_into_subtrees(shares, kTreeDegree - 1))
+  for (Subtree& subtree : split_into_subtrees(shares, kTreeDegree - 1)) {
     sum.add(sum.connect(std::move(subtree), now, out));
+  }
 }
 
 void ReduceServer::respond(PeerId parent, Instant now, RunOutbox& out) {
@@ -200,8 +201,9 @@ void ReduceServer::compute_statistics(Computation& work, RunOutbox& out) {
   const bool has_segments = indices.back() < data.segment_bytes.size() &&
                             (starts.empty() || starts.size() == data.segment_bytes.size());
   if (work.request->kind == ReduceKind::kReading) {
-    if (has_segments && !std::exchange(work.has_started, true))
+    if (has_segments && !std::exchange(work.has_started, true)) {
       return local_.request_data(command::ReadSegments{indices}, out);
+    }
     if (has_segments) work.answer = ReduceAnswer();
   } else if (has_segments || data.shard) {
     if (has_segments &&
@@ -211,8 +213,9 @@ void ReduceServer::compute_statistics(Computation& work, RunOutbox& out) {
     }
     const SharedShardStatistics& request = work.request->shard_statistics;
     if (request && data.shares_shard_statistics() &&
-        request->id != data.summary->shard_statistics->id)
+        request->id != data.summary->shard_statistics->id) {
       return local_.request_data(command::ComputeStatistics{{}, request}, out);
+    }
     work.answer = ReduceAnswer{.summaries = {data.summary}};
   }
   work.is_done = true;

@@ -85,8 +85,9 @@ struct TreeSum::State {
     }
     std::ranges::sort(covered);
     if (covered != sum->covered.indices ||
-        (!answer.own && is_valid && !is_valid(result.added, sum->sums)))
+        (!answer.own && is_valid && !is_valid(result.added, sum->sums))) {
       return {{}, answer.shares};
+    }
     total.sums.add(std::move(sum->sums));
     append_times(answer, *sum, result.added, total.times);
     std::ranges::copy(covered, std::back_inserter(total.covered.indices));
@@ -113,8 +114,9 @@ Branch TreeSum::connect(Subtree shares, Instant now, RunOutbox& out) {
 // The first child starts the job that encodes the request for all of them.
 void TreeSum::send_task(const Branch& branch, RunOutbox& out) {
   if (branch.own || branch.rpc_stream->has_body()) return;
-  if (state_->encoded_request)
+  if (state_->encoded_request) {
     return branch.rpc_stream->send(make_body(encode(branch.shares), state_->encoded_request));
+  }
   if (std::exchange(is_encoding_started_, true)) return;
   const auto write = [state = state_] { return encode(*state->request, state->format); };
   const auto keep = [state = state_](Bytes bytes, Instant, RunOutbox&) {
@@ -125,8 +127,9 @@ void TreeSum::send_task(const Branch& branch, RunOutbox& out) {
 
 std::vector<Branch> TreeSum::remove_if(const std::function<bool(const Branch&)>& predicate) {
   std::vector<Branch> removed;
-  for (Branch& branch : std::exchange(branches_, {}))
+  for (Branch& branch : std::exchange(branches_, {})) {
     (predicate(branch) ? removed : branches_).push_back(std::move(branch));
+  }
   return removed;
 }
 

@@ -78,15 +78,18 @@ Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
   const RunOptions& options = local_.options();
   if (will_resume()) {
     const Job& saved = checkpoint_->spec.job;
-    if (options.reads_by_job && !local_.awaits_data() && local_.reading_key() != saved.reading_key)
+    if (options.reads_by_job && !local_.awaits_data() &&
+        local_.reading_key() != saved.reading_key) {
       local_.load_rows(saved, out);
+    }
     if (auto wait = find_wait_to_resume(now)) return std::move(*wait);
     return resume_unless_replaced();
   }
   if (needs_seed_) return wait_for_cluster();
   track_expected_members(out);
-  if (const auto donors = list_job_donors(now); !donors.empty())
+  if (const auto donors = list_job_donors(now); !donors.empty()) {
     return local_.peers().wait_for_transfer("the job", donors);
+  }
   const bool is_loading = !local_.data() && (!options.reads_by_job || local_.awaits_data());
   // An existing run has a job of its own, which is checked when its snapshot arrives.
   if (auto wait = find_wait_for_run()) return is_loading ? wait_for_own_data() : *wait;
@@ -120,8 +123,9 @@ Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
 bool Bootstrap::is_open(const Heartbeat& heartbeat) const {
   if (heartbeat.run == 0 || has_rejected(heartbeat.run)) return false;
   if (heartbeat.phase != Phase::kDone || local_.options().states_job() ||
-      local_.lifecycle().phase() >= Phase::kTraining)
+      local_.lifecycle().phase() >= Phase::kTraining) {
     return true;
+  }
   return std::ranges::none_of(local_.peers(), [&](const auto& entry) {
     const Heartbeat& other = entry.second.heartbeat;
     if (other.phase < Phase::kTraining) return other.job.is_stated;
@@ -301,8 +305,9 @@ Bootstrap::Step Bootstrap::plan_run(const Job& job, Instant now, RunOutbox& out)
   for (const PeerId id : *members) {
     const Peer* peer = local_.peers().find(id);
     plan.members.push_back({id, peer != nullptr ? peer->name : local_.options().name});
-    if (peer != nullptr ? peer->heartbeat.has_train() : data.has_train)
+    if (peer != nullptr ? peer->heartbeat.has_train() : data.has_train) {
       plan.initial_members.push_back(id);
+    }
   }
   std::ranges::sort(plan.initial_members);
   if (auto wait = await_statistics(plan.initial_members, now, out)) return std::move(*wait);
@@ -331,8 +336,9 @@ std::optional<Wait> Bootstrap::await_creator(const std::vector<PeerId>& readers,
                                                   local_.timeouts().coordinator_timeout(), now)) {
     return std::nullopt;
   }
-  if (!others.empty())
+  if (!others.empty()) {
     others = {std::ranges::min(others, {}, [this](PeerId id) { return compute_rank(id); })};
+  }
   const Wait wait = local_.awaits_data() ? wait_for_own_data()
                                          : Wait{Wait::Reason::kPeers,
                                                 peers.format_names(others) + " to create the run"};
@@ -342,12 +348,14 @@ std::optional<Wait> Bootstrap::await_creator(const std::vector<PeerId>& readers,
 // Returns no partitions if this member has read all rows, and so has their statistics.
 std::vector<Partition> Bootstrap::list_partitions(const std::vector<PeerId>& readers) const {
   std::vector<Partition> partitions;
-  for (const std::uint64_t bytes : local_.data()->segment_bytes)
+  for (const std::uint64_t bytes : local_.data()->segment_bytes) {
     partitions.push_back({.bytes = bytes});
+  }
   if (!local_.data()->shard) return partitions;
   for (const PeerId id : readers) {
-    if (const auto shard = local_.find_shard(id))
+    if (const auto shard = local_.find_shard(id)) {
       partitions.push_back({.rows = shard->rows, .shard = shard});
+    }
   }
   return partitions;
 }
@@ -406,17 +414,19 @@ std::optional<Bootstrap::Step> Bootstrap::agree_on_recipe(Instant now) {
     if (summary->shard_statistics) by_shard[summary->fingerprint] = summary->shard_statistics;
   }
   if (by_shard.empty()) return std::nullopt;
-  if (by_shard.size() < statistics_->summaries.size())
+  if (by_shard.size() < statistics_->summaries.size()) {
     return Refusal{
         "only some shards are CSV or text; give all nodes the --recipe that converted the others"};
+  }
   const auto values = by_shard | std::views::values;
   auto next = plan_next_round(shard_statistics_, std::vector(values.begin(), values.end()));
   if (!next) return Refusal{std::move(next.error())};
   // The run gets the recipe of this member, which another creator may have led elsewhere since.
   const LocalData& own = *local_.data();
   if (!*next && own.shares_shard_statistics() &&
-      own.summary->shard_statistics->id == shard_statistics_->id)
+      own.summary->shard_statistics->id == shard_statistics_->id) {
     return std::nullopt;
+  }
   start_reduction(ReduceKind::kStatistics, std::move(*next));
   return with_timer(wait_for_own_data(), now);
 }
@@ -432,8 +442,9 @@ bool Bootstrap::is_joinable(const Heartbeat& heartbeat, Instant now) const {
 // The precedence is that of step(): a checkpoint, a run, and then the order of choose_job().
 std::vector<PeerId> Bootstrap::list_job_donors(Instant now) const {
   if (!local_.options().reads_by_job || local_.lifecycle().phase() != Phase::kNoRun ||
-      local_.awaits_data() || will_resume())
+      local_.awaits_data() || will_resume()) {
     return {};
+  }
   const Peers& peers = local_.peers();
   const auto list_stating = [&](bool has_seeds) {
     return peers.filter([=](const Peer& peer) {
@@ -458,8 +469,9 @@ bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant
     return false;
   }
   if (current == nullptr && local_.options().reads_by_job &&
-      heartbeat.reading_key != local_.reading_key())
+      heartbeat.reading_key != local_.reading_key()) {
     return false;
+  }
   if (current != nullptr && (heartbeat.job_key != current->job_key() ||
                              RunPriority(*current).wins_over(RunPriority(heartbeat)))) {
     return false;
@@ -482,14 +494,16 @@ void Bootstrap::set_checkpoint(Snapshot checkpoint) {
   RunSpec& spec = checkpoint.spec;
   if (const auto& record = checkpoint.state.final_record) {
     // A spare node is restarted for the next job. It would exit at once with the last one.
-    if (options.waits_for_job && !options.keeps_serving)
+    if (options.waits_for_job && !options.keeps_serving) {
       return reject_run(spec.id, "this node has finished that run");
+    }
     // More training does not repair a state that has diverged, so the job starts again.
     const RunEnd end{.stop_reason = record->stop.reason, .missing_rows = record->missing_rows()};
     if (derive_outcome(spec, record->result, end).is_incomplete()) return;
   }
-  if (options.job.expect && !checkpoint.state.final_record)
+  if (options.job.expect && !checkpoint.state.final_record) {
     spec.job.options.expect = spec.settings.expect = *options.job.expect;
+  }
   checkpoint_ = std::move(checkpoint);
 }
 
@@ -505,8 +519,9 @@ std::expected<void, std::string> Bootstrap::validate_run(const RunSpec& spec,
   const bool is_new =
       local_.options().states_job() && local_.lifecycle().phase() < Phase::kTraining;
   if (is_new && state.final_record &&
-      local_.data()->files_changed_unix_ms > spec.creator_start_time)
+      local_.data()->files_changed_unix_ms > spec.creator_start_time) {
     return std::unexpected("the --train files have changed since the run began");
+  }
   return {};
 }
 
@@ -531,8 +546,9 @@ void Bootstrap::drop_checkpoint_of_other_shards() {
   }
   const std::vector<ShardKey>& saved = spec.constants.shards;
   if (std::ranges::includes(saved, shards) &&
-      (shards.size() == saved.size() || !count_members(spec.settings, std::nullopt)))
+      (shards.size() == saved.size() || !count_members(spec.settings, std::nullopt))) {
     return;
+  }
   reject_run(take_checkpoint().spec.id, "the run has finished with other shards");
   local_.ticks().note_change();
 }
@@ -551,13 +567,15 @@ bool Bootstrap::will_resume() const {
 bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
   if (!checkpoint_ || !peer.heartbeat.running) return false;
   // Two runs of one job decide between themselves which of them goes on.
-  if (peer.heartbeat.run != checkpoint_->spec.id)
+  if (peer.heartbeat.run != checkpoint_->spec.id) {
     return will_resume() && peer.heartbeat.job_key == compute_job_key(checkpoint_->spec);
+  }
   if (checkpoint_->state.final_record) return true;
   const auto& finish = checkpoint_->state.finish;
   if (finish && finish->passes() > peer.heartbeat.saved_pass() &&
-      peer.heartbeat.final_record_id() == 0)
+      peer.heartbeat.final_record_id() == 0) {
     return true;
+  }
   const ReplicaSnapshot& saved = checkpoint_->state.replica;
   // A peer that has trained further may omit an origin because it has retired that origin.
   const bool may_have_retired = peer.version_vector.size() >= local_.options().max_ended_origins &&
@@ -573,16 +591,18 @@ std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
   const Peers& peers = local_.peers();
   const auto& [spec, state] = *checkpoint_;
   if (state.final_record && spec.constants.shards.empty()) return std::nullopt;
-  if (needs_seed_ && now < local_.lifecycle().state_since() + kMaxSeedWait)
+  if (needs_seed_ && now < local_.lifecycle().state_since() + kMaxSeedWait) {
     return with_timer(wait_for_cluster(), now);
+  }
 
   const auto has_run = [this](const Peer& peer) {
     return peer.heartbeat.phase >= Phase::kTraining && !has_rejected(peer.heartbeat.run);
   };
   // The first shard must not end the run alone, or return a result if another shard has changed.
   if (!spec.constants.shards.empty() && state.stop && peers.filter(has_run).empty()) {
-    if (auto members = count_members(spec.settings, std::nullopt); !members)
+    if (auto members = count_members(spec.settings, std::nullopt); !members) {
       return std::move(members.error());
+    }
   }
   if (state.final_record) return std::nullopt;
   // A member that has all deltas of the checkpoint provides the state instead.
@@ -608,8 +628,9 @@ Bootstrap::Step Bootstrap::resume_unless_replaced() const {
                       "remove the checkpoint to join that job",
                       conflict->option, peer.name)};
     }
-    if (heartbeat.rows == RowState::kLoading)
+    if (heartbeat.rows == RowState::kLoading) {
       return Wait{Wait::Reason::kPeers, peer.name + " to load its data"};
+    }
   }
   return Resume{};
 }

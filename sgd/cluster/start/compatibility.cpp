@@ -20,8 +20,9 @@ std::expected<void, std::string> validate_compatibility(const LocalMember& local
                                                         const RunSpec& spec,
                                                         const StateSnapshot& state) {
   assert(local.data());
-  if (const auto conflict = find_run_conflict(local.job(), spec, state.final_record.has_value()))
+  if (const auto conflict = find_run_conflict(local.job(), spec, state.final_record.has_value())) {
     return std::unexpected(conflict->describe("in the run"));
+  }
   const auto shard = local.data()->shard;
   if (!shard || std::ranges::binary_search(spec.constants.shards, *shard)) return {};
   return std::unexpected(

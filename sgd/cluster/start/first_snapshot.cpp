@@ -13,8 +13,9 @@ std::vector<ShardKey> find_unfit_shards(const RunPlan& plan) {
   if (!data.shard || !derive_spec(settings, data, std::array{data.summary})) return {};
   std::vector<ShardKey> unfit;
   for (const auto& other : plan.summaries) {
-    if (other != data.summary && !derive_spec(settings, data, std::array{data.summary, other}))
+    if (other != data.summary && !derive_spec(settings, data, std::array{data.summary, other})) {
       unfit.push_back({other->fingerprint, other->rows()});
+    }
   }
   return unfit;
 }
@@ -22,8 +23,9 @@ std::vector<ShardKey> find_unfit_shards(const RunPlan& plan) {
 std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   auto spec = derive_spec(plan.settings, *plan.data, plan.summaries);
   if (!spec) return std::unexpected(spec.error());
-  for (SegmentSummary& segment : spec->constants.segments)
+  for (SegmentSummary& segment : spec->constants.segments) {
     segment.parsed_by = plan.partitions.at(segment.index).parsed_by;
+  }
   spec->id = plan.id;
   spec->initial_members = plan.initial_members;
   spec->creator_start_time = plan.creator_start_time;

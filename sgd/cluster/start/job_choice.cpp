@@ -19,8 +19,9 @@ struct StatedJob {
 /// Returns the stated jobs in the order of their members' names, which keeps the messages stable.
 std::vector<StatedJob> list_stated_jobs(const LocalMember& local) {
   std::vector<StatedJob> stated;
-  if (const RunOptions& options = local.options(); options.states_job())
+  if (const RunOptions& options = local.options(); options.states_job()) {
     stated.push_back({options.name, &local.job(), options.must_meet_peer, local.data() != nullptr});
+  }
   for (const auto& [id, peer] : local.peers()) {
     const Heartbeat& heartbeat = peer.heartbeat;
     if (!heartbeat.states_job()) continue;
@@ -53,15 +54,17 @@ JobChoice find_common_job(const std::vector<StatedJob>& stated, const LocalMembe
     return Refusal{conflict->describe("on " + fullest.member + ", which states the job") + hint};
   }
   const auto loading = std::ranges::find(stated, false, &StatedJob::is_loaded);
-  if (!fullest.job->rows && loading != stated.end())
+  if (!fullest.job->rows && loading != stated.end()) {
     return Wait{Wait::Reason::kPeers, loading->member + " to load its data"};
+  }
   return *fullest.job;
 }
 
 Wait wait_for_statement(const LocalMember& local) {
   const auto names_data = [](const Peer& peer) { return peer.heartbeat.rows != RowState::kNone; };
-  if (!local.options().brings_rows() && local.peers().filter(names_data).empty())
+  if (!local.options().brings_rows() && local.peers().filter(names_data).empty()) {
     return {Wait::Reason::kTrainingRows, "a node with training data, see --train"};
+  }
   return {Wait::Reason::kJob,
           "a node that states the job: one with --train, and with --expect or without --join"};
 }

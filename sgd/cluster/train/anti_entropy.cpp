@@ -73,8 +73,9 @@ void AntiEntropy::on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& ou
   if (ack.origin != peer->heartbeat.origin()) return;
   peer->requested_ack = ack.seq;
   replica.note_published(ack.origin, ack.seq, now);
-  if (replica.cumulative_ack(ack.origin) < ack.seq)
+  if (replica.cumulative_ack(ack.origin) < ack.seq) {
     run_.local().ticks().wake_at(replica.next_repair_deadline());
+  }
   send_requested_ack(ack.origin, out);
 }
 

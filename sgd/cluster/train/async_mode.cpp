@@ -217,12 +217,14 @@ AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
     queued_blocks_ = 0;
     return FeedResult::kBlocked;
   }
-  if (feeder_.is_waiting_to_meet_members(now) || is_waiting_for_initial_members(now))
+  if (feeder_.is_waiting_to_meet_members(now) || is_waiting_for_initial_members(now)) {
     return FeedResult::kBlocked;
+  }
   const std::vector<PeerId> ids = feeder_.trainers(now);
   trainer_count_ = ids.size();
-  if (std::ranges::count(ids, run_.local().id()) == 0 || run_.find_wait_for_partitions())
+  if (std::ranges::count(ids, run_.local().id()) == 0 || run_.find_wait_for_partitions()) {
     return FeedResult::kPartial;
+  }
   if (trainer_count_ > 1 && feeder_.must_catch_up(trainer_count_ * max_rows_in_flight())) {
     drain_queue(queue);
     queued_blocks_ = 0;

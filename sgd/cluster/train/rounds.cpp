@@ -204,8 +204,9 @@ void Rounds::on_delta(OriginId origin, Instant now, RunOutbox& out) {
     if (has_contribution(origin)) advance(now, out);
   } else if (incoming_) {
     const RosterEntry* awaited = incoming_->find(origin);
-    if (awaited != nullptr && replica_.cumulative_ack(origin) >= awaited->last_seq)
+    if (awaited != nullptr && replica_.cumulative_ack(origin) >= awaited->last_seq) {
       apply_incoming(now, out);
+    }
   }
 }
 
@@ -269,8 +270,9 @@ void Rounds::on_report(PeerId from, const RoundReport& report, Instant now, RunO
     member.direct_report_at = now;
     const bool should_forward =
         coordinator_.id != 0 && coordinator_.id != from && !is_coordinator();
-    if (should_forward)
+    if (should_forward) {
       out.datagrams.push_back({coordinator_.id, encode_round_report(replica_.run(), report)});
+    }
   } else if (now - member.direct_report_at < relay_timeout()) {
     return;  // prefer the member's direct reports
   } else {
@@ -363,8 +365,9 @@ std::optional<OriginId> Rounds::find_faster_successor() const {
            is_alive(entry.peer, entry.origin) && !member->report.is_leaving &&
            member->report.queueing_delay_us <= max_delay_us;
   };
-  if (2 * std::ranges::count_if(commit_.roster, is_faster) <= std::ssize(commit_.roster))
+  if (2 * std::ranges::count_if(commit_.roster, is_faster) <= std::ssize(commit_.roster)) {
     return std::nullopt;
+  }
   return std::ranges::find_if(commit_.roster, is_faster)->origin;
 }
 
@@ -380,9 +383,10 @@ void Rounds::hand_over_if_slow(Instant now, RunOutbox& out) {
   ++next.term;
   std::ranges::rotate(next.roster,
                       std::ranges::find(next.roster, *successor, &RosterEntry::origin));
-  if (broadcast_commit(std::move(next), now, out))
+  if (broadcast_commit(std::move(next), now, out)) {
     set_coordinator(commit_.coordinator(), commit_.term, "the previous coordinator was slow", now,
                     out);
+  }
 }
 
 void Rounds::on_tick(Instant now, RunOutbox& out) {
@@ -442,8 +446,9 @@ bool Rounds::is_round_expired(Instant now) {
   if (!timing_.half_done_at) {
     int balance = 0;  // arrived contributions minus missing contributions
     for (const RosterEntry& entry : commit_.roster) {
-      if (entry.is_trainer && has_recent_report(entry.origin, now))
+      if (entry.is_trainer && has_recent_report(entry.origin, now)) {
         balance += has_contribution(entry.origin) ? 1 : -1;
+      }
     }
     if (balance < 0 && now - timing_.opened_at < timeouts_.coordinator_timeout()) return false;
     timing_.half_done_at = now;
@@ -454,8 +459,9 @@ bool Rounds::is_round_expired(Instant now) {
 }
 
 bool Rounds::is_awaited(const RosterEntry& entry) const {
-  if (!entry.is_trainer || !is_alive(entry.peer, entry.origin) || has_contribution(entry.origin))
+  if (!entry.is_trainer || !is_alive(entry.peer, entry.origin) || has_contribution(entry.origin)) {
     return false;
+  }
   const MemberReport* member = find(entry.origin);
   return member == nullptr ||
          (!member->report.is_leaving && (options_.waits_for_all || !member->is_late));
@@ -498,8 +504,9 @@ void Rounds::advance(Instant now, RunOutbox& out) {
   // This function runs for every arriving contribution, so check before the costly
   // build_next_commit().
   const auto is_missing = [this](const RosterEntry& entry) { return is_awaited(entry); };
-  if (is_training && !is_round_expired(now) && std::ranges::any_of(commit_.roster, is_missing))
+  if (is_training && !is_round_expired(now) && std::ranges::any_of(commit_.roster, is_missing)) {
     return;
+  }
 
   RoundCommit next = build_next_commit();
   const auto identity = [](const RosterEntry& entry) {
@@ -562,15 +569,17 @@ void Rounds::commit_round(RoundCommit next, Instant now, RunOutbox& out) {
   const PeerId first = next.coordinator();
   if (first != self_) ++next.term;
   if (!broadcast_commit(std::move(next), now, out)) return;
-  if (first != self_)
+  if (first != self_) {
     set_coordinator(first, commit_.term, "the previous coordinator handed over", now, out);
+  }
 }
 
 bool Rounds::broadcast_commit(RoundCommit commit, Instant now, RunOutbox& out) {
   commit.number = std::max(commit.number, newest().number) + 1;
   // This member may have applied more under another coordinator, and the others must catch up.
-  for (RosterEntry& entry : commit.roster)
+  for (RosterEntry& entry : commit.roster) {
     entry.last_seq = std::max(entry.last_seq, replica_.last_committed_seq(entry.origin));
+  }
   incoming_.reset();
   timing_.broadcast_at = now;
   coordinator_.last_commit_at = now;

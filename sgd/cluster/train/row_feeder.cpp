@@ -195,8 +195,9 @@ std::uint64_t RowFeeder::publish(std::vector<CellDelta> entries, std::uint64_t w
   const auto finished = partition_sampler_ ? partition_sampler_->take_finished(rows)
                                            : block_sampler_.take_finished(waiting_blocks);
   const std::uint32_t cells = run_.replica().sums().layout().cell_count();
-  for (const BlockSampler::FinishedBlock& block : finished)
+  for (const BlockSampler::FinishedBlock& block : finished) {
     entries.push_back({static_cast<std::uint32_t>(cells + block.index), block.increment});
+  }
   run_.replica().publish(entries, out.broadcasts);
   out.broadcast_to = run_.peers().filter_in_run(
       [](const Peer& peer) { return peer.heartbeat.phase < Phase::kConfirmed; });
@@ -230,8 +231,9 @@ std::optional<double> RowFeeder::highest_peer_limit() const {
 // The cap on the bucket keeps a process that was paused from catching up in one burst.
 void RowFeeder::refill_tokens(std::uint64_t max_rows, Instant now) {
   // A joiner may have heard only from the slowest member at first, so an inherited limit can rise.
-  if (rate_limit() && run_.local().options().rate_limit == 0)
+  if (rate_limit() && run_.local().options().rate_limit == 0) {
     rate_limit_ = std::max(rate_limit_, highest_peer_limit().value_or(0));
+  }
   if (!rate_limit()) {
     tokens_ = kNoRateLimit;
     return;
@@ -273,8 +275,9 @@ double RowFeeder::lookahead(Instant now) const {
   for (const PeerId id : other_trainers(now)) {
     ++trainers;
     const RunningSection* running = run_.peers().find_running(id);
-    if (running != nullptr && running->rate > 0)
+    if (running != nullptr && running->rate > 0) {
       known.push_back(static_cast<double>(running->rate));
+    }
   }
   if (const auto share = fixed_share()) return std::min(1 / *share, 4 * trainers);
   const double local_rate = rate();

@@ -7,13 +7,15 @@ namespace hogwild::sgd {
 void StopRules::on_tick(Instant now, RunOutbox& out) {
   if (!run_.lifecycle().is_staying() || run_.stop_order()) return;
   // The history is too long to read on every tick, so on_evaluated() checks it.
-  if (const auto reason = find_stop_reason(run_.spec(), run_.progress(now), /*history=*/{}))
+  if (const auto reason = find_stop_reason(run_.spec(), run_.progress(now), /*history=*/{})) {
     return run_.request_stop(*reason, now, out);
+  }
   Evaluator& evaluator = run_.evaluator();
   const std::uint64_t updates = run_.updates();
   if (updates == 0) evaluator.schedule_after(0, now);  // intervals count from the first update
-  if (run_.is_evaluating() || !evaluator.is_due(updates, now) || !run_.try_take_task(now, out))
+  if (run_.is_evaluating() || !evaluator.is_due(updates, now) || !run_.try_take_task(now, out)) {
     return;
+  }
   evaluator.schedule_after(updates, now);
   run_.begin_evaluation(EvaluationKind::kPeriodic, now, out);
 }
@@ -24,8 +26,9 @@ void StopRules::on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox&
   const std::vector<HistoryPoint>& history = run_.evaluator().history();
   run_.evaluator().append(outcome.point, outcome.sums->scalars, out);
   run_.local().ticks().note_change();
-  if (const auto reason = find_stop_reason(run_.spec(), run_.progress(now), history))
+  if (const auto reason = find_stop_reason(run_.spec(), run_.progress(now), history)) {
     run_.request_stop(*reason, now, out);
+  }
 }
 
 bool StopRules::on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,

@@ -145,8 +145,9 @@ std::vector<RowRange> SyncMode::take_rows(std::uint64_t max_rows, Instant now) {
   assert(!has_uncommitted_work());
   if (!feeder_.is_trainer(now)) return {};
   // A member that has woken may coordinate rounds of its own until it has the others' deltas.
-  if (rounds_.is_coordinator() && feeder_.must_catch_up((run_.peers().size() + 1) * max_rows))
+  if (rounds_.is_coordinator() && feeder_.must_catch_up((run_.peers().size() + 1) * max_rows)) {
     return {};
+  }
   feeder_.update_partition(now);
   if (const auto later_epoch = feeder_.epoch_to_skip_to()) feeder_.skip_to(*later_epoch);
   std::vector<RowRange> rows;
@@ -190,8 +191,9 @@ Instant SyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant n
   } else {
     if (active_ && !std::exchange(active_->is_collected, true)) collect(barrier, now);
     // A batch that has its maximum size need not wait for the round's deadline.
-    if (active_ && (is_over || active_->is_capped) && link.can_send())
+    if (active_ && (is_over || active_->is_capped) && link.can_send()) {
       contribute(workers.pending, active_->round, now, out);
+    }
     if (!active_ && run_.lifecycle().state() == Lifecycle::State::kTraining && can_start()) {
       // The look-ahead changes only between rounds, so it is constant while the workers run.
       feeder_.update_control(workers.control, /*latency_s=*/0, /*interval_s=*/0, now);
@@ -226,14 +228,16 @@ void SyncMode::on_delta(OriginId origin, Instant now, RunOutbox& out) {
 void SyncMode::on_round_message(PeerId from, std::span<const std::byte> payload, Instant now,
                                 RunOutbox& out) {
   step_rounds(now, out, [&](RunOutbox& round_outbox) {
-    if (!rounds_.on_datagram(from, payload, now, round_outbox))
+    if (!rounds_.on_datagram(from, payload, now, round_outbox)) {
       run_.peers().record_rejection(Rejection::kBadMessage);
+    }
   });
 }
 
 void SyncMode::apply_all_deltas() {
-  if (!is_at_reproducible_end())
+  if (!is_at_reproducible_end()) {
     static_cast<void>(run_.replica().commit(run_.replica().uncommitted_cuts()));
+  }
 }
 
 void SyncMode::on_members_changed(Instant now) {

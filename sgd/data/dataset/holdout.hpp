@@ -80,8 +80,9 @@ class HoldoutSelector {
 
  private:
   [[nodiscard]] bool select_group(std::uint32_t group) const {
-    if (const Fold* fold = std::get_if<Fold>(&holdout_))
+    if (const Fold* fold = std::get_if<Fold>(&holdout_)) {
       return fold->first_group <= group && group <= fold->last_group;
+    }
     return static_cast<double>(mix64(group + std::uint64_t{1}) >> 11U) <
            std::get<double>(holdout_) * 0x1p53;
   }

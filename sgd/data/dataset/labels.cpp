@@ -45,8 +45,9 @@ Result<RowLabels> encode_outputs(const RowSelection& rows, const LabelEncoding& 
       const auto label = static_cast<float>(exact);
       if (!status || encoding.find_output(label) != LabelEncoding::kNoOutput) return;
       unknown.insert(label);
-      if (encoding.labels.size() + unknown.size() > kMaxOutputs)
+      if (encoding.labels.size() + unknown.size() > kMaxOutputs) {
         status = batch.row_error(row, describe_unfit_class(label));
+      }
     });
   });
   if (!status) return std::unexpected(status.error());
@@ -194,8 +195,9 @@ bool look_like_targets(const std::map<double, std::uint64_t>& counts) {
   if (counts.size() <= kManyClasses) return look_like_few_counts(counts);
   const auto labels = static_cast<double>(counts.size());
   const double first = counts.begin()->first;
-  if ((first != 0 && first != 1) || counts.rbegin()->first > kMaxNumbersPerClass * labels)
+  if ((first != 0 && first != 1) || counts.rbegin()->first > kMaxNumbersPerClass * labels) {
     return true;
+  }
   // The frequencies of counts and scores change gradually, and have a tail of rare values.
   const auto [rarest, commonest] = std::ranges::minmax(sizes);
   const double rows = std::accumulate(sizes.begin(), sizes.end(), 0.0);
@@ -241,10 +243,11 @@ Result<void> validate_targets(const RowBatch& batch, LabelKind kind) {
       break;
   }
   for (std::size_t row = 0; row < batch.label.size(); ++row) {
-    if (batch.label[row] < 0.0)
+    if (batch.label[row] < 0.0) {
       return batch.row_error(
           row, fmt::format("found the count {}; expected 0 or more for --loss poisson",
                            batch.label[row]));
+    }
   }
   return {};
 }
@@ -299,9 +302,10 @@ Result<RowLabels> encode_labels(const RowSelection& rows, const LabelEncoding& e
 }
 
 std::string describe_unfit_class(float label) {
-  if (std::abs(label) > kMaxClassLabel)
+  if (std::abs(label) > kMaxClassLabel) {
     return fmt::format("label {}; expected classes from -16777215 to 16777215{}",
                        format_label(label), kRegressionHint);
+  }
   return fmt::format("label {} exceeds the limit of {} distinct labels; expected classes{}",
                      format_label(label), kMaxOutputs, kRegressionHint);
 }
@@ -311,8 +315,9 @@ std::string_view to_key(std::string_view value, char decimal_separator) {
     if (value.size() == word.size() && !is_digit(value[0]) && to_lower(value) == word) return word;
   }
   const std::size_t point = value.find_last_not_of('0');
-  if (point == value.npos || value[point] != decimal_separator || !value.ends_with('0'))
+  if (point == value.npos || value[point] != decimal_separator || !value.ends_with('0')) {
     return value;
+  }
   const std::string_view integer = value.substr(0, point);
   const std::string_view digits = integer.substr(integer.starts_with('-') ? 1 : 0);
   if (digits.empty() || !std::ranges::all_of(digits, is_digit)) return value;

@@ -52,8 +52,9 @@ class RowStore::Arena {
                                           "free some space or set TMPDIR",
                                           limits_.memory_bytes >> 20U, limits_.directory));
     }
-    if (disk_.unused.size() < bytes)
+    if (disk_.unused.size() < bytes) {
       disk_ = map(std::max(bytes, file_bytes_ / 16), MAP_SHARED, file_, offset);
+    }
     file_bytes_ += bytes;
     return disk_.take(bytes, MADV_REMOVE);
   }

@@ -22,11 +22,13 @@ Result<std::vector<Batches>> read_segments(Source& source, std::span<const std::
         (total_bytes + 1));
     return source.read(segments[i], own,
                        [&](RowBatch batch, const OrderedTicket& ticket) -> Result<void> {
-                         if (options.is_cancelled && options.is_cancelled())
+                         if (options.is_cancelled && options.is_cancelled()) {
                            return file_error(batch.name, "reading was cancelled");
+                         }
                          if (batch.row_count() == 0) return {};
-                         if (options.progress != nullptr)
+                         if (options.progress != nullptr) {
                            options.progress->rows += batch.row_count();
+                         }
                          batch.rows = store.copy(batch.rows);
                          if (auto& rows = batch.rows_as_predicted) *rows = store.copy(*rows);
                          batch.label.shrink_to_fit();
@@ -71,8 +73,9 @@ Result<Batches> read_all_rows(Source& source, const std::string& name, const Row
 Result<bool> stream_rows(Source& source, const std::string& name, const ReadOptions& options,
                          const BatchSink& sink) {
   const std::vector<std::uint64_t>& sizes = source.segment_bytes();
-  if (options.progress != nullptr)
+  if (options.progress != nullptr) {
     options.progress->total_bytes += std::reduce(sizes.begin(), sizes.end());
+  }
   std::atomic<bool> has_rows{false};
   const auto take = [&](RowBatch batch, const OrderedTicket& ticket) -> Result<void> {
     if (batch.row_count() == 0 && !batch.records) return {};
@@ -81,8 +84,9 @@ Result<bool> stream_rows(Source& source, const std::string& name, const ReadOpti
     return sink(std::move(batch), ticket);
   };
   for (std::size_t segment = 0; segment < sizes.size(); ++segment) {
-    if (const auto done = source.read(segment, options, take); !done)
+    if (const auto done = source.read(segment, options, take); !done) {
       return std::unexpected(done.error());
+    }
   }
   if (!has_rows) return std::unexpected(source.no_rows_error(name));
   return source.confirm();

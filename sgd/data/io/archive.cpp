@@ -34,12 +34,15 @@ std::optional<std::string> find_framing_error(std::string_view file) {
     return "found weights for other programs, which hogwild only exports; expected the file that "
            "hogwild train --model writes";
   }
-  if (!file.starts_with(kArchiveMagic))
+  if (!file.starts_with(kArchiveMagic)) {
     return "not a model file; hogwild train DATA --model FILE writes one";
-  if (!file.ends_with(compute_crc(file.substr(0, file.size() - kCrcBytes))))
+  }
+  if (!file.ends_with(compute_crc(file.substr(0, file.size() - kCrcBytes)))) {
     return "the checksum does not match, so the model file was truncated or modified";
-  if (!file.starts_with(kArchiveFirstLine))
+  }
+  if (!file.starts_with(kArchiveFirstLine)) {
     return "another version of hogwild wrote this model; use that version, or train it again";
+  }
   return std::nullopt;
 }
 

@@ -45,8 +45,9 @@ void append_files(const std::filesystem::path& path, std::vector<std::string>& f
   std::error_code error;
   for (std::filesystem::directory_iterator entry(path, error), end; !error && entry != end;
        entry.increment(error)) {
-    if (!is_hidden_name(entry->path().filename()) && !entry->is_other(error))
+    if (!is_hidden_name(entry->path().filename()) && !entry->is_other(error)) {
       append_files(entry->path(), files);
+    }
   }
   if (error) files.push_back(path);
   note_storage_fault(path, error.value());
@@ -213,8 +214,9 @@ void InputFile::seek(std::uint64_t position) {
 std::size_t InputFile::read(std::span<char> buffer) {
   std::size_t count = unread_.copy(buffer.data(), buffer.size());
   consume(count);
-  for (std::size_t got = 1; got > 0 && count < buffer.size(); count += got)
+  for (std::size_t got = 1; got > 0 && count < buffer.size(); count += got) {
     got = read_file(buffer.subspan(count));
+  }
   return count;
 }
 

@@ -87,8 +87,9 @@ LineReader::Decompressor begin_bzip2() {
 
 LineReader::Decompressor begin_xz() {
   const auto stream = new_stream(lzma_end);
-  if (lzma_stream_decoder(stream.get(), kMaxXzMemoryMib << 20U, 0) != LZMA_OK)
+  if (lzma_stream_decoder(stream.get(), kMaxXzMemoryMib << 20U, 0) != LZMA_OK) {
     throw std::bad_alloc();
+  }
   return [stream](std::string_view compressed, std::span<char> buffer) -> StepResult {
     const auto code = [](lzma_stream* state) { return lzma_code(state, LZMA_RUN); };
     auto [result, step] = run_step(*stream, compressed, buffer, code, LZMA_STREAM_END);
@@ -161,9 +162,10 @@ std::string describe_unsupported_format(std::string_view prefix) {
     return "the file is a workbook or a zip archive; save the sheet as \"CSV UTF-8\", or unzip it";
   }
   if (has("\x04\x22\x4d\x18")) return "the file is compressed with lz4; decompress it: lz4 -d FILE";
-  if (has(kParquetMagic))
+  if (has(kParquetMagic)) {
     return "the file is Parquet, which cannot be piped, compressed again, or mixed with other "
            "formats";
+  }
   if (has("ustar\0"sv, 257) || has("ustar  \0"sv, 257)) {
     return "the file is a tar archive; extract it: tar -xf FILE";
   }
@@ -176,8 +178,9 @@ std::string describe_unsupported_format(std::string_view prefix) {
 }
 
 std::expected<void, std::string> validate_text_prefix(std::string_view prefix) {
-  if (looks_compressed(prefix))
+  if (looks_compressed(prefix)) {
     return std::unexpected("the text is still compressed; decompress it first");
+  }
   if (!looks_like_row_file(prefix)) {
     std::string reason = describe_unsupported_format(prefix);
     if (reason.empty()) return {};
@@ -198,8 +201,9 @@ std::vector<TextSegment> list_text_segments(const std::vector<std::string>& file
       segments.push_back({.file = file, .bytes = size, .is_whole = true});
       continue;
     }
-    for (std::uint64_t first = 0; first < size; first += step)
+    for (std::uint64_t first = 0; first < size; first += step) {
       segments.push_back({file, first, std::min(step, size - first)});
+    }
   }
   return segments;
 }
@@ -268,8 +272,9 @@ std::size_t LineReader::decompress_into(std::span<char> buffer) {
     if (step->has_ended_member) decompressor_ = nullptr;
     filled += step->produced;
     text_bytes_ += step->produced;
-    if (decompressor_ && step->consumed + step->produced == 0)
+    if (decompressor_ && step->consumed + step->produced == 0) {
       fail(bytes.empty() ? "is truncated" : "is corrupt");
+    }
   }
   return filled;
 }

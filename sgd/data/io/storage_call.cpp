@@ -33,8 +33,9 @@ DataError describe_errno(const std::string& file, const std::string& action, int
 
 StorageCall::StorageCall(const std::string& file, std::optional<pid_t> helper) {
   clockid_t cpu_clock{};
-  if (!helper || ::clock_getcpuclockid(*helper, &cpu_clock) != 0)
+  if (!helper || ::clock_getcpuclockid(*helper, &cpu_clock) != 0) {
     ::pthread_getcpuclockid(::pthread_self(), &cpu_clock);
+  }
   const std::lock_guard lock(storage_calls_mutex);
   id_ = ++storage_call_count;
   storage_calls.push_back({id_, file, cpu_clock});

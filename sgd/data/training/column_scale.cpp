@@ -69,8 +69,9 @@ ColumnScale measure_column_scale(std::span<const WeightedValue> values) {
   const double range = max - min;
   const auto is_end = [&](WeightedValue each) { return each.value == min || each.value == max; };
   if (std::ranges::all_of(values, is_end)) return {mean, range, deviation};
-  if (const double share = weigh_unusual_values(values) / all.weight(); share < kMinVaryingShare)
+  if (const double share = weigh_unusual_values(values) / all.weight(); share < kMinVaryingShare) {
     return {mean, deviation * std::sqrt(kMinVaryingShare / share), deviation};
+  }
 
   constexpr double kEndTolerance = 0.002;
   RangeEnd low{min, kEndTolerance * (mean - min)};

@@ -49,8 +49,9 @@ void for_each_entry(std::span<const SampledRow> rows, const FeatureIndex& index,
     float weight;
   };
   std::vector<std::size_t> starts{0};
-  for (const auto [batch, row] : rows)
+  for (const auto [batch, row] : rows) {
     starts.push_back(starts.back() + batch->rows.values(row).size());
+  }
   const auto visit_rows = [&](std::size_t first, std::size_t last, OrderedTicket& ticket) {
     Array<Entry> entries(starts[last] - starts[first]);
     Entry* end = entries.data();
@@ -64,8 +65,9 @@ void for_each_entry(std::span<const SampledRow> rows, const FeatureIndex& index,
       });
     }
     if (!ticket.wait()) return Result<void>();
-    for (const auto [j, value, weight] : std::span(entries.data(), end))
+    for (const auto [j, value, weight] : std::span(entries.data(), end)) {
       visit(j, double{value}, double{weight});
+    }
     return Result<void>();
   };
   const std::size_t step = 1 + kEntriesPerTask * rows.size() / (starts.back() + 1);
@@ -182,8 +184,9 @@ void sketch_columns(std::span<const SampledRow> pilot, std::span<const SampledRo
   });
   for (std::size_t slot = 0; auto& [j, values] : summary.sketches) {
     values = builders[slot++].finish();
-    if (summary.entries[j].share < 1.0F)
+    if (summary.entries[j].share < 1.0F) {
       values.push_back({0.0, total_weight - measure_moments(values).weight()});
+    }
     for (WeightedValue& each : values) each.weight /= total_weight;
   }
 }
@@ -328,8 +331,9 @@ void combine_sketches(std::span<const ColumnSummary* const> parts, ColumnSummary
     for (std::uint32_t j = 0; j < part->entries.size(); ++j) {
       const auto found = by_id.find(part->features[j].id);
       if (found == by_id.end()) continue;
-      for (const auto [value, weight] : part->describe(j))
+      for (const auto [value, weight] : part->describe(j)) {
         found->second.values.push_back({value, weight * share});
+      }
       found->second.rows += part->rows;
     }
   }
@@ -362,8 +366,9 @@ ValueSketch ColumnSummary::describe(std::uint32_t index) const {
   if (sketch != sketches.end() && sketch->index == index) return sketch->values;
   const auto [share, mean, deviation] = entry_stats(index);
   ValueSketch values;
-  if (share > 0.0F)
+  if (share > 0.0F) {
     values = {{double{mean} - deviation, share / 2.0}, {double{mean} + deviation, share / 2.0}};
+  }
   if (share < 1.0F) values.push_back({0.0, 1.0 - share});
   return values;
 }

@@ -64,8 +64,9 @@ class RowEncoder {
     const std::size_t unknown = for_each_known(row, write);
     if (count == values.size()) return unknown;
     last_row_.resize(scales_.size(), SIZE_MAX);
-    for (const std::size_t index : std::span(indices, count))
+    for (const std::size_t index : std::span(indices, count)) {
       last_row_[std::min(index, scales_.size() - 1)] = row;
+    }
     for (const std::uint32_t index : centred_) {
       if (last_row_[index] != row) write(index, 0.0F);
     }
@@ -90,8 +91,9 @@ class RowEncoder {
       unscaled = values.data();
     }
     const std::size_t individual = scales_.size() - 1;
-    for (std::size_t j = 0; j < individual; ++j)
+    for (std::size_t j = 0; j < individual; ++j) {
       values[j] = (unscaled[j] - scales_[j].mean) * scales_[j].factor;
+    }
     const float factor = scales_.back().factor;
     for (std::size_t j = individual; j < values.size(); ++j) values[j] = unscaled[j] * factor;
     return unknown;
@@ -211,8 +213,9 @@ class MatrixWriter {
                    [this](std::size_t i) { sort_bucket(begin_[i], begin_[i + 1]); });
       labels = labels.select_rows(numbers_.span());
     }
-    if (options_.split == DataSplit::kTrain)
+    if (options_.split == DataSplit::kTrain) {
       labels.set_mean_weight(encoding_.mean_weight, encoding_.mean_squared_weight);
+    }
     if (columns_ > 0) matrix_.set_nonzero_count(dense_nonzeros_);
     return {std::move(matrix_), std::move(labels), encoding_.index.size()};
   }
@@ -299,9 +302,10 @@ class MatrixWriter {
     if (boundary <= first) return;
     const std::size_t size = std::min(kStep, matrix_.entry_count() - boundary);
     advise_pages(std::as_bytes(matrix_.all_values().subspan(boundary, size)), MADV_POPULATE_WRITE);
-    if (columns_ == 0)
+    if (columns_ == 0) {
       advise_pages(std::as_bytes(matrix_.all_features().subspan(boundary, size)),
                    MADV_POPULATE_WRITE);
+    }
   }
 
   /// A row of a bucket.
@@ -331,9 +335,10 @@ class MatrixWriter {
   void sort_bucket(Position begin, Position end) {
     std::vector<Row> rows;
     rows.reserve(end.row - begin.row);
-    for (std::uint64_t row = begin.row; row < end.row; ++row)
+    for (std::uint64_t row = begin.row; row < end.row; ++row) {
       rows.push_back({row_key(numbers_[row]), numbers_[row], matrix_.offset(row) - begin.entry,
                       matrix_.values(row).size()});
+    }
     // The keys are random, so the branches of std::sort would be mispredicted half of the time.
     boost::sort::pdqsort_branchless(rows.begin(), rows.end(),
                                     [](const Row& a, const Row& b) { return a.key < b.key; });
@@ -396,8 +401,9 @@ Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding, RowSt
   if (!labels) return std::unexpected(labels.error());
   auto held_out_labels = encode_labels(held_out, encoding.labels);
   if (!held_out_labels) return std::unexpected(held_out_labels.error());
-  for (RowBatch& batch : batches)
+  for (RowBatch& batch : batches) {
     batch = {.name = std::move(batch.name), .rows = std::move(batch.rows)};
+  }
 
   MatrixWriter held_out_writer(held_out, encoding, store,
                                {.split = DataSplit::kTest, .threads = options.threads});

@@ -110,8 +110,9 @@ Array<std::uint32_t> FeatureIndex::to_indices(Features features) const {
   Array<std::uint32_t> indices(features.size());
   for (std::size_t i = 0; i < features.size(); ++i) {
     if (const std::size_t ahead = i + kPrefetchDistance;
-        ahead < features.size() && features[ahead] < indices_.size())
+        ahead < features.size() && features[ahead] < indices_.size()) {
       __builtin_prefetch(&indices_[features[ahead]]);
+    }
     indices[i] = to_index(features[i]);
   }
   return indices;

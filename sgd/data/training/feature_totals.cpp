@@ -20,19 +20,22 @@ constexpr std::uint64_t kEntriesPerSlot = 32;
 std::vector<std::uint32_t> list_features(const RowSelection& rows, std::uint32_t id_count) {
   std::vector<std::uint32_t> ids;
   if (id_count / 32 > rows.nonzero_count()) {  // A list of all entries is smaller than a bitmap.
-    for (const RowBatch& batch : rows.batches())
+    for (const RowBatch& batch : rows.batches()) {
       ids.insert(ids.end(), batch.rows.all_features().begin(), batch.rows.all_features().end());
+    }
     boost::sort::spreadsort::integer_sort(ids.begin(), ids.end());
     return {ids.begin(), std::unique(ids.begin(), ids.end())};
   }
   std::vector<std::uint64_t> words(id_count / 64 + 1);
   for (const RowBatch& batch : rows.batches()) {
-    for (const std::uint32_t id : batch.rows.all_features())
+    for (const std::uint32_t id : batch.rows.all_features()) {
       words[id / 64] |= std::uint64_t{1} << (id % 64);
+    }
   }
   for (std::uint32_t i = 0; i < words.size(); ++i) {
-    for (std::uint64_t bits = words[i]; bits != 0; bits &= bits - 1)
+    for (std::uint64_t bits = words[i]; bits != 0; bits &= bits - 1) {
       ids.push_back(64 * i + static_cast<std::uint32_t>(std::countr_zero(bits)));
+    }
   }
   return ids;
 }
@@ -91,8 +94,9 @@ void add_dense_batch(const RowSelection& rows, std::size_t index,
     sums.max_norm = std::max(sums.max_norm, l2_norm(values));
   });
   for (std::size_t j = 0; j < slots.size(); ++j) {
-    if (extremes[j] != 0.0F || unweighted[j] != 0.0F)
+    if (extremes[j] != 0.0F || unweighted[j] != 0.0F) {
       add_total({squares[j], extremes[j], 0, counts[j]}, sums.totals[slots[j]]);
+    }
   }
 }
 
@@ -124,16 +128,18 @@ FeatureTotals sum_features(const RowSelection& rows, unsigned threads) {
       const auto found =
           is_compact ? slots.to_indices(matrix.all_features()) : Array<std::uint32_t>();
       const auto add = matrix.is_dense() ? add_dense_batch : add_sparse_batch;
-      if (turn.wait())
+      if (turn.wait()) {
         add(rows, table + first, is_compact ? found.span() : matrix.all_features(), sums);
+      }
       return Result<void>();
     };
     parallel_for_ranges_ordered(batches.size() - table, tables, table_threads, add_batch).value();
     if (table == 0) {
       all = std::move(sums);
     } else if (ticket.wait()) {
-      for (std::uint32_t slot = 0; slot < slot_count; ++slot)
+      for (std::uint32_t slot = 0; slot < slot_count; ++slot) {
         add_total(sums.totals[slot], all.totals[slot]);
+      }
       all.max_norm = std::max(all.max_norm, sums.max_norm);
     }
     return Result<void>();

@@ -130,15 +130,17 @@ class StandardizationFitter {
       scale_unusual_features();
       scale_rare_huge_features();
     }
-    if (factors_.empty() && means_.empty())
+    if (factors_.empty() && means_.empty()) {
       return {.mean = {}, .factor = {}, .outliers = std::move(result_.outliers)};
+    }
     result_.mean.assign(features, 0.0F);
     result_.factor.assign(features, 1.0F);
     for (const auto& [j, mean] : means_) result_.mean[j] = static_cast<float>(mean);
     for (const auto& [j, factor] : factors_) result_.factor[j] = static_cast<float>(factor);
     // The common factor is the power of two that brings the typical norm close to 1.
-    if (const double norm = estimate_typical_norm(); norm > 0.0)
+    if (const double norm = estimate_typical_norm(); norm > 0.0) {
       result_.common_factor = std::ldexp(0.5F, -std::ilogb(norm / kMaxUnitNorm));
+    }
     for (float& factor : result_.factor) factor *= result_.common_factor;
     return std::move(result_);
   }
@@ -185,8 +187,9 @@ class StandardizationFitter {
       const double factor = result_.factor[j];
       if (is_numeric(j) && simulated < kMaxSimulatedColumns) {
         const auto values = simulate_column(summary_.describe(j), kSimulatedRows, ++simulated);
-        for (std::size_t row = 0; row < kSimulatedRows; ++row)
+        for (std::size_t row = 0; row < kSimulatedRows; ++row) {
           squared_norms[row] += std::pow(factor * (values[row] - centre), 2);
+        }
       } else if (is_rare(j)) {
         common_part += factor * factor * summary_.entries[j].mean_square();
       } else {
@@ -265,8 +268,9 @@ class StandardizationFitter {
   void scale_rare_huge_features() {
     for (std::uint32_t j = 0; j < summary_.features.size(); ++j) {
       const double value = std::abs(summary_.features[j].extreme);
-      if (value > kMaxScaleRatio * typical_.norm && is_rare(j))
+      if (value > kMaxScaleRatio * typical_.norm && is_rare(j)) {
         factors_.try_emplace(j, nearest_power_of_two(typical_.norm / value));
+      }
     }
   }
 

@@ -101,8 +101,9 @@ void DiagonalPreconditioner::solve(std::span<float> vector) {
                    const float* const centres = hessian_->centres.data() + part.first;
                    for (std::size_t i = 0; i < part.size; ++i) sums[i] += centres[i] * steps[i];
                  });
-  for (std::size_t i = 0; i < shifts.size(); ++i)
+  for (std::size_t i = 0; i < shifts.size(); ++i) {
     head.data()[i % problem_.size.outputs] -= shifts[i];
+  }
   Eigen::VectorXf::Map(vector.data(), head.size()) = head.cast<float>();
 }
 

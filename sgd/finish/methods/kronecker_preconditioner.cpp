@@ -73,8 +73,9 @@ Eigensystem decompose_symmetric(Eigen::MatrixXd matrix) {
     Eigen::VectorXd reflector = reduced.packedMatrix().col(k);
     reflector.head(k + 1).setZero();
     reflector[k + 1] = 1.0;
-    for (auto vector : result.vectors.colwise())
+    for (auto vector : result.vectors.colwise()) {
       vector -= factors[k] * reflector.dot(vector) * reflector;
+    }
   }
   return result;
 }
@@ -182,8 +183,9 @@ void KroneckerPreconditioner::solve_into_buffer(std::span<const float> vector) {
   const auto divide = [&](Eigen::MatrixXd& matrix, const Eigen::VectorXd& variances) {
     for (Eigen::Index j = 0; j < matrix.cols(); ++j) {
       double* const column = matrix.data() + j * outputs;
-      for (Eigen::Index c = 0; c < outputs; ++c)
+      for (Eigen::Index c = 0; c < outputs; ++c) {
         column[c] /= curvatures_.data()[c] * variances.data()[j] + l2_ + kMinCurvature;
+      }
     }
   };
   intercepts_.resize(outputs, 1);

@@ -30,8 +30,9 @@ void LaplacePrior::compute_gradient(std::span<const T> parameters, std::span<T> 
   const auto change = [&](std::size_t i) { return parameters[i] - origin.data()[i]; };
   std::vector<double> shifts(outputs);
   for (std::size_t first = outputs; first < parameters.size(); first += outputs) {
-    for (std::size_t c = 0; c < outputs; ++c)
+    for (std::size_t c = 0; c < outputs; ++c) {
       shifts[c] += centres.data()[first + c] * change(first + c);
+    }
   }
   const auto z = [&](std::size_t i) { return i < outputs ? change(i) + shifts[i] : change(i); };
   Eigen::VectorXd head_pull = Eigen::VectorXd::Zero(head.rows());

@@ -60,8 +60,9 @@ class LassoProblem {
       return l1_[j] > 0.0 && x_[j] * step[j] < 0.0 ? -x_[j] / step[j] : 2.0;
     };
     const double length = std::min(1.0, room(std::ranges::min(free, {}, room)));
-    for (const Eigen::Index j : free)
+    for (const Eigen::Index j : free) {
       move_to(j, room(j) <= length ? 0.0 : x_[j] + length * step[j]);
+    }
     return length == 1.0;
   }
 

@@ -36,12 +36,14 @@ void add_dots(std::span<const CorrectionPair> pairs, PassVector CorrectionPair::
     std::size_t i = 0;
     for (; i + Lanes::SizeAtCompileTime <= tile.size; i += Lanes::SizeAtCompileTime) {
 #pragma GCC unroll 4
-      for (std::size_t k = 0; k < kGroupSize; ++k)
+      for (std::size_t k = 0; k < kGroupSize; ++k) {
         sums[k] += Lanes::Map(group[k] + i) * Lanes::Map(vector + i);
+      }
     }
-    for (std::size_t k = 0; k < std::min(kGroupSize, pairs.size() - first); ++k)
+    for (std::size_t k = 0; k < std::min(kGroupSize, pairs.size() - first); ++k) {
       dots[first + k] +=
           std::inner_product(vector + i, vector + tile.size, group[k] + i, sums[k].sum());
+    }
   }
 }
 
@@ -53,8 +55,9 @@ void subtract_multiples(std::span<const CorrectionPair> pairs, PassVector Correc
   for (std::size_t first = 0; first < pairs.size(); first += kGroupSize, scale = 1.0F) {
     const auto [a, b, c, d] = view_group(pairs, member, first, tile);
     float factors[kGroupSize] = {};
-    for (std::size_t k = 0; k < std::min(kGroupSize, pairs.size() - first); ++k)
+    for (std::size_t k = 0; k < std::min(kGroupSize, pairs.size() - first); ++k) {
       factors[k] = static_cast<float>(amounts[first + k]);
+    }
 #pragma GCC ivdep
     for (std::size_t i = 0; i < tile.size; ++i) {
       out[i] = scale * out[i] -
@@ -121,8 +124,9 @@ Lbfgs::Coefficients Lbfgs::load_gradient(const LoadGradient& load, const float* 
   Coefficients along_steps = Coefficients::Zero();
   for (std::size_t i = 0; i < count; ++i) {
     along_steps.data()[i] = sums[i];
-    for (std::size_t j = std::max(i, known); j < count; ++j)
+    for (std::size_t j = std::max(i, known); j < count; ++j) {
       product(i, j) = sums[(1 + j) * count + i];
+    }
   }
   known_products_ = is_free != nullptr ? 0 : count;
   return along_steps;
@@ -134,8 +138,9 @@ double Lbfgs::measure_scale(const float* is_free) const {
   for (std::size_t i = pairs_.size(); i-- > 0;) {
     const double curvature = products_.diagonal()[static_cast<Eigen::Index>(i)];
     if (!(curvature > 0.0)) continue;
-    if (is_free == nullptr)
+    if (is_free == nullptr) {
       return curvature / preconditioner_->measure_inverse(pairs_[i].change.view<float>());
+    }
     Array<float> change = tiles().take_vector<float>();
     tiles().for_each(
         [&](ParameterTile tile) { tile.of(change.data()) = tile.of(y(i)) * tile.of(is_free); });
@@ -187,8 +192,9 @@ ProposedStep Lbfgs::compute_step(const LoadGradient& load, const FinishStep& fin
 // An old preconditioner can tell that no step is needed, so a new one waits until one is.
 bool Lbfgs::refresh() {
   constexpr std::size_t kStepsPerPreconditioner = 8;
-  if (preconditioner_age_ < kStepsPerPreconditioner || traits(loss_.function().loss).is_quadratic)
+  if (preconditioner_age_ < kStepsPerPreconditioner || traits(loss_.function().loss).is_quadratic) {
     return false;
+  }
   preconditioner_age_ = 0;
   return preconditioner_->discard();
 }

@@ -22,8 +22,9 @@ void add_weight_sums(const T* w, const T* g, std::size_t count, double l1, doubl
     const double excess = std::max(0.0, std::abs(double{g[i]}) - l1);
     return excess * excess;
   });
-  if (l1 > 0.0)
+  if (l1 > 0.0) {
     sums[1] += vector_math::sum(count, [&](std::size_t i) { return std::abs(double{w[i]}); });
+  }
 }
 
 /// Returns `factor` times `totals`.
@@ -42,8 +43,9 @@ PassVector apply_factors(const PassVector& vector, const Eigen::VectorXd& factor
   return vector.visit([&]<class T>(std::span<const T> values) {
     Array<T> result = tiles.take_vector<T>();
     tiles.for_each([&](ParameterTile tile) {
-      for (std::size_t i = tile.first; i < tile.first + tile.size; ++i)
+      for (std::size_t i = tile.first; i < tile.first + tile.size; ++i) {
         result[i] = static_cast<T>(operation(values[i], factors.data()[i]));
+      }
     });
     return PassVector(std::move(result));
   });
@@ -260,8 +262,9 @@ Census MeanLoss::take_census() {
   Census census = read_census(run_pass(PassKind::kCensus).scalars, size_);
   const auto rows = static_cast<double>(size_.rows);
   // An exposure may have any unit, and so is no number of observations.
-  if (traits(problem_.loss).has_exposures)
+  if (traits(problem_.loss).has_exposures) {
     census.effective_sample_size = std::min(census.effective_sample_size, rows);
+  }
   if (prior_) census.effective_sample_size *= 1.0 + prior_->rows / rows;
   return census;
 }

@@ -62,10 +62,12 @@ Eigen::VectorXd Newton::solve_with_corrections(Eigen::VectorXd vector) const {
     vector -= amounts[i] * changes[i];
   }
   vector = hessian_->solve(vector);
-  if (!steps_.empty())
+  if (!steps_.empty()) {
     vector *= curvature(steps_.size() - 1) / changes.back().dot(hessian_->solve(changes.back()));
-  for (std::size_t i = 0; i < steps_.size(); ++i)
+  }
+  for (std::size_t i = 0; i < steps_.size(); ++i) {
     vector += (amounts[i] - changes[i].dot(vector) / curvature(i)) * steps_[i].parameters;
+  }
   return vector;
 }
 

@@ -53,8 +53,9 @@ PassVector OrthantLbfgs::advance(const LossPoint& point, double length) {
   Array<float> moved = take_step(point, length);
   tiles().for_each([&](ParameterTile tile) {
     if (!tile.has_weights()) return;
-    for (std::size_t j = tile.first; j < tile.first + tile.size; ++j)
+    for (std::size_t j = tile.first; j < tile.first + tile.size; ++j) {
       moved[j] = moved[j] * w[j] < 0.0F ? 0.0F : moved[j];
+    }
   });
   return PassVector(std::move(moved));
 }

@@ -37,8 +37,9 @@ std::span<const double> ParameterTiles::sum(
   parallel_for(tasks, threads_, [&](std::size_t task) {
     const std::size_t begin = outputs_ + task * task_size;
     const std::size_t end = std::min(parameters_, begin + task_size);
-    for (std::size_t first = begin; first < end; first += tile_size_)
+    for (std::size_t first = begin; first < end; first += tile_size_) {
       work({first, std::min(tile_size_, end - first)}, sums_.data() + (1 + task) * stride);
+    }
   });
   for (std::size_t first = stride; first < sums_.size(); first += stride) {
     for (std::size_t i = 0; i < count; ++i) sums_[i] += sums_[first + i];

@@ -43,8 +43,9 @@ Eigen::VectorXd RegularizedHessian::measure_effective_shares() const {
     Eigen::MatrixXd inverse = Eigen::MatrixXd::Identity(rows, std::min(rows, kBlockColumns));
     const auto corner = factors_.matrixLLT().bottomRightCorner(rows, rows);
     corner.triangularView<Eigen::Lower>().solveInPlace(inverse);
-    for (Eigen::Index j = 0; j < inverse.cols(); ++j)
+    for (Eigen::Index j = 0; j < inverse.cols(); ++j) {
       shares[first + j] = std::max(0.0, 1.0 - l2_ * inverse.col(j).squaredNorm());
+    }
   }
   return shares;
 }

@@ -106,8 +106,9 @@ class ParallelPass {
   /// Adds the `parts` in their order, and rounds the vectors to the precision of the request.
   [[nodiscard]] PassSums add_parts(std::vector<PassSums> parts) const {
     PassSums total{.scalars = std::vector<double>(parts.front().scalars.size())};
-    for (const PassSums& part : parts)
+    for (const PassSums& part : parts) {
       std::ranges::transform(total.scalars, part.scalars, total.scalars.begin(), std::plus{});
+    }
     for (std::size_t i = 0; i < parts.front().vectors.size(); ++i) {
       std::vector<PassVector> terms;
       for (PassSums& part : parts) terms.push_back(std::exchange(part.vectors[i], {}));

@@ -58,8 +58,9 @@ double scan_evidence(const LossPoint& point, RegularizedHessian hessian, double 
     }
     const auto best = std::ranges::min_element(values);
     auto position = static_cast<double>(best - values.begin());
-    if (best != values.begin() && best + 1 != values.end())
+    if (best != values.begin() && best + 1 != values.end()) {
       position += interpolate_minimum(best[-1], best[0], best[1]);
+    }
     return first * std::pow(factor, position);
   };
   const double coarse = scan(min_ratio, kMaxRelativeL2, kCoarseFactor);
@@ -102,8 +103,9 @@ struct PenaltyGroup {
 std::vector<PenaltyGroup> make_penalty_groups(const Problem& problem,
                                               std::span<const double> scales) {
   std::vector<PenaltyGroup> groups(std::ranges::max(problem.penalty_groups) + 1);
-  for (std::size_t i = 0; i < std::min(groups.size(), scales.size()); ++i)
+  for (std::size_t i = 0; i < std::min(groups.size(), scales.size()); ++i) {
     groups[i].scale = scales[i];
+  }
   return groups;
 }
 
@@ -158,8 +160,9 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
   const double precision = sample_size * l2 / estimate_dispersion(problem, point, l2);
   std::vector<PenaltyGroup> groups = make_penalty_groups(problem, scales);
   if (!is_regression(problem.loss) || traits(problem.loss).has_log_link()) {
-    for (PenaltyGroup& group : groups)
+    for (PenaltyGroup& group : groups) {
       group.max_scale = std::min(kMaxPenaltyScale, kMaxGrowth * group.scale);
+    }
   }
   ScaleEstimate estimate{{scales.begin(), scales.end()}};
   for (int step = 0; step < kMaxSteps; ++step) {
@@ -240,8 +243,9 @@ double calibrate_sample_size(const Problem& problem, const LossPoint& point,
 Eigen::VectorXd expand_scales(const Problem& problem, std::span<const double> scales) {
   Eigen::VectorXd expanded(problem.size.parameters());
   double* next = std::fill_n(expanded.data(), problem.size.outputs, 1.0);
-  for (const std::uint32_t group : problem.penalty_groups)
+  for (const std::uint32_t group : problem.penalty_groups) {
     next = std::fill_n(next, problem.size.outputs, group < scales.size() ? scales[group] : 1.0);
+  }
   return expanded;
 }
 

@@ -29,8 +29,9 @@ double estimate_dispersion(const Problem& problem, const LossPoint& point) {
 /// the dispersion times the mean of ℓ″·δ², which is (∇b − ∇a)·(b − a).
 double estimate_standard_error(const Problem& problem, const LossPoint& a, const LossPoint& b) {
   double curvature = 0.0;
-  for (std::size_t i = 0; i < a.parameters.size(); ++i)
+  for (std::size_t i = 0; i < a.parameters.size(); ++i) {
     curvature += (b.gradient[i] - a.gradient[i]) * (b.parameters[i] - a.parameters[i]);
+  }
   return std::sqrt(estimate_dispersion(problem, a) * std::abs(curvature) /
                    static_cast<double>(problem.size.rows));
 }

@@ -29,8 +29,9 @@ std::optional<std::int32_t> LambdaSearch::find_next_step() const {
     if (neighbour >= trials_.size()) continue;
     const LambdaTrial& other = trials_[neighbour];
     if (std::abs(other.step - best_step()) > 1 &&
-        std::abs(other.training_loss - trials_[best_].training_loss) > 4.0 * tolerance_)
+        std::abs(other.training_loss - trials_[best_].training_loss) > 4.0 * tolerance_) {
       return std::midpoint(best_step(), other.step);
+    }
   }
   return std::nullopt;
 }
@@ -50,8 +51,9 @@ std::optional<std::int32_t> LambdaSearch::extend(std::int32_t direction) const {
   if (rise < -tolerance_ && !is_near_minimum) return go(1);
   if (direction < 0) return end.may_hide_signal ? std::optional(go(kProbeStride)) : std::nullopt;
   // Only a model that fits the noise can gain from a larger λ.
-  if (!(rise <= tolerance_) || is_near_minimum || end.loss < end.training_loss + tolerance_)
+  if (!(rise <= tolerance_) || is_near_minimum || end.loss < end.training_loss + tolerance_) {
     return std::nullopt;
+  }
   return go(training_change > tolerance_ ? 1 : 2 * (end.step - inner.step));
 }
 
@@ -59,8 +61,9 @@ double LambdaSearch::interpolate_best_step() const {
   const LambdaTrial& best = trials_[best_];
   const auto before = std::ranges::find(trials_, best.step - 1, &LambdaTrial::step);
   const auto after = std::ranges::find(trials_, best.step + 1, &LambdaTrial::step);
-  if (before != trials_.end() && after != trials_.end())
+  if (before != trials_.end() && after != trials_.end()) {
     return best.step + interpolate_minimum(before->loss, best.loss, after->loss);
+  }
   const auto other = std::min(before, after);
   if (other == trials_.end() || !surround_minimum(best, *other)) return best.step;
   return (2 * best.step + other->step) / 3.0;

@@ -19,9 +19,10 @@ Minimizer::Minimizer(const Problem& problem, const SolverPlan& plan, MeanLoss& l
       state_(std::move(state)) {
   // Test: a_solver_resumes_from_any_request_with_at_most_ten_more_passes.
   constexpr std::size_t kMaxMissingSteps = 6;
-  if (state_.descent && direction.pairs().empty())
+  if (state_.descent && direction.pairs().empty()) {
     missing_steps_ =
         std::min({state_.descent->objectives.size(), plan.max_pairs, kMaxMissingSteps});
+  }
 }
 
 void Minimizer::restart() {
@@ -49,8 +50,10 @@ bool Minimizer::descend(const Tolerance& tolerance, Descent& descent) {
     const bool is_forced = tolerance.forces_step && descent.objectives.size() == 1;
     const double unit = scale();
     const double relative_gap = gap() / unit;
-    if (unit <= kNegligibleLoss || relative_gap <= (is_forced ? kGapTolerance : tolerance.max_gap))
+    if (unit <= kNegligibleLoss ||
+        relative_gap <= (is_forced ? kGapTolerance : tolerance.max_gap)) {
       return true;
+    }
     const ProposedStep step = direction_.propose(point_);
     // A step to the minimum of a quadratic function gains half of what its slope predicts.
     const double gain = -step.slope / 2.0 / unit;
@@ -60,8 +63,9 @@ bool Minimizer::descend(const Tolerance& tolerance, Descent& descent) {
     const bool is_near = has_levelled_off(descent, relative_gap);
     const double min_gain = is_forced ? kGapTolerance : tolerance.min_gain;
     if (is_near && gain <= choose_min_gain(min_gain, relative_gap)) return true;
-    if (loss_.passes() >= descent.first_pass + tolerance.max_passes)
+    if (loss_.passes() >= descent.first_pass + tolerance.max_passes) {
       return is_near && gain <= kInvisibleGain;
+    }
     if (direction_.refresh()) continue;
     if (!search_line(step)) return gain <= kInvisibleGain;
     record_point();
@@ -147,8 +151,9 @@ double Minimizer::gap() const {
   const std::size_t outputs = problem_.size.outputs;
   if (!is_smooth() || (l2_ == 0.0 && l1 == 0.0)) return kUnknown;
   double bound = point_.loss - point_.weights.slope;
-  for (std::size_t c = 0; c < outputs; ++c)
+  for (std::size_t c = 0; c < outputs; ++c) {
     bound -= std::abs(point_.gradient[c]) * (1.0 + std::abs(point_.parameters[c]));
+  }
   if (l2_ > 0.0) {
     bound -= point_.weights.excess / (2.0 * l2_);
   } else {  // The loss is never negative, so it also lies above a fraction of the plane.

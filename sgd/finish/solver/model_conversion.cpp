@@ -25,8 +25,9 @@ PassVector normalize(const Weights& model, const Problem& problem, const ArrayPo
   Array<T> parameters = pool.take<T>(outputs + model.w.size());
   T* next = parameters.data();
   const auto append = [&](std::span<const double> values, double shift) {
-    for (const double value : values)
+    for (const double value : values) {
       *next++ = static_cast<T>((value - shift) / problem.target.unit);
+    }
   };
   // No step would remove a common shift of the scores from the start. That of the weights matters
   // to an L1 term.
@@ -39,8 +40,9 @@ PassVector normalize(const Weights& model, const Problem& problem, const ArrayPo
   } else {
     append(model.w, 0.0);
   }
-  if (!std::ranges::all_of(parameters.span(), [](T value) { return std::isfinite(value); }))
+  if (!std::ranges::all_of(parameters.span(), [](T value) { return std::isfinite(value); })) {
     std::ranges::fill(parameters.span(), T{0});
+  }
   return PassVector(std::move(parameters));
 }
 

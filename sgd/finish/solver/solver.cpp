@@ -113,8 +113,9 @@ class Solver {
             ParameterTiles(problem.size, options.threads, options.pool), state_.passes),
         direction_(make_direction(problem, plan, loss_, state_.l2, std::move(first.pairs))),
         minimizer_(problem, plan, loss_, *direction_, state_.l2, state_.minimizer) {
-    if (!state_.scales.empty() && !problem.penalty_groups.empty())
+    if (!state_.scales.empty() && !problem.penalty_groups.empty()) {
       loss_.set_scales(expand_scales(problem, state_.scales));
+    }
     minimizer_.move_to({.parameters = loss_.from_model(std::move(first.request.parameters))});
   }
 
@@ -189,8 +190,9 @@ class Solver {
     minimizer_.move_to(loss_.evaluate(point().parameters));
     const double objective = minimizer_.objective(point());
     if (objective <= estimate_zero_loss(problem_)) return;
-    if (LossPoint zero = evaluate_zero_model(); !(objective <= zero.loss))
+    if (LossPoint zero = evaluate_zero_model(); !(objective <= zero.loss)) {
       minimizer_.move_to(std::move(zero));
+    }
   }
 
   /// Runs the present stage, and enters the next one.
@@ -358,8 +360,9 @@ class Solver {
     if (trials.empty()) tolerance.max_passes = plan_.last.max_passes;
     // A long probe towards smaller λ needs many steps before its signal shows.
     if (plan_.ends_lost_trials && !trials.empty() &&
-        step + 1 >= std::ranges::min(trials, {}, &LambdaTrial::step).step)
+        step + 1 >= std::ranges::min(trials, {}, &LambdaTrial::step).step) {
       tolerance.best_validation_loss = find_best_validation_loss();
+    }
     const std::uint64_t last_pass = loss_.passes() + tolerance.max_passes;
     minimizer_.minimize(tolerance);
     return {.step = step,
@@ -373,8 +376,9 @@ class Solver {
   double search_fold() {
     std::vector<LambdaTrial>& trials = state_.trials;
     const auto move_near = [&](double step) {
-      if (best_trial_ && std::abs(step - best_trial_->step) < std::abs(step - trials.back().step))
+      if (best_trial_ && std::abs(step - best_trial_->step) < std::abs(step - trials.back().step)) {
         return_to_best_trial();
+      }
       set_l2(to_l2(step));
     };
     while (const auto step =
@@ -401,8 +405,9 @@ class Solver {
       if (point().validation_rows > 0.0) folds.push_back(search_fold());
       LossFunction next = state_.function;
       // With few groups, a fold may have no rows.
-      if (++next.fold >= (folds.empty() && problem_.has_groups ? kMaxFolds : plan_.fold_count))
+      if (++next.fold >= (folds.empty() && problem_.has_groups ? kMaxFolds : plan_.fold_count)) {
         break;
+      }
       set_function(next);
       direction_->reset();
       minimizer_.move_to(evaluate_zero_model());  // The present model has seen the next fold.
@@ -433,13 +438,15 @@ class Solver {
   void search_penalty_ratios() {
     constexpr std::uint64_t kMaxTrials = 6;
     auto* const method = dynamic_cast<Lbfgs*>(direction_.get());
-    if (method == nullptr || problem_.penalty_groups.empty() || point().validation_rows == 0.0)
+    if (method == nullptr || problem_.penalty_groups.empty() || point().validation_rows == 0.0) {
       return;
+    }
     // Most large tables end here, without a pass.
     std::optional<AcceptedScales>& best = state_.accepted;
     if (std::optional<double> rough;
-        !best && !minimizer_.state().descent && !propose_scales(*method, rough))
+        !best && !minimizer_.state().descent && !propose_scales(*method, rough)) {
       return;
+    }
     Tolerance tolerance = plan_.trial;
     tolerance.forces_step = true;
     while (true) {
@@ -449,9 +456,10 @@ class Solver {
         set_scales(best->scales, *method);
         break;
       }
-      if (best &&
-          (best->trials >= kMaxTrials || loss > (1.0 - kMinRatioGainShare) * best->validation_loss))
+      if (best && (best->trials >= kMaxTrials ||
+                   loss > (1.0 - kMinRatioGainShare) * best->validation_loss)) {
         break;
+      }
       std::optional<double> sample_size = best ? std::optional(best->sample_size) : std::nullopt;
       auto scales = propose_scales(*method, sample_size);
       if (!scales) break;
@@ -536,9 +544,10 @@ class Solver {
     auto expansion = to_expansion(point(), std::move(hessian), problem_, state_, loss_.scales());
     if (!expansion) return std::nullopt;
     const double factor = std::sqrt(compute_mean_penalty_factor());
-    for (const double scale : state_.scales)
+    for (const double scale : state_.scales) {
       expansion->penalty_scales.push_back(
           std::clamp(factor * scale, kMinPenaltyScale, kMaxPenaltyScale));
+    }
     return expansion;
   }
 

@@ -56,12 +56,14 @@ static bool has_valid_stage(const SolverState& state, const Problem& problem,
   const bool has_own_loss = state.function.loss == problem.loss;
   const bool validates = state.function.validation != Validation::kNone;
   if (state.stage >= SolverStage::kWidth) return has_own_loss && !validates;
-  if (state.stage >= SolverStage::kSearchSetup)
+  if (state.stage >= SolverStage::kSearchSetup) {
     return selection == L2Selection::kValidation && has_own_loss && validates &&
            (state.stage == SolverStage::kPenaltyRatios ||
             state.folds.size() <= state.function.fold);
-  if (state.stage == SolverStage::kRevision)
+  }
+  if (state.stage == SolverStage::kRevision) {
     return selection == L2Selection::kNewRows && has_own_loss && !validates;
+  }
   return selection == L2Selection::kEvidence && !validates;
 }
 

@@ -80,8 +80,9 @@ std::string NpyArray::format_shape() const {
 }
 
 Result<void> NpyArray::read_exactly(std::span<char> buffer) {
-  if (input_.read(buffer) < buffer.size())
+  if (input_.read(buffer) < buffer.size()) {
     input_.fail(fmt::format("ends after {} bytes; expected a complete array", input_.offset()));
+  }
   return input_.status();
 }
 
@@ -91,8 +92,9 @@ Result<void> NpyArray::read_header() {
   // Peeking would read far beyond the header, which is a waste for a short range of rows.
   if (!input_.status()) return input_.status();
   const auto has_start = read_exactly(start);
-  if (std::string_view(start.data(), kNpyMagic.size()) != kNpyMagic)
+  if (std::string_view(start.data(), kNpyMagic.size()) != kNpyMagic) {
     return file_error(name(), "is not a NumPy array; expected a file that numpy.save() wrote");
+  }
   if (!has_start) return has_start;
   const int version = start[kNpyMagic.size()];
   if (version < 1 || version > 3) {
@@ -173,8 +175,9 @@ Result<void> NpyArray::buffer_band(std::uint64_t first, std::uint64_t rows) {
 
 void NpyArray::skip_rows(std::uint64_t rows) {
   next_row_ += rows;
-  if (rows > 0 && !is_fortran_order_)
+  if (rows > 0 && !is_fortran_order_) {
     input_.seek(input_.offset() + rows * column_count() * element_bytes_);
+  }
 }
 
 template <class Number>

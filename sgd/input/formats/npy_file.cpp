@@ -62,8 +62,9 @@ Result<void> read_matrix_header(NpyArray& matrix, std::uint64_t columns) {
                                                  matrix.format_shape(), expected));
   };
   if (shape.size() != 2) return wrong_shape("(rows, columns), as X.reshape(len(X), -1) has");
-  if (shape[1] == 0 || shape[1] > kMaxArrayColumns)
+  if (shape[1] == 0 || shape[1] > kMaxArrayColumns) {
     return wrong_shape(fmt::format("1 to {} columns", kMaxArrayColumns));
+  }
   if (columns == 0 || columns == shape[1]) return {};
   return wrong_shape(fmt::format("{} columns, as in the first file", columns));
 }
@@ -105,8 +106,9 @@ class NpySource final : public Source {
     if (!matrix) {
       matrix = std::make_unique<NpyArray>(segment.files.values, options.progress);
       if (const auto valid = read_matrix_header(*matrix, columns_); !valid) return valid;
-      if (matrix->shape()[0] < segment.first_row + segment.rows)
+      if (matrix->shape()[0] < segment.first_row + segment.rows) {
         return file_error(matrix->name(), "became shorter while it was read");
+      }
     }
     const auto labels =
         read_column<double>(segment.files.labels, *matrix, segment.first_row, segment.rows);
@@ -133,11 +135,13 @@ class NpySource final : public Source {
                      .lines_before = segment.first_row + block.first};
       if (!all_finite(batch.rows.all_values())) return describe_invalid_value(batch);
       batch.label.assign(batch.row_count(), kNoLabel);
-      if (!labels->empty())
+      if (!labels->empty()) {
         std::copy_n(labels->data() + block.first, batch.row_count(), batch.label.data());
-      if (!weights->empty())
+      }
+      if (!weights->empty()) {
         std::copy_n(weights->data() + block.first, batch.row_count(),
                     std::back_inserter(batch.weight));
+      }
       return sink(std::move(batch), ticket);
     };
     const auto threads =
@@ -179,8 +183,9 @@ Result<std::vector<std::string>> list_companions(const std::string& pattern,
 std::optional<NpyPaths> parse_npy_paths(const std::string& text) {
   if (read_file_prefix(text, kNpyMagic.size()) == kNpyMagic) return NpyPaths{.values = text};
   const std::string last = text.substr(text.rfind(',') + 1);
-  if (!to_lower(last).ends_with(".npy") && read_file_prefix(last, kNpyMagic.size()) != kNpyMagic)
+  if (!to_lower(last).ends_with(".npy") && read_file_prefix(last, kNpyMagic.size()) != kNpyMagic) {
     return std::nullopt;
+  }
   // A comma separates two files only after a name that is complete, since directories may have one.
   const auto take_path = [](std::string_view& rest) {
     std::string path(take_until(rest, ','));

@@ -76,8 +76,9 @@ Result<Topics> read_topics(const std::string& file) {
     const auto document = parse_document(id);
     if (!document) return token_error(file, *text, id, "a document id, as in TOPIC DID 1");
     if (one != "1") return token_error(file, *text, one, "1, as in TOPIC DID 1");
-    if (!more.empty())
+    if (!more.empty()) {
       return token_error(file, *text, more, "the end of the line, as in TOPIC DID 1");
+    }
     documents[topic].push_back(*document);
   }
   if (documents.empty()) return file_error(file, "no lines; expected TOPIC DID 1");
@@ -151,8 +152,9 @@ Result<std::unique_ptr<Source>> open_lyrl2004(const std::string& directory, Data
   for (int i = 0; i < (is_test ? 1 : 4); ++i) {
     const std::string name = is_test ? "train" : fmt::format("test_pt{}", i);
     vectors.emplace_back(resolve_path(directory, "lyrl2004_vectors_" + name + ".dat"));
-    if (const InputFile file(vectors.back()); !file.status())
+    if (const InputFile file(vectors.back()); !file.status()) {
       return std::unexpected(file.status().error());
+    }
   }
   if (!topic.empty() && !std::ranges::binary_search(topics->names, topic)) {
     return file_error(fmt::format("{}/{}", directory, kQrels),

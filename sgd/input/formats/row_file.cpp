@@ -58,24 +58,29 @@ Bytes join_arrays(std::uint64_t offset, const auto&... arrays) {
 std::expected<void, std::string> validate_stored_row(std::size_t row, bool must_ascend,
                                                      RowBatch& batch) {
   if (!all_finite(batch.rows.values(row))) return std::unexpected("a value is not finite");
-  if (std::isinf(static_cast<float>(batch.label[row])))
+  if (std::isinf(static_cast<float>(batch.label[row]))) {
     return std::unexpected("the label is infinite");
+  }
   if (!batch.extra_labels.empty()) {
     std::vector<float> labels{static_cast<float>(batch.label[row])};
     for (const ExtraLabel& extra : batch.find_extra_labels(row)) labels.push_back(extra.label);
-    if (labels.size() > 1 && (!all_finite(labels) ||
-                              std::set<float>(labels.begin(), labels.end()).size() < labels.size()))
+    if (labels.size() > 1 &&
+        (!all_finite(labels) ||
+         std::set<float>(labels.begin(), labels.end()).size() < labels.size())) {
       return std::unexpected("the labels are not distinct numbers");
+    }
   }
   const std::span<const std::uint32_t> features = batch.rows.features(row);
   if (batch.rows.is_dense() || features.empty()) return {};
   std::uint32_t descents = 0;  // Counting is vectorized, unlike a search.
-  for (std::size_t i = 1; i < features.size(); ++i)
+  for (std::size_t i = 1; i < features.size(); ++i) {
     descents += features[i] <= features[i - 1] ? 1U : 0U;
+  }
   if (must_ascend && descents > 0) return std::unexpected("the features do not ascend strictly");
   const std::uint32_t last = descents > 0 ? std::ranges::max(features) : features.back();
-  if (last >= kMaxFeatures)
+  if (last >= kMaxFeatures) {
     return std::unexpected(fmt::format("feature {}; expected less than {}", last, kMaxFeatures));
+  }
   batch.feature_count = std::max(batch.feature_count, last + 1);
   return {};
 }
@@ -100,16 +105,19 @@ class RowFileSource final : public Source {
     names.joined.resize(header_.name_bytes);
     if (const auto done = read_arrays(file, 0, std::array<RowFileHeader, 1>(), sizes,
                                       names.features, names.terms, names.joined);
-        !done)
+        !done) {
       return done;
-    if (header_.encoded_id != encoded_id)
+    }
+    if (header_.encoded_id != encoded_id) {
       return file_error(path_, "has rows that were encoded for another run; use the original data");
+    }
 
     std::uint64_t first_row = 0;
     for (const RowBlockSize size : sizes) {
       blocks_.push_back({size, offset, std::exchange(first_row, first_row + size.rows)});
-      if (__builtin_add_overflow(offset, count_block_bytes(header_, size), &offset))
+      if (__builtin_add_overflow(offset, count_block_bytes(header_, size), &offset)) {
         return damaged("the counts are impossible");
+      }
       const std::uint64_t bytes = offset - blocks_[first_blocks_.back()].offset;
       if (bytes < segment_bytes && blocks_.size() < sizes.size()) continue;
       add_segment(bytes);
@@ -145,10 +153,12 @@ class RowFileSource final : public Source {
   }
 
   Result<void> read_header(const InputFile& file) {
-    if (const auto done = file.read_at(0, std::as_writable_bytes(std::span(&header_, 1))); !done)
+    if (const auto done = file.read_at(0, std::as_writable_bytes(std::span(&header_, 1))); !done) {
       return done;
-    if (!std::ranges::equal(header_.magic, kRowFileMagic))
+    }
+    if (!std::ranges::equal(header_.magic, kRowFileMagic)) {
       return damaged("not a row file (.hwd), or altered in transfer");
+    }
     if (header_.version == RowFileHeader::kVersion) return {};
     return damaged(fmt::format("a row file of version {}; expected version {}", header_.version,
                                RowFileHeader::kVersion));
@@ -188,9 +198,10 @@ class RowFileSource final : public Source {
     if (rows == 0 || columns > kMaxFeatures ||
         std::accumulate(lengths.begin(), lengths.end(), std::uint64_t{rows} * columns) != entries ||
         !std::ranges::is_sorted(extras, {}, &StoredLabel::row) ||
-        (!extras.empty() && extras.back().row >= rows))
+        (!extras.empty() && extras.back().row >= rows)) {
       return damaged(
           fmt::format("the counts of the block at byte {} are inconsistent", block.offset + 1));
+    }
     for (const auto [row, label] : extras) batch.extra_labels.push_back({row, label});
     if (columns > 0) {
       const std::size_t nonzeros = count_nonzeros(values.span());
@@ -203,9 +214,10 @@ class RowFileSource final : public Source {
     }
     for (std::size_t row = 0; row < rows; ++row) {
       const auto valid = validate_stored_row(row, /*must_ascend=*/header_.encoded_id == 0, batch);
-      if (!valid)
+      if (!valid) {
         return file_error(
             path_, fmt::format("row {}, counted from 0: {}", block.first_row + row, valid.error()));
+      }
     }
     return batch;
   }
@@ -287,8 +299,9 @@ void RowFileImage::lay_out(std::uint64_t rows, std::uint64_t entries, const Hash
   header_.name_bytes = static_cast<std::uint32_t>(names.joined.size());
   head_ = join_arrays(0, std::span(&header_, 1), sizes, names.features, names.terms, names.joined);
   offsets_.push_back(head_.size());
-  for (const RowBlockSize size : sizes)
+  for (const RowBlockSize size : sizes) {
     offsets_.push_back(offsets_.back() + count_block_bytes(header_, size));
+  }
 }
 
 Bytes RowFileImage::make_part(std::size_t part) const {
@@ -308,8 +321,9 @@ Bytes RowFileImage::make_part(std::size_t part) const {
     first_labels.push_back(labels.empty() ? kNoLabel : labels.front());
     if (header_.has_weights != 0) weights.push_back(row.weight);
     if (header_.has_groups != 0) groups.push_back(row.group);
-    for (std::size_t k = 1; k < labels.size(); ++k)
+    for (std::size_t k = 1; k < labels.size(); ++k) {
       extras.push_back({i, static_cast<float>(labels[k])});
+    }
   }
   return join_arrays(offsets_[part], lengths, features, values, first_labels, weights, groups,
                      extras);

@@ -103,8 +103,9 @@ class SvmlightParser {
     const std::size_t row = rows_.label.size();
     double& first = rows_.label.emplace_back(kNoLabel);
     if (*std::find_if_not(at, end_, is_digit) == ':' ||
-        std::string_view(at, end_).starts_with(kQid))
+        std::string_view(at, end_).starts_with(kQid)) {
       return at;
+    }
     std::vector<ExtraLabel>& extra = rows_.extra_labels;
     for (const std::size_t begin = extra.size();; ++at) {
       const Decimal label = read_decimal(at, end_);
@@ -169,16 +170,18 @@ class SvmlightParser {
         id_size = static_cast<std::uint32_t>(std::min<std::ptrdiff_t>(colon - at, 8));
       }
       const Decimal number = reader.read(colon + 1, end_);
-      if (number.state != DecimalState::kOk) [[unlikely]]
+      if (number.state != DecimalState::kOk) [[unlikely]] {
         return fail_value(colon + 1, id);
+      }
       steps |= id - last_id - 1;
       last_id = id;
       features[count] = id - 1;
       values[count] = number.value;
       at = number.end;
     }
-    if (steps >> 31U != 0 && sort_entries(first_entry, features, values, count) == nullptr)
+    if (steps >> 31U != 0 && sort_entries(first_entry, features, values, count) == nullptr) {
       return nullptr;
+    }
     if (count > 0) rows_.feature_count = std::max(rows_.feature_count, features[count - 1] + 1);
     starts_.push_back(starts_.back() + count);
     return next_line;
@@ -276,8 +279,9 @@ class SvmlightParser {
 void append_label(double label, std::string& out) {
   constexpr auto kFormat = std::chars_format::general;
   const auto rounded = static_cast<float>(label);
-  if (static_cast<double>(rounded) == label && std::abs(rounded) <= kMaxClassLabel)
+  if (static_cast<double>(rounded) == label && std::abs(rounded) <= kMaxClassLabel) {
     return append_number(rounded, out, kFormat);
+  }
   append_number(label, out, kFormat);
 }
 

@@ -26,9 +26,10 @@ Result<std::vector<float>> load_row_weights(const std::string& path) {
   for (std::string_view rest = text->view(); !rest.empty();) {
     const std::string_view line = trim(take_line(rest));
     const auto weight = parse_number<float>(line);
-    if (!weight)
+    if (!weight) {
       return error_at(path, {weights.size() + 1, 1},
                       "found " + quote_value(line) + "; expected a weight");
+    }
     weights.push_back(*weight);
   }
   return weights;

@@ -120,8 +120,9 @@ std::optional<JobConflict> find_row_conflict(const RowIdentity& rows, const RowI
 
 static void code(Codec& codec, RowIdentity& rows) {
   code_setting(codec, rows.loss);
-  for (auto* fingerprint : {&rows.files_id, &rows.train, &rows.test})
+  for (auto* fingerprint : {&rows.files_id, &rows.train, &rows.test}) {
     code_setting(codec, *fingerprint);
+  }
   code_setting(codec, rows.recipe);
 }
 
@@ -206,8 +207,9 @@ std::optional<JobConflict> find_conflict(const Job& job, const Job& other) {
   }
   if (auto conflict = find_option_conflict(job, other)) return conflict;
   if (const SharedRecipe& recipe = other.options.table.recipe) {
-    if (const char* const option = find_contradicting_option(job.options.table, recipe))
+    if (const char* const option = find_contradicting_option(job.options.table, recipe)) {
       return JobConflict{Subject::kTableOption, option};
+    }
   }
   return job.rows && other.rows ? find_row_conflict(*job.rows, *other.rows) : std::nullopt;
 }

@@ -39,15 +39,17 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
   // Only a cluster evaluates within the first epoch, where the loss falls in every run.
   if (previous.updates < spec.constants.rows) return {};
   const double min_fall = std::max(kLossTolerance * previous.train_loss, kMinTrainingLossFall);
-  if (has_reached_limit && previous.train_loss - last.train_loss > min_fall)
+  if (has_reached_limit && previous.train_loss - last.train_loss > min_fall) {
     return "the training loss still falls: more --epochs may give a better model";
+  }
   return {};
 }
 
 /// Returns an option that makes a classifier predict its rare classes more often, or "".
 std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics) {
-  if (!metrics.is_binary() || !traits(spec.settings.loss).has_probabilities())
+  if (!metrics.is_binary() || !traits(spec.settings.loss).has_probabilities()) {
     return "--class-weight balanced may find the rare classes";
+  }
   const LabelCounts& rare =
       metrics.labels[metrics.labels[0].actual < metrics.labels[1].actual ? 0 : 1];
   if (rare.predicted >= rare.actual) return {};

@@ -70,8 +70,9 @@ std::uint64_t count_needed_rows(const RunConstants& constants, const Recipe& rec
     const std::uint32_t id = constants.feature_ids[index];
     const double largest = constants.total_scale(index) * (id < widths.size() ? widths[id] : 1.0);
     double square = 0.0;
-    for (const double weight : std::span(weights.w).subspan(index * outputs, outputs))
+    for (const double weight : std::span(weights.w).subspan(index * outputs, outputs)) {
       square += weight * weight;
+    }
     const double spread = constants.preconditioner[index];
     second_moment += square * spread * spread;
     fourth_moment += square * spread * spread * square * largest * largest;
@@ -158,8 +159,9 @@ class Redundancy {
     ColumnGroup group{columns.back()};
     columns.pop_back();
     for (std::size_t next = 0; next < group.size(); ++next) {
-      for (const Eigen::Index other : std::exchange(columns, {}))
+      for (const Eigen::Index other : std::exchange(columns, {})) {
         (are_collinear(group[next], other, min_inflation) ? group : columns).push_back(other);
+      }
     }
     std::ranges::sort(group);
     return group;
@@ -182,8 +184,9 @@ std::vector<ColumnShare> rank_columns(std::span<const std::string> names,
     for (const Eigen::Index i : group) members.push_back(names[static_cast<std::size_t>(i)]);
     shares.push_back({format_group_name(members), redundancy.compute_loss(group)});
     for (const Eigen::Index i : group) {
-      if (const auto term = terms[static_cast<std::size_t>(i)])
+      if (const auto term = terms[static_cast<std::size_t>(i)]) {
         shares.back().terms.push_back(*term);
+      }
     }
     total += shares.back().share;
   }
@@ -207,13 +210,15 @@ ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& wei
   std::vector<double> squares(columns.names.size());
   for (std::size_t index = 0; index < columns.column.size(); ++index) {
     const double spread = spec.constants.preconditioner[index];
-    for (const double weight : std::span(weights.w).subspan(index * outputs, outputs))
+    for (const double weight : std::span(weights.w).subspan(index * outputs, outputs)) {
       squares[columns.column[index]] += weight * spread * weight * spread;
+    }
   }
   // A column may have all of its effect in a pair.
   for (const CrossTable& table : layout.tables()) {
-    for (const TableSide& side : table.sides)
+    for (const TableSide& side : table.sides) {
       squares[side.column()] += squares[table.features.term];
+    }
   }
 
   std::vector<std::pair<double, std::size_t>> largest;
@@ -259,9 +264,10 @@ void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
   const ContributionMoments total(moments, columns);
   std::vector<double> contributions(outputs * columns);
   const auto add_feature = [&](std::uint32_t index, float value) {
-    for (std::size_t c = 0; c < outputs; ++c)
+    for (std::size_t c = 0; c < outputs; ++c) {
       contributions[c * columns + column_[index]] +=
           weights_.w[index * outputs + c] * double{value};
+    }
   };
   const Decomposition::Sink add_effect = [&](std::size_t term, std::size_t c, double effect) {
     contributions[c * columns + positions_[term]] += effect;
@@ -285,8 +291,9 @@ void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
       for (std::size_t i = 0; i < columns; ++i) {
         const double weighted = weight * contributions[first + i];
         total.sums[first + i] += weighted;
-        for (std::size_t j = 0; j <= i; ++j)
+        for (std::size_t j = 0; j <= i; ++j) {
           total.products[i * columns + j] += weighted * contributions[first + j];
+        }
       }
     }
   }

@@ -227,8 +227,9 @@ void set_progressive_metrics(const RunSpec& spec, std::span<const std::int64_t> 
   }
   point.train_loss = spec.loss_scale() * loss / updates;
   // Sample weights average 1 over all rows, but may exceed that between two points.
-  if (!spec.constants.labels.is_regression())
+  if (!spec.constants.labels.is_regression()) {
     point.train_accuracy = std::max(0.0, 1.0 - errors / (updates * outputs));
+  }
 }
 
 }  // namespace hogwild::sgd

@@ -34,8 +34,9 @@ std::vector<std::uint32_t> find_leading_features(const LinearModel& model,
     if (row == FeatureIndex::kNoIndex) continue;
     const double spread = constants.preconditioner[index] / constants.total_scale(index);
     double variance = 0.0;
-    for (const double weight : std::span(model.weight).subspan(row * outputs, outputs))
+    for (const double weight : std::span(model.weight).subspan(row * outputs, outputs)) {
       variance += std::pow(weight * spread, 2);
+    }
     total += variance;
 
     if (largest.size() == max_count && variance < largest.front().first) continue;
@@ -66,8 +67,9 @@ std::string name_sources(std::span<const ColumnShare> columns,
     if (sum < kLeadingShare) names.push_back(quote_value(column.name));
     sum += column.share;
   }
-  for (const std::uint32_t feature : features | std::views::take(kMaxNames))
+  for (const std::uint32_t feature : features | std::views::take(kMaxNames)) {
     names.push_back(fmt::format("feature {}", feature + 1));
+  }
   return names.empty() ? "" : fmt::format(", above all by {}", fmt::join(names, " and "));
 }
 
@@ -76,8 +78,9 @@ double find_relative_error(const RunSpec& spec, const EvaluationReport& result) 
   const RunConstants& constants = spec.constants;
   if (result.metrics.rows > 0) return result.metrics.relative_error();
   if (constants.labels.is_multilabel) return kUnknown;
-  if (is_regression(spec.settings.loss))
+  if (is_regression(spec.settings.loss)) {
     return std::pow(result.train_rmse / constants.target_stats.stddev, 2);
+  }
   const std::vector<double>& shares = constants.positive_shares;
   double majority = shares.size() == 1 ? 1 - shares[0] : 0;
   for (const double share : shares) majority = std::max(majority, share);
@@ -90,8 +93,9 @@ std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel&
                                          const EvaluationReport& result) {
   constexpr std::uint64_t kMinRows = 50;  // Fewer rows may fit by chance.
   const std::uint64_t rows = spec.constants.rows;
-  if (rows < kMinRows || !(find_relative_error(spec, result) < kMaxRelativeError))
+  if (rows < kMinRows || !(find_relative_error(spec, result) < kMaxRelativeError)) {
     return std::nullopt;
+  }
 
   // Many features, such as words, can fit any training rows, whereas a leak needs only a few.
   const auto max_leaking = static_cast<std::size_t>(std::sqrt(static_cast<double>(rows)));

@@ -47,8 +47,9 @@ std::expected<RunSpec, std::string> derive_spec(
   }
 
   constants->files_id = data.files_id;
-  for (SegmentSummary& segment : constants->segments)
+  for (SegmentSummary& segment : constants->segments) {
     segment.bytes = data.segment_bytes.at(segment.index);
+  }
   nonzeros -= std::min(nonzeros, constants->dropped.nonzeros);
   // Segments count their held-out rows too.
   nonzeros -= nonzeros / rows * (rows - constants->rows);

@@ -130,8 +130,9 @@ std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const
   if (rows.train == nullptr || is_set(must_end)) return std::nullopt;
   const TrainingRows& train = *rows.train;
   const std::vector<RowSpan> spans = to_shuffled_spans(partitions, spec);
-  if (!load_spans(train, spans, {.threads = resources.threads, .is_cancelled = is_cancelled}))
+  if (!load_spans(train, spans, {.threads = resources.threads, .is_cancelled = is_cancelled})) {
     return std::nullopt;
+  }
   ReduceAnswer answer;
   switch (request.kind) {
     case ReduceKind::kReading:
@@ -180,8 +181,9 @@ MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec, const U
     sums += sum_metrics(weights, segment, span, options);
   };
   if (spec.has_private_test() && !spec.constants.segments.empty()) {
-    for (const Partition& each : partitions)
+    for (const Partition& each : partitions) {
       for_each_loaded_part(test, {each.first_test_row, each.first_test_row + each.test_rows}, add);
+    }
   } else {
     add(test, {0, test.row_count()});
   }

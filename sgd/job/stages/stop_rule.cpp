@@ -24,8 +24,9 @@ std::optional<StopReason> find_stop_reason(const RunSpec& spec, const JobProgres
     return StopReason::kEpochs;
   }
   if (settings.updates > 0 && progress.updates >= settings.updates) return StopReason::kUpdates;
-  if (settings.max_time_s > 0 && progress.elapsed_s >= settings.max_time_s)
+  if (settings.max_time_s > 0 && progress.elapsed_s >= settings.max_time_s) {
     return StopReason::kMaxTime;
+  }
   if (!history.empty() && meets_min_loss(settings, history.back())) return StopReason::kMinLoss;
   return std::nullopt;
 }

@@ -16,8 +16,9 @@ double measure_new_classes(const RunSpec& spec, const Metrics& metrics) {
   double known = 0.0;
   for (std::size_t i = 0; i < state->profile.labels.size(); ++i) {
     const auto k = spec.constants.labels.find_output(static_cast<float>(state->profile.labels[i]));
-    if (state->profile.label_shares[i] > 0 && k < metrics.labels.size())
+    if (state->profile.label_shares[i] > 0 && k < metrics.labels.size()) {
       known += metrics.labels[k].actual;
+    }
   }
   return std::max(0.0, 1.0 - known / metrics.weight);
 }
@@ -45,8 +46,9 @@ bool is_worse_than_chance(const Metrics& metrics) {
   constexpr double kMinStandardErrors = 5;
   if (metrics.is_regression() || metrics.is_multilabel) return false;
   double chance = 0.0;
-  for (const LabelCounts& label : metrics.labels)
+  for (const LabelCounts& label : metrics.labels) {
     chance += (label.actual / metrics.weight) * (label.predicted / metrics.weight);
+  }
   const double error = std::sqrt(chance * (1 - chance) / static_cast<double>(metrics.rows));
   return metrics.accuracy() <
          std::min(kMaxShareOfChance * chance, chance - kMinStandardErrors * error);
@@ -72,8 +74,9 @@ bool are_targets_absurd(const RunSpec& spec, const Metrics& metrics) {
   if (!metrics.is_regression() || !state || traits(spec.settings.loss).is_robust()) return false;
   Moments earlier;
   for (std::size_t i = 0; i < state->profile.labels.size(); ++i) {
-    if (const double share = state->profile.label_shares[i]; share > 0)
+    if (const double share = state->profile.label_shares[i]; share > 0) {
       earlier.add(state->profile.labels[i], share);
+    }
   }
   const double limit = kMaxDeviations + kSpareDeviations / static_cast<double>(metrics.rows);
   return earlier.deviation() > 0 && metrics.regression.mae > limit * earlier.deviation();

@@ -63,8 +63,9 @@ struct SingleOutput {
     const std::size_t entries = x.entries();
 #pragma GCC unroll 4
     for (std::size_t k = 0; k < entries; ++k) terms[k] = x.values[k] * weights[x.features[k]];
-    for (std::size_t i = 0; i < x.rows; ++i)
+    for (std::size_t i = 0; i < x.rows; ++i) {
       scores[i] = sum_terms(terms + (x.starts[i] - x.starts[0]), x.starts[i + 1] - x.starts[i]);
+    }
   }
 
   static void add_transposed(SparseBlock x, const T* __restrict factors, T* __restrict sums,
@@ -120,8 +121,9 @@ struct SliceProducts {
       prefetch(slice, k, weights);
       const T* const row = weights + slice.x.features[k] * slice.outputs;
       const T value = slice.x.values[k];
-      for (std::size_t v = 0; v < kCount; ++v)
+      for (std::size_t v = 0; v < kCount; ++v) {
         sums[v] += value * Values::at(row + offset(slice, v));
+      }
     }
     for (std::size_t v = 0; v < kCount; ++v) Values::at(scores + offset(slice, v)) = sums[v];
   }
@@ -134,8 +136,9 @@ struct SliceProducts {
       T* const row = sums + slice.x.features[k] * slice.outputs;
       const T value = slice.x.values[k];
       typename Values::Vector updated[kCount];  // All loads come first, because vectors overlap.
-      for (std::size_t v = 0; v < kCount; ++v)
+      for (std::size_t v = 0; v < kCount; ++v) {
         updated[v] = Values::at(row + offset(slice, v)) + value * by_output[v];
+      }
       for (std::size_t v = 0; v < kCount; ++v) Values::at(row + offset(slice, v)) = updated[v];
     }
   }

@@ -9,10 +9,12 @@ void BlockLoss<T>::evaluate(const RowLabels& labels, std::size_t first, std::siz
                             const T* scores) {
   const std::size_t outputs = outputs_ = labels.output_count();
   const std::size_t size = count * outputs;
-  for (std::vector<T>* buffer : {&targets_, &factors_, &values_, &gradients_, &curvatures_})
+  for (std::vector<T>* buffer : {&targets_, &factors_, &values_, &gradients_, &curvatures_}) {
     buffer->resize(size);
-  if (outputs > 1 && !labels.is_multilabel())
+  }
+  if (outputs > 1 && !labels.is_multilabel()) {
     return evaluate_multiclass(labels, first, count, scores);
+  }
   const LossTraits& loss = traits(options_.loss);
   loss.is_regression() ? load_targets(labels, first, count) : load_signs(labels, first, count);
   const auto offset = static_cast<T>(loss.has_log_link() ? options_.target.centre : 0.0);

@@ -97,8 +97,9 @@ void add_column_totals(const T* matrix, std::size_t rows, std::span<double> tota
     }
     for (std::size_t k = 0; k < kLanes; ++k) totals[c + k] += sums[k];
   }
-  for (; c < columns; ++c)
+  for (; c < columns; ++c) {
     totals[c] += vector_math::sum(rows, [&](std::size_t i) { return matrix[i * columns + c]; });
+  }
 }
 
 template <class T>
@@ -138,8 +139,9 @@ void ColumnAccumulator<T>::carry_dense_sums() {
   const std::size_t columns = dense_sums_.size() / outputs_;
   double* const carried = ensure_size(carried_, (1 + columns) * outputs_) + outputs_;
   for (std::size_t j = 0; j < columns; ++j) {
-    for (std::size_t c = 0; c < outputs_; ++c)
+    for (std::size_t c = 0; c < outputs_; ++c) {
       carried[j * outputs_ + c] += dense_sums_[c * columns + j];
+    }
   }
   dense_sums_.clear();
 }
@@ -154,8 +156,9 @@ void ColumnAccumulator<T>::carry_sparse_sums(std::size_t features) {
 template <class T>
 Array<T> ColumnAccumulator<T>::finish(bool has_ones) && {
   carry_dense_sums();
-  for (std::size_t i = has_ones ? 0 : outputs_; i < carried_.size(); ++i)
+  for (std::size_t i = has_ones ? 0 : outputs_; i < carried_.size(); ++i) {
     sums_[i] = static_cast<T>(carried_[i] + sums_[i]);
+  }
   return std::move(sums_);
 }
 

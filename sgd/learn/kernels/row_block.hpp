@@ -68,8 +68,9 @@ void for_each_scored_row(const RowMatrix& rows, std::span<const double> weights,
     const std::size_t count = std::min(block_rows, row_count - first);
     block.assign(rows, first, count);
     block.score(weights.data(), bias, scores.data());
-    for (std::size_t i = 0; i < count; ++i)
+    for (std::size_t i = 0; i < count; ++i) {
       visit(first + i, std::span(scores).subspan(i * outputs, outputs));
+    }
   }
 }
 

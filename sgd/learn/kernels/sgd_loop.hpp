@@ -225,8 +225,9 @@ template <class LossType>
     better += (scores[c] > own) | ((scores[c] == own) & (c < label)) ? 1U : 0U;
   }
   if (better == 0) return;
-  for (double& errors : stats.errors)
+  for (double& errors : stats.errors) {
     errors += double{sample_weight};  // It counts for every output.
+  }
 }
 
 /// Writes the `gradients` of a multilabel row, and adds its losses and its errors to `stats`.
@@ -319,8 +320,9 @@ void dispatch_by_loss(const TrainingRows& rows, RowRange range, Loss loss,
                       const WindowParams& params, LocalModelView model, WindowStats& stats) {
   visit_loss(loss, [&]<class LossType>(LossType) {
     if constexpr (!LossType::kTraits.is_regression()) {  // a regression has one output
-      if (params.bias.size() > 1)
+      if (params.bias.size() > 1) {
         return train_multi_output<Groups, LossType>(rows, range, params, model, stats);
+      }
     }
     train_single_output<Groups, LossType>(rows, range, params, model, stats);
   });

@@ -94,8 +94,9 @@ T find_best_rival(const T* __restrict scores, std::size_t classes, std::uint32_t
     return best;
   }
   const T sharpness = 1 / temperature;
-  for (std::size_t c = 0; c < classes; ++c)
+  for (std::size_t c = 0; c < classes; ++c) {
     shares[c] = vector_math::exp(sharpness * (rival_score(c) - best));
+  }
   const T total = vector_math::sum(classes, [&](std::size_t c) { return shares[c]; });
   for (std::size_t c = 0; c < classes; ++c) shares[c] *= 1 / total;
   return best + temperature * vector_math::log(total);

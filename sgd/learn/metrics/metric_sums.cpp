@@ -42,8 +42,9 @@ void reduce_to_quantiles(std::vector<WeightedValue>& scores, std::size_t count) 
     const double limit = i < count ? total * (1 - std::cos(angle)) / 2 : kInfinity;
     const auto first = next;
     for (; next != scores.end() && below + next->weight / 2 <= limit; ++next) below += next->weight;
-    if (const std::span range(first, next); !range.empty())
+    if (const std::span range(first, next); !range.empty()) {
       quantiles.push_back({find_weighted_median(range), measure_moments(range).weight()});
+    }
   }
   scores = std::move(quantiles);
 }
@@ -60,8 +61,9 @@ void measure_ranking(std::array<std::vector<WeightedValue>, 2> scores, Metrics& 
   };
   const auto take_ties = [](auto& list, double score) {
     double weight = 0.0;
-    for (; !list.empty() && list.back().value == score; list.pop_back())
+    for (; !list.empty() && list.back().value == score; list.pop_back()) {
       weight += list.back().weight;
+    }
     return weight;
   };
   double positives = 0.0;
@@ -95,8 +97,9 @@ void list_labels(const MetricSums& sums, Metrics& metrics) {
   const std::size_t labels = metrics.labels.size();
   if (sums.confusion.empty() || labels > kMaxConfusionClasses) return;
   metrics.confusion.resize(labels * labels);
-  for (std::size_t i = 0; i < known; ++i)
+  for (std::size_t i = 0; i < known; ++i) {
     std::copy_n(&sums.confusion[i * known], known, &metrics.confusion[i * labels]);
+  }
   for (std::size_t row = known; const auto& [key, weight] : sums.unseen) {
     if (metrics.unseen[row - known] != key.first) ++row;
     metrics.confusion[row * labels + key.second] = weight;
@@ -124,10 +127,12 @@ void MetricSums::add_labels(const ClassifiedRow& row) {
     labels[c] += {.actual = row.weight, .true_positives = is_hit ? row.weight : 0.0};
     if (!confusion.empty()) confusion[c * labels.size() + row.predicted[0]] += row.weight;
   }
-  for (const float label : row.unseen)
+  for (const float label : row.unseen) {
     unseen[{label, is_multilabel ? 0 : row.predicted[0]}] += row.weight;
-  if (hits == row.predicted.size() && hits == row.actual.size() + row.unseen.size())
+  }
+  if (hits == row.predicted.size() && hits == row.actual.size() + row.unseen.size()) {
     correct += row.weight;
+  }
 }
 
 void MetricSums::add_scores(const ClassifiedRow& row, std::span<double> outputs,

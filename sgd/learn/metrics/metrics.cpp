@@ -66,8 +66,9 @@ double Metrics::accuracy() const {
 
 double Metrics::relative_error() const {
   if (rows == 0 || is_multilabel) return 1.0;
-  if (const auto& deviance = regression.deviance)
+  if (const auto& deviance = regression.deviance) {
     return deviance->baseline > 0.0 ? deviance->model / deviance->baseline : 1.0;
+  }
   return is_regression() ? 1.0 - regression.r2 : (1.0 - accuracy()) / (1.0 - majority_accuracy());
 }
 

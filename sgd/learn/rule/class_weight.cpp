@@ -33,8 +33,9 @@ std::string ClassWeightSetting::to_string() const {
 
 std::expected<void, std::string> ClassWeightSetting::add(std::string_view text) {
   decltype(by_label) added;
-  if (text == kBalanced ? !by_label.empty() : is_balanced)
+  if (text == kBalanced ? !by_label.empty() : is_balanced) {
     return std::unexpected("balanced cannot be combined with LABEL=WEIGHT; use only one of them");
+  }
   if (text == kBalanced) {
     is_balanced = true;
     return {};
@@ -71,8 +72,9 @@ ClassWeightSetting ClassWeightSetting::with_numeric_labels(
   if (names.empty()) return *this;
   ClassWeightSetting numbered{.is_balanced = is_balanced};
   for (std::size_t i = 0; i < names.size(); ++i) {
-    if (by_label.contains(names[i]))
+    if (by_label.contains(names[i])) {
       numbered.by_label[std::to_string(i + 1)] = by_label.at(names[i]);
+    }
   }
   return numbered;
 }

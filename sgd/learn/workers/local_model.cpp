@@ -183,8 +183,9 @@ TileResult LocalModel::rebuild(std::uint32_t tile, PendingDelta& pending, std::u
 
 const float* LocalModel::tile_preconditioner(std::uint32_t begin) {
   const std::uint32_t outputs = layout_.outputs();
-  if (outputs == 1 && begin + kTileSize <= layout_.sum_count())
+  if (outputs == 1 && begin + kTileSize <= layout_.sum_count()) {
     return rule_.preconditioner.data() + begin;
+  }
   std::uint32_t i = 0;
   for (std::uint32_t feature = begin / outputs; i < kTileSize && feature < layout_.features();
        ++feature) {

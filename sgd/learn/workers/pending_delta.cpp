@@ -70,8 +70,9 @@ void PendingDelta::drain(const Consumer& consume, std::size_t max_sums) {
     }
 
     StripeLock lock(mutexes_[stripe], std::try_to_lock);
-    if (!lock && ++waits <= kMaxWaits)
+    if (!lock && ++waits <= kMaxWaits) {
       lock = StripeLock(mutexes_[stripe], std::chrono::milliseconds(1));
+    }
     if (!lock) continue;
 
     may_have_changed_[stripe].store(false, std::memory_order_relaxed);

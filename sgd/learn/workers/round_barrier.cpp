@@ -52,8 +52,9 @@ void RoundBarrier::stop() {
 std::vector<RowRange> RoundBarrier::untrained_rows() const {
   assert(!is_running());
   std::vector<RowRange> untrained;
-  for (const Assignment& assignment : assignments_)
+  for (const Assignment& assignment : assignments_) {
     untrained.insert(untrained.end(), assignment.rows.begin(), assignment.rows.end());
+  }
   return untrained;
 }
 

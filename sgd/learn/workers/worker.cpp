@@ -236,8 +236,9 @@ void Worker::exchange() {
       model_.exchange(context_.pending, context_.shared, factors_, slice_, first_stripe_,
                       may_skip ? WhenBusy::kSkip : WhenBusy::kWait);
   has_skipped_stripe_ = skipped > 0;
-  if (model_.has_overflowed())
+  if (model_.has_overflowed()) {
     context_.control.has_overflowed.store(true, std::memory_order_relaxed);
+  }
 }
 
 void Worker::merge_scalars() {

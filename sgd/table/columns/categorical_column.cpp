@@ -59,8 +59,9 @@ class CategoricalEncoder final : public ColumnEncoder {
  public:
   CategoricalEncoder(const CategoricalColumn& column, const EncoderSetup& setup)
       : column_(column), setup_(setup), table_(column.categories) {
-    for (std::uint32_t i = 0; setup.weighted_features && i < column.categories.size(); ++i)
+    for (std::uint32_t i = 0; setup.weighted_features && i < column.categories.size(); ++i) {
       is_novel_.push_back(setup.is_unseen(setup.features.listed + i));
+    }
   }
 
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
@@ -96,8 +97,9 @@ class CategoricalEncoder final : public ColumnEncoder {
   void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
     const std::span<const std::string_view> texts = input.texts();
     for (std::size_t row = 0; row < texts.size(); ++row) {
-      if (input.is_trained(row))
+      if (input.is_trained(row)) {
         values.categories.add(to_key(texts[row], setup_.decimal_separator));
+      }
     }
   }
 
@@ -113,8 +115,9 @@ class CategoricalEncoder final : public ColumnEncoder {
     std::size_t misses = 0;
     for (std::size_t first = 0; first < texts.size(); first += hashes.size()) {
       const std::size_t count = std::min(hashes.size(), texts.size() - first);
-      for (std::size_t i = 0; i < count; ++i)
+      for (std::size_t i = 0; i < count; ++i) {
         table_.prefetch(hashes[i] = hash_chunk(texts[first + i]));
+      }
       for (std::size_t i = 0; i < count; ++i) {
         lane[first + i] = find_entry(hashes[i]);
         misses += lane[first + i].value == 0.0F ? 1U : 0U;
@@ -150,8 +153,9 @@ ChartAxis make_category_axis(const std::string& name, std::span<const std::strin
   const bool is_ordered =
       categories.size() <= kMaxSteps && std::ranges::all_of(categories, is_step);
   ChartAxis axis{name, is_ordered ? AxisKind::kSteps : AxisKind::kCategories};
-  for (const std::string& category : categories)
+  for (const std::string& category : categories) {
     axis.levels.push_back({category, is_ordered ? parse(category) : std::nullopt});
+  }
   return axis;
 }
 
@@ -175,8 +179,9 @@ void CategoricalColumn::archive(Archive& archive) {
 
 void CategoricalColumn::describe_features(const std::string& name, const ColumnFeatures& first,
                                           std::span<FeatureDescription> features) const {
-  for (std::size_t i = 0; i < categories.size(); ++i)
+  for (std::size_t i = 0; i < categories.size(); ++i) {
     features[first.listed + i] = {name + '=' + categories[i], FeatureRole::kCategory};
+  }
 }
 
 std::vector<ChartPlan> CategoricalColumn::plan_charts(const std::string& name,
@@ -192,8 +197,9 @@ std::vector<ChartPlan> CategoricalColumn::plan_charts(const std::string& name,
 std::string CategoricalColumn::describe_novel(const std::string& name, const ColumnStats& stats) {
   const Occurrences& novel = stats.unexpected.novel;
   std::string note = describe_values(name, novel, stats.rows, "did not occur in training");
-  if (novel.value.empty())
+  if (novel.value.empty()) {
     note += R"(; a missing value is a category of its own, and differs from one such as "NA")";
+  }
   return note;
 }
 

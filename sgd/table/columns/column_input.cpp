@@ -64,14 +64,16 @@ void ColumnInput::count_misfit(Occurrences UnexpectedValues::*member, std::size_
   UnexpectedValues& unexpected = stats_.unexpected[index_];
   count(unexpected.*member, row);
   ++unexpected.misfits;
-  if (use_ == TableUse::kFit && unexpected.examples.size() < UnexpectedValues::kMaxExamples)
+  if (use_ == TableUse::kFit && unexpected.examples.size() < UnexpectedValues::kMaxExamples) {
     unexpected.examples.push_back(format_text(row));
+  }
 }
 
 void ColumnInput::fail(std::size_t row, std::string reason) {
   const Occurrences place = locate_(row);
-  if (status_ || place.position.line < status_.error().line)
+  if (status_ || place.position.line < status_.error().line) {
     status_ = error_at(place.file, place.position, std::move(reason));
+  }
 }
 
 }  // namespace hogwild::sgd

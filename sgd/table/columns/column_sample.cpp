@@ -35,8 +35,9 @@ std::vector<CategoryCount> choose_categories(const CategoryCounter& counter) {
 
 /// Sorts `values`, and joins equal ones.
 void join_equal_values(ValueSketch& values) {
-  if (!std::ranges::is_sorted(values, {}, &WeightedValue::value))
+  if (!std::ranges::is_sorted(values, {}, &WeightedValue::value)) {
     std::ranges::sort(values, {}, &WeightedValue::value);
+  }
   ValueSketch distinct;
   for (const WeightedValue each : values) {
     if (distinct.empty() || distinct.back().value != each.value) distinct.push_back({each.value});
@@ -69,8 +70,9 @@ ValueSketch make_histogram(const ValueSketch& values) {
   for (limit = std::max(limit, 1.0);; limit *= kGrowth) {
     ValueSketch joined;
     for (const WeightedValue each : values) {
-      if (joined.empty() || std::max(joined.back().weight, each.weight) >= limit)
+      if (joined.empty() || std::max(joined.back().weight, each.weight) >= limit) {
         joined.push_back({each.value});
+      }
       joined.back().weight += each.weight;
     }
     if (joined.size() <= kMaxBins) return joined;
@@ -101,8 +103,9 @@ std::uint64_t& CategoryCounter::find_slot(std::uint64_t hash, std::string_view k
   for (std::size_t at = hash;; ++at) {
     std::uint64_t& slot = slots_[at & (slots_.size() - 1)];
     if (slot == 0 ||
-        ((slot ^ hash) <= kSlotIndexBits && counts_[(slot & kSlotIndexBits) - 1].key == key))
+        ((slot ^ hash) <= kSlotIndexBits && counts_[(slot & kSlotIndexBits) - 1].key == key)) {
       return slot;
+    }
   }
 }
 
@@ -138,8 +141,9 @@ ValueSketch choose_quantiles(ValueSketch values) {
   double below = 0.0;
   for (double i = 1; i < kSegments; ++i) {
     const double rank = std::floor((i * (kept - 1) + kSegments / 2) / kSegments);
-    for (; value + 1 != values.end() && below + value->weight <= rank; ++value)
+    for (; value + 1 != values.end() && below + value->weight <= rank; ++value) {
       below += value->weight;
+    }
     quantiles.push_back({value->value, total / kSegments});
   }
   join_equal_values(quantiles);
@@ -164,8 +168,9 @@ ColumnSample ColumnSample::merge(std::span<const ColumnSample* const> parts) {
   ColumnSample all;
   CategoryCounter categories;
   for (const ColumnSample* part : parts) {
-    for (const auto sketch : kSketches)
+    for (const auto sketch : kSketches) {
       std::ranges::copy(part->*sketch, std::back_inserter(all.*sketch));
+    }
     for (const auto& [key, rows] : part->categories) categories.add(key, rows);
     all.terms += part->terms;
   }

@@ -176,8 +176,9 @@ class DateEncoder final : public ColumnEncoder {
       const auto nearest = find_calendar_values(days[row]);
       for (std::size_t part = 0; part < lanes.size(); ++part) {
         FeatureEntry& entry = lanes[part][row];
-        if (!has_bit(column_.calendar, entry.feature - setup_.features.calendar))
+        if (!has_bit(column_.calendar, entry.feature - setup_.features.calendar)) {
           entry = make_indicator(nearest[part]);
+        }
       }
     }
   }
@@ -198,8 +199,9 @@ class DateEncoder final : public ColumnEncoder {
 }  // namespace
 
 std::optional<double> DateColumn::convert(const WrittenTime& time) const {
-  if (time.has_date == is_time_of_day || time.offset_seconds.has_value() != zone.has_value())
+  if (time.has_date == is_time_of_day || time.offset_seconds.has_value() != zone.has_value()) {
     return std::nullopt;
+  }
   return time.to_days(zone ? zone->find_offset(time.seconds) : 0.0);
 }
 
@@ -242,8 +244,9 @@ void DateColumn::forget_local_state() {
 void DateColumn::archive(Archive& archive) {
   scale.archive(archive);
   if (scale.range) archive.check(std::max(-scale.range->min, scale.range->max) < kMaxDays);
-  if (archive.is_reading() || order != DateOrder::kBySeparator)
+  if (archive.is_reading() || order != DateOrder::kBySeparator) {
     archive.field("date_order", order, kDateOrderNames);
+  }
   archive.field("is_date_order_guessed", is_order_guessed);
   archive.field("first_year", first_year);
   archive.check(first_year >= 1 && first_year <= kMaxFirstYear);
@@ -265,8 +268,9 @@ void DateColumn::describe_features(const std::string& name, const ColumnFeatures
 
 std::vector<std::string> DateColumn::list_levels() {
   std::vector<std::string> levels;
-  for (unsigned value = 0; value < kCalendarValues; ++value)
+  for (unsigned value = 0; value < kCalendarValues; ++value) {
     levels.push_back(format_calendar_value(value));
+  }
   return levels;
 }
 
@@ -280,9 +284,10 @@ std::vector<ScoreLine> DateColumn::list_score_lines(const ColumnFeatures& first)
     const auto nearest = find_calendar_values(days);
     for (unsigned value = 0; value < kCalendarValues; ++value) {
       const unsigned substitute = nearest[find_calendar_part(value)];
-      if (!has_bit(calendar_baseline, substitute) && !has_bit(calendar, value))
+      if (!has_bit(calendar_baseline, substitute) && !has_bit(calendar, value)) {
         lines.push_back(
             {side + format_calendar_value(value), {{first.calendar + substitute, 1.0}}});
+      }
     }
   }
   return lines;
@@ -291,8 +296,9 @@ std::vector<ScoreLine> DateColumn::list_score_lines(const ColumnFeatures& first)
 std::vector<ChartPlan> DateColumn::plan_charts(const std::string& name, const ColumnFeatures& first,
                                                std::span<const double> numbers) const {
   std::vector<ChartPlan> plans{plan_trend_chart(*this, name, first, numbers)};
-  for (std::size_t part = 0; part < kCalendarParts.size(); ++part)
+  for (std::size_t part = 0; part < kCalendarParts.size(); ++part) {
     plans.push_back(plan_calendar_chart(*this, name, first, part));
+  }
   return plans;
 }
 

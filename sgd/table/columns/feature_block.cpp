@@ -56,15 +56,17 @@ void EntrySorter::sort_by_rank(std::vector<FeatureEntry>& entries) {
   std::array<std::int32_t, kMaxRankSort> keys;
   keys.fill(std::numeric_limits<std::int32_t>::max());
   const std::size_t count = entries.size();
-  for (std::size_t i = 0; i < count; ++i)
+  for (std::size_t i = 0; i < count; ++i) {
     keys[i] = static_cast<std::int32_t>(entries[i].feature * kMaxRankSort + i);
+  }
   sorted_.resize(count);
   for (std::size_t first = 0; first < count; first += kLanes) {
     std::array<std::int32_t, kLanes> ranks{};
     for (std::size_t other = 0; other < count; ++other) {
 #pragma GCC unroll 4
-      for (std::size_t lane = 0; lane < kLanes; ++lane)
+      for (std::size_t lane = 0; lane < kLanes; ++lane) {
         ranks[lane] += keys[other] < keys[first + lane] ? 1 : 0;
+      }
     }
     for (std::size_t i = first; i < std::min(first + kLanes, count); ++i) {
       sorted_[static_cast<std::size_t>(ranks[i - first])] = entries[i];
@@ -164,8 +166,9 @@ void FeatureBlock::reserve(std::size_t entries) {
 }
 
 inline std::span<const FeatureEntry> FeatureBlock::collect_hashed(std::size_t row) {
-  if (hashed_lanes_.empty() && hashed_lists_.size() <= 1)
+  if (hashed_lanes_.empty() && hashed_lists_.size() <= 1) {
     return hashed_lists_.empty() ? std::span<const FeatureEntry>() : hashed_lists_[0]->row(row);
+  }
   hashed_.clear();
   for (const EntryLists* lists : hashed_lists_) {
     const std::span<const FeatureEntry> list = lists->row(row);
@@ -206,8 +209,9 @@ void FeatureBlock::copy_new_entries(EntryLists& lists) {
   };
   for (std::size_t row = 0; row < labels_.size(); ++row) {
     for (const auto& [order, lane] : std::span(lanes_).subspan(copied_.lanes)) append(0, lane[row]);
-    for (const FeatureEntry* lane : std::span(hashed_lanes_).subspan(copied_.hashed_lanes))
+    for (const FeatureEntry* lane : std::span(hashed_lanes_).subspan(copied_.hashed_lanes)) {
       append(first_hashed_, lane[row]);
+    }
     for (const EntryLists* hashed : std::span(hashed_lists_).subspan(copied_.hashed_lists)) {
       for (const FeatureEntry entry : hashed->row(row)) append(first_hashed_, entry);
     }

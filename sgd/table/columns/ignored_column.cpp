@@ -14,8 +14,9 @@ class EmptyColumnWatch final : public ColumnEncoder {
               NameProposals& /*names*/) const override {
     const std::span<const std::string_view> texts = input.texts();
     for (std::size_t row = 0; row < texts.size(); ++row) {
-      if (!texts[row].empty() && !input.check_missing(texts[row]))
+      if (!texts[row].empty() && !input.check_missing(texts[row])) {
         input.count_misfit(&UnexpectedValues::invalid, row);
+      }
     }
   }
 };
@@ -28,8 +29,9 @@ std::unique_ptr<ColumnEncoder> IgnoredColumn::make_encoder(const EncoderSetup& /
 
 void IgnoredColumn::remember(std::uint64_t hash) {
   const auto position = std::ranges::lower_bound(value_hashes, shorten(hash));
-  if (position == value_hashes.end() || *position != shorten(hash))
+  if (position == value_hashes.end() || *position != shorten(hash)) {
     value_hashes.insert(position, shorten(hash));
+  }
   if (value_hashes.size() > kMaxHashes) value_hashes.pop_back();
 }
 

@@ -70,8 +70,9 @@ void NumberScale::reject(ColumnInput& input, std::size_t row, const std::string&
     check_other_type(input, row, found, expected);
     input.count(&UnexpectedValues::other_type, row);
   }
-  if (!is_lenient && input.use() != TableUse::kFit)
+  if (!is_lenient && input.use() != TableUse::kFit) {
     input.fail(row, expected.format_invalid(input.format_text(row)));
+  }
   input.count_misfit(&UnexpectedValues::invalid, row);
 }
 
@@ -92,8 +93,9 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
   }
   if (setup.is_crossed) {
     const std::span<CrossValue> crossed = block.add_cross_values(setup.index);
-    for (std::size_t row = 0; row < numbers.size(); ++row)
+    for (std::size_t row = 0; row < numbers.size(); ++row) {
       crossed[row] = {numbers[row], values[row].value};
+    }
   }
   if (irregular == 0) return;
 
@@ -106,8 +108,9 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
     }
     // Fitting corrects the deviation, and converts the table again.
     if (std::abs(scale.standardize(numbers[row])) > kMaxStandardized &&
-        input.use() != TableUse::kFit)
+        input.use() != TableUse::kFit) {
       input.fail(row, expected.format_invalid(input.format_text(row)));
+    }
   }
 }
 

@@ -72,8 +72,9 @@ class NumericEncoder final : public ColumnEncoder {
       const std::string_view text = texts[row];
       const auto number = text.empty() ? kMissingNumber : column_.parse(text, separator);
       numbers[row] = number.value_or(kMissingNumber);
-      if (!number && !input.check_missing(text))
+      if (!number && !input.check_missing(text)) {
         column_.scale.reject(input, row, describe_value_type(text), expected_);
+      }
     }
     return numbers;
   }
@@ -97,8 +98,9 @@ class NumericEncoder final : public ColumnEncoder {
     for (std::size_t row = 0; row < numbers.size(); ++row) {
       const double number = std::isnan(numbers[row]) ? column_.scale.mean : numbers[row];
       const auto terms = evaluate_spline_basis(column_.knots, number);
-      for (std::size_t i = 0; i < terms.size(); ++i)
+      for (std::size_t i = 0; i < terms.size(); ++i) {
         lanes[i][row] = {first + terms[i].index, terms[i].value};
+      }
     }
   }
 
@@ -153,8 +155,9 @@ void NumericColumn::describe_features(const std::string& name, const ColumnFeatu
                                       std::span<FeatureDescription> features) const {
   features[first.value] = {name, knots.empty() ? FeatureRole::kValue : FeatureRole::kTrend};
   features[first.missing] = {name + '=', FeatureRole::kIndicator};
-  for (std::uint32_t i = 0; i < count_features().listed; ++i)
+  for (std::uint32_t i = 0; i < count_features().listed; ++i) {
     features[first.listed + i] = {name + '~' + std::to_string(i), FeatureRole::kCurve};
+  }
 }
 
 // Each knot, and each end of the range, gets the height of the curve there, including the linear

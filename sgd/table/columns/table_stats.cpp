@@ -58,8 +58,9 @@ void NumberStats::merge(const NumberStats& other) {
 
 void MissingSpellings::add(std::string_view text) {
   if (!text.empty() && text.size() <= kMaxBytes && texts.size() < kMaxCount &&
-      !texts.contains(text))
+      !texts.contains(text)) {
     texts.emplace(text);
+  }
 }
 
 void MissingSpellings::merge(const MissingSpellings& other) {
@@ -99,8 +100,9 @@ void TableStats::merge(TableStats later) {
   joined.merge(later.joined);
   unlabeled.merge(later.unlabeled);
   merge_labels(later.labels, labels);
-  if (later.targets.largest_magnitude() > targets.largest_magnitude())
+  if (later.targets.largest_magnitude() > targets.largest_magnitude()) {
     extreme_target = later.extreme_target;
+  }
   targets.merge(later.targets);
 }
 

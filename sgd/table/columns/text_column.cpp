@@ -114,8 +114,9 @@ void TermWeights::weigh(std::span<FeatureEntry> terms, float min_norm) const {
     squares += idf_[bucket] <= max_common_idf_ ? std::pow(double{value}, 2) : 0.0;
   }
   const float norm = std::max(static_cast<float>(std::sqrt(squares)), min_norm);
-  for (auto& [bucket, value] : terms)
+  for (auto& [bucket, value] : terms) {
     value /= idf_[bucket] <= max_common_idf_ ? norm : std::sqrt(norm * norm + value * value);
+  }
 }
 
 std::unique_ptr<ColumnEncoder> TextColumn::make_encoder(const EncoderSetup& setup) const {

@@ -27,8 +27,9 @@ std::expected<Cross, std::string> Cross::parse(std::string_view text,
     const auto second = Factor::parse(text.substr(colon + 1), names);
     if (first && second) return Cross{{*first, *second}};
   }
-  if (const auto only = Factor::parse(text, names); only && only->has_points())
+  if (const auto only = Factor::parse(text, names); only && only->has_points()) {
     return Cross{{*only}};
+  }
   std::string message = fmt::format("--cross {}: expected A:B, where A and B are among {}", text,
                                     format_name_list(names));
   if (text.contains('@')) {
@@ -128,8 +129,9 @@ std::vector<std::vector<CrossEncoder::Level>> CrossEncoder::read_lanes(const Sid
   for (std::size_t lane = 0; lane < values.size(); ++lane) {
     if (!side.has_slope && lane != factor.find_lane()) continue;
     std::vector<Level>& levels = lanes.emplace_back(values[lane].size());
-    for (std::size_t row = 0; row < levels.size(); ++row)
+    for (std::size_t row = 0; row < levels.size(); ++row) {
       levels[row] = read(values[lane][row], lane);
+    }
   }
   return lanes;
 }
@@ -157,8 +159,9 @@ void CrossEncoder::multiply(std::span<const Level> first, std::span<const Level>
       if (hashed.empty()) hashed = block.add_hashed_lane();
       const std::uint32_t bucket = hash_to_bucket(b.name, hash_bits_, murmur3(a.name, seed_));
       hashed[row] = {bucket, value};
-      if (names.needs_name(bucket))
+      if (names.needs_name(bucket)) {
         names.add(bucket, features_.term, {name_product(a.name, b.name)});
+      }
     }
   }
 }

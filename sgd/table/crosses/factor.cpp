@@ -91,11 +91,13 @@ std::optional<Factor> Factor::parse(std::string_view text, std::span<const std::
   const std::size_t index = find(names, text.substr(0, at));
   if (index == names.size()) return std::nullopt;
   const std::string_view suffix = text.substr(at + 1);
-  if (const auto bins = parse_number<unsigned>(suffix); bins && *bins >= 2 && *bins <= kMaxBins)
+  if (const auto bins = parse_number<unsigned>(suffix); bins && *bins >= 2 && *bins <= kMaxBins) {
     return Factor{index, FactorView::kBins, *bins};
+  }
   const std::size_t named = find(kFactorViewNames, suffix);
-  if (named < std::to_underlying(FactorView::kValues) || named == kFactorViewNames.size())
+  if (named < std::to_underlying(FactorView::kValues) || named == kFactorViewNames.size()) {
     return std::nullopt;
+  }
   return Factor{index, static_cast<FactorView>(named)};
 }
 

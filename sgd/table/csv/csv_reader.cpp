@@ -85,8 +85,9 @@ QuotingTrial try_quoting(std::string_view head, CsvDialect dialect, bool is_whol
   std::uint64_t joined_lines = 0;
   const auto add_quoted = [&](std::string_view record) {
     ++trial.quoted_records;
-    if (has_lines_like_rows(record, dialect.delimiter, width))
+    if (has_lines_like_rows(record, dialect.delimiter, width)) {
       joined_lines += count_newlines(record);
+    }
   };
   while (reader.next()) {
     if (reader.record().empty()) continue;
@@ -220,8 +221,9 @@ std::size_t find_whole_records(std::string_view text, CsvDialect dialect) {
   for (std::size_t at = text.find('"'); at != kNotFound; at = text.find('"', at + 1)) {
     std::size_t start = at;
     while (start > 0 && text[start - 1] == ' ' && dialect.delimiter != ' ') --start;
-    if (start > 0 && text[start - 1] != dialect.delimiter && !is_line_end(text[start - 1]))
+    if (start > 0 && text[start - 1] != dialect.delimiter && !is_line_end(text[start - 1])) {
       continue;
+    }
     const std::size_t newline = text.substr(unquoted_from, at - unquoted_from).rfind('\n');
     if (newline != kNotFound) record_start = unquoted_from + newline + 1;
     at = unquoted_from = find_closing_quote(text, at, dialect.quoting);

@@ -37,8 +37,9 @@ std::vector<FeatureDescription> list_column_features(const Recipe& recipe) {
                                        {first.missing, numbers},
                                        {first.calendar, counts.calendar},
                                        {first.listed, counts.listed}}) {
-      for (FeatureDescription& feature : std::span(features).subspan(start, count))
+      for (FeatureDescription& feature : std::span(features).subspan(start, count)) {
         feature.term = i;
+      }
     }
   }
   return features;
@@ -49,8 +50,9 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
                                                   const HashedNames& names) {
   const FeatureLayout layout(recipe);
   std::vector<CrossEncoder> crosses;
-  for (std::size_t i = 0; i < recipe.crosses.size(); ++i)
+  for (std::size_t i = 0; i < recipe.crosses.size(); ++i) {
     crosses.emplace_back(recipe.crosses[i], recipe.columns, layout.crosses[i], recipe.hash_bits);
+  }
   const std::vector<FeatureDescription> of_columns = list_column_features(recipe);
 
   // The position of each hashed feature. A table over all buckets could dwarf the model.

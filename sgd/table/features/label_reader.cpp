@@ -71,8 +71,9 @@ inline std::optional<double> LabelReader::convert(std::size_t row, ColumnInput& 
   const ValueArray& values = input.values();
   const bool needs_only_number = recipe_.classes.empty() && !counts_all_labels();
   if (needs_only_number && values.has_plain_numbers() &&
-      values.type != ValueArray::Type::kBooleans && fits_float(values.numbers[row]))
+      values.type != ValueArray::Type::kBooleans && fits_float(values.numbers[row])) {
     return values.numbers[row];
+  }
   const std::string_view text = input.texts()[row];
   if (text.empty()) return std::nullopt;
   if (needs_only_number) {
@@ -96,8 +97,9 @@ LabelReader::KnownLabel LabelReader::look_up(std::string_view text, std::size_t 
   const std::vector<std::string>& names = recipe_.classes;
   KnownLabel known;
   if (counts_all_labels()) known.occurrences = &stats_.labels[std::string(text)];
-  if (names.empty() ? is_missing(text) : std::ranges::binary_search(recipe_.missing_labels, text))
+  if (names.empty() ? is_missing(text) : std::ranges::binary_search(recipe_.missing_labels, text)) {
     return known;
+  }
   if (names.empty()) {
     const auto number = parse_number(text, input.decimal_separator());
     known.label = number.value_or(kNoLabel);

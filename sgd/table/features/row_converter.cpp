@@ -39,8 +39,9 @@ class RowConverter::Conversion {
     out_.rows.lines_before = first_line - 1;
     next_line_ = first_line;
     while (input_.status() && reader_.read(fields_, batch_)) convert_batch(labels);
-    if (const Result<void> done = input_.status() ? reader_.status() : input_.status(); !done)
+    if (const Result<void> done = input_.status() ? reader_.status() : input_.status(); !done) {
       return std::unexpected(done.error());
+    }
     out_.stats.rows = out_.rows.label.size();
     out_.rows.feature_count = block_.feature_count();
     out_.rows.rows = std::move(block_).take_rows();
@@ -69,8 +70,9 @@ class RowConverter::Conversion {
       }
     }
     fields_[0] = is_text() ? 0 : file_.find_field(recipe_.label_column);
-    if (is_fitting() && !recipe_.label_column.empty() && fields_[0] == kNoField)
+    if (is_fitting() && !recipe_.label_column.empty() && fields_[0] == kNoField) {
       return missing_column_error(recipe_.label_column, {});
+    }
     out_.stats.numbers.resize(recipe_.columns.size());
     out_.stats.unlisted.resize(recipe_.columns.size());
     if (options_.is_sample) out_.values.resize(recipe_.columns.size());
@@ -119,9 +121,10 @@ class RowConverter::Conversion {
     for (position_ = 1; position_ < fields_.size(); ++position_) convert_column();
     rows.weight.insert(rows.weight.end(), block_.weights().begin(), block_.weights().end());
     rows.group.insert(rows.group.end(), block_.groups().begin(), block_.groups().end());
-    if (options_.use == TableUse::kPredict)
+    if (options_.use == TableUse::kPredict) {
       rows.exposure.insert(rows.exposure.end(), block_.exposures().begin(),
                            block_.exposures().end());
+    }
     if (options_.is_sample) return;
     if (options_.lists_positions) return append_positions();
     for (std::size_t i = 0; i < recipe_.crosses.size(); ++i) {
@@ -136,9 +139,10 @@ class RowConverter::Conversion {
     for (const std::size_t column : columns_) {
       const auto lanes = block_.list_cross_values(column);
       out_.positions[column].resize(lanes.size());
-      for (std::size_t i = 0; i < lanes.size(); ++i)
+      for (std::size_t i = 0; i < lanes.size(); ++i) {
         std::ranges::transform(lanes[i], std::back_inserter(out_.positions[column][i]),
                                &CrossValue::position);
+      }
     }
   }
 

@@ -39,9 +39,10 @@ std::vector<std::string> describe_invalid_values(const Recipe& recipe, const Tab
   }
   std::vector<std::string> hashed;
   for (std::size_t i = 0; i < stats.unlisted.size(); ++i) {
-    if (stats.unlisted[i] > 0)
+    if (stats.unlisted[i] > 0) {
       hashed.push_back(
           fmt::format("{} ({} of {} rows)", recipe.columns[i].name, stats.unlisted[i], stats.rows));
+    }
   }
   if (!hashed.empty()) {
     notes.push_back(fmt::format(

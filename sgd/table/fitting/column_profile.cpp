@@ -27,8 +27,9 @@ double count_valid(SampledValues values, Example* first_invalid, const auto& try
       ++valid;
       continue;
     }
-    if (invalid++ == 0 && first_invalid != nullptr)
+    if (invalid++ == 0 && first_invalid != nullptr) {
       *first_invalid = {std::string(value.text), value.line};
+    }
     if (invalid > kMinInvalidToGiveUp + 10 * valid) break;
   }
   return static_cast<double>(valid);
@@ -53,10 +54,12 @@ std::string detect_unit(SampledValues values) {
     if (parse_formatted_number(value.text, value.decimal_separator) ||
         parse_date(value.text, DateOrder::kBySeparator) ||
         parse_date(value.text, DateOrder::kDayFirst) ||
-        parse_date(value.text, DateOrder::kYearFirst))
+        parse_date(value.text, DateOrder::kYearFirst)) {
       return {};
-    if (const std::string_view unit = find_unit(value.text); !unit.empty())
+    }
+    if (const std::string_view unit = find_unit(value.text); !unit.empty()) {
       return std::string(unit);
+    }
   }
   return {};
 }
@@ -142,11 +145,13 @@ DateProfile profile_dates(SampledValues values, DateOrder order) {
 void add_date_profiles(SampledValues values, std::optional<DateOrder> further,
                        ColumnProfile& profile) {
   using enum DateOrder;
-  if (std::ranges::all_of(values, starts_with_long_year, &SampledValue::text))
+  if (std::ranges::all_of(values, starts_with_long_year, &SampledValue::text)) {
     return profile.dates.fill(profile_dates(values, kBySeparator));
+  }
   for (const DateOrder order : {kMonthFirst, kDayFirst, kYearFirst, kBySeparator}) {
-    if (order != kMonthFirst || further == order)
+    if (order != kMonthFirst || further == order) {
       profile.dates[static_cast<std::size_t>(order)] = profile_dates(values, order);
+    }
   }
   if (profile.date(kBySeparator).valid + profile.date(kDayFirst).valid == 0) return;
   const auto ambiguous = std::ranges::find_if(values, [](const SampledValue& value) {
@@ -155,16 +160,18 @@ void add_date_profiles(SampledValues values, std::optional<DateOrder> further,
   profile.do_orders_differ = ambiguous != values.end();
   if (profile.do_orders_differ) keep_first(*ambiguous, profile.first_ambiguous_date);
   const SampledValue& first = values.front();
-  if (first.decimal_separator == ',' || first.text.substr(0, 3).contains('.'))
+  if (first.decimal_separator == ',' || first.text.substr(0, 3).contains('.')) {
     profile.dotted = profile.weight;
+  }
 }
 
 /// Sets `profile.words`, given the `hashes` of `values`.
 void add_word_profile(SampledValues values, const std::vector<std::uint64_t>& hashes,
                       ColumnProfile& profile) {
   WordProfile& words = profile.words;
-  for (const SampledValue& value : values)
+  for (const SampledValue& value : values) {
     words.spaces += static_cast<std::uint64_t>(std::ranges::count(value.text, ' '));
+  }
   // The terms decide only about short values that are not numbers. Otherwise their count will do.
   if (profile.has_long_values() || profile.numbers.plain == profile.weight) {
     words.terms =
@@ -198,8 +205,9 @@ void merge_numbers(const NumberProfile& other, NumberProfile& numbers) {
   numbers.durations += other.durations;
   numbers.are_integers &= other.are_integers;
   numbers.has_leading_zero |= other.has_leading_zero;
-  if (other.code_length && numbers.code_length != other.code_length)
+  if (other.code_length && numbers.code_length != other.code_length) {
     numbers.code_length = numbers.code_length ? 0 : other.code_length;
+  }
   numbers.is_ascending &= other.is_ascending;
   numbers.steps += other.steps;
   numbers.unit_steps += other.unit_steps;
@@ -214,8 +222,9 @@ void merge_dates(const DateProfile& other, DateProfile& dates) {
   merge_zones(other.zone, dates.zone);
   dates.range.merge(other.range);
   dates.are_firsts &= other.are_firsts;
-  for (std::size_t i = 0; i < dates.short_years.size(); ++i)
+  for (std::size_t i = 0; i < dates.short_years.size(); ++i) {
     dates.short_years[i] |= other.short_years[i];
+  }
   keep_first(other.first_invalid, dates.first_invalid);
   keep_first(other.first_short_year, dates.first_short_year);
 }
@@ -301,8 +310,9 @@ void ColumnProfile::merge(const ColumnProfile& other) {
 
 void ColumnProfile::scale(double factor) {
   for (double* amount :
-       {&rows, &weight, &dotted, &numbers.valid, &numbers.plain, &numbers.durations})
+       {&rows, &weight, &dotted, &numbers.valid, &numbers.plain, &numbers.durations}) {
     *amount *= factor;
+  }
   for (DateProfile& each : dates) {
     for (double* amount : {&each.valid, &each.dated, &each.zoned}) *amount *= factor;
   }

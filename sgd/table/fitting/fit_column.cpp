@@ -26,8 +26,9 @@ unsigned infer_first_year(const DateProfile& dates) {
   constexpr int kFirstTried = 1930;      // It wins if all years occur.
   std::vector<int> years;
   for (unsigned year = 0; year < 100; ++year) {
-    if ((dates.short_years[year / 64] >> year % 64 & 1U) != 0)
+    if ((dates.short_years[year / 64] >> year % 64 & 1U) != 0) {
       years.push_back(static_cast<int>(year));
+    }
   }
   if (years.empty()) return kDefaultFirstYear;
   std::ranges::minmax_result<int> best{0, 100};
@@ -71,8 +72,9 @@ DateColumn choose_date_order(const ColumnProfile& profile) {
                             : is_monthly(day_first) != is_monthly(month_first)
                                 ? is_monthly(day_first)
                                 : 2 * profile.dotted > profile.weight;
-  if (is_year_first(profile.date(DateOrder::kYearFirst), is_day_first ? day_first : month_first))
+  if (is_year_first(profile.date(DateOrder::kYearFirst), is_day_first ? day_first : month_first)) {
     return {.order = DateOrder::kYearFirst};
+  }
   return {.order = is_day_first ? DateOrder::kDayFirst : DateOrder::kBySeparator,
           .is_order_guessed = is_tie && profile.do_orders_differ};
 }
@@ -144,9 +146,10 @@ class ColumnFitter {
       text.needs_hashes = profile_.distinct.is_complete();
       return text;
     }
-    if (are_all_distinct())
+    if (are_all_distinct()) {
       return with_hashes(note.empty() ? ignore_as_ids("categorical")
                                       : finish(ignore_until_values_repeat(), note));
+    }
     return with_hashes(finish(CategoricalColumn(), note.empty() ? describe_rare_values() : note));
   }
 
@@ -183,8 +186,9 @@ class ColumnFitter {
     };
     if (is(WriterType::kTime)) return make_lenient(fit_dates({}));
     if (is(WriterType::kDuration)) return make_lenient(finish(NumericColumn{.is_duration = true}));
-    if (is(WriterType::kNumber))
+    if (is(WriterType::kNumber)) {
       return make_lenient(finish(NumericColumn(), describe_numeric_id()));
+    }
     if (is(WriterType::kNumberOrId) && profile_.values == 0) return finish(NumericColumn());
     if (is(WriterType::kCategory)) return finish(CategoricalColumn());
     // Strings such as zip codes must not become numbers.
@@ -200,8 +204,9 @@ class ColumnFitter {
 
   [[nodiscard]] std::string describe_numeric_id() const {
     if (!numbers_.are_integers || !is_named_id(name_) ||
-        profile_.type(WriterType::kNumber).values < kMinValuesForAdvice)
+        profile_.type(WriterType::kNumber).values < kMinValuesForAdvice) {
       return {};
+    }
     return fmt::format(
         "is named like an id, but is read as a number; {} learns a weight for each id, and {} "
         "leaves it out",
@@ -224,8 +229,9 @@ class ColumnFitter {
     constexpr double kMaxValuesPerRepeat = 5;
     constexpr double kMinRowsPerNewValue = 20;
     if (!profile_.distinct.is_complete() || profile_.distinct.smallest.empty() ||
-        are_values_rare() || distinct_ * distinct_ > kMaxValuesPerRepeat * values_)
+        are_values_rare() || distinct_ * distinct_ > kMaxValuesPerRepeat * values_) {
       return false;
+    }
     // Values that occur once estimate the rate of new values (Good, 1953). The most frequent value
     // is left out, because it may stand for no text, as "no comment" does.
     const auto counts =
@@ -271,16 +277,18 @@ class ColumnFitter {
     // A value that several parts have has counted its terms in each of them.
     const double overlap = profile_.distinct.estimate_overlap();
     double rare = 0.0;
-    for (const DistinctValues::Entry& entry : terms.smallest)
+    for (const DistinctValues::Entry& entry : terms.smallest) {
       rare += std::round(entry.count / overlap) < kMinTermRepeats ? entry.count : 0;
+    }
     return rare * terms.estimate_count() / static_cast<double>(terms.smallest.size());
   }
 
   // ── Numbers and dates ──
 
   [[nodiscard]] FittedColumn fit_numbers(const std::string& note = {}) const {
-    if (has_durations() || has_values(WriterType::kDuration))
+    if (has_durations() || has_values(WriterType::kDuration)) {
       return finish(NumericColumn{.is_duration = true});
+    }
     // A typo such as "12o" looks like a unit if some shard starts with it.
     const bool has_unit = 100 * (numbers_.valid - numbers_.plain) > profile_.weight;
     FittedColumn fitted = finish(NumericColumn{.unit = has_unit ? numbers_.unit : ""}, note);
@@ -366,8 +374,9 @@ class ColumnFitter {
 
   [[nodiscard]] IgnoredColumn ignore_until_values_repeat() const {
     IgnoredColumn column;
-    for (const DistinctValues::Entry& entry : profile_.distinct.smallest)
+    for (const DistinctValues::Entry& entry : profile_.distinct.smallest) {
       column.remember(entry.hash);
+    }
     return column;
   }
 
@@ -436,8 +445,9 @@ std::expected<FittedColumn, std::string> fit_column(std::string name, const Colu
                                                     const DeclaredColumn* declared) {
   const ColumnFitter fitter(std::move(name), profile);
   if (declared != nullptr) return fitter.follow(*declared);
-  if (auto disagreement = fitter.find_disagreement())
+  if (auto disagreement = fitter.find_disagreement()) {
     return std::unexpected(std::move(*disagreement));
+  }
   return fitter.infer();
 }
 

@@ -28,16 +28,18 @@ std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& st
     if (entries == 0) continue;
     // Missing values and large offsets need the mean to be subtracted.
     if (numbers.count < stats.rows ||
-        choose_label_offset(numbers.range.min, numbers.range.max) != 0.0)
+        choose_label_offset(numbers.range.min, numbers.range.max) != 0.0) {
       return std::nullopt;
+    }
     ++features;
     squared_norm += std::pow(numbers.mean, 2) + std::pow(numbers.deviation(), 2);
     (entries > numbers.zeros ? frequent_entries : rare_entries) += entries;
   }
   constexpr double kMaxSquaredNorm = 1e18;  // Larger values may not be safe as floats.
   if (frequent_entries > rare_entries || !(squared_norm < kMaxSquaredNorm) ||
-      !look_like_text(features, squared_norm))
+      !look_like_text(features, squared_norm)) {
     return std::nullopt;
+  }
   Recipe plain = recipe;
   for (Column& column : plain.columns) {
     if (NumberScale* const scale = column.scale()) {
@@ -56,8 +58,9 @@ ColumnProfile add_misfits(ColumnProfile sampled, const ColumnStats& stats, char 
   std::vector<SampledValue> values;
   for (const std::string& text : unexpected.examples) values.push_back({text, decimal_separator});
   if (const Occurrences& first = unexpected.invalid;
-      first.has_true_line && !first.is_file_named && first.value == values.front().text)
+      first.has_true_line && !first.is_file_named && first.value == values.front().text) {
     values.front().line = first.position.line;
+  }
   ColumnProfile misfits = ColumnProfile::from_values(
       values, 0.0, declared != nullptr ? declared->date_order : std::nullopt);
   misfits.scale(static_cast<double>(unexpected.misfits) / static_cast<double>(values.size()));
@@ -71,8 +74,9 @@ ColumnProfile add_misfits(ColumnProfile sampled, const ColumnStats& stats, char 
 /// Returns `recipe` with the ranges and the irregular values of `stats`, which covers all rows if
 /// `is_complete`.
 Recipe add_observations(Recipe recipe, const TableStats& stats, bool is_complete) {
-  for (std::size_t i = 0; i < recipe.columns.size(); ++i)
+  for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
     recipe.columns[i].record(stats.column(i), is_complete);
+  }
   return recipe;
 }
 
@@ -110,8 +114,9 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
                             profile_.is_regression != was_regression);
     if (!*has_new_kinds && (!is_first || !has_new_rows)) break;
   }
-  if (auto scaled = update_scales(/*is_first=*/true); !scaled)
+  if (auto scaled = update_scales(/*is_first=*/true); !scaled) {
     return std::unexpected(scaled.error());
+  }
   return {};
 }
 
@@ -181,8 +186,9 @@ Result<bool> RecipeFitter::revise_columns() {
     if (unexpected.examples.empty() || !column.is_contradicted_by(stats)) continue;
     // A profile of all rows has had these values already.
     std::vector<Column>& replaced = replaced_[column.name];
-    if (replaced.empty() && profile_.columns[index].rows >= static_cast<double>(stats.rows))
+    if (replaced.empty() && profile_.columns[index].rows >= static_cast<double>(stats.rows)) {
       continue;
+    }
     const DeclaredColumn* const declared = options_.find_declaration(column.name);
     ColumnProfile profile =
         add_misfits(profile_.columns[index], stats, recipe_.decimal_separator, declared);
@@ -190,8 +196,9 @@ Result<bool> RecipeFitter::revise_columns() {
     if (!fitted) return file_error(name_, fitted.error());
     // If neither of two readings fits all values, each would replace the other for ever.
     if (fitted->column == decisions_[index].column ||
-        std::ranges::count(replaced, fitted->column) > 0)
+        std::ranges::count(replaced, fitted->column) > 0) {
       continue;
+    }
     replaced.push_back(decisions_[index].column);
     std::ranges::copy(unexpected.examples, std::back_inserter(misfits_[column.name]));
     profile_.columns[index] = std::move(profile);
@@ -216,8 +223,9 @@ Result<void> RecipeFitter::find_crosses() {
 
 Result<void> RecipeFitter::validate_crosses() const {
   for (const Cross& cross : recipe_.crosses) {
-    if (const auto valid = cross.validate(recipe_.columns); !valid)
+    if (const auto valid = cross.validate(recipe_.columns); !valid) {
       return file_error(name_, valid.error());
+    }
   }
   const std::uint64_t cells = count_listed_cells(recipe_.crosses, recipe_.columns);
   if (cells <= kMaxRecipeCells) return {};
@@ -271,10 +279,13 @@ Result<void> RecipeFitter::choose_crosses(const TableSample& sample, TableReader
 Result<void> RecipeFitter::validate_numbers() const {
   for (const auto& [index, unexpected] : stats_.unexpected) {
     const Column& column = recipe_.columns[index];
-    if (is_shard_ || !column.scale() || unexpected.misfits == 0 || stats_.numbers[index].count > 0)
+    if (is_shard_ || !column.scale() || unexpected.misfits == 0 ||
+        stats_.numbers[index].count > 0) {
       continue;
-    if (unexpected.invalid.count > 0)
+    }
+    if (unexpected.invalid.count > 0) {
       return unexpected.invalid.error(column.format_invalid(unexpected.invalid.value));
+    }
     return file_error(name_, fmt::format(R"(no shard has a valid value in the {} column "{}")",
                                          column.traits().name, column.name));
   }
@@ -298,8 +309,9 @@ void RecipeFitter::add_misfit_categories(const Recipe& recipe, SampleSummary& su
     const auto found = misfits_.find(recipe.columns[i].name);
     if (found == misfits_.end() || !recipe.columns[i].traits().lists_values) continue;
     ColumnSample more;
-    for (const std::string& text : found->second)
+    for (const std::string& text : found->second) {
       more.categories.push_back({std::string(to_key(text, recipe.decimal_separator)), 1.0});
+    }
     summary.columns[i] = ColumnSample::merge({{&summary.columns[i], &more}});
   }
 }
@@ -307,8 +319,9 @@ void RecipeFitter::add_misfit_categories(const Recipe& recipe, SampleSummary& su
 void RecipeFitter::fit_parameters(const SampleSummary& summary) {
   recipe_.document_count = std::max<std::uint64_t>(1, summary.documents);
   recipe_.document_frequency = summary.frequencies;
-  for (std::size_t i = 0; i < recipe_.columns.size(); ++i)
+  for (std::size_t i = 0; i < recipe_.columns.size(); ++i) {
     recipe_.columns[i].fit(summary.columns[i], recipe_.document_count);
+  }
   for (Cross& cross : recipe_.crosses) {
     for (Factor& factor : cross.factors) factor.fit(summary.columns[factor.column]);
   }
@@ -318,8 +331,9 @@ void RecipeFitter::fit_parameters(const SampleSummary& summary) {
 // Sets the scales of all columns if `is_first`, or if one of them is far off. Returns true if it
 // has set them.
 Result<bool> RecipeFitter::update_scales(bool is_first) {
-  if (auto plain = fit_term_matrix(recipe_, stats_))
+  if (auto plain = fit_term_matrix(recipe_, stats_)) {
     return !std::exchange(recipe_, std::move(*plain)).is_plain_matrix();
+  }
   bool is_off = is_first;
   for (std::size_t i = 0; i < stats_.numbers.size(); ++i) {
     const NumberStats& numbers = stats_.numbers[i];
@@ -332,8 +346,9 @@ Result<bool> RecipeFitter::update_scales(bool is_first) {
     }
     is_off |= recipe_.columns[i].is_scale_off(numbers, options_.has_intercept);
   }
-  for (std::size_t i = 0; is_off && i < stats_.numbers.size(); ++i)
+  for (std::size_t i = 0; is_off && i < stats_.numbers.size(); ++i) {
     recipe_.columns[i].fit_scale(stats_.numbers[i], options_.has_intercept);
+  }
   return is_off;
 }
 
@@ -351,11 +366,13 @@ std::vector<std::string> RecipeFitter::summary() const {
     for (const Column& column : recipe_.columns) {
       if (column.traits().name == kind) names.push_back(column.name);
     }
-    if (!names.empty())
+    if (!names.empty()) {
       notes.push_back(fmt::format("{} columns: {}", kind, format_name_list(names)));
+    }
   }
-  if (!profile_.unnamed.empty())
+  if (!profile_.unnamed.empty()) {
     notes.push_back("ignored columns without a name: " + format_name_list(profile_.unnamed));
+  }
   if (recipe_.decimal_separator == ',') notes.emplace_back("numbers have a decimal comma");
   return notes;
 }
@@ -386,8 +403,9 @@ Result<void> validate_column_kinds(const Recipe& recipe, const TableStats& stats
   for (const auto& [index, unexpected] : stats.unexpected) {
     const Column& column = recipe.columns[index];
     if (options.find_declaration(column.name) != nullptr || unexpected.invalid.count == 0 ||
-        !column.is_contradicted_by(stats.column(index)))
+        !column.is_contradicted_by(stats.column(index))) {
       continue;
+    }
     return unexpected.invalid.error(fmt::format(
         R"(column "{0}" was {1} in a sample of the rows, but has {2} values such as {3}; set its kind with --columns '{0}=KIND')",
         column.name, column.scale() ? column.traits().name : "empty", unexpected.invalid.count,

@@ -96,8 +96,9 @@ Result<bool> RecipeFitter::update_labels(bool is_complete) {
   }
   std::ranges::sort(names);
   const bool are_numbers = numbers > 0 && !has_name;
-  if (auto valid = validate_class_count(names, are_numbers, is_complete); !valid)
+  if (auto valid = validate_class_count(names, are_numbers, is_complete); !valid) {
     return std::unexpected(valid.error());
+  }
   if (are_numbers) names.clear();
   if (!allowed.empty()) names = allowed;
   if (names.empty()) missing.clear();

@@ -34,13 +34,15 @@ Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
   const auto invalid = [this] { return file_error(name_, "the shards' statistics do not fit it"); };
   const std::vector<std::string>& names = all.profile.names;
   if (!std::ranges::is_permutation(names, profile_.names)) return invalid();
-  for (std::size_t i = 0; i < names.size(); ++i)
+  for (std::size_t i = 0; i < names.size(); ++i) {
     common.profile_.columns[i].copy_examples(profile_.columns[find_column(names[i])]);
+  }
   if (auto decided = common.decide_columns(); !decided) return std::unexpected(decided.error());
   if (auto valid = common.validate_crosses(); !valid) return std::unexpected(valid.error());
   common.stats_ = {.rows = all.profile.rows, .labels = all.profile.labels};
-  if (auto labeled = common.update_labels(/*is_complete=*/true); !labeled)
+  if (auto labeled = common.update_labels(/*is_complete=*/true); !labeled) {
     return std::unexpected(labeled.error());
+  }
   if (!all.sample) return common;
 
   if (all.sample->columns.size() != common.recipe_.columns.size()) return invalid();
@@ -48,8 +50,9 @@ Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
   common.stats_ = all.sample->stats;
   common.stats_.labels = all.profile.labels;
   common.is_sample_complete_ = all.sample->is_complete;
-  if (auto scaled = common.update_scales(/*is_first=*/true); !scaled)
+  if (auto scaled = common.update_scales(/*is_first=*/true); !scaled) {
     return std::unexpected(scaled.error());
+  }
   if (auto valid = common.validate_numbers(); !valid) return std::unexpected(valid.error());
   // The statistics come from other nodes, so the recipe is checked like one from a file.
   if (!parse_recipe(format_recipe(common.make_provisional_recipe()), name_)) return invalid();

@@ -32,8 +32,9 @@ class DocumentCounter {
   [[nodiscard]] DocumentFrequencies list(std::uint64_t documents) const {
     DocumentFrequencies frequencies;
     for (std::uint32_t i = 0; i < buckets_.size(); ++i) {
-      if (buckets_[i].texts > 0)
+      if (buckets_[i].texts > 0) {
         frequencies.emplace_back(i, std::min<std::uint64_t>(buckets_[i].texts, documents));
+      }
     }
     return frequencies;
   }
@@ -94,8 +95,9 @@ Result<SampleSummary> summarize_sample(const TableSample& sample, const Recipe& 
   const auto observe = [&](std::size_t index, std::size_t, OrderedTicket& ticket) -> Result<void> {
     auto converted = converter.convert(sample.chunks[index]);
     // The pass over all rows reports errors in the middle of a file, with their true lines.
-    if (!converted && sample.chunks[index].has_true_lines)
+    if (!converted && sample.chunks[index].has_true_lines) {
       return std::unexpected(converted.error());
+    }
     if (!converted || !ticket.wait()) return {};
     std::vector<ColumnValues>& values = chunks.emplace_back(std::move(converted->values));
     std::vector<std::size_t> texts;
@@ -112,8 +114,9 @@ Result<SampleSummary> summarize_sample(const TableSample& sample, const Recipe& 
     return {};
   };
   if (const auto done = parallel_for_ranges_ordered(sample.chunks.size(), 1, threads, observe);
-      !done)
+      !done) {
     return std::unexpected(done.error());
+  }
   summary.frequencies = counter.list(summary.documents);
   summary.stats.numbers.resize(terms.size());
   summary.stats.unlisted.resize(terms.size());
@@ -168,8 +171,9 @@ void code(Codec& codec, SampleSummary& summary) {
   codec.array(buckets, kMaxFeatures);
   codec.raw(counts, buckets.size());
   codec.check([&] { return std::ranges::is_sorted(buckets); });
-  for (std::size_t i = 0; codec.is_reading() && codec.ok() && i < buckets.size(); ++i)
+  for (std::size_t i = 0; codec.is_reading() && codec.ok() && i < buckets.size(); ++i) {
     summary.frequencies.emplace_back(buckets[i], counts[i]);
+  }
 }
 
 }  // namespace hogwild::sgd

@@ -54,8 +54,9 @@ class ChunkSample {
       picked.clear();
       for (std::size_t row = 0; row < batch.row_count(); ++row, ++index) {
         if (index < kRunRecords ||
-            static_cast<double>(mix64(index / kRunRecords)) <= share * 0x1p64)
+            static_cast<double>(mix64(index / kRunRecords)) <= share * 0x1p64) {
           picked.push_back(row);
+        }
       }
       rows += picked.size();
       for (std::size_t i = 0; i < columns.size(); ++i) {
@@ -104,15 +105,17 @@ class ChunkSample {
       std::ranges::for_each(picked, add);
       return;
     }
-    for (std::size_t row = 0; row < array.size() && values.size() < kMaxTypedValues; ++row)
+    for (std::size_t row = 0; row < array.size() && values.size() < kMaxTypedValues; ++row) {
       add(row);
+    }
     if (fraction) add(*fraction);
   }
 
   /// Returns the first row whose typed number is certainly no id.
   static std::optional<std::size_t> find_fraction(const ValueArray& array) {
-    if (!array.has_plain_numbers() || array.type <= ValueArray::Type::kIntegers)
+    if (!array.has_plain_numbers() || array.type <= ValueArray::Type::kIntegers) {
       return std::nullopt;
+    }
     const auto found =
         std::ranges::find_if(array.numbers, [](double x) { return x > std::floor(x); });
     if (found == array.numbers.end()) return std::nullopt;
@@ -147,8 +150,9 @@ class SampledTable {
 
   [[nodiscard]] std::vector<SampledValue> list_values(std::size_t column) const {
     std::vector<SampledValue> values;
-    for (const ChunkSample& chunk : chunks_)
+    for (const ChunkSample& chunk : chunks_) {
       std::ranges::copy(chunk.columns[column].values, std::back_inserter(values));
+    }
     return values;
   }
 
@@ -210,8 +214,9 @@ std::unexpected<DataError> unknown_column_error(const TableFile& file, const std
 Result<std::string> find_label(const TableFile& file, const RecipeOptions& options) {
   const std::string& given = options.label_column;
   std::string wanted = given.empty() ? "label" : given;
-  if (wanted == "last" && file.find_field(wanted) == kNoField)
+  if (wanted == "last" && file.find_field(wanted) == kNoField) {
     wanted = file.names[file.width() - 1];
+  }
   if (file.find_field(wanted) != kNoField) return wanted;
   if (given.empty() && !options.needs_labels) return "";
   if (!file.has_header) {
@@ -235,8 +240,9 @@ Result<void> validate_declarations(const TableFile& file, const RecipeOptions& o
                                     "a name such as Europe/Rome, which needs the package tzdata",
                                     quote_value(*declared.zone)));
     }
-    if (file.find_field(declared.name) == kNoField)
+    if (file.find_field(declared.name) == kNoField) {
       return unknown_column_error(file, declared.name);
+    }
   }
   return {};
 }
@@ -298,8 +304,9 @@ Result<TableProfile> profile_table(const TableSample& sample, const RecipeOption
       label && !label->empty() && options.label_column != "last" && !parse_formatted_number(*label);
   if (!is_label_named && !file.is_binary) {
     if (const auto foreign = describe_foreign_format(sample.chunks.front().text.view());
-        foreign && !label)
+        foreign && !label) {
       return file_error(file.name, *foreign);
+    }
     if (!options.csv.has_header && table.is_header_data(columns, options)) {
       return error_at(file.name, {},
                       "the first line looks like data, not like column names; if the table has no "
@@ -309,8 +316,9 @@ Result<TableProfile> profile_table(const TableSample& sample, const RecipeOption
   }
   if (!label) return std::unexpected(label.error());
   if (const auto read = table.status(); !read) return std::unexpected(read.error());
-  if (const auto valid = validate_declarations(file, options, name); !valid)
+  if (const auto valid = validate_declarations(file, options, name); !valid) {
     return std::unexpected(valid.error());
+  }
 
   profile.label_column = *label;
   for (std::size_t i = 0; i < columns.size(); ++i) {
@@ -337,13 +345,16 @@ std::expected<TableProfile, std::string> merge_profiles(
   const auto is_known = [&](const std::string& name) { return indices.contains(name); };
   for (const TableProfile* part : parts.subspan(1)) {
     if (part->options_hash != all.options_hash || part->label_column != all.label_column ||
-        part->names.size() != all.names.size() || !std::ranges::all_of(part->names, is_known))
+        part->names.size() != all.names.size() || !std::ranges::all_of(part->names, is_known)) {
       return std::unexpected("the shards differ in their columns, or in options such as --label");
-    for (std::size_t i = 0; i < part->names.size(); ++i)
+    }
+    for (std::size_t i = 0; i < part->names.size(); ++i) {
       all.columns[indices.at(part->names[i])].merge(part->columns[i]);
+    }
     // A part without fractions shows no separator.
-    if (part->decimal_separator == ',' && part->delimiter == all.delimiter)
+    if (part->decimal_separator == ',' && part->delimiter == all.delimiter) {
       all.decimal_separator = ',';
+    }
     // Plain numbers fit any unit.
     if (all.label_unit.empty()) all.label_unit = part->label_unit;
     all.is_regression |= part->is_regression;
@@ -354,8 +365,9 @@ std::expected<TableProfile, std::string> merge_profiles(
     return !part->label_unit.empty() && part->label_unit != all.label_unit;
   };
   if (!all.is_regression) return all;
-  if (std::ranges::any_of(parts, has_other_unit))
+  if (std::ranges::any_of(parts, has_other_unit)) {
     return std::unexpected("the shards differ in the unit of their labels; convert them to one");
+  }
   all.labels.clear();
   return all;
 }
@@ -381,8 +393,9 @@ void code(Codec& codec, TableProfile& profile) {
     return profile.columns.size() == profile.names.size() && counts.size() == labels.size() &&
            std::set(profile.names.begin(), profile.names.end()).size() == profile.names.size();
   });
-  for (std::size_t i = 0; codec.is_reading() && codec.ok() && i < labels.size(); ++i)
+  for (std::size_t i = 0; codec.is_reading() && codec.ok() && i < labels.size(); ++i) {
     profile.labels[labels[i]].count = counts[i];
+  }
 }
 
 }  // namespace hogwild::sgd

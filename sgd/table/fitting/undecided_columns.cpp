@@ -115,8 +115,9 @@ Result<ExtendedRecipe> take_up_columns(const Recipe& recipe, const TableSample& 
     if (!is_shard) taken.push_back(undecided[i]);
   }
   if (!taken.empty()) {
-    if (auto done = fit_taken_columns(taken, sample, options, threads, extended.recipe); !done)
+    if (auto done = fit_taken_columns(taken, sample, options, threads, extended.recipe); !done) {
       return std::unexpected(done.error());
+    }
   }
   extended.recipe.unweighted_features =
       translate_features(recipe.unweighted_features, recipe, extended.recipe);

@@ -66,8 +66,9 @@ Result<ParquetTable::Reader> ParquetTable::start_reader(const std::string& files
         input_.name, fmt::format("Parquet needs python3, which cannot be started: {}; install "
                                  "Python, and then: python3 -m pip install 'pyarrow>=18'",
                                  std::generic_category().message(error)));
-    if (error != ENOENT && error != EACCES && error != ENOEXEC)
+    if (error != ENOENT && error != EACCES && error != ENOEXEC) {
       failure.error().cause = DataError::Cause::kUnreadable;
+    }
     return failure;
   }
   PythonProcess::Response response = reader.process->request("open" + ('\0' + files));
@@ -90,8 +91,9 @@ PythonProcess::Response ParquetTable::send(std::string_view request) const {
   if (reader_.process->has_ended()) {
     auto next = start_reader(reader_.files);
     if (next && (next->version.hash != reader_.version.hash || next->header != reader_.header ||
-                 next->segment_bytes != reader_.segment_bytes))
+                 next->segment_bytes != reader_.segment_bytes)) {
       next = changed_file_error(input_.name);
+    }
     if (!next) return PythonProcess::Response(next.error());
     reader_ = std::move(*next);
   }
@@ -108,8 +110,9 @@ Result<std::vector<std::uint64_t>> ParquetTable::open(SourceFindings& findings) 
   const auto header = ArrowBatch::parse(reader_.header);
   if (!header) return file_error(input_.name, header.error());
   columns_ = describe_binary_table({}, header->list_names(), {});
-  if (columns_.names.empty())
+  if (columns_.names.empty()) {
     return std::unexpected(empty_table_error(input_.name, InputFormat::kTable, false));
+  }
   columns_.is_one_of_several = true;
   std::ranges::copy(reader_.warnings, std::back_inserter(findings.warnings));
   findings.version = reader_.version;
@@ -146,8 +149,9 @@ Result<void> ParquetTable::read(std::size_t segment, const Request& request,
   PythonProcess::Response rows =
       send(fmt::format("read{}{}{}", '\0', segment, select_columns(is_needed)));
   const Result<void> done = consume([&] { return next_chunk(rows); }, {});
-  if (request.options.progress != nullptr && rows.status())
+  if (request.options.progress != nullptr && rows.status()) {
     request.options.progress->bytes += segment_bytes_[segment];
+  }
   return done ? rows.status() : done;
 }
 

@@ -56,8 +56,9 @@ int PythonProcess::start(std::string_view program) {
   source.number = ::memfd_create("hogwild-reader", MFD_CLOEXEC);
   messages_.number = ::memfd_create("hogwild-reader-errors", MFD_CLOEXEC);
   if (source.number < 0 || messages_.number < 0 || !connect(control_, theirs)) return errno;
-  if (::pwrite(source.number, program.data(), program.size(), 0) != std::ssize(program))
+  if (::pwrite(source.number, program.data(), program.size(), 0) != std::ssize(program)) {
     return ENOSPC;
+  }
 
   posix_spawn_file_actions_t actions;
   ::posix_spawn_file_actions_init(&actions);
@@ -91,8 +92,9 @@ PythonProcess::Response PythonProcess::request(std::string_view message) const {
   }
   const int socket = response.socket_.number;
   if (response.status_ && (!transfer_all(::send, socket, message.data(), message.size()) ||
-                           ::shutdown(socket, SHUT_WR) != 0))
+                           ::shutdown(socket, SHUT_WR) != 0)) {
     response.status_ = ended_early_error();
+  }
   return response;
 }
 
@@ -112,8 +114,9 @@ std::unexpected<DataError> PythonProcess::ended_early_error() const {
   const off_t first = std::max<off_t>(0, ::lseek(messages_.number, 0, SEEK_END) - std::ssize(tail));
   const ssize_t size = ::pread(messages_.number, tail, sizeof tail, first);
   std::string reason = "exit code " + std::to_string(end.si_status);
-  for (std::string_view lines(tail, tail + std::max<ssize_t>(size, 0)); !lines.empty();)
+  for (std::string_view lines(tail, tail + std::max<ssize_t>(size, 0)); !lines.empty();) {
     reason = take_line(lines);
+  }
   // With this code, the child has explained why it cannot start.
   constexpr int kExplainedExit = 3;
   return file_error(
@@ -139,10 +142,12 @@ std::optional<TextBuffer> PythonProcess::Response::next() {
     std::string_view reason = frame.view();
     const std::string file(take_until(reason, '\0'));
     status_ = file_error(file.empty() ? process_->input_ : file, std::string(reason));
-    if (header.type == FrameType::kUnreadable)
+    if (header.type == FrameType::kUnreadable) {
       status_.error().cause = DataError::Cause::kUnreadable;
-    if (header.type == FrameType::kInaccessible)
+    }
+    if (header.type == FrameType::kInaccessible) {
       status_.error().cause = DataError::Cause::kInaccessible;
+    }
   }
   is_at_end_ = true;
   return std::nullopt;

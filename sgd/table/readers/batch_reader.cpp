@@ -53,8 +53,9 @@ class TextBatchReader final : public BatchReader {
   // Few values are ever located, so their record is simply read again.
   Occurrences locate(std::size_t row, std::size_t field) const override {
     const std::string_view text = texts_[row];
-    if (file().format == InputFormat::kText)
+    if (file().format == InputFormat::kText) {
       return make_place(chunk_, {lines_[row], field == 0 ? 1 : text.find('\t') + 2});
+    }
     CsvReader record(text, file().dialect, lines_[row]);
     return make_place(chunk_, record.next() ? record.position(field) : TextPosition{lines_[row]});
   }
@@ -73,8 +74,9 @@ class ArrowBatchReader final : public BatchReader {
  public:
   explicit ArrowBatchReader(const TableChunk& chunk)
       : chunk_(chunk), arrow_(ArrowBatch::parse(chunk.text.view())) {
-    if (arrow_ && arrow_->list_names() != file().header)
+    if (arrow_ && arrow_->list_names() != file().header) {
       arrow_ = std::unexpected("a batch has other columns than the first");
+    }
   }
 
   const TableFile& file() const override { return *chunk_.file; }
@@ -96,8 +98,9 @@ class ArrowBatchReader final : public BatchReader {
         continue;
       }
       column.assign_missing(rows);
-      if (fields[i] != kNoField)
+      if (fields[i] != kNoField) {
         column.strings.assign(rows, file().partition_values[fields[i] - file().width()]);
+      }
     }
     batch.lines.resize(rows);
     std::iota(batch.lines.begin(), batch.lines.end(), chunk_.first_line + first_);

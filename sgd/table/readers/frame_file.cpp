@@ -23,8 +23,9 @@ class FrameFile final : public TableReader {
     for (std::uint64_t offset = kFrameFileMagic.size(); offset < file_bytes || batches_.empty();) {
       std::array<std::uint64_t, 2> head{};  // A batch starts with the number of its rows.
       if (file_bytes < offset + sizeof head) return cut_off();
-      if (const auto done = input.read_at(offset, std::as_writable_bytes(std::span(head))); !done)
+      if (const auto done = input.read_at(offset, std::as_writable_bytes(std::span(head))); !done) {
         return std::unexpected(done.error());
+      }
       const auto [bytes, rows] = head;
       offset += sizeof bytes;
       if (bytes > file_bytes - offset) return cut_off();
@@ -37,8 +38,9 @@ class FrameFile final : public TableReader {
     const auto batch = ArrowBatch::parse(first->text.view());
     if (!batch) return file_error(path_, batch.error());
     file_ = std::make_shared<TableFile>(describe_binary_table(path_, batch->list_names(), hints_));
-    if (file_->names.empty() || (hints_.format == InputFormat::kText && file_->names.size() != 2))
+    if (file_->names.empty() || (hints_.format == InputFormat::kText && file_->names.size() != 2)) {
       return file_error(path_, "the table has the wrong number of columns");
+    }
     return std::vector{file_bytes};
   }
 
@@ -85,8 +87,9 @@ class FrameFile final : public TableReader {
     TableChunk chunk{.file = file_, .first_line = batch.first_row, .line_count = batch.rows};
     chunk.text.resize(batch.bytes);
     const std::span<char> bytes(chunk.text.data(), chunk.text.size());
-    if (const auto done = input.read_at(batch.offset, std::as_writable_bytes(bytes)); !done)
+    if (const auto done = input.read_at(batch.offset, std::as_writable_bytes(bytes)); !done) {
       return std::unexpected(done.error());
+    }
     return chunk;
   }
 

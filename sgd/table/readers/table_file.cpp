@@ -112,8 +112,9 @@ void index_names(TableFile& file) {
 bool encloses_rows(std::string_view record, std::span<const std::string_view> fields,
                    char delimiter) {
   // Only a writer that quotes its fields doubles quotes.
-  if (!has_lines_like_rows(record, delimiter, fields.size()) || record.contains("\"\""))
+  if (!has_lines_like_rows(record, delimiter, fields.size()) || record.contains("\"\"")) {
     return false;
+  }
   std::vector<std::size_t> similar_values(fields.size());
   for (CsvReader lines(record, {delimiter, Quoting::kNone}); lines.next();) {
     if (lines.fields().size() != fields.size()) continue;
@@ -174,8 +175,9 @@ std::vector<SeparatorCounts> count_separator_uses(std::span<const TableChunk> ch
       candidates.emplace_back(file.find_field(column.name),
                               std::get_if<NumericColumn>(&column.reading));
     }
-    if (recipe->classes.empty())
+    if (recipe->classes.empty()) {
       candidates.emplace_back(file.find_field(recipe->label_column), nullptr);
+    }
     std::erase_if(candidates, [](const auto& candidate) { return candidate.first == kNoField; });
   }
   std::vector<SeparatorCounts> evidence(candidates.size());

@@ -31,8 +31,9 @@ int open_memory_file() {
 void append_to_file(int file, std::span<const std::byte> bytes) {
   while (!bytes.empty()) {
     const ssize_t written = TEMP_FAILURE_RETRY(write(file, bytes.data(), bytes.size()));
-    if (written < 0)
+    if (written < 0) {
       throw std::system_error(errno, std::generic_category(), "cannot copy the input to TMPDIR");
+    }
     bytes = bytes.subspan(static_cast<std::size_t>(written));
   }
 }
@@ -45,8 +46,10 @@ std::optional<bool> starts_records(std::string_view text, bool is_last, const Ta
   for (std::size_t i = 0; i < kVerifiedRecords; ++i) {
     const std::string_view rest = text.substr(reader.offset());
     if (!reader.next()) {
-      if (!is_last && rest.size() <= kMaxQuotedBytes && find_whole_records(rest, file.dialect) == 0)
+      if (!is_last && rest.size() <= kMaxQuotedBytes &&
+          find_whole_records(rest, file.dialect) == 0) {
         return std::nullopt;
+      }
       return reader.status().has_value();
     }
     if (reader.record().empty()) continue;
@@ -90,8 +93,9 @@ Result<std::uint64_t> find_record_start(const std::string& path, std::uint64_t o
   for (std::uint64_t end = offset;;) {
     end = find_line(end + std::max(kLookaheadBytes, end - offset));
     std::string window(end - offset, '\0');
-    if (const auto done = input.read_at(offset, std::as_writable_bytes(std::span(window))); !done)
+    if (const auto done = input.read_at(offset, std::as_writable_bytes(std::span(window))); !done) {
       return std::unexpected(done.error());
+    }
     std::string_view rest = window;
     const bool is_found = skip_to_records(rest, end == size, file);
     offset = end - rest.size();
@@ -117,8 +121,9 @@ Result<void> sample_file(const std::string& path, const std::shared_ptr<const Ta
     }
     // The pass over all rows reports errors in the middle of a file, with their true lines.
     if (!reader.status() &&
-        (is_prefix || reader.status().error().cause != DataError::Cause::kOther))
+        (is_prefix || reader.status().error().cause != DataError::Cause::kOther)) {
       return reader.status();
+    }
     if (is_compressed) break;
   }
   return {};
@@ -140,8 +145,9 @@ Result<void> sample_everything(const TableInput& input, const TableHints& hints,
     }
     if (!reader.status()) return reader.status();
   }
-  if (sample.chunks.empty())
+  if (sample.chunks.empty()) {
     return std::unexpected(empty_table_error(input.name, hints.format, first != nullptr));
+  }
   sample.is_complete = sample.is_spread = true;
   return {};
 }
@@ -168,8 +174,9 @@ Result<void> sample_places(const TableInput& input, const TableHints& hints, std
     if (!head.status()) return head.status();
     if (head.file()->names.empty()) continue;
     if (!first) first = head.file();
-    if (auto sampled = sample_file(file.path, head.file(), offsets, sample); !sampled)
+    if (auto sampled = sample_file(file.path, head.file(), offsets, sample); !sampled) {
       return sampled;
+    }
   }
   if (sample.chunks.empty()) return file_error(input.name, "no rows");
   return {};
@@ -233,9 +240,10 @@ TableFileReader::TableFileReader(const TableInput::File& file, const TableHints&
   const auto extra = std::ranges::find_if(table->names, [first](const std::string& name) {
     return first != nullptr && !name.empty() && first->find_field(name) == kNoField;
   });
-  if (extra != table->names.end())
+  if (extra != table->names.end()) {
     table->notes.push_back(
         fmt::format("column \"{}\" is ignored, because {} does not have it", *extra, first->name));
+  }
   file_ = table;
   head_ = read_chunk();
   if (head_) detect_decimal_separator({&*head_, 1}, hints, *table);
@@ -285,8 +293,9 @@ std::optional<TableChunk> TableFileReader::read_chunk() {
       settle_quoting(pending_.view(), lines_.is_at_end(), *settled);
       file_ = settled;
     }
-    if (pending_.size() >= header_bytes)
+    if (pending_.size() >= header_bytes) {
       length = find_whole_records(pending_.view(), file_->dialect);
+    }
   }
   if (!status_ || length == 0) return std::nullopt;
   TableChunk chunk{.file = file_,
@@ -303,8 +312,9 @@ std::optional<TableChunk> TableFileReader::read_chunk() {
 }
 
 DataError empty_table_error(const std::string& name, InputFormat format, bool has_header) {
-  if (format == InputFormat::kText)
+  if (format == InputFormat::kText) {
     return empty_input_error(name, "no rows; expected lines of LABEL<TAB>TEXT, or of TEXT");
+  }
   if (has_header) return empty_input_error(name, "no rows; expected records after the header");
   return empty_input_error(name, "the file is empty; expected a header and rows");
 }

@@ -45,8 +45,9 @@ std::expected<void, std::string> validate_input(const InputSchema& trained,
   if (trained.format) {
     advice = fmt::format("use that format (--from {0}, or ?from={0} over HTTP)",
                          enum_name(kInputFormatNames, *trained.format));
-    if (!given.format && given.array_columns == 0)
+    if (!given.format && given.array_columns == 0) {
       advice += "; for a file from hogwild data convert, add its --recipe";
+    }
   } else if (given.format) {
     advice = "use that format, or train with the --recipe that made the training data";
   }

@@ -194,8 +194,9 @@ void widen_ranges(const std::vector<ColumnRange>& ranges, Recipe& recipe) {
 void widen_ranges(const TableStats& stats, Recipe& recipe) {
   for (std::size_t i = 0; i < stats.numbers.size(); ++i) {
     const NumberStats& numbers = stats.numbers[i];
-    if (numbers.count > 0 || stats.unlisted[i] > 0)
+    if (numbers.count > 0 || stats.unlisted[i] > 0) {
       recipe.columns[i].widen({numbers.range, numbers.calendar});
+    }
   }
 }
 
@@ -227,8 +228,9 @@ std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> feature
     move(&ColumnFeatures::calendar, from.columns[i].count_features().calendar);
     move(&ColumnFeatures::listed, from.columns[i].count_features().listed);
   }
-  for (std::uint32_t& id : features)
+  for (std::uint32_t& id : features) {
     id = id < before.first_cell ? unhashed[id] : id - before.first_cell + after.first_cell;
+  }
   return features;
 }
 

@@ -24,8 +24,9 @@ std::size_t rank_classes(std::vector<double>& labels) {
   std::vector<std::pair<double, double>> order;
   for (const auto& [label, rows] : classes) order.emplace_back(-rows, label);
   std::ranges::sort(order);
-  for (std::size_t i = 0; i < order.size(); ++i)
+  for (std::size_t i = 0; i < order.size(); ++i) {
     classes[order[i].second] = static_cast<double>(std::min(i, kMaxRanks - 1));
+  }
   for (double& label : labels) label = classes[label];
   return std::min(order.size(), kMaxRanks);
 }
@@ -51,8 +52,9 @@ void solve_tridiagonal(std::span<TridiagonalRow> rows) {
     rows[i].value -= factor * rows[i - 1].value;
   }
   double after = 0.0;
-  for (std::size_t i = rows.size(); i-- > 0;)
+  for (std::size_t i = rows.size(); i-- > 0;) {
     after = rows[i].value = (rows[i].value - rows[i].next * after) / rows[i].diagonal;
+  }
 }
 
 /// Adds step(row) to each score of `output`, and moves the gradients along their curvatures.
@@ -101,8 +103,9 @@ AdditiveModel::AdditiveModel(const SearchSample& sample, Loss loss)
 
 void AdditiveModel::add_term(Term term) {
   term.weights.resize(outputs_.size() * term.cells.count);
-  for (const Output& output : outputs_)
+  for (const Output& output : outputs_) {
     term.penalties.push_back(kFirstPenaltyRows * output.mean_curvature);
+  }
   terms_.push_back(std::move(term));
 }
 
@@ -136,8 +139,9 @@ void AdditiveModel::add_direction(std::span<const double> numbers) {
     if (!std::isnan(number)) moments.add(number, 1.0);
   }
   std::vector<double> values(numbers.size());
-  for (std::size_t row = 0; row < values.size(); ++row)
+  for (std::size_t row = 0; row < values.size(); ++row) {
     values[row] = std::isnan(numbers[row]) ? 0.0 : numbers[row] - moments.mean();
+  }
   const auto project = [&](const std::vector<double>& other) {
     return vector_math::sum(values.size(),
                             [&](std::size_t row) { return values[row] * other[row]; });
@@ -145,8 +149,9 @@ void AdditiveModel::add_direction(std::span<const double> numbers) {
   const double squares = project(values);
   for (const Direction& earlier : directions_) {
     const double length = project(earlier.values);
-    for (std::size_t row = 0; row < values.size(); ++row)
+    for (std::size_t row = 0; row < values.size(); ++row) {
       values[row] -= length * earlier.values[row];
+    }
   }
   const double remainder = project(values);
   if (!(remainder > kRoundingShare * squares)) return;
@@ -176,8 +181,9 @@ void AdditiveModel::sweep(std::span<Term> terms) {
     update_intercept(output);
     if (terms.size() == terms_.size()) update_contrasts(output);
     for (Term& term : terms) term.fractions.empty() ? update_cells(term, i) : update_curve(term, i);
-    for (std::size_t row = 0; row < output.odds.size(); ++row)
+    for (std::size_t row = 0; row < output.odds.size(); ++row) {
       output.odds[row] = to_rate(output.scores[row]) + kTinyNumber;
+    }
   }
   measure();
 }
@@ -253,8 +259,9 @@ void AdditiveModel::update_curve(Term& term, std::size_t output) {
   const double penalty = term.penalties[output];
   const std::size_t segments = system.size() - 3;
   double effective_weights = 0.0;
-  for (const TridiagonalRow& knot : std::span(system).first(segments))
+  for (const TridiagonalRow& knot : std::span(system).first(segments)) {
     effective_weights += std::sqrt(knot.diagonal / (knot.diagonal + 4.0 * penalty));
+  }
   for (std::size_t i = 0; i < segments; ++i) {
     const double pull = penalty * (heights[i + 1] - heights[i]);
     system[i] = {system[i].diagonal + penalty, system[i].next - penalty, system[i].value + pull};
@@ -264,8 +271,9 @@ void AdditiveModel::update_curve(Term& term, std::size_t output) {
   solve_tridiagonal(system);
   for (std::size_t i = 0; i < system.size(); ++i) heights[i] += system[i].value;
   double squares = 0.0;
-  for (std::size_t i = 0; i < segments; ++i)
+  for (std::size_t i = 0; i < segments; ++i) {
     squares += (heights[i + 1] - heights[i]) * (heights[i + 1] - heights[i]);
+  }
   term.penalties[output] = revise_penalty(effective_weights, squares, outputs_[output]);
   move_scores(outputs_[output], [&](std::size_t row) {
     const TridiagonalRow* const knot = &system[cells[row]];
@@ -329,8 +337,9 @@ void AdditiveModel::measure() {
   for (std::size_t i = 0; i < outputs_.size(); ++i) {
     loss += differentiate(i);
     curvature += observations_ * outputs_[i].mean_curvature;
-    for (std::size_t row = 0; const RowDerivatives each : derivatives(i))
+    for (std::size_t row = 0; const RowDerivatives each : derivatives(i)) {
       squares += each.gradient * each.gradient / sample_.count_observations(row++);
+    }
   }
   dispersion_ = std::max(min_dispersion_, squares / curvature);
   reducible_loss_ = traits(loss_).is_robust() ? std::min(loss, observations_ * dispersion_) : loss;

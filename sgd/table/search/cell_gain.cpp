@@ -17,9 +17,10 @@ Cells assign_cells(const Factor& factor, const Column& source, const SearchSampl
   const std::uint32_t levels = factor.count_levels(source);
   const std::vector<double>& positions = sample.positions[factor.column][factor.find_lane()];
   Cells cells{std::vector<std::uint16_t>(positions.size())};
-  for (std::size_t row = 0; row < positions.size(); ++row)
+  for (std::size_t row = 0; row < positions.size(); ++row) {
     cells.of_row[row] =
         static_cast<std::uint16_t>(std::min(levels, factor.find_level(positions[row])));
+  }
   cells.count = std::ranges::max(cells.of_row) + std::size_t{1};
   return cells;
 }
@@ -30,8 +31,9 @@ Cells combine_cells(const Cells& a, const Cells& b) {
   const std::uint16_t* const first = a.of_row.data();
   std::uint16_t* const both = cells.of_row.data();
 #pragma GCC ivdep
-  for (std::size_t row = 0; row < a.of_row.size(); ++row)
+  for (std::size_t row = 0; row < a.of_row.size(); ++row) {
     both[row] = static_cast<std::uint16_t>(both[row] + first[row] * width);
+  }
   return cells;
 }
 
@@ -64,8 +66,9 @@ GainEstimator::GainEstimator(const AdditiveModel& model, const SearchSample& sam
 void GainEstimator::for_each_unit(const std::vector<Sums>& rows, const Cells& cells,
                                   const auto& visit) const {
   const std::uint16_t* const cell = cells.of_row.data();
-  for (std::size_t row = 0, end = unit_starts_.front(); row < end; ++row)
+  for (std::size_t row = 0, end = unit_starts_.front(); row < end; ++row) {
     visit(cell[row], rows[row]);
+  }
   if (unit_starts_.size() == 1) return;
   std::vector<Sums> parts(cells.count);
   for (std::size_t unit = 1; unit < unit_starts_.size(); ++unit) {
@@ -73,8 +76,9 @@ void GainEstimator::for_each_unit(const std::vector<Sums>& rows, const Cells& ce
     for (std::size_t row = first; row < unit_starts_[unit]; ++row) parts[cell[row]].add(rows[row]);
     for (std::size_t row = first; row < unit_starts_[unit]; ++row) {
       const Sums part = std::exchange(parts[cell[row]], {});
-      if (part.units > 0.0F)
+      if (part.units > 0.0F) {
         visit(cell[row], Sums{part.gradient, part.curvature, part.gradient * part.gradient, 1.0F});
+      }
     }
   }
 }

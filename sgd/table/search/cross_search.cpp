@@ -49,8 +49,9 @@ struct CrossCandidate {
   /// Returns the column and the lane of each factor. Only one cross of the same axes is chosen.
   [[nodiscard]] std::set<std::pair<std::size_t, std::size_t>> list_axes() const {
     std::set<std::pair<std::size_t, std::size_t>> axes;
-    for (const SampledFactor* each : factors)
+    for (const SampledFactor* each : factors) {
       axes.emplace(each->factor.column, each->factor.find_lane());
+    }
     return axes;
   }
 };
@@ -106,8 +107,9 @@ class CrossSearch {
 
   const SampledFactor* get_factor(std::size_t column, FactorView view, std::size_t bins = 0) {
     // More bins than values would change only the name.
-    if (const std::size_t values = columns_[column].histogram.size(); values <= kMaxPairBins)
+    if (const std::size_t values = columns_[column].histogram.size(); values <= kMaxPairBins) {
       bins = std::min(bins, std::max<std::size_t>(2, values));
+    }
     const auto [found, is_new] = factors_.try_emplace({column, view, bins});
     if (is_new) {
       auto& [factor, cells] = found->second;
@@ -145,8 +147,9 @@ class CrossSearch {
     const Column& source = recipe_.columns[column];
     const ValueSketch& histogram = columns_[column].histogram;
     if (source.scale() == nullptr) return add_indicators(get_factor(column, FactorView::kWhole));
-    if (histogram.size() <= 2 && source.traits().is_quantity)
+    if (histogram.size() <= 2 && source.traits().is_quantity) {
       return add_indicators(get_factor(column, FactorView::kValues));
+    }
     if (histogram.size() < 2) return;
     std::vector<double> knots;
     for (const WeightedValue quantile : columns_[column].quantiles) knots.push_back(quantile.value);
@@ -162,8 +165,9 @@ class CrossSearch {
     constexpr std::size_t kRowsForFineLook = 2'000;
     axes_.push_back(
         {{get_factor(column, FactorView::kBins, sample_.row_count() < kRowsForFineLook ? 4 : 8)}});
-    for (std::size_t lane = 1; lane < lanes.size(); ++lane)
+    for (std::size_t lane = 1; lane < lanes.size(); ++lane) {
       add_indicators(get_factor(column, kCalendarViews[lane - 1]));
+    }
   }
 
   void add_indicators(const SampledFactor* factor) {
@@ -188,8 +192,9 @@ class CrossSearch {
   [[nodiscard]] double estimate_gain(const CrossCandidate& candidate) const {
     constexpr std::size_t kMaxCellsPerRow = 4;
     const std::size_t limit = std::min(kMaxCandidateCells, kMaxCellsPerRow * sample_.row_count());
-    if (candidate.count_cells() > limit || taken_.contains(candidate.list_axes()))
+    if (candidate.count_cells() > limit || taken_.contains(candidate.list_axes())) {
       return -std::numeric_limits<double>::infinity();
+    }
     return estimator_.estimate_gain(candidate.make_cells());
   }
 
@@ -208,11 +213,13 @@ class CrossSearch {
     for (const CrossCandidate& axis : axes_) {
       const Factor& factor = axis.factors[0]->factor;
       const ColumnSample& column = columns_[factor.column];
-      if (factor.view != FactorView::kBins || column.histogram.size() <= column.quantiles.size())
+      if (factor.view != FactorView::kBins || column.histogram.size() <= column.quantiles.size()) {
         continue;
+      }
       const std::size_t values = column.frequent_values.size();
-      if (values > 0 && 2 * values <= sample_.row_count())
+      if (values > 0 && 2 * values <= sample_.row_count()) {
         singles.push_back({{get_factor(factor.column, FactorView::kValues)}});
+      }
       singles.push_back({{rebin(axis.factors[0], kMaxPairBins)}});
     }
     return singles;
@@ -223,16 +230,18 @@ class CrossSearch {
         {{4, 4}, {8, 8}, {32, 32}, {2, 16}, {16, 2}}};
     CrossCandidates pairs;
     for (std::size_t a = 0; a < axes_.size(); ++a) {
-      for (std::size_t b = a + 1; b < axes_.size(); ++b)
+      for (std::size_t b = a + 1; b < axes_.size(); ++b) {
         pairs.push_back({{axes_[a].factors[0], axes_[b].factors[0]}});
+      }
     }
     keep_best(kMaxRefinedPairs, pairs);
     CrossCandidates all = list_single_candidates();
     for (const CrossCandidate& pair : pairs) {
       for (const auto [first, second] : kGrids) {
         const std::vector factors{rebin(pair.factors[0], first), rebin(pair.factors[1], second)};
-        if (std::ranges::count(all, factors, &CrossCandidate::factors) == 0)
+        if (std::ranges::count(all, factors, &CrossCandidate::factors) == 0) {
           all.push_back({factors});
+        }
       }
     }
     keep_best(all.size(), all);
@@ -274,8 +283,9 @@ class CrossSearch {
       if (!(leader->gain > min_gain)) break;
       leader->gain = estimate_gain(*leader);
       if (leader->gain <= min_gain ||
-          leader != std::ranges::max_element(candidates, {}, &CrossCandidate::gain))
+          leader != std::ranges::max_element(candidates, {}, &CrossCandidate::gain)) {
         continue;
+      }
 
       if (estimator_.measure_significance(leader->make_cells()) >= kMinCrossSignificance) {
         const CrossCandidate best = refine_bins(*leader);
@@ -296,8 +306,9 @@ class CrossSearch {
       std::erase_if(own,
                     [&](const CrossCandidate& each) { return !each.list_axes().contains(axis); });
       keep_best(1, own);
-      if (!own.empty() && own[0].gain > kMinCrossGainNats / 2 * model_.dispersion())
+      if (!own.empty() && own[0].gain > kMinCrossGainNats / 2 * model_.dispersion()) {
         best.push_back(refine_bins(own[0]));
+      }
     }
     return best;
   }
@@ -324,8 +335,9 @@ class CrossSearch {
     for (const SampledFactor* each : candidate.factors) cross.factors.push_back(each->factor);
     taken_.insert(candidate.list_axes());
     // Bins of a code mean nothing, so the next round pairs its values too.
-    if (cross.factors.size() == 1 && cross.factors[0].view == FactorView::kValues)
+    if (cross.factors.size() == 1 && cross.factors[0].view == FactorView::kValues) {
       axes_.push_back(candidate);
+    }
     model_.add_cells(candidate.make_cells());
     model_.fit_last_term();
     estimator_ = {model_, sample_};

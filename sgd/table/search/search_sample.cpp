@@ -52,8 +52,9 @@ class RowReservoir {
       }
       const std::uint64_t key = mix64(++seen_);
       if (held_out_.select_next(rows.row_group(row)) || key > max_key_ ||
-          std::isnan(rows.label[row]) || !std::isnormal(rows.row_weight(row)))
+          std::isnan(rows.label[row]) || !std::isnormal(rows.row_weight(row))) {
         continue;
+      }
       chosen.push_back(row);
       keys_.push_back(key);
       sample_.labels.push_back(rows.label[row]);
@@ -64,8 +65,9 @@ class RowReservoir {
     sample_.positions.resize(chunk.positions.size());
     for (std::size_t column = 0; column < chunk.positions.size(); ++column) {
       sample_.positions[column].resize(chunk.positions[column].size());
-      for (std::size_t i = 0; const std::vector<double>& lane : chunk.positions[column])
+      for (std::size_t i = 0; const std::vector<double>& lane : chunk.positions[column]) {
         append_rows(lane, chosen, sample_.positions[column][i++]);
+      }
     }
     if (keys_.size() > 2 * capacity_) shrink();
   }
@@ -148,8 +150,9 @@ class RowReservoir {
     if (10 * distinct <= 11 * inputs) {
       // A rule also gives equal labels. Its inputs are very frequent, or fill most combinations.
       constexpr std::size_t kMaxCopies = 12;
-      if (hashes.size() <= kMaxCopies * inputs && has_room_for_more_than(inputs))
+      if (hashes.size() <= kMaxCopies * inputs && has_room_for_more_than(inputs)) {
         units_ = std::move(hashes);
+      }
       return;
     }
     const auto is_count = [](double weight) { return weight == std::floor(weight); };
@@ -161,12 +164,14 @@ class RowReservoir {
     const KeyCounts sizes = count_keys(units_);
     std::vector<std::size_t> rows;
     std::vector<std::pair<std::uint64_t, std::size_t>> members;
-    for (std::size_t row = 0; row < units_.size(); ++row)
+    for (std::size_t row = 0; row < units_.size(); ++row) {
       sizes.at(units_[row]) == 1 ? rows.push_back(row) : members.push_back({units_[row], row});
+    }
     std::ranges::sort(members);
     for (std::size_t i = 0; i < members.size(); ++i) {
-      if (i == 0 || members[i].first != members[i - 1].first)
+      if (i == 0 || members[i].first != members[i - 1].first) {
         sample_.unit_starts.push_back(rows.size());
+      }
       rows.push_back(members[i].second);
     }
     sample_.unit_starts.push_back(sample_.row_count());
@@ -212,8 +217,9 @@ Result<void> add_leading_chunks(const SearchInput& input, const RowConverter& co
   };
   const std::set<std::string> columns = converter.list_needed_columns();
   Result<void> done;
-  for (std::size_t i = 0; done && i < input.segments && !reservoir.is_done(); ++i)
+  for (std::size_t i = 0; done && i < input.segments && !reservoir.is_done(); ++i) {
     done = input.reader.read(i, {converter.recipe(), &columns, {threads}}, consume);
+  }
   return done;
 }
 

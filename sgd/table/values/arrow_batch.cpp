@@ -31,18 +31,21 @@ bool load_bit(std::string_view bits, std::size_t index) {
 /// Fills `out.numbers`, and `out.integers` if the array has them, from the element `first` on.
 template <typename T>
 void load_numbers(std::string_view bytes, std::size_t first, ValueArray& out) {
-  for (std::size_t i = 0; i < out.numbers.size(); ++i)
+  for (std::size_t i = 0; i < out.numbers.size(); ++i) {
     out.numbers[i] = static_cast<double>(load_element<T>(bytes, first + i));
+  }
   if constexpr (std::is_integral_v<T>) {
     out.integers.resize(out.type == ArrayType::kIntegers ? out.numbers.size() : 0);
-    for (std::size_t i = 0; i < out.integers.size(); ++i)
+    for (std::size_t i = 0; i < out.integers.size(); ++i) {
       out.integers[i] = load_element<T>(bytes, first + i);
+    }
   }
 }
 
 void load_booleans(std::string_view bits, std::size_t first, ValueArray& out) {
-  for (std::size_t i = 0; i < out.numbers.size(); ++i)
+  for (std::size_t i = 0; i < out.numbers.size(); ++i) {
     out.numbers[i] = load_bit(bits, first + i) ? 1.0 : 0.0;
+  }
 }
 
 /// Takes the numbers and the byte strings of a batch from its front. After the end, all are empty.
@@ -141,8 +144,9 @@ std::expected<ArrowBatch, std::string> ArrowBatch::parse(std::string_view bytes)
   ArrowBatch batch;
   PartReader parts(bytes);
   batch.rows_ = parts.take_number();
-  if (batch.rows_ > kMaxRows)
+  if (batch.rows_ > kMaxRows) {
     return damaged(fmt::format("it has {} rows; expected at most {}", batch.rows_, kMaxRows));
+  }
   for (std::uint64_t count = parts.take_number(); count > 0; --count) {
     Column column{.name = trim(parts.take_bytes())};
     const std::string_view format = parts.take_bytes();
@@ -153,10 +157,12 @@ std::expected<ArrowBatch, std::string> ArrowBatch::parse(std::string_view bytes)
     column.values = parts.take_bytes();
     if (!parts.is_valid()) break;
     column.format = find_format(format);
-    if (column.format == nullptr || writer_type >= kWriterTypes)
+    if (column.format == nullptr || writer_type >= kWriterTypes) {
       return damaged(fmt::format("column {} has an unknown type", quote_value(column.name)));
-    if (column.offset > kMaxRows || !column.has_rows(batch.rows_))
+    }
+    if (column.offset > kMaxRows || !column.has_rows(batch.rows_)) {
       return damaged(fmt::format("column {} lacks some rows", quote_value(column.name)));
+    }
     column.zone = format.substr(column.format->text.size());
     column.writer_type = static_cast<WriterType>(writer_type);
     batch.columns_.push_back(column);
@@ -199,17 +205,20 @@ void ArrowBatch::decode(std::size_t index, std::size_t first, std::size_t count,
   out.writer_type = column.writer_type;
   out.zone = column.zone;
   out.has_infinity = false;
-  if (format.type == ArrayType::kStrings)
+  if (format.type == ArrayType::kStrings) {
     return decode_strings(column, first, count, decimal_separator, out);
+  }
   out.numbers.resize(count);
   format.load(column.values, first, out);
   if (format.type >= ArrayType::kDurations) {
-    for (double& time : out.numbers)
+    for (double& time : out.numbers) {
       time = format.type == ArrayType::kDates ? time * kDaySeconds : time / format.units_per_second;
+    }
   }
   for (std::size_t i = 0; i < count && !column.validity.empty(); ++i) {
-    if (!load_bit(column.validity, first + i))
+    if (!load_bit(column.validity, first + i)) {
       out.numbers[i] = std::numeric_limits<double>::quiet_NaN();
+    }
   }
   out.has_infinity = std::ranges::any_of(out.numbers, [](double x) { return std::isinf(x); });
 }

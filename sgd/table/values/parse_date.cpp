@@ -141,8 +141,9 @@ std::optional<double> take_clock(std::string_view& text) {
   if (!second || second->digits != 2 || second->value > 60) return std::nullopt;
   seconds += second->value;
   if (!take(text, ".,")) return seconds;
-  for (double unit = 10.0; const auto digit = take_number(text, 1); unit *= 10.0)
+  for (double unit = 10.0; const auto digit = take_number(text, 1); unit *= 10.0) {
     seconds += digit->value / unit;
+  }
   return seconds;
 }
 
@@ -176,8 +177,9 @@ std::optional<WrittenTime> parse_time_of_day(std::string_view text) {
   if (!time.offset_seconds) return std::nullopt;
   time.seconds -= *time.offset_seconds;
   if (is_utc) time.zone_name = "UTC";
-  if (offset != text)
+  if (offset != text) {
     time.zone_name = text.substr(offset.size() + 1, text.size() - offset.size() - 2);
+  }
   return time;
 }
 
@@ -243,8 +245,9 @@ std::string WrittenTime::format_zone() const {
 }
 
 std::optional<TimeZone> TimeZone::load(const std::string& name) {
-  if (const auto offset = parse_utc_offset(name))
+  if (const auto offset = parse_utc_offset(name)) {
     return TimeZone{name, {}, {static_cast<double>(*offset)}};
+  }
   // The name may come from the data, and Abseil would open any path.
   const bool is_path = name.starts_with('/') || name.find_first_of(".:") != name.npos;
   absl::TimeZone rules;
@@ -299,8 +302,9 @@ std::array<unsigned, kCalendarParts.size()> find_calendar_values(double days) {
 const std::string& format_calendar_value(unsigned value) {
   static const std::vector<std::string> kNames = [] {
     std::vector<std::string> names;
-    while (names.size() < kCalendarParts[0].count)
+    while (names.size() < kCalendarParts[0].count) {
       names.push_back("hour " + std::to_string(names.size()));
+    }
     names.insert(names.end(),
                  {"Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"});
     names.insert(names.end(), kMonths.begin(), kMonths.end());

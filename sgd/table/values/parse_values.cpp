@@ -63,8 +63,9 @@ bool ungroup(std::string_view integer_part, char decimal_separator, std::string&
   if (integer_part.empty()) return true;
   if (first == 0 || first > 3 || digits.front() == '0') return false;
   std::string_view group_separator = match_prefix(integer_part, kGroupSeparators);
-  if (integer_part.front() == (decimal_separator == '.' ? ',' : '.'))
+  if (integer_part.front() == (decimal_separator == '.' ? ',' : '.')) {
     group_separator = integer_part.substr(0, 1);
+  }
   if (group_separator.empty()) return false;
   while (!integer_part.empty()) {
     if (!integer_part.starts_with(group_separator)) return false;
@@ -111,12 +112,14 @@ bool is_missing(std::string_view field) {
     return is_digit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
            static_cast<unsigned char>(c) >= 0x80;
   };
-  if (std::ranges::none_of(field, is_alphanumeric))
+  if (std::ranges::none_of(field, is_alphanumeric)) {
     return field.empty() || !parse_formatted_number(field);
+  }
   constexpr std::size_t kMaxLength = 19;
   // Every entry of kMissing has one of these bytes, which most values lack.
-  if (field.size() > kMaxLength || field.find_first_of("nN#-\xe2") == std::string_view::npos)
+  if (field.size() > kMaxLength || field.find_first_of("nN#-\xe2") == std::string_view::npos) {
     return false;
+  }
   return std::ranges::find(kMissing, to_lower(field)) != kMissing.end();
 }
 
@@ -156,8 +159,9 @@ bool is_missing(std::string_view field) {
   std::string digits;
   if (!ungroup(text.substr(0, integer_length), decimal_separator, digits)) return std::nullopt;
   digits += text.substr(integer_length);
-  if (integer_length < text.size() && text[integer_length] == decimal_separator)
+  if (integer_length < text.size() && text[integer_length] == decimal_separator) {
     digits[digits.size() - text.size() + integer_length] = '.';
+  }
   const auto number = parse_finite(digits);
   return number ? std::optional(*number * unit) : std::nullopt;
 }

@@ -13,8 +13,9 @@ namespace {
 
 void append_real(auto number, char decimal_separator, std::string& out) {
   const auto exact = static_cast<double>(number);
-  if (exact == std::floor(exact) && std::abs(exact) < 0x1p63)
+  if (exact == std::floor(exact) && std::abs(exact) < 0x1p63) {
     return append_number(static_cast<std::int64_t>(exact), out);
+  }
   const std::size_t start = out.size();
   append_number(number, out);
   std::replace(out.begin() + static_cast<std::ptrdiff_t>(start), out.end(), '.', decimal_separator);
@@ -68,8 +69,9 @@ void ValueArray::append_text(std::size_t row, char decimal_separator, std::strin
     case Type::kTimestamps:
     case Type::kTimesOfDay:
       append_time(number, type != Type::kTimesOfDay, type != Type::kDates, out);
-      if (!zone.empty())
+      if (!zone.empty()) {
         out += zone == "UTC" || zone == "Etc/UTC" ? "Z" : fmt::format("Z[{}]", zone);
+      }
   }
 }
 

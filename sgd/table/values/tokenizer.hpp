@@ -31,8 +31,9 @@ namespace hogwild::sgd {
     std::memcpy(&tail, bytes.data() + bytes.size() - 4, 4);
     tail = static_cast<std::uint32_t>(std::uint64_t{tail} >> (8 * (at + 4 - bytes.size())));
   } else {
-    for (std::size_t i = bytes.size(); i > 0; --i)
+    for (std::size_t i = bytes.size(); i > 0; --i) {
       tail = tail << 8U | static_cast<unsigned char>(bytes[i - 1]);
+    }
   }
   hash ^= scramble(tail);  // has no effect if there is no tail
   hash ^= static_cast<std::uint32_t>(bytes.size());
@@ -105,8 +106,9 @@ class CharacterTokenizer {
   void for_each(std::string_view text, Visit visit) {
     while (take_word(text)) {
       for (std::size_t length = kMinLength; length <= kMaxLength; ++length) {
-        for (std::size_t first = 0; first + length < starts_.size(); ++first)
+        for (std::size_t first = 0; first + length < starts_.size(); ++first) {
           visit(std::string_view(starts_[first], starts_[first + length]));
+        }
       }
     }
   }

@@ -67,8 +67,9 @@ class Sender {
         send();
       }
     }
-    if (ticks_ % 100 == 0)
+    if (ticks_ % 100 == 0) {
       receipts_.push_back({now_ + 2 * path.delay, {total_sent_, total_arrived_}});
+    }
     while (!receipts_.empty() && receipts_.front().first <= now_) {
       delivery_.on_receipt(receipts_.front().second);
       receipts_.pop_front();

@@ -161,8 +161,9 @@ BOOST_AUTO_TEST_CASE(key_rotation_loses_no_message) {
 BOOST_AUTO_TEST_CASE(reordered_messages_are_accepted_across_a_change_of_the_derived_key) {
   a = SecureChannel("c", kA, {kOld}, SecureChannel::kMessagesPerKey - 2);
   const std::array messages{datagram(a, "0"), datagram(a, "1"), datagram(a, "2"), datagram(a, "3")};
-  for (const unsigned i : {2U, 0U, 3U, 1U})
+  for (const unsigned i : {2U, 0U, 3U, 1U}) {
     BOOST_TEST(receive(b, messages[i]) == std::to_string(i));
+  }
 }
 
 // Equal message numbers of different senders or sockets must not give the same keystream.

@@ -133,8 +133,9 @@ BOOST_AUTO_TEST_CASE(concurrent_lines_are_written_intact_or_counted_as_dropped) 
     std::vector<std::jthread> threads;
     for (std::size_t t = 0; t < kThreads; ++t) {
       threads.emplace_back([&] {
-        for (std::size_t i = 0; i < kLines; ++i)
+        for (std::size_t i = 0; i < kLines; ++i) {
           log->event(LogLevel::kTraffic, "sent", {{"bytes", i}});
+        }
       });
     }
   }

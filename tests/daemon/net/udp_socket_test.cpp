@@ -56,8 +56,9 @@ BOOST_AUTO_TEST_CASE(a_flood_of_diverted_datagrams_neither_delays_nor_drops_the_
       [](const membership::Endpoint&) {});
 
   const auto to = membership::Endpoint::v4({127, 0, 0, 3}, probes.port());
-  for (const std::byte kind : {std::byte{0x02}, std::byte{0x82}})  // plain and encrypted deltas
+  for (const std::byte kind : {std::byte{0x02}, std::byte{0x82}}) {  // plain and encrypted deltas
     bulk.send(to, std::vector(1'000'000, kind), 1'000);
+  }
   probes.send(to, std::vector(4, std::byte{'p'}), 4);
   probes.send(to, std::vector(1, std::byte{'p'}), 1);  // too short for the filter
   context.run();

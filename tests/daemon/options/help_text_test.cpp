@@ -66,8 +66,9 @@ BOOST_AUTO_TEST_CASE(every_command_has_examples_that_parse) {
 
 BOOST_AUTO_TEST_CASE(short_help_names_only_options_that_the_command_has) {
   for (const CommandSpec& command : command_table()) {
-    for (const std::string& name : split_words(std::string(command.common_options)))
+    for (const std::string& name : split_words(std::string(command.common_options))) {
       BOOST_TEST((find_option(name) && find_option(name)->belongs_to(command.command)), name);
+    }
   }
 }
 

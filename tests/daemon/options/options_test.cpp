@@ -410,10 +410,12 @@ BOOST_AUTO_TEST_CASE(partially_valid_values_are_rejected) {
       check_rejected("node '" + flag + '=' + value + "'", flag + " '" + value + "': expected");
     }
   }
-  for (const std::string word : {"true", "1", "yes", "on"})
+  for (const std::string word : {"true", "1", "yes", "on"}) {
     BOOST_TEST(parse_or_fail("node --bias=" + word).learn.settings().bias);
-  for (const std::string word : {"false", "0", "no", "off"})
+  }
+  for (const std::string word : {"false", "0", "no", "off"}) {
     BOOST_TEST(!parse_or_fail("node --bias=" + word).learn.settings().bias);
+  }
   BOOST_TEST((parse_or_fail("node --fault seed=7,reorder=.2,dup=.05,drop=.1").fault ==
               FaultSpec{0.1, 0.05, 0.2, 7}));
 }

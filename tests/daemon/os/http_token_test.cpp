@@ -49,8 +49,9 @@ BOOST_AUTO_TEST_CASE(client_reads_only_the_token_for_the_given_port) {
   BOOST_TEST((!read_node_token(file, 7422) && !read_node_token(file, 742)));
   write("password", "s3cret\n");
   BOOST_TEST_REQUIRE(::mkfifo("pipe", 0600) == 0);
-  for (const char* other : {"password", "none", ".", "pipe"})
+  for (const char* other : {"password", "none", ".", "pipe"}) {
     BOOST_TEST(!read_node_token(other, 7421));
+  }
 }
 
 BOOST_AUTO_TEST_CASE(token_is_the_trimmed_first_line) {

@@ -38,8 +38,9 @@ BOOST_AUTO_TEST_CASE(watchdog_interval_is_half_the_timeout_if_it_applies_to_this
     ::setenv("WATCHDOG_PID", watched.c_str(), 1);
     return watchdog_interval().value_or(std::chrono::microseconds(-1)).count();
   };
-  for (const std::string& id : {{}, std::to_string(::getpid())})
+  for (const std::string& id : {{}, std::to_string(::getpid())}) {
     BOOST_TEST(interval("30", id) == 15);
+  }
   for (const char* id : {"0", "x", "99999999999999999999"}) BOOST_TEST(interval("30", id) == -1);
   for (const char* limit : {"", "0", "-5", "1s"}) BOOST_TEST(interval(limit, "") == -1);
 }

@@ -30,8 +30,9 @@ auto query_with_cgroups(auto query, const std::string& groups, const GroupFiles&
   write_string_to_file(root.path() / "proc/meminfo",
                        "MemFree:  22000000 kB\nMemAvailable:  1000 kB\nHuge:  0\n");
   if (!groups.empty()) write_string_to_file(root.path() / "proc/self/cgroup", groups);
-  for (const auto& [name, text] : files)
+  for (const auto& [name, text] : files) {
     write_string_to_file(root.path() / "sys/fs/cgroup" / name, text);
+  }
   return query(root.path());
 }
 unsigned cpus_with(const std::string& groups, const GroupFiles& files) {

@@ -47,8 +47,9 @@ BOOST_AUTO_TEST_CASE(page_has_the_result_and_the_history_and_loads_nothing) {
   const std::string page = render_report("r.html", kReport, kFiles);
   BOOST_TEST((page.starts_with("<!doctype html>") && page.ends_with("</html>\n")));
   BOOST_TEST(page.contains("<h1>Finished: 94.41 % accuracy</h1>"));
-  for (const char* reference : {"<script src", "stylesheet", "@import"})
+  for (const char* reference : {"<script src", "stylesheet", "@import"}) {
     BOOST_TEST(!page.contains(reference), reference);
+  }
   const json::value content = extract_content(page);
   BOOST_TEST(content.at_pointer("/result/state_digest") == "d68b576db87ffb56");
   BOOST_TEST(content.at_pointer("/history/2/test_loss") == 0.25);
@@ -83,8 +84,9 @@ BOOST_AUTO_TEST_CASE(the_statistics_tell_the_finished_model_from_the_end_of_sgd)
 
 BOOST_AUTO_TEST_CASE(the_summary_has_the_quality_the_times_and_the_files) {
   std::string text;
-  for (const auto& row : summarize_result(kReport, {"m.bin", "r.html"}))
+  for (const auto& row : summarize_result(kReport, {"m.bin", "r.html"})) {
     text += row.label + ": " + row.text + '\n';
+  }
   BOOST_TEST(text ==
              "accuracy: 94.41 % on 100 test rows (always \"ok\": 97.00 %)\n"
              "\"fraud\": precision 0.500, recall 0.250, average precision 0.400; ROC AUC 0.875\n"

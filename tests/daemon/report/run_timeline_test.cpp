@@ -17,8 +17,9 @@ using Rates = std::vector<NodeRate>;
 /// Returns one line per series: its name and its rates, as JSON.
 std::string format_series(const RunTimeline& timeline) {
   std::string text;
-  for (const auto& [name, rates] : timeline.to_response().nodes)
+  for (const auto& [name, rates] : timeline.to_response().nodes) {
     text += name.value_or("others") + " " + http::format_json(rates) + "\n";
+  }
   return text;
 }
 
@@ -39,8 +40,9 @@ BOOST_AUTO_TEST_CASE(intervals_that_were_not_observed_are_null) {
 
 BOOST_AUTO_TEST_CASE(a_long_run_keeps_its_start_and_its_number_of_rows) {
   RunTimeline timeline;
-  for (int second = 0; second < 10'000; ++second)
+  for (int second = 0; second < 10'000; ++second) {
     timeline.add_rates(second, second + 1, Rates{{"a", second < 96 ? 100.0 : 300.0}});
+  }
   const http::Timeline response = timeline.to_response();
   const auto& rates = response.nodes.at(0).updates_per_second;
   BOOST_TEST(response.interval_seconds == 64);
@@ -70,8 +72,9 @@ BOOST_AUTO_TEST_CASE(absurd_times_and_rates_keep_the_timeline_small_and_finite) 
       timeline.add_rates(first, second, Rates{{"a", first}, {"b", second}});
       for (const auto& node : timeline.to_response().nodes) {
         BOOST_TEST(node.updates_per_second.size() <= RunTimeline::kMaxIntervals);
-        for (const auto& rate : node.updates_per_second)
+        for (const auto& rate : node.updates_per_second) {
           BOOST_TEST(rate.value_or(0) <= 1'000'000'000'000'000U);
+        }
       }
     }
   }

@@ -64,8 +64,9 @@ BOOST_AUTO_TEST_CASE(number_is_the_nearest_float) {
   }
   for (std::string nines = "9", zeros = "0"; nines.size() <= 24; nines += '9', zeros += '0') {
     for (const std::string& number :
-         {nines, "0." + nines, "0." + zeros + "1", "1." + zeros + "1", nines + "." + nines})
+         {nines, "0." + nines, "0." + zeros + "1", "1." + zeros + "1", nines + "." + nines}) {
       check_agrees(number);
+    }
   }
 }
 

@@ -22,8 +22,9 @@ BOOST_AUTO_TEST_CASE(squared_distance_of_two_knots_is_proportional_to_the_segmen
           next = index + 1;
           difference.at(index) += value;
         }
-        for (const auto [index, value] : evaluate_spline_basis(knots, knots[b]))
+        for (const auto [index, value] : evaluate_spline_basis(knots, knots[b])) {
           difference.at(index) -= value;
+        }
         double squares = 0.0;
         for (const float each : difference) squares += std::pow(each, 2);
         BOOST_TEST(squares == 16.0 * (a - b) / static_cast<double>(difference.size()),

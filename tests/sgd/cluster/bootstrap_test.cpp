@@ -62,8 +62,9 @@ struct NewMember {
   }
   void receive_heartbeats() {
     std::vector<MemberView> members;
-    for (const auto& [id, heartbeat] : heartbeats)
+    for (const auto& [id, heartbeat] : heartbeats) {
       members.push_back({.id = id, .start_time = id == 1 ? 99 : id.bits, .name = "peer"});
+    }
     local.peers().set_members(members, now);
     for (const auto& [id, heartbeat] : heartbeats) {
       if (heartbeat) local.peers().record_heartbeat(id, *heartbeat, now);
@@ -125,8 +126,9 @@ BOOST_AUTO_TEST_CASE(only_members_that_have_accepted_the_job_count_for_expect) {
 BOOST_AUTO_TEST_CASE(with_shards_only_members_that_name_distinct_training_data_are_counted) {
   for (const bool is_sharded : {false, true}) {
     NewMember member({.job = {.expect = 9, .is_sharded = is_sharded}});
-    for (const std::uint64_t id : {12U, 13U, 14U, 15U})
+    for (const std::uint64_t id : {12U, 13U, 14U, 15U}) {
       member.heartbeats[PeerId(id)] = member.accepting();
+    }
     member.heartbeats[12]->rows = RowState::kEmpty;  // its files are empty
     member.heartbeats[13]->rows = RowState::kNone;
     if (is_sharded) member.heartbeats[14]->shard = member.heartbeats[15]->shard = ShardKey{4, 10};
@@ -158,8 +160,9 @@ BOOST_AUTO_TEST_CASE(a_run_that_is_clearly_ahead_wins_then_a_finished_run_then_t
     member.heartbeats = {{kEarlier, first}, {kLater, second}};
     member.receive_heartbeats();
     for (const auto& [id, peer] : member.local.peers()) {
-      if (member.bootstrap.should_join(peer, nullptr, member.now))
+      if (member.bootstrap.should_join(peer, nullptr, member.now)) {
         member.local.lifecycle().aim_at(peer.heartbeat.run, member.now);
+      }
     }
     return member.local.lifecycle().target_run();
   };

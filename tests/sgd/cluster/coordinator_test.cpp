@@ -74,8 +74,9 @@ BOOST_AUTO_TEST_CASE(the_coordinator_is_chosen_by_its_data_and_then_by_its_start
     local.*flag = true;
     CoordinatorRanking ranking(local);
     BOOST_TEST(ranking.has_equal_data());
-    for (const std::uint64_t start : {300U, 200U, 400U})
+    for (const std::uint64_t start : {300U, 200U, 400U}) {
       ranking.add({.start_time = start, .id = PeerId(start)}, {});
+    }
     BOOST_TEST(ranking.coordinator().bits == 200U);
     BOOST_TEST(!ranking.has_equal_data());
   }

@@ -53,8 +53,9 @@ BOOST_AUTO_TEST_CASE(each_epoch_milestone_is_evaluated_once_whatever_the_interva
 
 BOOST_AUTO_TEST_CASE(epoch_milestones_become_sparser_in_long_runs) {
   std::vector<double> marks;
-  for (double epoch = 0.0; epoch < 5'000.0; epoch = marks.back())
+  for (double epoch = 0.0; epoch < 5'000.0; epoch = marks.back()) {
     marks.push_back(next_milestone_epoch(epoch));
+  }
   const std::vector<double> expected{0.1, 0.2, 0.5, 1,   2,   3,     4,     5,    10,
                                      20,  50,  100, 200, 500, 1'000, 2'000, 5'000};
   BOOST_TEST(marks == expected, boost::test_tools::per_element());

@@ -156,9 +156,10 @@ BOOST_AUTO_TEST_CASE(the_longest_stop_reason_leaves_room_for_the_longest_version
   sent.running->history_size = kLarge;
   sent.running->recent_rows.assign(4, {.updates = kLarge});
   sent.running->version_vector = {{1, kLarge, {}}};
-  for (std::uint64_t i = 1; i <= 64; ++i)
+  for (std::uint64_t i = 1; i <= 64; ++i) {
     sent.running->version_vector[0].selective_acks.push_back(
         {kLarge + 400 * i, kLarge + 400 * i + 200});
+  }
   BOOST_TEST(encode(sent).size() <= kMaxPayloadBytes);
   BOOST_TEST(decode<Heartbeat>(encode(sent)).value().ending->stop.note == sent.ending->stop.note);
   sent.ending->stop.note += 'x';

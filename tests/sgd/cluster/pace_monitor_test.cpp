@@ -57,8 +57,9 @@ BOOST_FIXTURE_TEST_CASE(equal_members_on_a_noisy_host_are_not_slow, FourMembers)
 
 BOOST_FIXTURE_TEST_CASE(a_member_that_is_only_far_from_the_root_is_not_slow, FourMembers) {
   const std::vector<ShareTime> times{{1, 0, 0.01F, 0}, {2, 0, 0.01F, 1}};
-  for (int pass = 0; pass < 10; ++pass)
+  for (int pass = 0; pass < 10; ++pass) {
     BOOST_TEST(monitor.add(times, {{1, 0.5}, {2, 0.5}}).empty());
+  }
 }
 
 BOOST_FIXTURE_TEST_CASE(a_slow_link_of_a_parent_is_not_blamed_on_its_children, FourMembers) {

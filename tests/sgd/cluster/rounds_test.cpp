@@ -61,8 +61,9 @@ struct Cluster {
     for (auto& member : members) {
       if (member->peer != 1) member->rounds.follow(at(1).rounds.last_commit(), now);
     }
-    for (int i = 0; i < 10 && !at(1).rounds.last_commit().has_started; ++i)
+    for (int i = 0; i < 10 && !at(1).rounds.last_commit().has_started; ++i) {
       run(5ms, /*works=*/false);
+    }
     for (const auto& member : members) {
       BOOST_TEST_REQUIRE(member->rounds.is_member());
       BOOST_TEST_REQUIRE(member->rounds.last_commit().has_started);

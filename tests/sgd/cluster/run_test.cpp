@@ -65,8 +65,9 @@ struct SingleNode {
         send_heartbeat(*repeated_heartbeat);
       }
       if (now >= timeout_at && !silent.expired()) silent.lock()->close(now);
-      if (const auto from = forwarded.lock(); from && from->has_body() && !reader.expired())
+      if (const auto from = forwarded.lock(); from && from->has_body() && !reader.expired()) {
         carry_body(*from, *std::exchange(reader, {}).lock(), now);
+      }
       run.on_tick(now, out);
       process_outbox();
       if (now >= end) return;
@@ -434,8 +435,9 @@ BOOST_FIXTURE_TEST_CASE(a_forged_heartbeat_number_hides_the_real_member_only_bri
 BOOST_FIXTURE_TEST_CASE(origins_that_exist_only_in_a_forged_heartbeat_are_forgotten, Creator) {
   publish(1, 1);
   Heartbeat heartbeat = in_run();
-  for (OriginId origin = 1'000; origin < 9'000; ++origin.bits)
+  for (OriginId origin = 1'000; origin < 9'000; ++origin.bits) {
     heartbeat.running->version_vector.push_back({origin, 1, {}});
+  }
   send_heartbeat(heartbeat);
   BOOST_TEST(origins() == Replica::kMaxOrigins);
   run.set_members({}, now, out);

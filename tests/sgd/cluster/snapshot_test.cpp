@@ -552,8 +552,9 @@ BOOST_AUTO_TEST_CASE(settings_round_trip_unless_they_are_invalid) {
   BOOST_CHECK(*back == settings);
   for (const RunSettings& invalid :
        {RunSettings{.mode = Mode{2}}, RunSettings{.lambda = kUnknown},
-        RunSettings{.labels = {1, 1}}, RunSettings{.loss_interval = {}}})
+        RunSettings{.labels = {1, 1}}, RunSettings{.loss_interval = {}}}) {
     BOOST_TEST(!decode<RunSettings>(encode(invalid)));
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()

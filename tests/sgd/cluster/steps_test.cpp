@@ -28,9 +28,10 @@ struct Cluster : ToyMember {
         workers(run.spec().layout(), 1, settings.is_sync(), [] {}) {}
   void add_members(const std::vector<PeerId>& others) {
     std::vector<MemberView> members;
-    for (const PeerId id : others)
+    for (const PeerId id : others) {
       members.push_back(
           {.id = id, .start_time = id.bits, .name = "node" + std::to_string(id.bits)});
+    }
     local.peers().set_members(members, now);
     for (const PeerId id : others) send_heartbeat(id);
   }
@@ -174,13 +175,15 @@ BOOST_AUTO_TEST_CASE(rounds_have_the_configured_number_of_updates_and_the_last_r
   alone.start_workers();
   std::vector<std::uint64_t> lengths;
   alone.time_until<notice::StopOrdered>([&] {
-    if (alone.run.evaluator().is_busy())
+    if (alone.run.evaluator().is_busy()) {
       static_cast<void>(alone.run.evaluator().complete({alone.evaluation_number()}));
+    }
     alone.mode->on_tick(alone.now, alone.out);
     alone.drive_workers();
     if (!barrier.is_running() || !barrier.wait_for_round(0)) return;
-    while (const auto rows = barrier.next(0))
+    while (const auto rows = barrier.next(0)) {
       pending.add_scalar(SumsLayout::kUpdatesCell, rows->count);
+    }
     lengths.push_back(static_cast<std::uint64_t>(pending.unsent_scalar(SumsLayout::kUpdatesCell)));
     barrier.finish();
   });
@@ -297,8 +300,9 @@ BOOST_FIXTURE_TEST_CASE(the_lookahead_weights_other_members_by_their_rates, Clus
 BOOST_FIXTURE_TEST_CASE(the_applied_updates_correct_a_lookahead_from_old_heartbeats, Cluster) {
   add_members({3, 7, 12});
   feeder.start(now);
-  for (const PeerId id : std::vector<PeerId>{3, 7, 12})
+  for (const PeerId id : std::vector<PeerId>{3, 7, 12}) {
     send_heartbeat(id, [](Heartbeat& heartbeat) { heartbeat.running->rate = 10; });
+  }
   PendingDelta work(run.spec().layout());
   for (int i = 0; i <= 10; ++i) {
     work.add_scalar(SumsLayout::kUpdatesCell, 100);
@@ -326,8 +330,9 @@ BOOST_FIXTURE_TEST_CASE(a_member_has_at_most_its_share_of_rows_in_flight, Cluste
     std::int64_t rows = 0;
     for (drive_workers(); queue.pushed() > queue.popped(); drive_workers()) {
       PendingDelta& work = workers.pending;
-      while (const auto range = queue.pop())
+      while (const auto range = queue.pop()) {
         work.add_scalar(SumsLayout::kUpdatesCell, range->count);
+      }
       const std::int64_t more = work.unsent_scalar(SumsLayout::kUpdatesCell);
       mode->publish_rest(work, now, out);
       run.replica().sums().add({SumsLayout::kUpdatesCell, -more});  // the limit stays as it was

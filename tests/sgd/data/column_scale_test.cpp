@@ -14,8 +14,9 @@ namespace {
 /// Returns the scale of a column of `values`, measured on their sketch.
 ColumnScale measure(const std::vector<float>& values, const std::vector<float>& weights = {}) {
   ValueSketch column;
-  for (std::size_t row = 0; row < values.size(); ++row)
+  for (std::size_t row = 0; row < values.size(); ++row) {
     column.push_back({values[row], weights.empty() ? 1.0F : weights[row]});
+  }
   return measure_column_scale(compress_values(column, 2));
 }
 

@@ -68,8 +68,9 @@ inline RowBatch join_rows(const RowSelection& rows) {
     });
     all.rows.starts()[number + 1] = entry;
     all.label.push_back(batch.label[row]);
-    for (const ExtraLabel& extra : batch.find_extra_labels(row))
+    for (const ExtraLabel& extra : batch.find_extra_labels(row)) {
       all.extra_labels.push_back({number, extra.label});
+    }
     all.weight.push_back(batch.row_weight(row));
     all.name = batch.name;
     all.feature_count = std::max(all.feature_count, batch.feature_count);
@@ -161,8 +162,9 @@ inline std::string to_row_file(std::span<const RowBatch> batches, const HashedNa
 inline std::string to_unchecked_row_file(const RowBatch& rows) {
   std::string file = to_row_file({&rows, 1});
   file[offsetof(RowFileHeader, has_checksums)] = 0;
-  for (const std::size_t at : {sizeof(RowFileHeader) + sizeof(RowBlockSize), file.size() - 8})
+  for (const std::size_t at : {sizeof(RowFileHeader) + sizeof(RowBlockSize), file.size() - 8}) {
     file.replace(at, 8, 8, '\0');
+  }
   return file;
 }
 

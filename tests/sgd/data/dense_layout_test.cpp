@@ -78,8 +78,9 @@ BOOST_AUTO_TEST_CASE(dense_rows_take_four_bytes_per_value_and_have_exact_mean_sq
   const TrainingSet set = load_training(text, 2);
   BOOST_TEST(set.rows.matrix().entry_count() == kRows * (kColumns - 1));
   double squares = 0.0;
-  for (std::uint32_t row = 0; row < kRows; ++row)
+  for (std::uint32_t row = 0; row < kRows; ++row) {
     squares += std::pow(double{set.rows.values(row)[9]}, 2);
+  }
   BOOST_TEST(set.mean_square[9] == squares / kRows, boost::test_tools::tolerance(1e-6));
 }
 
@@ -109,8 +110,9 @@ BOOST_AUTO_TEST_CASE(test_rows_get_the_indices_of_the_training_rows_in_their_own
       const RowBatch source = valid(load(text, 2));
       std::vector<std::map<std::uint32_t, float>> expected(kRows);
       for (std::size_t row = 0; row < kRows; ++row) {
-        for (const auto& [id, value] : entries(source, row))
+        for (const auto& [id, value] : entries(source, row)) {
           expected[row][reference.encoding.index.to_index(id - 1)] = value * reference.factor();
+        }
       }
       for (const std::string& format : {text, arrays}) {
         const TrainingRows rows = valid(
@@ -136,23 +138,26 @@ BOOST_AUTO_TEST_CASE(each_value_is_centred_and_scaled_from_and_to_both_layouts) 
       row[2] += 7;
       for (auto& [index, value] : row) value *= encoding.scales[std::min(index, 3U)].factor;
     }
-    for (const std::string& format : {text, arrays})
+    for (const std::string& format : {text, arrays}) {
       BOOST_TEST((list_nonzeros(valid(encode_batches(valid(read_batches(format)), encoding,
                                                      {.threads = 2}))) == expected));
+    }
   }
 }
 
 BOOST_AUTO_TEST_CASE(long_rows_are_shuffled_like_short_ones) {
   const auto shuffle = [this](std::size_t columns) {
     std::vector<float> values;
-    for (int row = 1; row <= 100; ++row)
+    for (int row = 1; row <= 100; ++row) {
       values.insert(values.end(), columns, static_cast<float>(row));
+    }
     const TrainingSet set = load_training(
         write_file("X.npy", to_npy_bytes(values, "(100, " + std::to_string(columns) + ")")) + "," +
         write_file("y.npy", to_npy_bytes(std::vector(100, 1.0F), "(100,)")));
     std::vector<float> order;
-    for (std::size_t row = 0; row < 100; ++row)
+    for (std::size_t row = 0; row < 100; ++row) {
       order.push_back(set.rows.matrix().values(row).back() / set.factor());
+    }
     return order;
   };
   BOOST_TEST(shuffle(300) == shuffle(3));

@@ -234,8 +234,9 @@ BOOST_AUTO_TEST_CASE(plain_and_compressed_files_give_the_same_dataset, *expensiv
 std::vector<double> read_labels(const std::vector<TextSegment>& segments) {
   std::vector<double> labels;
   for (const TextSegment& segment : segments) {
-    for (LineReader reader(segment); const auto text = reader.next();)
+    for (LineReader reader(segment); const auto text = reader.next();) {
       std::ranges::copy(valid(parse_svmlight_lines(*text, "f")).label, std::back_inserter(labels));
+    }
   }
   return labels;
 }

@@ -108,8 +108,9 @@ BOOST_AUTO_TEST_CASE(a_selection_may_start_at_any_row) {
     HoldoutSelector whole(1.0 / 7);
     whole.count_next(first);
     HoldoutSelector part(1.0 / 7, first);
-    for (int row = 0; row < 100; ++row)
+    for (int row = 0; row < 100; ++row) {
       BOOST_TEST_REQUIRE(part.select_next() == whole.select_next());
+    }
   }
 }
 

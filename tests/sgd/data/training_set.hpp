@@ -60,8 +60,9 @@ inline TrainingSet prepare_training(Batches batches, unsigned threads = 1,
   }
   set.encoding.index = FeatureIndex::from_features(ids);
   std::vector<float> classes;
-  for (const ClassCount& count : summary.labels.classes)
+  for (const ClassCount& count : summary.labels.classes) {
     classes.push_back(static_cast<float>(count.label));
+  }
   if (classes.size() > 1) set.encoding.labels = {classes, summary.labels.is_multilabel};
   set.rows = encode_batches(std::move(batches), set.encoding, {.threads = threads}, limits).value();
   return set;

@@ -180,8 +180,9 @@ BOOST_AUTO_TEST_CASE(the_census_counts_observations_and_not_copies_or_units) {
   const auto distinct = [](std::size_t i) { return static_cast<float>(i); };
   const Eigen::MatrixXd once = random_matrix(1'000, 40);
   const Eigen::MatrixXd thrice = once.replicate(3, 1);
-  for (const float weight : {0.001F, 1.0F, 1e6F})
+  for (const float weight : {0.001F, 1.0F, 1e6F}) {
     BOOST_TEST(count(once, periodic, weight) == 1'000);
+  }
   BOOST_TEST(count(thrice, periodic, 1.0F) == 1'000);
   const auto with_typos = [&](std::size_t i) { return i < 30 ? -1.0F : periodic(i); };
   BOOST_TEST(count(thrice, with_typos, 1.0F) == 1'000);

@@ -48,8 +48,9 @@ double compute_objective(const Weights& weights, const TrainingRows& rows, const
 /// Returns Newton's method for a small problem, and otherwise L-BFGS.
 std::unique_ptr<SearchDirection> make_direction(LocalProblem& local) {
   const Problem& problem = local.problem;
-  if (local.plan.method == Method::kNewton)
+  if (local.plan.method == Method::kNewton) {
     return std::make_unique<Newton>(problem, local.loss, local.plan.hessian, problem.l2);
+  }
   return std::make_unique<Lbfgs>(local.loss,
                                  std::make_unique<DiagonalPreconditioner>(problem, local.loss),
                                  local.plan.max_pairs, problem.l2);
@@ -134,8 +135,9 @@ Eigen::VectorXd compute_two_loop_step(std::span<const LossPoint> points, double 
 /// Returns the result of a search whose trials come from `run_trial`.
 double search_lambda(LambdaTrial (*run_trial)(std::int32_t)) {
   std::vector trials{run_trial(LambdaSearch::kFirstStep)};
-  while (const auto step = LambdaSearch(trials, 0.0).find_next_step())
+  while (const auto step = LambdaSearch(trials, 0.0).find_next_step()) {
     trials.push_back(run_trial(*step));
+  }
   BOOST_TEST(trials.size() <= 18U);
   return LambdaSearch(trials, 0.0).interpolate_best_step();
 }
@@ -483,8 +485,9 @@ BOOST_AUTO_TEST_CASE(the_penalties_of_groups_survive_a_resume_from_any_request) 
     local.max_passes = whole.passes + 10;
     const Solution resumed = local.solve_from_zero(&last);
     BOOST_TEST(resumed.has_converged);
-    for (std::size_t j = 0; j < whole.weights.w.size(); ++j)
+    for (std::size_t j = 0; j < whole.weights.w.size(); ++j) {
       BOOST_TEST(std::abs(resumed.weights.w[j] - whole.weights.w[j]) < 0.005);
+    }
   }
 }
 

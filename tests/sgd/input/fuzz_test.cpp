@@ -169,8 +169,9 @@ std::string find_violation(const RowBatch& dataset) {
   for (std::size_t row = 0; row < dataset.row_count(); ++row) {
     const auto features = dataset.rows.features(row);
     if (!features.empty() && features.back() >= dataset.feature_count) return "too large a feature";
-    if (std::ranges::adjacent_find(features, std::greater_equal()) != features.end())
+    if (std::ranges::adjacent_find(features, std::greater_equal()) != features.end()) {
       return "no order";
+    }
   }
   return std::ranges::all_of(dataset.rows.all_values(), is_finite) ? ""
                                                                    : "a value that is not finite";
@@ -263,8 +264,9 @@ std::string encode_field(FuzzRandom& random, const std::string& field, CsvDialec
 /// Checks that `error` has a reason, and a position within `text`. Returns the violation, or "".
 std::string find_violation(const DataError& error, std::string_view text) {
   const auto breaks = std::ranges::count(text, '\n') + std::ranges::count(text, '\r');
-  if (std::cmp_greater(error.line, breaks + 1) || (error.line > 0 && error.column == 0))
+  if (std::cmp_greater(error.line, breaks + 1) || (error.line > 0 && error.column == 0)) {
     return "no such position: " + error.message();
+  }
   return error.reason.empty() || error.file.empty() ? "an error without a reason or a file" : "";
 }
 
@@ -308,8 +310,9 @@ BOOST_AUTO_TEST_CASE(find_whole_records_agrees_with_the_reader) {
       if (text[reader.offset() - 1] == '\n') expected = reader.offset();
     }
     if (whole == expected) return "";
-    if (reader.status() || reader.status().error().reason.starts_with("unterminated"))
+    if (reader.status() || reader.status().error().reason.starts_with("unterminated")) {
       return fmt::format("{} bytes; expected {}", whole, expected);
+    }
     // The prefix may include another syntax error, if reading it reports that error.
     CsvReader prefix(std::string_view(text).substr(0, whole), dialect);
     while (prefix.next()) {
@@ -329,8 +332,9 @@ BOOST_FIXTURE_TEST_CASE(mutated_csv_gives_valid_rows_or_a_well_formed_error, Tab
                           .label_kind = static_cast<LabelKind>(random.below(3)),
                           .has_intercept = random.one_in(2)};
     if (random.one_in(4)) options.crosses = {"a:c", "a:d", "a@4:d@month", "a@values"};
-    if (random.one_in(3))
+    if (random.one_in(3)) {
       options.has_auto_features = options.has_splines = options.has_char_ngrams = true;
+    }
     if (random.one_in(4)) options.columns = {{"a", ColumnKind::kNumeric}, {"d", ColumnKind::kDate}};
     if (random.one_in(8)) {
       options.csv.has_header = false;
@@ -345,10 +349,12 @@ BOOST_FIXTURE_TEST_CASE(mutated_csv_gives_valid_rows_or_a_well_formed_error, Tab
     const auto parsed = parse_recipe(format_recipe(recipe), "r");
     if (!parsed) return "a recipe does not read back: " + parsed.error().message();
     if (**parsed != recipe) return "a recipe reads back as another";
-    if (table->dataset.feature_count > FeatureLayout(recipe).first_hashed + 64)
+    if (table->dataset.feature_count > FeatureLayout(recipe).first_hashed + 64) {
       return "more features than the layout has";
-    if (std::string violation = find_violation(table->dataset); !violation.empty())
+    }
+    if (std::string violation = find_violation(table->dataset); !violation.empty()) {
       return violation;
+    }
     mutate(random, kCsvTokens, text);
     const auto later = convert_text(recipe, text);
     return later ? find_violation(later->rows) : find_violation(later.error(), text);
@@ -450,8 +456,9 @@ BOOST_FIXTURE_TEST_CASE(mutated_recipes_are_rejected_or_safe_to_use, Tables) {
   original.unweighted_features = {1, 50, UINT32_MAX};
   fuzz(3000, [&original](FuzzRandom& random) -> std::string {
     Recipe changed = original;
-    if (random.one_in(8))
+    if (random.one_in(8)) {
       std::get<NumericColumn>(changed.columns[0].reading).knots = {-1e300, 0, 1e-320, 7};
+    }
     std::string text = format_recipe(changed);
     for (int i = 0; i < 8; ++i) {  // Of two equal keys in an object, the last one counts.
       const std::size_t end = text.find('}', random.below(text.size()));

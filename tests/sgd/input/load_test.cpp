@@ -97,8 +97,9 @@ BOOST_AUTO_TEST_CASE(concurrently_read_compressed_files_keep_row_order_and_first
   std::string all;
   for (int file = 0; file < 8; ++file) {
     std::string text;  // the first file takes longest
-    for (int row = 0; row < (file == 0 ? 20'000 : file - 1); ++row)
+    for (int row = 0; row < (file == 0 ? 20'000 : file - 1); ++row) {
       text += std::to_string(file) + " 1:1\n";
+    }
     write_file(std::to_string(file), gzip(text));
     all += text;
   }

@@ -43,8 +43,9 @@ struct SmallJob {
   [[nodiscard]] std::string_view find_reason(
       const std::vector<std::pair<unsigned, double>>& losses) const {
     std::vector<HistoryPoint> history;
-    for (const auto& [updates, loss] : losses)
+    for (const auto& [updates, loss] : losses) {
       history.push_back({.updates = updates, .test_loss = loss});
+    }
     const auto reason = find_stop_reason(spec, {history.back().updates}, history);
     return reason ? to_string(*reason) : "";
   }
@@ -52,9 +53,10 @@ struct SmallJob {
   [[nodiscard]] std::string find_advice(const std::vector<std::pair<double, double>>& losses,
                                         const Metrics& metrics = {}) const {
     std::vector<HistoryPoint> history;
-    for (const auto& [train, test] : losses)
+    for (const auto& [train, test] : losses) {
       history.push_back(
           {.updates = 100 * (history.size() + 1), .train_loss = train, .test_loss = test});
+    }
     return advise(spec, {.metrics = metrics}, history, StopReason::kEpochs).value_or("");
   }
 
@@ -108,8 +110,9 @@ BOOST_AUTO_TEST_CASE(a_coordinator_without_rows_finalizes_from_the_answers_for_u
   StepwiseEvaluation::Step step = coordinator.advance(std::nullopt);
   while (const auto* request = std::get_if<ReduceRequest>(&step)) {
     ReduceAnswer total;
-    for (const Partition& part : {Partition{0, 7}, Partition{7, 93}})
+    for (const Partition& part : {Partition{0, 7}, Partition{7, 93}}) {
       total.add(answer_reduction(*request, spec, spec.rule(), {&set.rows}, {&part, 1}, {}).value());
+    }
     step = coordinator.advance(std::move(total));
   }
   const auto& result = std::get<EvaluationReport>(step);

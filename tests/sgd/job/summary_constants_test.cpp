@@ -113,8 +113,9 @@ void check_standardization(const RunConstants& merged, const RowBatch& whole, bo
 
 BOOST_AUTO_TEST_CASE(sorted_shards_get_the_column_scales_of_the_whole_table) {
   const SourceRows table = make_sorted_table();
-  for (const bool bias : {true, false})
+  for (const bool bias : {true, false}) {
     check_standardization(table.merge(bias), table.whole(), bias);
+  }
   BOOST_TEST(list_damped_features(table.merge()).size() == 1U);
 }
 
@@ -124,8 +125,9 @@ BOOST_AUTO_TEST_CASE(outliers_in_all_columns_do_not_shrink_the_other_rows) {
   for (std::size_t row = 0; row < kTableRows; ++row) {
     const double size = row % 1000 == 0 ? 1e4 : 1;
     std::string& line = table.lines.emplace_back(std::to_string(row % 2));
-    for (const char* id : {" 1:", " 2:", " 3:"})
+    for (const char* id : {" 1:", " 2:", " 3:"}) {
       line += id + format_number(static_cast<float>(size * draw_noise(engine)));
+    }
   }
   const RunConstants merged = table.merge();
   BOOST_TEST(merged.outliers.size() == 3U);
@@ -150,8 +152,9 @@ BOOST_AUTO_TEST_CASE(skewed_columns_get_the_scale_of_the_median_row) {
 
 BOOST_AUTO_TEST_CASE(sample_weights_count_in_scales_class_shares_and_the_mean_weight) {
   SourceRows table = make_sorted_table();
-  for (std::size_t row = 0; row < kTableRows; ++row)
+  for (std::size_t row = 0; row < kTableRows; ++row) {
     table.weights.push_back(row < 100 ? 1.0F : row < 2000 ? static_cast<float>(row % 3) : 8.0F);
+  }
   const RunConstants merged = table.merge();
   check_standardization(merged, table.whole(), true);
   BOOST_TEST(merged.mean_weight == table.decide().mean_weight, tolerance(1e-12));
@@ -182,10 +185,12 @@ BOOST_AUTO_TEST_CASE(text_keeps_its_columns_and_gets_the_scale_of_the_median_row
   SourceRows text;
   for (std::size_t row = 0; row < kTableRows; ++row) {
     std::string line = row % 4 == 0 ? "1" : "-1";
-    for (std::uint32_t word = 0; word < 10; ++word)
+    for (std::uint32_t word = 0; word < 10; ++word) {
       line += " " + std::to_string(1 + 500 * word + engine() % 40) + (row < 100 ? ":4" : ":1");
-    for (const std::size_t rare : {5000 + row, 10'000 + row})
+    }
+    for (const std::size_t rare : {5000 + row, 10'000 + row}) {
       line += " " + std::to_string(rare) + ":1";
+    }
     text.lines.push_back(line);
   }
   const RunConstants merged = text.merge();
@@ -219,8 +224,9 @@ BOOST_AUTO_TEST_CASE(shards_of_skewed_targets_get_the_target_statistics_of_the_w
 
 BOOST_AUTO_TEST_CASE(sorted_shards_of_large_targets_keep_all_digits_under_a_common_offset) {
   SourceRows table{.kind = LabelKind::kRegression};
-  for (std::size_t row = 0; row < kTableRows; ++row)
+  for (std::size_t row = 0; row < kTableRows; ++row) {
     table.lines.push_back(std::to_string(1'800'000'000 + row) + " 1:1");
+  }
   const RunConstants merged = table.merge();
   BOOST_TEST(std::abs(merged.labels.offset + merged.target_stats.mean - 1'800'001'499.5) < 1e-3);
   const double target = encode_for_run(table.read(7, 8), merged).value().target(0);
@@ -231,8 +237,9 @@ BOOST_AUTO_TEST_CASE(sorted_shards_of_large_targets_keep_all_digits_under_a_comm
 BOOST_AUTO_TEST_CASE(the_labels_of_all_shards_together_decide_the_task) {
   const auto make_table = [](std::size_t first_label, std::size_t labels) {
     SourceRows table{.kind = LabelKind::kGuess};
-    for (std::size_t row = 0; row < kTableRows; ++row)
+    for (std::size_t row = 0; row < kTableRows; ++row) {
       table.lines.push_back(std::to_string(first_label + row * labels / kTableRows) + " 1:1");
+    }
     return table;
   };
   // No shard has enough of these years to take them for numbers.
@@ -253,8 +260,9 @@ BOOST_AUTO_TEST_CASE(segments_get_the_column_scales_of_the_whole_table) {
   std::vector<DataSummary> summaries;
   for (const std::size_t member : {0U, 1U, 2U}) {
     Batches batches;
-    for (std::size_t first = 250 * member; first < kTableRows; first += 750)
+    for (std::size_t first = 250 * member; first < kTableRows; first += 750) {
       batches.push_back(table.read(first, first + 250));
+    }
     summaries.push_back(
         valid(summarize_rows(RowSelection(batches), LabelKind::kGuess, 2, /*share=*/1.0 / 3)));
   }

@@ -170,9 +170,10 @@ BOOST_AUTO_TEST_CASE(passes_in_single_precision_give_nearly_the_same_sums) {
         request.computes_in_floats = true;
         const PassSums actual = local.sum_partitions(request);
         BOOST_TEST(max_difference(actual.scalars, expected.scalars) < 1e-3);
-        for (std::size_t i = 0; i < expected.vectors.size(); ++i)
+        for (std::size_t i = 0; i < expected.vectors.size(); ++i) {
           BOOST_TEST(max_difference(to_eigen(actual.vectors[i]), to_eigen(expected.vectors[i])) <
                      5e-4);
+        }
       }
     }
   }

@@ -108,8 +108,9 @@ BOOST_AUTO_TEST_CASE_TEMPLATE(a_nan_score_gives_a_nan_loss, LossType, LossTypes)
     BOOST_TEST(std::isnan(LossType().evaluate(static_cast<float>(target), std::nanf("")).value));
   }
   if constexpr (!LossType::kTraits.is_regression()) {
-    for (const std::uint32_t label : {0U, 1U, 2U})
+    for (const std::uint32_t label : {0U, 1U, 2U}) {
       BOOST_TEST(std::isnan(ClassResults<double>(LossType(), {1, NAN, 0}, {label}).values[0]));
+    }
   }
 }
 
@@ -129,8 +130,9 @@ BOOST_AUTO_TEST_CASE_TEMPLATE(multiclass_derivatives_match_differences, LossType
   for (const LossType loss : {LossType(), round_corners<LossType>(1.0)}) {
     for (const std::size_t classes : {3U, 19U}) {
       std::vector<double> scores;
-      while (scores.size() < labels.size() * classes)
+      while (scores.size() < labels.size() * classes) {
         scores.push_back(1.5 * std::sin(1.0 + 1.7 * static_cast<double>(scores.size())));
+      }
       const ClassResults at(loss, scores, labels);
       const ClassResults single(loss, std::vector<float>(scores.begin(), scores.end()), labels);
       for (std::size_t i = 0; i < scores.size(); ++i) {

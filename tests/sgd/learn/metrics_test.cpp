@@ -66,8 +66,9 @@ BOOST_AUTO_TEST_CASE(a_sample_of_predictions_is_small_and_covers_all_chunks) {
   }
   const std::vector<PredictedValue> values = compute_metrics(all).predictions;
   BOOST_TEST(values.size() <= kMaxSampledPredictions);
-  for (int chunk = 0; chunk < 20; ++chunk)
+  for (int chunk = 0; chunk < 20; ++chunk) {
     BOOST_TEST(std::ranges::count(values, PredictedValue{1.0 * chunk, 0.0}) >= 10);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(roc_auc_is_the_fraction_of_ordered_pairs_with_ties_counted_half) {

@@ -45,8 +45,9 @@ BOOST_AUTO_TEST_CASE(rows_are_divided_evenly_and_assigned_once) {
     BOOST_TEST(!barrier.is_running());
     BOOST_TEST(barrier.untrained_rows().empty());
     for (const RowRange& range : rows) {
-      for (std::uint32_t row = 0; row < range.count; ++row)
+      for (std::uint32_t row = 0; row < range.count; ++row) {
         BOOST_TEST(seen[range.first + row] == 1);
+      }
     }
   }
 }

@@ -31,8 +31,9 @@ std::vector<T> draw_integers(std::size_t count, std::mt19937& random) {
 TrainingRows make_rows_of_all_lengths(std::uint32_t features, std::mt19937& random) {
   std::vector<Entries> rows(features + 1);
   for (std::uint32_t i = 0; i <= features; ++i) {
-    for (const float value : draw_integers<float>(i * 7 % (features + 1), random))
+    for (const float value : draw_integers<float>(i * 7 % (features + 1), random)) {
       rows[i].emplace_back((i + rows[i].size()) % features, value);
+    }
   }
   return make_rows(rows, RowLabels(std::vector(rows.size(), 1.0F)), features);
 }

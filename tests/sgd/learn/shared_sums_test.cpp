@@ -26,8 +26,9 @@ BOOST_AUTO_TEST_CASE(adding_a_span_equals_adding_its_deltas_one_by_one) {
       deltas.push_back({cell, static_cast<std::int64_t>(random() % 200'001) - 100'000});
     }
     std::vector<std::uint32_t> before;
-    for (std::uint32_t b = 0; b < kLayout.tile_count(); ++b)
+    for (std::uint32_t b = 0; b < kLayout.tile_count(); ++b) {
       before.push_back(many.gradient_sums()->version(b));
+    }
     for (const CellDelta& delta : deltas) one.add(delta);
     many.add(deltas);
     BOOST_TEST(one.digest() == many.digest());

@@ -26,8 +26,9 @@ BOOST_AUTO_TEST_CASE(duplicates_and_numbers_past_the_window_cannot_be_inserted) 
   SeqWindow window;
   window.insert(1);
   window.insert(3);
-  for (const std::uint64_t seq : {1U, 3U})
+  for (const std::uint64_t seq : {1U, 3U}) {
     BOOST_TEST((window.contains(seq) && !window.can_insert(seq)));
+  }
   BOOST_TEST(window.can_insert(2));
   BOOST_TEST(window.can_insert(1 + SeqWindow::kSize));
   BOOST_TEST(!window.can_insert(2 + SeqWindow::kSize));

@@ -16,8 +16,9 @@ class SamplerCluster {
  public:
   SamplerCluster(std::uint64_t rows, std::size_t members) : rows_(rows) {
     for (std::uint64_t key = 0; key < members; ++key) participants_[key] = {};
-    for (std::uint64_t key = 0; key < members; ++key)
+    for (std::uint64_t key = 0; key < members; ++key) {
       start(key, BlockCounts(BlockSampler::count_blocks(rows)));
+    }
   }
 
   /// Trains one member on its next block. The other members learn of it in exchange_deltas().
@@ -40,8 +41,9 @@ class SamplerCluster {
       }
     }
     std::uint64_t open = counts().end_epoch();
-    for (auto& [key, member] : members_)
+    for (auto& [key, member] : members_) {
       open = std::min(open, participants_[key].epoch = member.sampler.epoch());
+    }
     for (auto& [key, member] : members_) {
       member.sampler.set_participants(participants_);
       member.sampler.claim_leftovers(member.counts, [&, self = key](std::uint64_t epoch) {

@@ -35,8 +35,9 @@ BOOST_AUTO_TEST_CASE(only_batches_with_values_decide_the_type) {
                    encode_frame_file({encode_arrow_batch(2, {other, label}),
                                       encode_arrow_batch(2, {numbers, label})}));
   };
-  for (const WireColumn& empty : {make_string_column("x", {"", "NA"}), WireColumn{"x", "n"}})
+  for (const WireColumn& empty : {make_string_column("x", {"", "NA"}), WireColumn{"x", "n"}}) {
     BOOST_TEST(valid(fit_with(empty)).notes.at(0) == "numeric columns: x");
+  }
   BOOST_TEST(error_message(fit_with(make_string_column("x", {"1.5", "2"})))
                  .contains("column \"x\" has strings or categories in "));
 }

@@ -32,8 +32,9 @@ inline WireColumn make_string_column(std::string name, const std::vector<std::st
                                      WriterType type = WriterType::kString) {
   WireColumn column{std::move(name), "u", type};
   std::vector<std::int32_t> offsets{0};
-  for (const std::string& text : texts)
+  for (const std::string& text : texts) {
     offsets.push_back(static_cast<std::int32_t>((column.values += text).size()));
+  }
   column.offsets = to_buffer(offsets);
   return column;
 }

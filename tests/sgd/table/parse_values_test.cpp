@@ -146,11 +146,13 @@ BOOST_AUTO_TEST_CASE(durations_are_seconds) {
                                                            {"1 day", 86'400},
                                                            {"2 days 01:30:00", 178'200},
                                                            {"-1 days +23:00:00", -3600}};
-  for (const auto& [text, seconds] : durations)
+  for (const auto& [text, seconds] : durations) {
     BOOST_TEST(parse_seconds(text).value_or(0) == seconds, text);
+  }
   for (const std::string& text :
-       split_words("|5|P|PT|P1M|PT5|PTS|PTinfS|a day|2 days ago|01:30", '|'))
+       split_words("|5|P|PT|P1M|PT5|PTS|PTinfS|a day|2 days ago|01:30", '|')) {
     BOOST_TEST(!parse_seconds(text).has_value(), text);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(ambiguous_text_is_not_a_date) {

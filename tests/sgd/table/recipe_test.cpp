@@ -39,8 +39,9 @@ NamedRow name_entries(const LoadedTable& table, const RowBatch& dataset, std::si
 // The buckets come from scikit-learn 1.9: HashingVectorizer(n_features=1024, ngram_range=(1, 2)).
 BOOST_AUTO_TEST_CASE(common_terms_of_a_long_text_match_scikit_learn) {
   std::string text;
-  for (int i = 0; i < 5; ++i)
+  for (int i = 0; i < 5; ++i) {
     text += "1\tThe cat sat; the cat ran.\n-1\tA dog sat\n1\tDogs and cats_2 ran ran\n";
+  }
   const Recipe recipe = fit_text(text, {.hash_bits = 10, .ngrams = 2}).recipe;
   const double own = std::log(16.0 / 6) + 1;
   const double shared = std::log(16.0 / 11) + 1;  // "sat" and "ran"
@@ -254,8 +255,9 @@ BOOST_AUTO_TEST_CASE(a_value_is_found_after_it_was_rounded_to_a_float_but_a_code
   BOOST_TEST((Factor{0, FactorView::kBins, 4, factor.points}.find_level(0.7F) == 2U));
   BOOST_TEST(factor.find_level(1e9) == 2U);
   BOOST_TEST(factor.find_level(kMissingNumber) == 3U);
-  for (const double unseen : {0.0, 0.5, 1e9 + 1})
+  for (const double unseen : {0.0, 0.5, 1e9 + 1}) {
     BOOST_TEST(factor.find_level(unseen) == Factor::kNoLevel);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(pieces_of_words_keep_their_punctuation_and_whole_characters) {
@@ -440,8 +442,9 @@ BOOST_AUTO_TEST_CASE(an_invalid_recipe_is_rejected_with_the_field) {
   check_column("mean", NumericColumn{{.mean = std::nan("")}});
   check_column("range", DateColumn{{.range = NumberRange{0, 1e9}}});
   check_column("categories", CategoricalColumn{{"a", "a"}});
-  for (const auto& knots : {std::vector<double>{1, 2}, {1, 2, 2}, {-1e308, 0, 1e308}})
+  for (const auto& knots : {std::vector<double>{1, 2}, {1, 2, 2}, {-1e308, 0, 1e308}}) {
     check_column("knots", NumericColumn{.knots = knots});
+  }
 }
 
 BOOST_AUTO_TEST_CASE(recipe_round_trips) {

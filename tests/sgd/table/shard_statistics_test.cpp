@@ -48,8 +48,9 @@ Strings make_lines(int rows, std::mt19937& random) {
   for (const auto& [name, make] : kColumnMakers) {
     const char* const end = name == "label" ? "\n" : ",";
     lines[0] += name + end;
-    for (int row = 0; row < rows; ++row)
+    for (int row = 0; row < rows; ++row) {
       lines[static_cast<std::size_t>(row) + 1] += make(row, static_cast<unsigned>(random())) + end;
+    }
   }
   return lines;
 }
@@ -102,10 +103,11 @@ BOOST_AUTO_TEST_CASE(uneven_and_sorted_shards_get_the_recipe_of_one_machine) {
     std::mt19937 random(seed);
     Strings lines = make_lines(200 + static_cast<int>(seed), random);
     if (seed % 3 == 1) std::shuffle(lines.begin() + 1, lines.end(), random);
-    if (seed % 3 == 2)
+    if (seed % 3 == 2) {
       std::ranges::sort(lines.begin() + 1, lines.end(), {}, [](const std::string& line) {
         return std::string(line.rbegin(), line.rend());
       });
+    }
     Strings paths;
     for (std::size_t first = 1; first < lines.size();) {
       const std::size_t rows =

@@ -39,8 +39,9 @@ BOOST_AUTO_TEST_CASE(large_table_is_read_again_only_if_it_contradicts_its_sample
   const std::string path = write_file("large.csv", make_large_table());
   const TableSample sample = valid(sample_table(TableInput(path), {}));
   BOOST_TEST(!sample.is_complete);
-  for (const TableChunk& chunk : sample.chunks)
+  for (const TableChunk& chunk : sample.chunks) {
     BOOST_TEST_REQUIRE(!chunk.text.view().contains("other"));
+  }
 
   // Ignoring the other columns leaves one contradiction at a time.
   const auto load_without = [&path](const std::string& label, const Strings& ignored) {
@@ -48,8 +49,9 @@ BOOST_AUTO_TEST_CASE(large_table_is_read_again_only_if_it_contradicts_its_sample
                           .hash_bits = 8,
                           .label_column = label,
                           .columns = {{"padding", ColumnKind::kIgnored}}};
-    for (const std::string& name : ignored)
+    for (const std::string& name : ignored) {
       options.columns.emplace_back(name, ColumnKind::kIgnored);
+    }
     LoadedTable table = valid(load_table(path, {.fitting = options}, 2));
     BOOST_TEST_REQUIRE(table.dataset.row_count() == kPaddedRows + kUnusualRows);
     return table;

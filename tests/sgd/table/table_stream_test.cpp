@@ -119,8 +119,9 @@ BOOST_AUTO_TEST_CASE(chunks_of_any_size_hold_whole_records) {
     TableFileReader reader(file, {path, 0, kQuotedBreaks.size()}, bytes);
     std::string found;
     while (const auto chunk = reader.next()) {
-      for (RecordCursor records(*chunk); records.next();)
+      for (RecordCursor records(*chunk); records.next();) {
         found += fmt::format("{}@{} ", records.fields()[1], records.line());
+      }
     }
     BOOST_TEST(found == "1@2 2@3 3@6 4@9 5@11 ", bytes << " bytes: " << found);
   }

@@ -49,8 +49,9 @@ inline Result<LoadedTable> load_table(const std::string& path, SourceOptions opt
       static_cast<int>(progress.total_bytes / std::ranges::max((*source)->segment_bytes()));
   const auto features = make_consecutive_features(table.dataset.feature_count);
   for (FeatureDescription& feature :
-       describe_features(table.recipe, features.span(), findings.names))
+       describe_features(table.recipe, features.span(), findings.names)) {
     table.names.push_back(std::move(feature.name));
+  }
   return table;
 }
 

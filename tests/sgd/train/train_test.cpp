@@ -30,8 +30,9 @@ BOOST_AUTO_TEST_CASE(a_model_is_trained_and_predicts_with_the_headers_of_sgd_alo
   const LinearModel model = to_linear_model(trained.state, spec, trained.rule);
 
   MetricSums sums;
-  for (const RowBatch& batch : read("synth:rcv1?n=1000&part=test"))
+  for (const RowBatch& batch : read("synth:rcv1?n=1000&part=test")) {
     sums += Predictor(model).predict(batch, PredictionFormat::kLabels, [](auto&) {})->metrics;
+  }
   BOOST_TEST(trained.evaluation.solution->has_converged);
   BOOST_TEST(compute_metrics(sums).accuracy() > 0.85);
 }

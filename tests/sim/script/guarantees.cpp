@@ -85,8 +85,9 @@ double max_lost_updates(SimCluster& cluster, const sgd::RunSpec& spec) {
   double lost = 0;
   for (std::size_t i = 0; i < cluster.size(); ++i) {
     const sgd::Run& run = cluster.run(i);
-    if (std::ranges::count(cluster.up_nodes(), i) > 0 || run.has_left() || run.final_record())
+    if (std::ranges::count(cluster.up_nodes(), i) > 0 || run.has_left() || run.final_record()) {
       continue;
+    }
     if (run.spec() != nullptr && run.spec()->id == spec.id && is_at_limit(run)) lost += window;
   }
   return lost;
@@ -102,11 +103,13 @@ void check_rows(SimCluster& cluster, const SimNode& node) {
   const auto visits = count_visits(cluster, spec.id);
   guarantee(spec.settings.is_sharded ? visits.size() >= spec.settings.expect : visits.size() == 1,
             node, "succeeds on " + std::to_string(visits.size()) + " files");
-  if (const auto& own = node.process.files.train)
+  if (const auto& own = node.process.files.train) {
     guarantee(visits.contains(*own), node, "succeeds without its own rows");
+  }
   std::uint64_t trained = 0;
-  for (const auto& [file, counts] : visits)
+  for (const auto& [file, counts] : visits) {
     trained += file.rows - static_cast<std::uint64_t>(std::ranges::count(counts, 0U));
+  }
   const bool has_full_epoch = spec.max_updates() >= static_cast<double>(spec.constants.rows);
   guarantee(!has_full_epoch || trained >= spec.constants.rows, node,
             "succeeds on only " + std::to_string(trained) + " rows");

@@ -41,8 +41,9 @@ std::vector<Script> parse_scripts(std::istream& file) {
       input.push_back(line);
     }
   }
-  if (!input.empty())
+  if (!input.empty()) {
     throw std::runtime_error("the file must end with ---- and the expected output");
+  }
   return scripts;
 }
 
@@ -70,8 +71,9 @@ Lines split_text(std::string_view text, std::string_view separator) {
 
 std::size_t count_choices(std::string_view line) {
   std::size_t count = 1;
-  for (auto open = line.find('{'); open != line.npos; open = line.find('{', open + 1))
+  for (auto open = line.find('{'); open != line.npos; open = line.find('{', open + 1)) {
     count = std::max(count, parse_choices(line, open).size());
+  }
   return count;
 }
 

@@ -68,10 +68,12 @@ int find_exit_code(const SimNode& node) {
   const sgd::Run& run = node.core.run();
   int cause = daemon::kDone;
   if (node.leave_cause == LeaveCause::kRefused) cause = daemon::kRefused;
-  if (node.leave_cause == LeaveCause::kTimedOut)
+  if (node.leave_cause == LeaveCause::kTimedOut) {
     cause = run.joined() ? daemon::kIncomplete : daemon::kRefused;
-  if (node.leave_cause == LeaveCause::kSignal && run.options().is_trainer)
+  }
+  if (node.leave_cause == LeaveCause::kSignal && run.options().is_trainer) {
     cause = daemon::kTerminated;
+  }
   return run.outcome() ? daemon::choose_exit_code(*run.outcome(), cause) : cause;
 }
 
@@ -107,8 +109,9 @@ Lines ScriptRunner::run_step(const Lines& input) {
   Lines output;
   if (std::exchange(shows_messages_, false)) output = split_text(messages_.text(), "\n");
   if (const auto first = std::exchange(first_shown_transition_, std::nullopt)) {
-    for (const std::string& line : std::span(transitions_).subspan(*first))
+    for (const std::string& line : std::span(transitions_).subspan(*first)) {
       output.push_back("  " + line);
+    }
   }
   if (!variant_.is_as_written()) output.clear();
   for (const auto& [name, machine] : machines_) {
@@ -136,8 +139,9 @@ void ScriptRunner::run_command(const Words& words) {
     throw std::runtime_error("unknown or incomplete command: " + verb);
   } else if (verb == "start" || verb == "restart") {
     if (verb == "restart") run_node_command("kill", words[1]);
-    if (verb == "start")
+    if (verb == "start") {
       find_or_add_machine(words[1]).command_line.assign(words.begin() + 2, words.end());
+    }
     start(words[1]);
   } else if (verb == "run") {
     run_for(parse_time(words[1]));
@@ -179,9 +183,10 @@ void ScriptRunner::run_until(const Words& words) {
   if (words == Words{"any"}) {
     // Each process can still pass through all states after its present state.
     counts_.moments = 1;
-    for (const std::size_t i : cluster_.up_nodes())
+    for (const std::size_t i : cluster_.up_nodes()) {
       counts_.moments +=
           kStateNames.size() - 1 - static_cast<std::size_t>(cluster_.run(i).lifecycle().state());
+    }
     const std::size_t end = transitions_.size() + variant_.moment;
     advance([&] { return transitions_.size() >= end; }, 10s);
     if (variant_.seed != 0) run_for(random_() % 20 * 1ms);
@@ -193,9 +198,10 @@ void ScriptRunner::run_until(const Words& words) {
     const Machine& machine = find_or_add_machine(name);
     if (!advance(
             [&] { return machine.state >= static_cast<std::size_t>(wanted - kStateNames.begin()); },
-            kUntilTimeout))
+            kUntilTimeout)) {
       throw std::runtime_error(name + " does not reach " + words.back() + ", but is " +
                                describe(machine));
+    }
   }
 }
 
@@ -220,16 +226,18 @@ void ScriptRunner::start_in_some_order(std::vector<Words> starts) {
     orders *= starts.size();
     run_command(*next);
     starts.erase(next);
-    if (!starts.empty())
+    if (!starts.empty()) {
       run_for(variant_.seed == 0 ? 20ms : std::array{0ms, 2ms, 300ms}[random_() % 3]);
+    }
   }
   counts_.orders = std::max(counts_.orders, orders);
 }
 
 void ScriptRunner::start(const std::string& name) {
   Machine& machine = find_or_add_machine(name);
-  if (machine.process && cluster_.is_up(*machine.process))
+  if (machine.process && cluster_.is_up(*machine.process)) {
     throw std::runtime_error(name + " is already running");
+  }
   SimProcess process{.name = name, .address = machine.address, .seeds = machine.saved_peers};
   if (variant_.has_reversed_clocks) process.clock_offset = -2 * (cluster_.now() - started_at_);
   Words arguments;
@@ -243,8 +251,9 @@ void ScriptRunner::start(const std::string& name) {
     }
   }
   const bool states_job = daemon::make_run_options(parse_node_options(arguments)).states_job();
-  if (variant_.is_sync && states_job && std::ranges::count(arguments, "--mode") == 0)
+  if (variant_.is_sync && states_job && std::ranges::count(arguments, "--mode") == 0) {
     arguments.emplace_back("--mode=sync");
+  }
   const daemon::Options& options = parse_node_options(arguments);
   process.run = daemon::make_run_options(options);
   process.run.default_seed = random_();
@@ -289,8 +298,9 @@ void ScriptRunner::supervise(const std::string& name, Machine& machine) {
   const std::size_t state =
       node.is_up ? static_cast<std::size_t>(run.lifecycle().state()) : kExited;
   const bool has_changed = std::exchange(machine.state, state) != state;
-  if (has_changed)
+  if (has_changed) {
     add_to_journal(transitions_.emplace_back(name + " -> " + std::string(kStateNames[state])));
+  }
   if (machine.is_killed) return;
   const bool is_final = !node.is_up || run.phase() == sgd::Phase::kDone;
   if (machine.checkpoint_interval) save_state_if_due(machine, has_changed);
@@ -307,8 +317,9 @@ void ScriptRunner::save_state_if_due(Machine& machine, bool has_new_state) {
   if (run.joined()) machine.checkpoint = cluster_.checkpoint(*machine.process);
   if (run.peers().empty()) return;
   machine.saved_peers.clear();
-  for (const auto& [id, peer] : run.peers())
+  for (const auto& [id, peer] : run.peers()) {
     machine.saved_peers.push_back(machines_.at(peer.name).address);
+  }
 }
 
 // ── Output ──

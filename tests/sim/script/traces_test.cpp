@@ -27,14 +27,16 @@ VariantCounts check_variant(const Script& script, const Variant& variant) {
     // Indented lines come from `show`. They depend on timing, so they hold for one variant only.
     Lines expected;
     for (const std::string& line : step.expected) {
-      if (variant.is_as_written() || !line.starts_with(' '))
+      if (variant.is_as_written() || !line.starts_with(' ')) {
         expected.push_back(apply_choice(line, variant.choice));
+      }
     }
     try {
       const Lines output = runner.run_step(step.input);
-      if (!std::ranges::equal(expected, output, matches_line))
+      if (!std::ranges::equal(expected, output, matches_line)) {
         throw std::runtime_error("expected:" + join_lines(expected) +
                                  "\nbut got:" + join_lines(output));
+      }
     } catch (const std::runtime_error& error) {
       throw std::runtime_error(std::to_string(step.line) + ": " + variant.describe() + '\n' +
                                error.what() + "\nafter:" + join_lines(runner.journal()));
@@ -47,8 +49,9 @@ VariantCounts check_variant(const Script& script, const Variant& variant) {
 std::vector<Variant> list_base_variants(std::size_t choices) {
   std::vector<Variant> variants;
   for (std::size_t choice = 0; choice < choices; ++choice) {
-    for (const bool is_sync : {false, true})
+    for (const bool is_sync : {false, true}) {
       variants.push_back({.is_sync = is_sync, .choice = choice});
+    }
   }
   return variants;
 }
