@@ -1,3 +1,5 @@
+// The kernels for AVX2 and FMA. kernel_table.hpp explains why the order of the includes matters.
+
 #if defined(__x86_64__)
 #include <immintrin.h>
 
@@ -24,7 +26,7 @@
 #endif
 
 #include "sgd/learn/kernels/block_body.hpp"
-#include "sgd/learn/kernels/sgd_loop.hpp"
+#include "sgd/learn/kernels/kernel_table.hpp"
 #include "sgd/learn/kernels/sparse_dot_x86.hpp"
 
 namespace hogwild::sgd {
@@ -38,7 +40,7 @@ struct Avx2 : X86DotProducts {
   static void load_sums(const std::int32_t* from, std::int32_t* to) {
     for (std::size_t i = 0; i < kTileSize; i += 8) {
       __m256i sums = _mm256_loadu_si256(reinterpret_cast<const __m256i*>(from + i));
-      asm volatile("" : "+x"(sums));  // forces a single load, so that all uses see one value
+      asm volatile("" : "+x"(sums));  // This forces a single load, so all uses see one value.
       _mm256_storeu_si256(reinterpret_cast<__m256i*>(to + i), sums);
     }
   }

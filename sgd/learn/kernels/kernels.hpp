@@ -11,12 +11,13 @@
 // it updates. The kernels take no locks, and allocate only for their first dense rows and for very
 // large products.
 //
-// sgd_loop.hpp has the loops as templates. portable.cpp and avx2.cpp instantiate them, and
+// sgd_loop.hpp has the first loop, below its formula, and tile_exchange.hpp has the second. Both
+// are templates, which portable.cpp and avx2.cpp instantiate through kernel_table.hpp.
 // get_kernels() returns the function table for the CPU at run time.
 //
-// This is the only folder of the learner that knows how rows are stored. row_groups.hpp has what
-// training does with sparse and with dense rows. Evaluation and the exact passes work on blocks of
-// rows: row_block.hpp has their products, and block_loss.hpp their losses, with the loops in
+// This is the only folder of the learner that knows how rows are stored. row_groups.hpp has the
+// products and updates of sparse and of dense rows. Evaluation and the exact passes work on blocks
+// of rows: row_block.hpp has their products, and block_loss.hpp their losses, with the loops in
 // block_body.hpp. For dense rows, all of them call Eigen through dense_products.hpp.
 //
 // Symbols, in addition to those in sgd/learn/rule/update_rule.hpp:
@@ -79,9 +80,9 @@ struct WindowParams {
   float inverse_mean_weight = 1.0F;       ///< 1 / the mean sample weight.
   double threshold = 0.0;                 ///< The L1 threshold, `l1` times the updates so far.
   double l1 = 0.0;                        ///< The L1 strength λ₁; 0 turns thresholding off.
-  /// The factor θ of the first row's gradient. weight_after() limits its range.
-  double weight = 1.0;
-  double weight_decrement = 0.0;  ///< The decrease of `weight` per row.
+  /// The decay of the first row, before decay_after() limits its range.
+  double decay = 1.0;
+  double decay_decrement = 0.0;  ///< The decrease of `decay` per row.
   /// The limit at which the weighted derivative of the loss is clipped. It applies only if
   /// LossTraits::has_linear_gradient.
   float max_gradient = std::numeric_limits<float>::max();
@@ -95,14 +96,15 @@ struct WindowParams {
   explicit WindowParams(std::uint32_t outputs)
       : bias(outputs), bias_step(outputs), class_weight(outputs) {}
 
-  /// The weight of the last rows of a run. With less, their gradients would be rounded away, and a
-  /// run of one epoch would not learn from every row.
-  static constexpr double kMinWeight = 1.0 / 32;
+  /// The decay of the last rows of a run. With a smaller factor, their gradients would be rounded
+  /// away, and a run of one epoch would not learn from every row.
+  static constexpr double kMinDecay = 1.0 / 32;
 
-  /// Returns the factor by which the next row's gradient is multiplied, once `updates` rows of the
-  /// window are done. It is 1 for most of a run, and falls to kMinWeight to average out noise.
-  [[nodiscard]] double weight_after(std::uint64_t updates) const {
-    return std::clamp(weight - weight_decrement * static_cast<double>(updates), kMinWeight, 1.0);
+  /// Returns the decay: the factor by which the next row's gradient is multiplied, once `updates`
+  /// rows of the window are done. It is 1 for most of a run, and falls to kMinDecay to average out
+  /// noise.
+  [[nodiscard]] double decay_after(std::uint64_t updates) const {
+    return std::clamp(decay - decay_decrement * static_cast<double>(updates), kMinDecay, 1.0);
   }
 };
 
@@ -123,7 +125,7 @@ struct WindowParams {
 struct WindowStats {
   std::uint64_t updates = 0;              ///< The number of rows processed.
   std::uint64_t nonzeros = 0;             ///< The number of stored feature values in these rows.
-  double weight = 0.0;                    ///< The sum of the rows' end-of-run decay factors.
+  double decayed_updates = 0.0;           ///< The sum of the rows' end-of-run decay factors.
   std::vector<double> errors;             ///< The misclassified rows, by their sample weights.
   std::vector<double> squared_gradients;  ///< The sum of the squared derivatives of the loss.
   std::vector<double> loss;               ///< The sum of the losses.
@@ -202,19 +204,10 @@ struct Kernels {
   /// `stats`. `params` is constant for the window, the rows between two merges with the shared
   /// state.
   ///
-  /// For each row with values x and target y, where u and im are model.u and model.inverse_scale, s
-  /// is params.lookahead, θ is params.weight_after(), n is the sum of θ over the window's earlier
-  /// rows, b is the intercept, ℓ′ is the derivative of `loss`, and soft(z, τ) shrinks z towards 0
-  /// by τ:
-  ///
-  ///     d      = params.denominator + params.lambda·s·n,  τ = params.threshold + params.l1·s·n
-  ///     score  = Σ x_j·soft(u_j, τ·im_j) / d + b
-  ///     g      = ℓ′(y, score)·θ·class weight·sample weight (limited against overshooting)
-  ///     u_j   −= s·g·im_j·x_j
-  ///
+  /// sgd_loop.hpp has the formula.
   /// Rows are processed in groups: 16 for the hinge loss, and 4 for other losses. With several
   /// outputs, a group has 1 sparse row, or 4 or 32 dense rows. All scores of a group are computed
-  /// before its updates, with the τ of its first row.
+  /// before its updates, with the L1 threshold of its first row.
   /// A score differs from the exact sum by at most nonzeros·2⁻²³·Σ|x_j·u_j|/d.
   /// Cost: for sparse rows, one random read per nonzero, plus one read and one write if g is not 0.
   /// For dense rows, two matrix products per group.

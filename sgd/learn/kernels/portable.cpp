@@ -1,7 +1,9 @@
+// The kernels for any CPU. kernel_table.hpp describes the members of `Portable`.
+
 #include <atomic>
 
 #include "sgd/learn/kernels/block_body.hpp"
-#include "sgd/learn/kernels/sgd_loop.hpp"
+#include "sgd/learn/kernels/kernel_table.hpp"
 
 namespace hogwild::sgd {
 namespace {
@@ -12,6 +14,7 @@ struct Portable {
 
   static float sparse_dot(const std::uint32_t* feature, const float* value, std::size_t size,
                           const float* u) {
+    // With four independent sums, an addition need not wait for the previous one.
     float sum0 = 0.0F;
     float sum1 = 0.0F;
     float sum2 = 0.0F;
@@ -23,6 +26,7 @@ struct Portable {
       sum2 += value[i + 2] * u[feature[i + 2]];
       sum3 += value[i + 3] * u[feature[i + 3]];
     }
+
     for (; i < size; ++i) sum0 += value[i] * u[feature[i]];
     return (sum0 + sum1) + (sum2 + sum3);
   }
@@ -32,11 +36,13 @@ struct Portable {
     const auto term = [&](std::size_t i) {
       return value[i] * soft_threshold(u[feature[i]], threshold * im[feature[i]]);
     };
+
     float sums[4] = {};
     std::size_t i = 0;
     for (; i + 4 <= size; i += 4) {
       for (std::size_t k = 0; k < 4; ++k) sums[k] += term(i + k);
     }
+
     for (; i < size; ++i) sums[0] += term(i);
     return (sums[0] + sums[1]) + (sums[2] + sums[3]);
   }

@@ -7,20 +7,20 @@
 
 #include "sgd/learn/kernels/kernels.hpp"
 
-// What the training kernel does with the values of a group of consecutive rows, for each layout.
-// SparseGroups and DenseGroups have the same members, and the kernel is a template on either:
+// The dot products and the updates of the SGD loop, for a group of consecutive sparse or dense
+// rows. SparseGroups and DenseGroups have the same members, and the kernel is a template on either:
 //
 //   group_size()      the number of rows in a group of a model with several outputs
 //   dot_one()         sets dot[r] = Σ x_j·u_j for each row r; with kL1, u_j is soft-thresholded
-//   dot_many()        does that for each row and output
+//   dot_many()        is dot_one() for a model with several outputs
 //   update_one()      adds step[r]·im_j·x_j to u_j for each row r, and flags the changed tiles
-//   update_many()     does that for each row and output
+//   update_many()     is update_one() for a model with several outputs
 //   scaled_square()   returns Σ x_j²·im_j for one row and output
 //   count_entries()   returns the number of values in the rows
 //
 // The long loops are not inlined, so that they are compiled once and not for each loss.
 //
-// Like sgd_loop.hpp, this header must be included after the pragma that selects the target.
+// Like kernel_table.hpp, this header must be included after the pragma that selects the target.
 
 namespace hogwild::sgd {
 namespace {
@@ -63,6 +63,8 @@ class SparseGroups {
     const std::size_t outputs = outputs_;
     prefetch(group.first + kPrefetchRows);
     std::fill(dot, dot + outputs, 0.0F);
+
+    // The weights of all outputs of one feature are adjacent.
     for (std::uint64_t i = start_[group.first], end = start_[group.first + 1]; i < end; ++i) {
       const float value = value_[i];
       const float* const cell = model_.u + std::size_t{feature_[i]} * outputs;
@@ -86,6 +88,7 @@ class SparseGroups {
       active[count] = r;
       count += step[r] != 0.0F ? 1U : 0U;
     }
+
     for (std::uint32_t k = 0; k < count; ++k) {
       if (model_.is_dirty != nullptr) {
         add_row<true>(group.first + active[k], step[active[k]]);
@@ -95,35 +98,17 @@ class SparseGroups {
     }
   }
 
-  /// Skips the outputs with a zero step if at most 1 in 8 is nonzero.
+  /// Updates the weights for the only row of `group`. Under a hinge loss, most outputs have the
+  /// step 0. Visiting only the others pays if at most 1 in 8 remains, as a vector holds 8 floats.
   [[gnu::noinline]] void update_many(RowRange group, const float* step) const {
-    const std::size_t outputs = outputs_;
-    const LocalModelView model = model_;
     std::size_t active = 0;
-    for (std::size_t c = 0; c < outputs; ++c) active += step[c] != 0.0F ? 1U : 0U;
+    for (std::size_t c = 0; c < outputs_; ++c) active += step[c] != 0.0F ? 1U : 0U;
     if (active == 0) return;
-    const bool has_few = active * 8 <= outputs;
-    for (std::uint32_t c = 0, count = 0; has_few && c < outputs; ++c) {
-      if (step[c] != 0.0F) active_[count++] = c;
-    }
-    for (std::uint64_t i = start_[group.first], end = start_[group.first + 1]; i < end; ++i) {
-      const float value = value_[i];
-      const std::size_t begin = std::size_t{feature_[i]} * outputs;
-      float* const cell = model.u + begin;
-      const float* const inverse_scale = model.inverse_scale + begin;
-      if (has_few) {
-        for (std::size_t k = 0; k < active; ++k) {
-          const std::uint32_t c = active_[k];
-          cell[c] += step[c] * inverse_scale[c] * value;
-          if (model.is_dirty != nullptr) model.is_dirty[(begin + c) / kTileSize] = 1;
-        }
-        continue;
-      }
-      for (std::size_t c = 0; c < outputs; ++c) cell[c] += step[c] * inverse_scale[c] * value;
-      if (model.is_dirty == nullptr) continue;
-      for (std::size_t b = begin / kTileSize; b <= (begin + outputs - 1) / kTileSize; ++b) {
-        model.is_dirty[b] = 1;
-      }
+
+    if (active * 8 <= outputs_) {
+      add_row_to_active_outputs(group.first, step);
+    } else {
+      add_row_to_all_outputs(group.first, step);
     }
   }
 
@@ -140,6 +125,7 @@ class SparseGroups {
   }
 
  private:
+  /// Asks the CPU to load the entries of `row`, one cache line of 64 bytes at a time.
   void prefetch(std::uint64_t row) const {
     if (row >= row_count_) return;
     for (std::uint64_t i = start_[row]; i < start_[row + 1]; i += 64 / sizeof(float)) {
@@ -148,12 +134,13 @@ class SparseGroups {
     }
   }
 
-  /// The last rows use a scalar loop, because the Isa functions could read past the arrays.
+  /// Returns Σ x_j·u_j for `row`. With kL1, each u_j is soft-thresholded by threshold·im_j.
   template <bool kL1>
   [[nodiscard]] float row_dot(std::uint64_t row, float threshold) const {
     const std::uint32_t* const feature = feature_ + start_[row];
     const float* const value = value_ + start_[row];
     const std::size_t size = start_[row + 1] - start_[row];
+
     if (start_[row + 1] + kMaxOverread <= start_[row_count_]) {
       if constexpr (kL1) {
         return Isa::soft_dot(feature, value, size, model_.u, model_.inverse_scale, threshold);
@@ -161,6 +148,8 @@ class SparseGroups {
         return Isa::sparse_dot(feature, value, size, model_.u);
       }
     }
+
+    // The last rows need a scalar loop, because the Isa functions would read past the arrays.
     float sum = 0.0F;
     for (std::size_t i = 0; i < size; ++i) {
       const std::uint32_t j = feature[i];
@@ -171,6 +160,8 @@ class SparseGroups {
     return sum;
   }
 
+  /// Adds step·im_j·x_j to u_j for each feature j of `row`.
+  ///
   /// Four entries are read before any is written, which is safe because a row has no duplicate
   /// features. Otherwise each load waits until the CPU knows that it does not alias the previous
   /// store, and the loop takes 1.9 times as long.
@@ -180,6 +171,7 @@ class SparseGroups {
     const float* const value = value_ + start_[row];
     const std::size_t size = start_[row + 1] - start_[row];
     const auto [u, inverse_scale, is_dirty] = model_;
+
     std::size_t i = 0;
     for (; i + 4 <= size; i += 4) {
       float updated[4];
@@ -192,9 +184,49 @@ class SparseGroups {
         if constexpr (kMarkDirty) is_dirty[feature[i + k] / kTileSize] = 1;
       }
     }
+
     for (; i < size; ++i) {
       u[feature[i]] += step * inverse_scale[feature[i]] * value[i];
       if constexpr (kMarkDirty) is_dirty[feature[i] / kTileSize] = 1;
+    }
+  }
+
+  /// Adds step[c]·im·x to the weights of each output c whose step is not 0.
+  void add_row_to_active_outputs(std::uint64_t row, const float* step) const {
+    const std::size_t outputs = outputs_;
+    const LocalModelView model = model_;
+    std::size_t active = 0;
+    for (std::uint32_t c = 0; c < outputs; ++c) {
+      if (step[c] != 0.0F) active_[active++] = c;
+    }
+
+    for (std::uint64_t i = start_[row], end = start_[row + 1]; i < end; ++i) {
+      const float value = value_[i];
+      const std::size_t begin = std::size_t{feature_[i]} * outputs;
+      for (std::size_t k = 0; k < active; ++k) {
+        const std::uint32_t c = active_[k];
+        model.u[begin + c] += step[c] * model.inverse_scale[begin + c] * value;
+        if (model.is_dirty != nullptr) model.is_dirty[(begin + c) / kTileSize] = 1;
+      }
+    }
+  }
+
+  /// Adds step[c]·im·x to the weights of every output c, in a loop that can be vectorized.
+  void add_row_to_all_outputs(std::uint64_t row, const float* step) const {
+    const std::size_t outputs = outputs_;
+    const LocalModelView model = model_;
+    for (std::uint64_t i = start_[row], end = start_[row + 1]; i < end; ++i) {
+      const float value = value_[i];
+      const std::size_t begin = std::size_t{feature_[i]} * outputs;
+      float* const u = model.u + begin;
+      const float* const inverse_scale = model.inverse_scale + begin;
+      for (std::size_t c = 0; c < outputs; ++c) u[c] += step[c] * inverse_scale[c] * value;
+
+      if (model.is_dirty == nullptr) continue;
+      const std::size_t last_tile = (begin + outputs - 1) / kTileSize;
+      for (std::size_t tile = begin / kTileSize; tile <= last_tile; ++tile) {
+        model.is_dirty[tile] = 1;
+      }
     }
   }
 
@@ -231,8 +263,10 @@ class DenseGroups {
 
   template <bool kL1>
   void dot_many(RowRange group, float threshold, float* dot) const {
-    for (std::size_t i = 0; kL1 && i < columns_ * outputs_; ++i) {
-      buffer_[i] = soft_threshold(model_.u[i], threshold * model_.inverse_scale[i]);
+    if constexpr (kL1) {
+      for (std::size_t i = 0; i < columns_ * outputs_; ++i) {
+        buffer_[i] = soft_threshold(model_.u[i], threshold * model_.inverse_scale[i]);
+      }
     }
     Isa::kDense.floats.multiply(view(group), kL1 ? buffer_ : model_.u, outputs_, dot);
   }
@@ -245,6 +279,8 @@ class DenseGroups {
 
   [[gnu::noinline]] void update_many(RowRange group, const float* step) const {
     if (!sum_steps(group, step)) return;
+
+    // The model has the shape [columns, outputs], and the buffer is its transpose.
     for (std::size_t j = 0, i = 0; j < columns_; ++j) {
       for (std::size_t c = 0; c < outputs_; ++c, ++i) {
         model_.u[i] += model_.inverse_scale[i] * buffer_[c * columns_ + j];
@@ -275,6 +311,7 @@ class DenseGroups {
     if (std::all_of(step, step + group.count * outputs_, [](float x) { return x == 0.0F; })) {
       return false;
     }
+
     std::fill_n(buffer_, cells, 0.0F);
     Isa::kDense.floats.add_transposed(view(group), step, outputs_, buffer_);
     if (model_.is_dirty != nullptr) {

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 
-// Like sgd_loop.hpp, this header must be included after the pragma that selects the target.
+// Like kernel_table.hpp, this header must be included after the pragma that selects the target.
 
 namespace hogwild::sgd {
 namespace {
@@ -32,13 +32,17 @@ inline float dot_by_fours(const float* value, std::size_t size, const LoadFour& 
     even = _mm_fmadd_ps(load(i), _mm_loadu_ps(value + i), even);
     odd = _mm_fmadd_ps(load(i + 4), _mm_loadu_ps(value + i + 4), odd);
   }
-  // Masked loads handle the tail, so each row has one unpredictable branch instead of three.
+
+  // Masked loads handle the tail, so each row has one unpredictable branch instead of three. The
+  // mask is a window into kMask that begins with one −1 for each remaining entry.
   alignas(32) static constexpr std::int32_t kMask[16] = {-1, -1, -1, -1, -1, -1, -1, -1};
   const std::int32_t* const mask = kMask + 8 - (size - i);
   const __m128i first = _mm_loadu_si128(reinterpret_cast<const __m128i*>(mask));
   const __m128i second = _mm_loadu_si128(reinterpret_cast<const __m128i*>(mask + 4));
   even = _mm_fmadd_ps(load(i), _mm_maskload_ps(value + i, first), even);
   odd = _mm_fmadd_ps(load(i + 4), _mm_maskload_ps(value + i + 4, second), odd);
+
+  // Add the eight partial sums in pairs.
   const __m128 all = _mm_add_ps(even, odd);
   const __m128 two = _mm_add_ps(all, _mm_movehl_ps(all, all));
   return _mm_cvtss_f32(_mm_add_ss(two, _mm_movehdup_ps(two)));
@@ -59,6 +63,7 @@ struct X86DotProducts {
     const __m128 signs = _mm_set1_ps(-0.0F);
     const __m128 thresholds = _mm_set1_ps(threshold);
     return dot_by_fours(value, size, [=](std::size_t i) {
+      // Compute sign(u)·max(0, |u| − threshold·im), with bit operations for |u| and for the sign.
       const __m128 four = load_four(u, feature + i);
       const __m128 shrunk =
           _mm_fnmadd_ps(thresholds, load_four(im, feature + i), _mm_andnot_ps(signs, four));

@@ -67,6 +67,7 @@ void LocalModel::initialize() {
   std::ranges::fill(u_.span(), 0.0F);
   std::ranges::fill(u_start_.span(), 0.0F);
   std::ranges::fill(inverse_scale_.span(), 1.0F);
+
   for (std::uint32_t tile = 0; tile < layout_.tile_count(); ++tile) {
     const float* const preconditioner = tile_preconditioner(tile * kTileSize);
     // Non-negative floats sort like their bit patterns, and the integer maximum vectorizes.
@@ -81,15 +82,18 @@ void LocalModel::initialize() {
 std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shared,
                                    const ExchangeFactors& factors, RareSlice slice,
                                    std::uint32_t first_stripe, WhenBusy when_busy) {
-  if (tracker_.factors.rho.front() == 0.0F) {
+  const bool is_first_exchange = tracker_.factors.rho.front() == 0.0F;
+  if (is_first_exchange) {
     initialize();
     slice.size = 1.0;
   }
+
   tracker_.advance(factors);
   for (std::size_t i = 0; i < repeated_rho_.size(); ++i) {
     repeated_rho_[i] = factors.rho[i % layout_.outputs()];
   }
 
+  // Exchange each covered stripe under its lock. A busy stripe keeps its gradients for next time.
   const boost::shared_ptr<const GradientSums> sums = shared.gradient_sums();
   const StripeOrder order(pending.stripe_count(), first_stripe, slice);
   has_unmerged_ = order.covered_count() < pending.stripe_count();
@@ -108,6 +112,7 @@ std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shar
     }
   }
 
+  // A new look-ahead applies to all stripes, including those outside the slice.
   if (tracker_.must_rebuild) {
     for (std::uint32_t i = order.covered_count(); i < pending.stripe_count(); ++i) {
       rescale_stripe(order[i], pending);
@@ -116,10 +121,12 @@ std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shar
   return skipped;
 }
 
+// Adopts the `next` factors, and adds the relative change of ρ to the drift.
 void LocalModel::FactorTracker::advance(const ExchangeFactors& next) {
   built_lookahead = factors.lookahead;
   must_rebuild =
       next.lookahead != factors.lookahead || next.cluster_lookahead != factors.cluster_lookahead;
+
   float step = 0.0F;
   max_rho = 0.0F;
   for (std::size_t c = 0; c < factors.rho.size(); ++c) {
@@ -127,39 +134,48 @@ void LocalModel::FactorTracker::advance(const ExchangeFactors& next) {
     step = std::max(step, std::abs(std::log(next.rho[c] / factors.rho[c])));
     max_rho = std::max(max_rho, next.rho[c]);
   }
+
   must_rebuild = must_rebuild || !std::isfinite(step);
   if (std::isfinite(step)) drift += step;
   factors = next;
 }
 
+// Returns true if the step sizes of a tile are out of date. If ρ changes by a small fraction, then
+// im = 1/(1 + ρ·sv) changes by at most min(1, ρ·sv) times that fraction.
 bool LocalModel::FactorTracker::is_stale(const TileState& state) const {
   const float sensitivity = max_rho * state.max_preconditioner;
   return must_rebuild || (drift - state.drift) * std::min(1.0F, sensitivity) > kMaxScaleError;
 }
 
+// Merges and rebuilds the tiles of `stripe` whose inputs have changed. The caller holds its lock.
 void LocalModel::exchange_stripe(std::uint32_t stripe, PendingDelta& pending,
                                  const GradientSums& shared) {
   const std::span<std::uint32_t> pending_versions = pending.versions(stripe);
   const std::uint32_t first = stripe * PendingDelta::kTilesPerStripe;
   const std::uint32_t end = std::min(first + PendingDelta::kTilesPerStripe, layout_.tile_count());
+
   for (std::uint32_t tile = first; tile < end; ++tile) {
     TileState& state = tiles_[tile];
-    std::uint32_t& version = pending_versions[tile - first];
+    std::uint32_t& pending_version = pending_versions[tile - first];
     const std::uint32_t shared_version = shared.version(tile);
-    const bool is_dirty = is_dirty_[tile] != 0;
+
     // Changes to the pending delta affect the model only if s_cluster is not 0.
+    const bool has_own_gradients = is_dirty_[tile] != 0;
     const bool has_new_pending =
-        tracker_.factors.cluster_lookahead != 0.0F && state.pending_version != version;
-    if (!is_dirty && !has_new_pending && state.shared_version == shared_version &&
-        !tracker_.is_stale(state)) {
+        tracker_.factors.cluster_lookahead != 0.0F && state.pending_version != pending_version;
+    const bool has_new_shared = state.shared_version != shared_version;
+    if (!has_own_gradients && !has_new_pending && !has_new_shared && !tracker_.is_stale(state)) {
       continue;
     }
+
     const TileResult result = rebuild(tile, pending, stripe, shared);
-    if (result.has_changed) ++version;
+    if (result.has_changed) ++pending_version;
+
+    // Training flags the tiles only of a wide model, so the tiles of other models stay dirty.
     is_dirty_[tile] = result.has_more || !is_wide_ ? 1 : 0;
     has_unmerged_ = has_unmerged_ || result.has_more;
     has_overflowed_ = has_overflowed_ || result.has_overflowed;
-    state.pending_version = version;
+    state.pending_version = pending_version;
     state.shared_version = shared_version;
     state.drift = tracker_.drift;
   }
@@ -186,6 +202,8 @@ const float* LocalModel::tile_preconditioner(std::uint32_t begin) {
   if (outputs == 1 && begin + kTileSize <= layout_.sum_count()) {
     return rule_.preconditioner.data() + begin;
   }
+
+  // Repeat the value of each feature for its outputs, and pad the last tile with zeros.
   std::uint32_t i = 0;
   for (std::uint32_t feature = begin / outputs; i < kTileSize && feature < layout_.features();
        ++feature) {

@@ -47,15 +47,12 @@ void PendingDelta::publish_to(SharedSums& shared) {
   drain([&](std::span<const CellDelta> deltas) { shared.add(deltas); });
 }
 
+// Passes the pending values to `consume`, and clears them. After `max_sums` gradient sums it
+// pauses, and the next call continues at that stripe.
 template <class Consumer>
 void PendingDelta::drain(const Consumer& consume, std::size_t max_sums) {
   const std::uint32_t first_stripe = std::exchange(next_stripe_, 0);
-  for (std::uint32_t cell = 0; first_stripe == 0 && cell < layout_.scalar_count(); ++cell) {
-    const CellDelta delta{cell, unsent_scalar(cell)};
-    if (delta.value == 0) continue;
-    sent_scalars_[cell].fetch_add(delta.value, std::memory_order_relaxed);
-    consume({&delta, 1});
-  }
+  if (first_stripe == 0) drain_scalars(consume);
 
   // A worker visits the stripes in the same order. If this thread waited for each busy one, it
   // would follow the worker through its whole exchange.
@@ -70,20 +67,42 @@ void PendingDelta::drain(const Consumer& consume, std::size_t max_sums) {
     }
 
     StripeLock lock(mutexes_[stripe], std::try_to_lock);
-    if (!lock && ++waits <= kMaxWaits) {
+    if (!lock && waits < kMaxWaits) {
+      ++waits;
       lock = StripeLock(mutexes_[stripe], std::chrono::milliseconds(1));
     }
     if (!lock) continue;
 
-    may_have_changed_[stripe].store(false, std::memory_order_relaxed);
-    for (std::uint32_t b = stripe * kTilesPerStripe; b < (stripe + 1) * kTilesPerStripe; ++b) {
-      if (version_[b] == collected_version_[b]) continue;
-      collected_version_[b] = version_[b];
-      const std::span<const CellDelta> deltas = take_tile(b);
-      drained += deltas.size();
-      consume(deltas);
-    }
+    drained += drain_stripe(stripe, consume);
   }
+}
+
+template <class Consumer>
+void PendingDelta::drain_scalars(const Consumer& consume) {
+  for (std::uint32_t cell = 0; cell < layout_.scalar_count(); ++cell) {
+    const CellDelta delta{cell, unsent_scalar(cell)};
+    if (delta.value == 0) continue;
+    sent_scalars_[cell].fetch_add(delta.value, std::memory_order_relaxed);
+    consume({&delta, 1});
+  }
+}
+
+// Drains the changed tiles of `stripe`, and returns the number of their nonzero sums. The caller
+// holds the stripe's lock.
+template <class Consumer>
+std::size_t PendingDelta::drain_stripe(std::uint32_t stripe, const Consumer& consume) {
+  may_have_changed_[stripe].store(false, std::memory_order_relaxed);
+
+  std::size_t drained = 0;
+  const std::uint32_t first_tile = stripe * kTilesPerStripe;
+  for (std::uint32_t tile = first_tile; tile < first_tile + kTilesPerStripe; ++tile) {
+    if (version_[tile] == collected_version_[tile]) continue;
+    collected_version_[tile] = version_[tile];
+    const std::span<const CellDelta> deltas = take_tile(tile);
+    drained += deltas.size();
+    consume(deltas);
+  }
+  return drained;
 }
 
 /// Moves the nonzero sums of `tile` into tile_deltas_ and returns them. The loop has no branch on
@@ -94,12 +113,15 @@ std::span<const CellDelta> PendingDelta::take_tile(std::uint32_t tile) {
   const std::uint32_t end = std::min(begin + kTileSize, layout_.sum_count());
   const std::uint32_t first_cell = layout_.scalar_count();
   std::int32_t* const unsent = unsent_.data();
+
+  // Each sum is written to the next free place, which only a nonzero sum keeps.
   std::size_t count = 0;
   for (std::uint32_t i = begin; i < end; ++i) {
     const std::int32_t value = unsent[i];
     tile_deltas_[count] = {first_cell + i, value};
     count += value != 0 ? 1U : 0U;
   }
+
   std::fill(unsent + begin, unsent + end, 0);
   return std::span(tile_deltas_).first(count);
 }

@@ -34,18 +34,18 @@ class PendingDelta {
   [[nodiscard]] const SumsLayout& layout() const { return layout_; }
   /// Returns the number of stripes, the separately locked ranges of gradient sums.
   [[nodiscard]] std::uint32_t stripe_count() const { return stripe_count_; }
-  /// Returns the index of the first gradient sum in `stripe`, a separately locked range of sums.
+  /// Returns the index of the first gradient sum in `stripe`.
   [[nodiscard]] std::uint32_t stripe_begin(std::uint32_t stripe) const {
     return stripe * kStripeSize;
   }
-  /// Returns the number of gradient sums in `stripe`, a separately locked range of sums. Only the
+  /// Returns the number of gradient sums in `stripe`. Only the
   /// last stripe may be short.
   [[nodiscard]] std::uint32_t stripe_size(std::uint32_t stripe) const;
 
   /// A lock on one stripe of the gradient sums. It converts to false if locking failed.
   using StripeLock = std::unique_lock<std::timed_mutex>;
 
-  /// Tries to lock the range of gradient sums number `stripe` without blocking. The result is false
+  /// Tries to lock `stripe` without blocking. The result is false
   /// if another thread holds the lock.
   /// REQUIRES: the caller does not hold this lock.
   [[nodiscard]] StripeLock try_lock_stripe(std::uint32_t stripe) {
@@ -53,14 +53,14 @@ class PendingDelta {
     if (lock) may_have_changed_[stripe].store(true, std::memory_order_relaxed);
     return lock;
   }
-  /// Locks the range of gradient sums number `stripe`, and blocks until that is possible.
+  /// Locks `stripe`, and blocks until that is possible.
   /// REQUIRES: the caller holds no stripe lock.
   [[nodiscard]] StripeLock lock_stripe(std::uint32_t stripe) {
     StripeLock lock(mutexes_[stripe]);
     may_have_changed_[stripe].store(true, std::memory_order_relaxed);
     return lock;
   }
-  /// Returns the unpublished gradient sums of `stripe`, a separately locked range of sums.
+  /// Returns the unpublished gradient sums of `stripe`.
   /// REQUIRES: the caller holds its lock.
   [[nodiscard]] std::span<std::int32_t> unsent(std::uint32_t stripe);
 
@@ -108,6 +108,10 @@ class PendingDelta {
  private:
   template <class Consumer>
   void drain(const Consumer& consume, std::size_t max_sums = SIZE_MAX);
+  template <class Consumer>
+  void drain_scalars(const Consumer& consume);
+  template <class Consumer>
+  [[nodiscard]] std::size_t drain_stripe(std::uint32_t stripe, const Consumer& consume);
   [[nodiscard]] std::span<const CellDelta> take_tile(std::uint32_t tile);
 
   // Fixed after construction.
@@ -118,7 +122,8 @@ class PendingDelta {
   std::vector<std::uint32_t> version_;  ///< One per tile.
   std::unique_ptr<std::timed_mutex[]> mutexes_;
   /// One flag per stripe, written under its lock. A drain reads it without the lock. Relaxed order
-  /// suffices, because the last drain follows the workers' end, and any other has a successor.
+  /// suffices, because the next drain sees a missed flag, and the last drain follows the workers'
+  /// end.
   std::vector<std::atomic<bool>> may_have_changed_;
   // Written and read by any thread, relaxed.
   std::unique_ptr<std::atomic<std::int64_t>[]> merged_scalars_;

@@ -23,6 +23,7 @@ void RoundBarrier::open(std::span<const RowRange> rows) {
   assert(!is_running());
   std::uint64_t total = 0;
   for (const RowRange& range : rows) total += range.count;
+
   // The workers get consecutive shares whose sizes differ by at most one row.
   std::deque<RowRange> unassigned(rows.begin(), rows.end());
   for (std::size_t i = 0; i < assignments_.size(); ++i) {
@@ -35,6 +36,7 @@ void RoundBarrier::open(std::span<const RowRange> rows) {
       remaining -= share.back().count;
     }
   }
+
   is_closed_.store(false, std::memory_order_relaxed);
   running_.store(static_cast<std::uint32_t>(assignments_.size()), std::memory_order_relaxed);
   // Release: a worker that sees the new round also sees its assignment.

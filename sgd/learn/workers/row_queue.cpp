@@ -6,6 +6,8 @@
 namespace hogwild::sgd {
 namespace {
 
+/// A slot packs a RowRange into one atomic word: the count in these low bits, and the first row
+/// above.
 constexpr unsigned kCountBits = 20;
 
 RowRange decode_slot(std::uint64_t slot) {
@@ -22,9 +24,11 @@ RowQueue::RowQueue(std::size_t capacity)
 bool RowQueue::push(RowRange range) {
   assert(range.count > 0);
   assert(range.count < (1U << kCountBits));
+
   const std::uint64_t tail = tail_.load(std::memory_order_relaxed);
   // Acquire: a slot is reused only after its consumer has moved the head past it.
   if (tail - head_.load(std::memory_order_acquire) > mask_) return false;
+
   slots_[tail & mask_].store(range.first << kCountBits | range.count, std::memory_order_relaxed);
   // Release: a consumer that sees the new tail sees the slot.
   tail_.store(tail + 1, std::memory_order_release);
@@ -51,6 +55,7 @@ bool RowQueue::wait() {
   const bool is_empty =
       head_.load(std::memory_order_acquire) == tail_.load(std::memory_order_acquire);
   if (now == State::kStopped || (now == State::kClosed && is_empty)) return false;
+
   // Any push or state change after `seen` was read has changed the signal, so no wakeup is lost.
   if (is_empty) signal_.wait(seen, std::memory_order_acquire);
   return true;

@@ -8,11 +8,14 @@
 namespace hogwild::sgd {
 namespace {
 
+/// The limits of a window, which were found by trial. A shorter window would spend most of its time
+/// in the exchange, and a longer one would hide its gradients from the other workers for too long.
 constexpr std::uint64_t kMinWindowRows = 64;
+constexpr std::uint64_t kMaxWindowRows = 8192;
+
 /// The limit of the gradient of the two squared losses while steps are long. The scaled squared
 /// hinge loss reaches it at the margin −7.
 constexpr float kMaxGradient = 8.0F;
-constexpr std::uint64_t kMaxWindowRows = 8192;
 
 /// The fewest rows in which a node without peers sweeps over its rare weights, unless its epochs
 /// are short. Fewer rows would touch nearly as many tiles.
@@ -51,19 +54,25 @@ Worker::Worker(const WorkerContext& context, std::uint32_t index)
       remainders_(context.pending.layout().outputs()) {
   assert(index < context.workers);
   assert(context.pending.layout() == context.shared.layout());
-  const UpdateRule& rule = context.rule;
   assert(context.pending.layout().outputs() == context.rows.output_count());
+
+  // Training divides the objective by loss_scale. For a classifier, the class weights carry that
+  // factor.
+  const UpdateRule& rule = context.rule;
   const auto scale = static_cast<float>(rule.loss_scale);
   for (std::size_t c = 0; c < params_.class_weight.size(); ++c) {
-    const ClassWeight weight = rule.class_weight.empty() ? ClassWeight{} : rule.class_weight[c];
-    params_.class_weight[c] = {weight.positive / scale, weight.negative / scale};
+    const ClassWeight given = rule.class_weight.empty() ? ClassWeight{} : rule.class_weight[c];
+    params_.class_weight[c] = {given.positive / scale, given.negative / scale};
   }
+
+  // These parameters are the same in all windows. open_window() sets the others.
   params_.centre = static_cast<float>(rule.target.centre);
   params_.inverse_unit = static_cast<float>(1.0 / rule.target.unit);
   params_.inverse_loss_scale = 1.0 / rule.loss_scale;
   params_.lambda = rule.lambda;
   params_.l1 = rule.l1;
   params_.validation = rule.validation.get();
+
   // Only the ratios of the sample weights matter, so they are normalized to a mean of 1.
   params_.inverse_mean_weight = static_cast<float>(1.0 / context.rows.labels().mean_weight());
   factors_.rho.resize(context.pending.layout().outputs());
@@ -71,43 +80,59 @@ Worker::Worker(const WorkerContext& context, std::uint32_t index)
 
 void Worker::run() {
   try {
-    context_.barrier != nullptr ? run_rounds() : run_windows();
+    if (is_synchronous()) {
+      run_rounds();
+    } else {
+      run_windows();
+    }
   } catch (const UnreadableRows&) {
-    if (context_.barrier == nullptr) return;
-    do {  // The other workers must not wait for this one.
-      context_.barrier->finish();
-    } while (context_.barrier->wait_for_round(index_));
+    // The reader of the rows has reported the error.
+    if (is_synchronous()) sit_out_rounds();
   }
 }
 
+// ── Asynchronous mode ──
+
+// Alternates between training on a window of rows and sharing its gradients, until the queue ends.
 void Worker::run_windows() {
-  exchange_next_slice(1.0);
-  while (!context_.control.has_overflowed.load(std::memory_order_relaxed)) {
+  exchange_next_slice(1.0);  // The first exchange builds the local model.
+
+  while (!has_overflowed()) {
     const std::uint64_t size = window_size();
-    while (stats_.updates < size && take_rows()) {
-      train(
-          static_cast<std::uint32_t>(std::min<std::uint64_t>(size - stats_.updates, rows_.count)));
-    }
+    fill_window(size);
+
     if (stats_.updates > 0) {
-      const bool is_out_of_rows = stats_.updates < size;  // the worker may block next
+      const bool is_out_of_rows = stats_.updates < size;
       end_window();
       if (is_out_of_rows) context_.control.request_rows();
-    } else if (!context_.queue.wait()) {
-      break;
     } else {
-      end_window();  // picks up the deltas that arrived while this worker was blocked
+      // Sleep until there are rows again, and then pick up the deltas that arrived meanwhile.
+      if (!context_.queue.wait()) break;
+      end_window();
     }
   }
+
   merge_remaining();
+}
+
+// Trains on rows from the queue until the window has `size` rows, or the queue is empty.
+void Worker::fill_window(std::uint64_t size) {
+  while (stats_.updates < size && take_rows()) {
+    const std::uint64_t missing = size - stats_.updates;
+    train(static_cast<std::uint32_t>(std::min<std::uint64_t>(missing, rows_.count)));
+  }
 }
 
 void Worker::end_window() { exchange_next_slice(choose_slice_size()); }
 
-// Neither exchange of a round reads the work of other workers, so equal rounds give equal bits.
+// ── Synchronous mode ──
+
+// Trains on this worker's share of each round. It sees only the committed state, and never the
+// unfinished work of other workers, so a repeated round gives the same bits.
 void Worker::run_rounds() {
   RoundBarrier& barrier = *context_.barrier;
   while (barrier.wait_for_round(index_)) {
-    if (!context_.control.has_overflowed.load(std::memory_order_relaxed)) {
+    if (!has_overflowed()) {
       begin_round();
       while (const auto rows = barrier.next(index_)) train_rows(*rows);
       end_round();
@@ -117,8 +142,15 @@ void Worker::run_rounds() {
   merge_remaining();
 }
 
-// Merged gradients leave the local model, and return to it only through the committed state. So
-// this exchange repeats the slice of the previous one.
+// Ends this round and all later ones without training, so that the other workers need not wait.
+void Worker::sit_out_rounds() {
+  do {
+    context_.barrier->finish();
+  } while (context_.barrier->wait_for_round(index_));
+}
+
+// The gradients that end_round() has merged are gone from the local model, and return through the
+// committed state. This exchange must therefore cover the same slice of the weights again.
 void Worker::begin_round() { exchange(); }
 
 // A reproducible run ends with the commit of its last round, which must therefore merge everything.
@@ -139,17 +171,20 @@ bool Worker::may_be_last_round() const {
   return progress + 2 * round_updates >= context_.rule.total_updates;
 }
 
+// ── The sizes of windows and slices ──
+
 // Windows are short early in a run, when each update changes the model a lot. Later they are long,
 // to amortize the exchange. The windows of all workers together cover at most a quarter of the
 // rows, because a worker's gradients are invisible to the others until its window ends.
 std::uint64_t Worker::window_size() const {
+  const std::int64_t unsent = context_.pending.unsent_scalar(SumsLayout::kUpdatesCell);
   const std::uint64_t updates =
-      context_.shared.updates() + static_cast<std::uint64_t>(std::max<std::int64_t>(
-                                      0, context_.pending.unsent_scalar(SumsLayout::kUpdatesCell)));
+      context_.shared.updates() + static_cast<std::uint64_t>(std::max<std::int64_t>(0, unsent));
+  const std::uint64_t rows_seen = std::min(updates, context_.rows.row_count());
+
   // In regression every row changes the model, so many workers must exchange more often.
   const std::uint64_t windows = is_regression(context_.rule.loss) && context_.workers > 2 ? 16 : 4;
-  return std::clamp(std::min(updates, context_.rows.row_count()) / (windows * context_.workers),
-                    kMinWindowRows, kMaxWindowRows);
+  return std::clamp(rows_seen / (windows * context_.workers), kMinWindowRows, kMaxWindowRows);
 }
 
 // Returns the updates that the shared sums have gained since the last slice was chosen.
@@ -168,19 +203,25 @@ double Worker::choose_slice_size() const {
       !is_dense_enough(rows.nonzero_count(), rows.row_count(), rows.feature_count());
   if (!has_rare_features) return 1.0;
 
-  const double paid_sweeps = static_cast<double>(stats_.nonzeros) / rows.feature_count();
+  const double affordable_sweeps = static_cast<double>(stats_.nonzeros) / rows.feature_count();
+
+  // With peers, sweep as often as is affordable, and at least in step with the cluster's progress.
   const bool has_peers = context_.control.lookahead.load(std::memory_order_relaxed) > 1.0F;
   if (has_peers) {
     const double epochs = count_new_cluster_updates() / context_.rule.epoch_updates;
-    return std::max(paid_sweeps, kMinSweepsPerEpoch * epochs);
+    return std::max(affordable_sweeps, kMinSweepsPerEpoch * epochs);
   }
 
+  // No other node waits for the gradients, so sweeps may be rarer than is affordable.
   const auto own_rows = static_cast<double>(stats_.updates);
   const double epochs = own_rows * context_.workers / context_.rule.epoch_updates;
-  return std::max(std::min(paid_sweeps, own_rows / kMinLoneSweepRows),
+  return std::max(std::min(affordable_sweeps, own_rows / kMinLoneSweepRows),
                   kMinLoneSweepsPerEpoch * epochs);
 }
 
+// ── Training ──
+
+// Refills `rows_` from the queue if it is used up. Returns false if there are no rows.
 bool Worker::take_rows() {
   if (rows_.count > 0) return true;
   rows_ = context_.queue.pop().value_or(RowRange{});
@@ -189,37 +230,46 @@ bool Worker::take_rows() {
   return true;
 }
 
+// Runs the SGD loop on the first `count` rows of `rows_`, one segment of the data at a time.
 void Worker::train(std::uint32_t count) {
   while (count > 0) {
+    // With --split, this may read the segment first. A stop of the run cancels the reading.
     auto lease = context_.rows.load(rows_.first, [this] { return context_.queue.is_stopped(); });
     if (!lease) {
       rows_ = {};
       return;
     }
     lease_ = std::move(*lease);
+
     const TrainingRows& rows = *lease_.rows;
     const std::uint64_t first = lease_.row;
     const auto segment_rows =
         static_cast<std::uint32_t>(std::min<std::uint64_t>(count, rows.row_count() - first));
     context_.kernels.train_window(rows, {first, segment_rows}, context_.rule.loss, params_,
                                   model_.view(), stats_);
+
     rows_.first += segment_rows;
     rows_.count -= segment_rows;
     count -= segment_rows;
   }
 }
 
+// ── The exchange ──
+
+// Exchanges the frequent weights, and the next fraction `size` of the rare weights.
 void Worker::exchange_next_slice(double size) {
   slice_ = {.start = slice_.end(), .size = std::min(size, 1.0)};
   updates_at_slice_ = context_.shared.updates();
   exchange();
 }
 
+// Hands the results of the window to the node's PendingDelta, and prepares the next window: first
+// the counters and intercepts, and then the weights.
 void Worker::exchange() {
   const auto is_finite = [](double value) { return std::isfinite(value); };
   if (!std::all_of(stats_.loss.begin(), stats_.loss.end(), is_finite) ||
       !std::all_of(stats_.bias.begin(), stats_.bias.end(), is_finite)) {
-    context_.control.has_overflowed.store(true, std::memory_order_relaxed);
+    report_overflow();
     clear_stats();
     return;
   }
@@ -231,21 +281,26 @@ void Worker::exchange() {
   // A locked stripe is skipped for at most one window. The lock holder may have been descheduled,
   // and meanwhile the local model drifts away, because it counts its own gradients s times.
   const bool has_more_rows = rows_.count > 0 || context_.queue.popped() != context_.queue.pushed();
-  const bool may_skip = context_.barrier == nullptr && !has_skipped_stripe_ && has_more_rows;
+  const bool may_skip = !is_synchronous() && !has_skipped_stripe_ && has_more_rows;
   const std::uint32_t skipped =
       model_.exchange(context_.pending, context_.shared, factors_, slice_, first_stripe_,
                       may_skip ? WhenBusy::kSkip : WhenBusy::kWait);
   has_skipped_stripe_ = skipped > 0;
   if (model_.has_overflowed()) {
-    context_.control.has_overflowed.store(true, std::memory_order_relaxed);
+    report_overflow();
   }
 }
 
+// Moves the sums of the window into the scalar cells of the pending delta. The cells are integers,
+// so each sum leaves a rounding remainder for the next window.
 void Worker::merge_scalars() {
   nonzeros_.fetch_add(stats_.nonzeros, std::memory_order_relaxed);
   context_.pending.add_scalar(SumsLayout::kUpdatesCell, static_cast<std::int64_t>(stats_.updates));
-  discount_remainder_ += static_cast<double>(stats_.updates) - stats_.weight;
+
+  // The discount Σ (1 − decay) is the part of the updates that does not count towards t.
+  discount_remainder_ += static_cast<double>(stats_.updates) - stats_.decayed_updates;
   merge_scalar(SumsLayout::kDiscountCell, kDiscountUnit, discount_remainder_);
+
   for (std::uint32_t c = 0; c < remainders_.size(); ++c) {
     Remainders& remainder = remainders_[c];
     remainder.loss += std::min(stats_.loss[c], kMaxWindowLoss);
@@ -257,46 +312,64 @@ void Worker::merge_scalars() {
   clear_stats();
 }
 
-// The state holds G = √(A + 1) and G·b, so this worker must convert its additions to A and to the
-// intercept b. Like its gradients, they stand for `copies` concurrent additions that it cannot see.
-// In asynchronous mode it does see those of the node's other workers, through the pending delta.
+// Merges the window's change of the gradient norm G = √(Σ g² + 1) and of the intercept b.
+//
+// The replicated state holds G and G·b, which are not sums over rows. So this worker computes the
+// change that `copies` concurrent windows like its own would cause, and adds one share of it.
 void Worker::merge_norm_and_bias(std::uint32_t output, double squared_gradients) {
-  const auto copies = static_cast<double>(context_.barrier == nullptr ? factors_.cluster_lookahead
-                                                                      : factors_.lookahead);
+  // In asynchronous mode, the pending delta shows the node's other workers, so only nodes count.
+  const auto copies =
+      static_cast<double>(is_synchronous() ? factors_.lookahead : factors_.cluster_lookahead);
   const auto [norm, bias] = estimate_output(output);
-  const double new_norm = std::sqrt(norm * norm + copies * squared_gradients);
-  const double growth = squared_gradients / (new_norm + norm);  // = (new_norm − norm)/copies
   Remainders& remainder = remainders_[output];
-  remainder.gradient_norm += growth;
+
+  // ΔG = (new G − G)/copies, in a form that does not subtract two nearly equal numbers.
+  const double new_norm = std::sqrt(norm * norm + copies * squared_gradients);
+  const double norm_change = squared_gradients / (new_norm + norm);
+  remainder.gradient_norm += norm_change;
   merge_scalar(SumsLayout::gradient_norm_cell(output), kGradientNormUnit, remainder.gradient_norm);
   if (!context_.rule.has_bias) return;
-  // Uses the current, shorter step size, because a descheduled worker's gradient is stale.
-  const float gain = bias_increment(stats_.bias[output], bias_step(new_norm),
-                                    static_cast<float>(params_.lookahead));
-  remainder.bias += static_cast<double>(gain / factors_.lookahead) * new_norm + bias * growth;
+
+  // Δ(G·b) = Δb·(new G) + b·ΔG. Δb gets the current step size, which is shorter than that of the
+  // window, because the gradient is stale if this thread was descheduled for long.
+  const float total_bias_change = bias_increment(stats_.bias[output], bias_step(new_norm),
+                                                 static_cast<float>(params_.lookahead));
+  const auto bias_change = static_cast<double>(total_bias_change / factors_.lookahead);
+  remainder.bias += bias_change * new_norm + bias * norm_change;
   merge_scalar(SumsLayout::bias_cell(output), kBiasUnit, remainder.bias);
 }
 
 // Moves the whole units of `amount` to the pending delta, and leaves the remainder in `amount`.
 void Worker::merge_scalar(std::uint32_t cell, double unit, double& amount) {
   const double units = std::nearbyint(amount / unit);
-  if (std::abs(units) <= kMaxScalarUnits) {  // false for NaN
+  if (std::abs(units) <= kMaxScalarUnits) {  // This is false for NaN.
     amount -= units * unit;
     context_.pending.add_scalar(cell, static_cast<std::int64_t>(units));
   } else {
-    context_.control.has_overflowed.store(true, std::memory_order_relaxed);
+    report_overflow();
   }
 }
 
 void Worker::clear_stats() {
   stats_.updates = 0;
   stats_.nonzeros = 0;
-  stats_.weight = 0.0;
+  stats_.decayed_updates = 0.0;
   std::fill(stats_.errors.begin(), stats_.errors.end(), 0.0);
   for (auto* sums : {&stats_.squared_gradients, &stats_.loss, &stats_.bias}) {
     std::fill(sums->begin(), sums->end(), 0.0);
   }
 }
+
+// WorkerControl explains why relaxed order suffices.
+bool Worker::has_overflowed() const {
+  return context_.control.has_overflowed.load(std::memory_order_relaxed);
+}
+
+void Worker::report_overflow() {
+  context_.control.has_overflowed.store(true, std::memory_order_relaxed);
+}
+
+// ── The parameters of the next window ──
 
 // Estimates the cluster-wide value of a scalar cell. The node's unpublished part is multiplied by
 // s_cluster, to stand in for the work of other nodes. In synchronous rounds s_cluster is 0.
@@ -314,9 +387,15 @@ Worker::OutputEstimate Worker::estimate_output(std::uint32_t output) const {
           .bias = estimate_scalar(SumsLayout::bias_cell(output), lookahead) * kBiasUnit / norm};
 }
 
+// Returns the step size of the intercept, 1/(1 + G + G²/16), for the gradient norm G.
+//
+// At first this is AdaGrad's 1/G. No penalty shortens the steps of the intercept later, so the last
+// term does: G² = Σ g² + 1 estimates the curvature of all rows so far. With a rare class it grows
+// slowly, and the steps stay long. The divisor was found by trial.
 float Worker::bias_step(double gradient_norm) const {
   if (!context_.rule.has_bias) return 0.0F;
-  const double damping = gradient_norm * gradient_norm / 16.0;
+  constexpr double kCurvatureDivisor = 16.0;
+  const double damping = gradient_norm * gradient_norm / kCurvatureDivisor;
   return static_cast<float>(1.0 / (1.0 + gradient_norm + damping));
 }
 
@@ -331,34 +410,32 @@ void Worker::update_lookahead() {
   }
 }
 
+// Computes the parameters of the next window from this worker's estimate of the cluster's state.
 void Worker::open_window() {
-  const float lookahead = node_lookahead_;
-  const float cluster_lookahead = context_.barrier == nullptr ? lookahead : 0.0F;
+  // The node stands in for all nodes, and this worker also for the node's other workers. A
+  // synchronous round must not depend on unpublished work, so that work gets the factor 0.
+  const float cluster_lookahead = is_synchronous() ? 0.0F : node_lookahead_;
   factors_.cluster_lookahead = cluster_lookahead;
-  factors_.lookahead = lookahead * static_cast<float>(context_.workers);
+  factors_.lookahead = node_lookahead_ * static_cast<float>(context_.workers);
   params_.lookahead = static_cast<double>(factors_.lookahead);
+
+  // The number t of trained rows gives the L1 threshold λ₁·t and the denominator d = δ + λ·t.
   const double updates =
       std::max(0.0, estimate_scalar(SumsLayout::kUpdatesCell, cluster_lookahead));
   const double weighted_updates =
       to_weighted_updates(updates, estimate_scalar(SumsLayout::kDiscountCell, cluster_lookahead));
   params_.threshold = context_.rule.threshold(weighted_updates);
   params_.denominator = context_.rule.denominator(weighted_updates);
+
+  // A step has the length s·g/d, so the limit of an unbounded gradient g can grow with d/s.
   if (traits(context_.rule.loss).has_linear_gradient) {
     params_.max_gradient =
         kMaxGradient * std::max(1.0F, static_cast<float>(params_.denominator / params_.lookahead));
   }
-  if (const double decay = context_.rule.decay_updates(); decay > 0.0) {
-    const std::uint64_t repeated =
-        context_.control.repeated_updates.load(std::memory_order_relaxed);
-    const float pace = std::min(
-        lookahead, context_.control.max_progress_lookahead.load(std::memory_order_relaxed));
-    const double progress =
-        estimate_scalar(SumsLayout::kUpdatesCell, std::min(pace, cluster_lookahead)) -
-        static_cast<double>(repeated);
-    params_.weight = (context_.rule.total_updates - progress) / decay;
-    params_.weight_decrement =
-        static_cast<double>(pace * static_cast<float>(context_.workers)) / decay;
-  }
+
+  schedule_decay();
+
+  // Each output's gradient norm G gives its step sizes: for the weights, through ρ = G/d.
   for (std::uint32_t c = 0; c < remainders_.size(); ++c) {
     const auto [norm, bias] = estimate_output(c);
     factors_.rho[c] = static_cast<float>(norm / params_.denominator);
@@ -367,11 +444,30 @@ void Worker::open_window() {
   }
 }
 
+// Lets the gradients fade linearly over the last updates of a run of known length:
+// decay = remaining updates / decay_updates(). WindowParams::decay_after() caps that ratio at 1.
+void Worker::schedule_decay() {
+  const double decay_updates = context_.rule.decay_updates();
+  if (decay_updates <= 0.0) return;
+
+  // For each row of this node, the run advances by `pace` rows. Repeated work is no progress.
+  const WorkerControl& control = context_.control;
+  const std::uint64_t repeated = control.repeated_updates.load(std::memory_order_relaxed);
+  const float pace =
+      std::min(node_lookahead_, control.max_progress_lookahead.load(std::memory_order_relaxed));
+  const double progress =
+      estimate_scalar(SumsLayout::kUpdatesCell, std::min(pace, factors_.cluster_lookahead)) -
+      static_cast<double>(repeated);
+
+  params_.decay = (context_.rule.total_updates - progress) / decay_updates;
+  params_.decay_decrement =
+      static_cast<double>(pace * static_cast<float>(context_.workers)) / decay_updates;
+}
+
 // Repeats the exchange until all gradients are merged. It gives up after an overflow, because a
 // huge value would need an unbounded number of exchanges.
 void Worker::merge_remaining() {
-  while (model_.has_unmerged() &&
-         !context_.control.has_overflowed.load(std::memory_order_relaxed)) {
+  while (model_.has_unmerged() && !has_overflowed()) {
     exchange_next_slice(1.0);
     std::this_thread::yield();
   }

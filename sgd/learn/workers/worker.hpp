@@ -22,7 +22,8 @@
 // look-ahead to estimate that work. WorkerControl carries the look-ahead to the workers, and their
 // requests for rows back. WorkerContext bundles the references to all shared objects.
 //
-// See sgd/learn/kernels/kernels.hpp for the symbols, and docs/internals/algorithm.md, "The worker".
+// The loop over the rows is in sgd/learn/kernels/sgd_loop.hpp. See sgd/learn/kernels/kernels.hpp
+// for the symbols, and docs/internals/algorithm.md, "The worker".
 
 #include <atomic>
 #include <cstdint>
@@ -124,7 +125,9 @@ class Worker {
   };
 
   void run_windows();
+  void fill_window(std::uint64_t size);
   void run_rounds();
+  void sit_out_rounds();
   [[nodiscard]] std::uint64_t window_size() const;
   [[nodiscard]] bool take_rows();
   void train(std::uint32_t count);
@@ -142,6 +145,10 @@ class Worker {
   void merge_scalar(std::uint32_t cell, double unit, double& amount);
   void clear_stats();
   void open_window();
+  void schedule_decay();
+  [[nodiscard]] bool is_synchronous() const { return context_.barrier != nullptr; }
+  [[nodiscard]] bool has_overflowed() const;
+  void report_overflow();
 
   // Fixed after construction.
   WorkerContext context_;

@@ -1,0 +1,165 @@
+#pragma once
+
+// The loop of sgd_loop.hpp for a model with several outputs: one for each class, or for each label
+// of multilabel data. It has the same steps and symbols, but is vectorized over the outputs of a
+// row.
+//
+// Include this header only through kernel_table.hpp, which explains how it is compiled.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+
+#include "sgd/learn/kernels/kernels.hpp"
+#include "sgd/learn/kernels/row_terms.hpp"
+#include "sgd/learn/losses/clipped.hpp"
+#include "sgd/learn/losses/multiclass.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// Writes the `gradients` of a row of the class `label`, and adds its loss and its error to
+/// `stats`. It is not inlined, so that sparse and dense rows share one copy of its code.
+template <class LossType>
+[[gnu::noinline, gnu::flatten]] void evaluate_class_row(
+    std::uint32_t label, float sample_weight, float one_vs_rest, const WindowParams& params,
+    const float* __restrict scores, float* __restrict gradients, WindowStats& stats) {
+  const auto classes = static_cast<std::uint32_t>(params.bias.size());
+  const float class_weight = params.class_weight[label].positive;
+
+  // The limit applies to the weighted gradients, so it is divided by the class weight here.
+  float loss = 0.0F;
+  evaluate_classes(Clipped<LossType>{{}, params.max_gradient / class_weight},
+                   ClassBlock<float>{.rows = 1,
+                                     .classes = classes,
+                                     .labels = &label,
+                                     .scores = scores,
+                                     .one_vs_rest = one_vs_rest,
+                                     .values = &loss,
+                                     .gradients = gradients,
+                                     .curvatures = stats.scratch.data()});
+  stats.loss[label] += static_cast<double>(sample_weight * (class_weight * loss));
+
+  // One loop without branches weights the gradients and ranks the true class. Ties go to the first.
+  const float true_score = scores[label];
+  std::uint32_t better_classes = 0;
+  for (std::uint32_t c = 0; c < classes; ++c) {
+    gradients[c] *= class_weight;
+    better_classes +=
+        (scores[c] > true_score) | ((scores[c] == true_score) & (c < label)) ? 1U : 0U;
+  }
+
+  // The error rate is averaged over the outputs, so a misclassified row counts for each output.
+  if (better_classes == 0) return;
+  for (double& errors : stats.errors) errors += double{sample_weight};
+}
+
+/// Writes the `gradients` of a multilabel row, and adds its losses and its errors to `stats`.
+template <class LossType>
+[[gnu::noinline, gnu::flatten]] void evaluate_label_row(
+    std::span<const std::uint32_t> labels, float sample_weight, const WindowParams& params,
+    const float* __restrict scores, float* __restrict gradients, WindowStats& stats) {
+  const std::size_t outputs = params.bias.size();
+  const float max_gradient = params.max_gradient;
+
+  // Each output is a problem of two classes, with the target +1 if the row has its label.
+  float* const targets = stats.scratch.data();
+  std::fill(targets, targets + outputs, -1.0F);
+  for (const std::uint32_t output : labels) targets[output] = 1.0F;
+
+  for (std::size_t c = 0; c < outputs; ++c) {
+    const ScoreTerms terms =
+        evaluate_label<LossType>(targets[c], scores[c], params.class_weight[c], max_gradient);
+    gradients[c] = terms.gradient;
+    stats.loss[c] += static_cast<double>(sample_weight * terms.loss);
+    stats.errors[c] += static_cast<double>(sample_weight * terms.error);
+  }
+}
+
+/// Turns the dot products Σ x_j·u_j of `row`, in `scores`, into its scores. Then writes the step
+/// −s·g of each output to `steps`, and adds the row to `stats`.
+template <class LossType, class Groups>
+inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, std::uint64_t row,
+                              const WindowParams& params, float* __restrict scores,
+                              float* __restrict steps, WindowStats& stats) {
+  const std::size_t outputs = params.bias.size();
+  const auto lookahead = static_cast<float>(params.lookahead);
+  const bool is_multiclass = !rows.labels().is_multilabel();
+  const std::uint32_t true_class = is_multiclass ? rows.positives(row)[0] : 0;
+
+  // The denominator d = δ + λ·t has grown by λ·s for each earlier row of the window.
+  const double growth = params.lambda * params.lookahead;
+  const auto inverse_denominator =
+      static_cast<float>(1.0 / (params.denominator + growth * stats.decayed_updates));
+
+  // All gradients of the row get the factor decay · sample weight, or 0 in a validation row.
+  const double decay = params.decay_after(stats.updates);
+  const float sample_weight =
+      rows.weights().empty() ? 1.0F : rows.weights()[row] * params.inverse_mean_weight;
+  const bool is_validation_row =
+      params.validation != nullptr && params.validation->contains(rows, row);
+  const float gradient_factor =
+      (is_validation_row ? 0.0F : static_cast<float>(decay)) *
+      limit_sample_weight<LossType>(sample_weight, groups, row, params, true_class,
+                                    1.0F / inverse_denominator);
+
+  // Score: z = Σ x_j·u_j / d + b.
+  for (std::size_t c = 0; c < outputs; ++c) {
+    const float intercept =
+        params.bias[c] + bias_increment(stats.bias[c], params.bias_step[c], lookahead);
+    scores[c] = scores[c] * inverse_denominator + intercept;
+  }
+
+  // Gradient: for now, `steps` receives ℓ′(y, z) · class weight.
+  if (is_multiclass) {
+    const float one_vs_rest = one_vs_rest_weight(rows.feature_count(), outputs);
+    evaluate_class_row<LossType>(true_class, sample_weight, one_vs_rest, params, scores, steps,
+                                 stats);
+  } else {
+    evaluate_label_row<LossType>(rows.positives(row), sample_weight, params, scores, steps, stats);
+  }
+
+  // Step: the intercepts move here, through stats.bias, and the caller moves the weights.
+  for (std::size_t c = 0; c < outputs; ++c) {
+    const float gradient = gradient_factor * steps[c];
+    stats.squared_gradients[c] += static_cast<double>(gradient * gradient);
+    stats.bias[c] -= static_cast<double>(gradient);
+    steps[c] = -lookahead * gradient;
+  }
+  stats.updates += 1;
+  stats.decayed_updates += decay;
+}
+
+/// Trains a model with several outputs. One pass over a group of rows computes all their scores,
+/// and a second pass updates the weights.
+template <class Groups, class LossType>
+[[gnu::flatten]] void train_multi_output(const TrainingRows& rows, RowRange range,
+                                         const WindowParams& params, LocalModelView model,
+                                         WindowStats& stats) {
+  const Groups groups(rows.matrix(), model, stats);
+  const std::size_t outputs = params.bias.size();
+  const auto dot_many =
+      params.l1 > 0.0 ? &Groups::template dot_many<true> : &Groups::template dot_many<false>;
+
+  // The first `outputs` floats of the scratch serve the losses. Two [rows, outputs] arrays follow.
+  const std::uint32_t group_size = groups.group_size();
+  float* const dots = stats.scratch.data() + outputs;
+  float* const steps = dots + group_size * outputs;
+
+  for (std::uint32_t done = 0; done < range.count; done += group_size) {
+    const RowRange group{range.first + done, std::min(group_size, range.count - done)};
+    (groups.*dot_many)(group, compute_l1_threshold(params, stats), dots);
+
+    for (std::uint32_t r = 0; r < group.count; ++r) {
+      compute_row_steps<LossType>(rows, groups, group.first + r, params, dots + r * outputs,
+                                  steps + r * outputs, stats);
+    }
+
+    stats.nonzeros += groups.count_entries(group);
+    groups.update_many(group, steps);
+  }
+}
+
+}  // namespace
+}  // namespace hogwild::sgd

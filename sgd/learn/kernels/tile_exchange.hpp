@@ -1,0 +1,96 @@
+#pragma once
+
+// The loop with which a worker shares what it has learned, and picks up the work of all others.
+// It handles one tile, which is kTileSize consecutive weights. kernels.hpp explains the symbols.
+//
+// Include this header only through kernel_table.hpp, which explains how it is compiled.
+
+#include <cstdint>
+#include <cstdlib>
+
+#include "sgd/learn/kernels/kernels.hpp"
+#include "sgd/learn/rule/shared_sums.hpp"
+#include "sgd/learn/rule/update_rule.hpp"
+
+namespace hogwild::sgd {
+namespace {
+
+/// The maximum number of units that one exchange adds to a cell. A larger gradient takes several
+/// exchanges, because nodes reject deltas with huge values (sgd/replica/delta.hpp).
+constexpr float kMaxMergeUnits = 1 << 22;
+
+/// Returns the integer from −kMaxMergeUnits to kMaxMergeUnits that is nearest to `units`. NaN
+/// becomes the lower bound, so the result can always be cast to an integer.
+inline float round_to_merge(float units) {
+  const float above_min = units > -kMaxMergeUnits ? units : -kMaxMergeUnits;
+  const float clamped = above_min < kMaxMergeUnits ? above_min : kMaxMergeUnits;
+
+  // Adding and subtracting 1.5·2²³ rounds a float of magnitude up to 2²² to the nearest integer,
+  // because floats of that size are 1 apart. A call to nearbyint() would prevent vectorization.
+  constexpr float kRoundingConstant = 0x1.8p23F;
+  return (clamped + kRoundingConstant) - kRoundingConstant;
+}
+
+/// Moves the worker's new gradients P into the node's unsent sums W, and rebuilds the local model
+/// as u = (q·(S + s_cluster·W) + s·P)·im, where S are the shared sums and q is their unit.
+///
+/// The arrays of `tile` are passed again as restricted pointers, and no branch depends on the data,
+/// so that the compiler can vectorize the loop.
+inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
+                                  float* __restrict start, float* __restrict inverse_scale,
+                                  const float* __restrict preconditioner,
+                                  const float* __restrict rho, std::int32_t* __restrict unsent,
+                                  const std::int32_t* __restrict shared) {
+  constexpr auto kUnit = static_cast<float>(kSumUnit);
+  constexpr auto kInverseUnit = static_cast<float>(1.0 / kSumUnit);
+  const float inverse_old_lookahead = 1.0F / tile.built_lookahead;
+  const float lookahead = tile.lookahead;
+  const float cluster_lookahead = tile.cluster_lookahead;
+
+  std::int32_t changed_bits = 0;
+  std::int32_t is_any_clamped = 0;
+  std::uint32_t overflow_bits = 0;
+  for (std::uint32_t i = 0; i < kTileSize; ++i) {
+    // Training has added s·P·im to u. Recover P, and round it to whole units.
+    const float gradient = (u[i] - start[i]) / inverse_scale[i] * inverse_old_lookahead;
+    const float units = round_to_merge(gradient * kInverseUnit);
+    const auto merged = static_cast<std::int32_t>(units);
+    changed_bits |= merged;
+    is_any_clamped |= std::abs(merged) == static_cast<std::int32_t>(kMaxMergeUnits) ? 1 : 0;
+
+    // Add the units to W. Unsigned integers wrap, whereas a signed overflow would be undefined.
+    const auto new_unsent =
+        static_cast<std::uint32_t>(unsent[i]) + static_cast<std::uint32_t>(merged);
+    unsent[i] = static_cast<std::int32_t>(new_unsent);
+
+    // The top two bits of S + W differ exactly if that sum is outside [−2³⁰, 2³⁰).
+    static_assert(SharedSums::kMaxSum == 1 << 30);
+    const std::uint32_t sum = new_unsent + static_cast<std::uint32_t>(shared[i]);
+    overflow_bits |= sum ^ (sum << 1U);
+
+    // Rebuild u with the new step size im = 1/(1 + ρ·sv). The rounding remainder stays in P.
+    const float cluster_sum =
+        kUnit * (static_cast<float>(shared[i]) + cluster_lookahead * static_cast<float>(unsent[i]));
+    const float new_inverse_scale = 1.0F / (1.0F + rho[i] * preconditioner[i]);
+    inverse_scale[i] = new_inverse_scale;
+    start[i] = cluster_sum * new_inverse_scale;
+    u[i] = (cluster_sum + lookahead * (gradient - units * kUnit)) * new_inverse_scale;
+  }
+
+  return {.has_changed = changed_bits != 0,
+          .has_more = is_any_clamped != 0,
+          .has_overflowed = (overflow_bits >> 31U) != 0};
+}
+
+/// Implements Kernels::exchange_tile. It works on a copy of the shared sums, because the network
+/// thread may change them at any moment.
+template <class Isa>
+TileResult exchange_tile(const TileExchange& tile) {
+  std::int32_t shared[kTileSize];
+  Isa::load_sums(tile.shared, shared);
+  return exchange_arrays(tile, tile.u, tile.start, tile.inverse_scale, tile.preconditioner,
+                         tile.rho, tile.unsent, shared);
+}
+
+}  // namespace
+}  // namespace hogwild::sgd
