@@ -9,8 +9,8 @@ namespace {
 /// Returns true if the probe's timer fired so late that an ack may still be waiting in the socket.
 /// Such a probe says nothing about its target.
 bool is_late(const Probe& probe, Instant now) {
-  const Duration planned = std::max<Duration>(probe.timeout, std::chrono::milliseconds(50));
-  return now - probe.deadline > planned;
+  const Duration tolerance = std::max<Duration>(probe.timeout, std::chrono::milliseconds(50));
+  return now - probe.deadline > tolerance;
 }
 
 }  // namespace
@@ -19,12 +19,20 @@ std::uint64_t next_to_probe(const MemberTable& table, RandomEngine& random) {
   std::uint64_t chosen = 0;
   Instant oldest = kNever;
   std::size_t ties = 0;
+
   for (const Member& member : table.all()) {
     if (member.is_self || !member.is_live()) continue;
     const Instant since = std::max(member.last_contact, member.last_probed);
     if (since > oldest) continue;
-    ties = since < oldest ? 1 : ties + 1;
-    oldest = since;
+
+    if (since < oldest) {
+      oldest = since;
+      ties = 0;
+    }
+
+    // Reservoir sampling: the k-th tied member replaces the choice with probability 1 / k, which
+    // gives all tied members the same chance.
+    ++ties;
     std::uniform_int_distribution<std::size_t> draw(1, ties);
     if (draw(random) == 1) chosen = member.short_id();
   }
@@ -34,6 +42,7 @@ std::uint64_t next_to_probe(const MemberTable& table, RandomEngine& random) {
 std::optional<std::uint32_t> Prober::start(std::uint64_t target, Duration timeout, Instant now) {
   const bool is_probed = std::ranges::count(probes_, target, &Probe::target) > 0;
   if (is_probed || probes_.size() >= kMaxProbes) return std::nullopt;
+
   Probe& probe = probes_.emplace_back();
   probe.target = target;
   probe.sequence = next_sequence();
@@ -58,6 +67,7 @@ std::optional<Probe> Prober::on_relayed_ack(std::uint32_t sequence, std::uint64_
 bool Prober::on_nack(std::uint32_t sequence, std::uint64_t helper, Instant now) {
   Probe* probe = find_by_sequence(sequence);
   if (probe == nullptr || std::ranges::count(probe->helpers, helper) == 0) return false;
+
   if (std::ranges::count(probe->nacks, helper) == 0) probe->nacks.push_back(helper);
   shorten_if_all_failed(*probe, now);
   return true;
@@ -88,11 +98,16 @@ std::optional<Prober::Step> Prober::advance(Instant now) {
   const auto due = std::ranges::find_if(
       probes_, [&](const Probe& p) { return std::min(p.deadline, p.next_ping) <= now; });
   if (due == probes_.end()) return std::nullopt;
+
   if (is_late(*due, now)) return Step{StepType::kLate, remove(*due)};
+
+  // If the stage has not ended, only the next direct ping of the indirect stage is due.
   if (due->deadline > now) {
     due->next_ping = now + std::max(kMinPingInterval, due->timeout);
     return Step{StepType::kResend, *due};
   }
+
+  // The stage has ended without an ack. Escalate, or fail if it was the last stage.
   switch (due->stage) {
     case Probe::Stage::kDirect:
       due->stage = Probe::Stage::kResent;
@@ -126,10 +141,12 @@ Probe* Prober::find_by_sequence(std::uint32_t sequence) {
 void Prober::shorten_if_all_failed(Probe& probe, Instant now) {
   if (probe.stage != Probe::Stage::kIndirect || probe.nacks.size() < probe.helpers.size()) return;
   if (probe.helpers.empty() && !probe.tcp_failed) return;
+
   const int round_trips = probe.tcp_failed ? 1 : 3;
   probe.deadline = std::min(probe.deadline, now + round_trips * probe.timeout);
 }
 
+/// Removes `probe` from probes_ and returns it. The last probe moves into the gap.
 Probe Prober::remove(Probe& probe) {
   Probe removed = std::move(probe);
   if (&probe != &probes_.back()) probe = std::move(probes_.back());

@@ -26,6 +26,7 @@ Swim::Swim(SwimConfig config, Profile self, std::uint64_t seed, Instant now)
 }
 
 void Swim::on_tick(Instant now) {
+  // Detect failures. A node that has left only has to announce its leave.
   if (!view_.has_left()) {
     while (const auto step = prober_.advance(now)) handle_step(*step, now);
     advance_relays(now);
@@ -34,6 +35,7 @@ void Swim::on_tick(Instant now) {
     if (next_probe_round_ <= now && has_live_peers()) start_probe_round(now);
     if (reconnect_.next <= now) reconnect(now);
   }
+
   if (leave_) advance_leave(now);
   if (next_gossip_ <= now && !view_.rumors().empty()) gossip(kGossipFanout, now);
   end_step(now);
@@ -44,6 +46,8 @@ Instant Swim::next_deadline() const {
   if (!view_.rumors().empty()) next = next_gossip_;
   if (leave_) next = std::min(next, leave_->next_send);
   if (view_.has_left()) return next;
+
+  // The timers of failure detection run only while this node is a member.
   next = std::min({next, prober_.next_deadline(), view_.next_deadline(), reconnect_.next});
   for (const Relay& relay : relays_) next = std::min(next, relay.deadline);
   if (has_live_peers()) next = std::min(next, next_probe_round_);
@@ -53,6 +57,7 @@ Instant Swim::next_deadline() const {
 
 void Swim::on_host_resumed(Instant now) {
   if (!view_.has_left()) {
+    // Acks and refutations could not arrive during the suspend, so their absence proves nothing.
     view_.health().record_failure();
     view_.postpone_suspicions(now);
     for (const Probe& probe : prober_.finish_all()) {
@@ -93,7 +98,8 @@ void Swim::end_step(Instant now) {
   // A dead member may be behind a partition, and a seed may start late, or leave and start again.
   // So each death, leave and new seed restarts the reconnect backoff.
   const std::uint64_t causes = counters().departures_total + seeds_.size();
-  if (std::exchange(reconnect_.causes, causes) != causes) {
+  if (causes != reconnect_.causes) {
+    reconnect_.causes = causes;
     reconnect_.interval = kMinReconnectInterval;
     reconnect_.next = std::min(reconnect_.next, now + reconnect_.interval);
   }

@@ -8,6 +8,17 @@
 // * View (view/) holds the member table, and the rules by which gossiped updates change it.
 // * types/ defines the messages, their encoding, and the timeouts.
 //
+// A failure is detected in three steps:
+//
+// 1. Probe (swim_probing.cpp). In each probe interval, a node pings one member. If no ack arrives,
+//    the node asks a few other members ("helpers") to ping that member, and also tries TCP.
+// 2. Suspicion (view/view_suspicion.cpp). If the probe fails, the member becomes suspect. It is
+//    declared dead unless it refutes the suspicion in time, by announcing a higher incarnation.
+// 3. Gossip (swim_udp.cpp). Each change of a member's state is piggybacked on outgoing packets.
+//
+// To join, and to repair lost gossip, two nodes exchange their member lists in a "push-pull"
+// (swim_tcp.cpp). Nodes keep contacting dead members, to heal partitions (swim_reconnect.cpp).
+//
 // The caller owns the I/O. It passes each input to Swim, and then processes the Outbox:
 //
 //     Swim swim(config, profile, random_seed, now());
@@ -31,6 +42,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <vector>
 
@@ -167,7 +179,7 @@ class Swim {
   /// A newcomer that announced a live member's address, and waits until that member is probed.
   struct AddressConflict {
     MemberUpdate newcomer;
-    bool is_first_hand = false;
+    bool is_first_hand = false;  ///< See View::ApplyContext.
   };
   /// A TCP request of this node whose response has not arrived yet.
   struct PendingTcpRequest {
@@ -204,8 +216,9 @@ class Swim {
   struct ReconnectSchedule {
     Instant next = kNever;
     Duration interval{0};
-    std::size_t cursor = 0;    ///< Round-robin position in reconnect_targets().
-    std::uint64_t causes = 0;  ///< The deaths, leaves and seeds at the last restart.
+    std::size_t cursor = 0;  ///< Round-robin position in reconnect_targets().
+    /// The number of deaths, leaves and seeds at the time when the backoff last restarted.
+    std::uint64_t causes = 0;
   };
 
   // swim.cpp
@@ -216,6 +229,10 @@ class Swim {
   void on_ping(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now);
   void on_ack(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now);
   void on_ping_request(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now);
+  void on_relayed_ack(const Packet& packet, std::uint64_t sender, Instant now);
+  void on_gossip(const Packet& packet, Endpoint from, std::uint64_t sender);
+  void on_leave(const Packet& packet, Endpoint from, std::uint64_t sender);
+  void on_leave_ack(const Packet& packet, std::uint64_t sender);
   void apply_updates(const std::vector<MemberUpdate>& updates, Endpoint from, std::uint64_t sender,
                      bool should_gossip, Instant now);
   [[nodiscard]] bool is_name_successor(const std::vector<MemberUpdate>& updates,
@@ -252,6 +269,7 @@ class Swim {
   // swim_tcp.cpp
   TcpToken send_tcp_request(const PendingTcpRequest& pending, const TcpMessage& request,
                             Duration timeout);
+  [[nodiscard]] bool has_pending_request(TcpPurpose purpose, Endpoint to) const;
   void start_push_pull(Endpoint to, std::uint64_t to_id);
   void on_peer_identified(const PendingTcpRequest& pending, std::uint64_t responder);
   void on_probe_response(const PendingTcpRequest& pending, std::uint64_t responder, Instant now);
@@ -266,6 +284,8 @@ class Swim {
   void reconnect_to(Endpoint address);
   [[nodiscard]] std::vector<Endpoint> reconnect_targets() const;
   [[nodiscard]] bool belongs_to_cluster(const TcpMessage& lookup_response, Endpoint address) const;
+  [[nodiscard]] bool is_restarted_member(std::string_view name, Endpoint address,
+                                         std::span<const std::string_view> peer_names) const;
 
   Outbox outbox_;
   RandomEngine random_;

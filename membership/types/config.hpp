@@ -69,8 +69,9 @@ inline constexpr Duration kMinReconnectInterval = std::chrono::seconds(2);
 inline constexpr Duration kMaxReconnectInterval = std::chrono::seconds(10);
 /// Number of addresses that each reconnect attempt tries, in round-robin order.
 inline constexpr std::uint32_t kReconnectFanout = 4;
-/// If there are more addresses than this, each attempt also tries one of this many most recent
-/// ones. After thousands of restarts, the round-robin alone would take hours to heal a partition.
+/// Number of addresses of dead members that count as recent. If there are more addresses, each
+/// attempt also tries a random recent address. After thousands of restarts, the round-robin alone
+/// would take hours to heal a partition.
 inline constexpr std::size_t kRecentReconnectTargets = 16;
 
 /// Time for which the id of a member is remembered after its removal from the table, so that

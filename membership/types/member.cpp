@@ -11,7 +11,10 @@ std::string to_string(const NodeId& id) {
 
 std::string short_id_to_string(std::uint64_t short_id) {
   std::string text(16, '0');
-  for (std::size_t i = 16; i-- > 0; short_id >>= 4U) text[i] = "0123456789abcdef"[short_id & 15U];
+  for (auto digit = text.rbegin(); digit != text.rend(); ++digit) {
+    *digit = "0123456789abcdef"[short_id % 16];
+    short_id /= 16;
+  }
   return text;
 }
 
@@ -39,6 +42,8 @@ void RttEstimator::add(Duration sample) {
     deviation_ = sample / 2;
     return;
   }
+
+  // Update both moving averages with the gains of RFC 6298: β = 1/4 and α = 1/8.
   const Duration error = sample - *smoothed_;
   deviation_ += (std::chrono::abs(error) - deviation_) / 4;
   *smoothed_ += error / 8;

@@ -11,7 +11,7 @@ namespace {
 
 static_assert(std::endian::native == std::endian::little, "fields are copied as they are");
 
-constexpr std::size_t kSummaryBytes = 13;
+constexpr std::size_t kSummaryBytes = 8 + 4 + 1;  // Short id, incarnation and state.
 constexpr std::size_t kMaxPacketBytes = 65535;
 constexpr std::uint8_t kFamilyV4 = 4;
 constexpr std::uint8_t kFamilyV6 = 6;
@@ -37,6 +37,7 @@ class WireCodec {
       output_->insert(output_->end(), bytes.begin(), bytes.end());
       return;
     }
+
     require(bytes.size() <= input_.size());
     if (!ok_) return;
     std::ranges::copy(input_.first(bytes.size()), bytes.begin());
@@ -63,33 +64,40 @@ class WireCodec {
   bool ok_ = true;
 };
 
+/// Writes or reads an endpoint. Only the last 4 bytes of a v4-mapped address are sent.
 void code(WireCodec& codec, Endpoint& endpoint) {
   std::uint8_t family = endpoint.is_v4() ? kFamilyV4 : kFamilyV6;
   codec.fields(family);
+
   if (codec.is_reading()) endpoint = Endpoint::v4({}, 0);  // Supplies the prefix of IPv4.
   codec.raw(std::span(endpoint.address).last(family == kFamilyV4 ? 4 : 16));
   codec.fields(endpoint.port);
+
   // An IPv4 address has only one valid encoding, so that equal endpoints have equal bytes.
   codec.require(family == (endpoint.is_v4() ? kFamilyV4 : kFamilyV6));
 }
 
+/// Writes or reads 1 to kMaxAccusations accusations, which must have distinct accusers.
 void code(WireCodec& codec, std::vector<Accusation>& accusations) {
   for (Accusation& accusation : codec.counted(accusations)) {
     if (accusations.size() > kMaxAccusations) break;  // The search for repeats is quadratic.
+
     std::uint8_t refused = accusation.refused;
     codec.fields(accusation.accuser, refused);
     accusation.refused = refused == 1;
+
     codec.require(refused <= 1 && accusation.accuser != 0);
     codec.require(std::ranges::count(accusations, accusation.accuser, &Accusation::accuser) == 1);
   }
   codec.require(!accusations.empty() && accusations.size() <= kMaxAccusations);
 }
 
+/// Writes or reads an update. Its state decides which fields follow; wire.hpp shows the layouts.
 void code(WireCodec& codec, MemberUpdate& update) {
   codec.fields(update.state, update.subject);
   if (update.state == MemberState::kAlive) {
     Profile& profile = codec.is_reading() ? update.profile.emplace() : *update.profile;
-    profile.id.low = update.subject;
+    profile.id.low = update.subject;  // The subject is the first half of the full id.
     codec.fields(profile.id.high, update.incarnation, profile.start_time_unix_ms);
     code(codec, profile.gossip);
     codec.raw(codec.counted(profile.name));
@@ -98,9 +106,11 @@ void code(WireCodec& codec, MemberUpdate& update) {
   } else {
     codec.fields(update.incarnation);
   }
+
   if (update.state == MemberState::kSuspect) code(codec, update.accusations);
   if (update.state == MemberState::kDead) codec.fields(update.declared_by);
   if (update.state == MemberState::kLeft) codec.raw(codec.counted(update.leave_reason));
+
   codec.require(update.state <= MemberState::kLeft && update.subject != 0 &&
                 update.incarnation <= kMaxIncarnation &&
                 update.leave_reason.size() <= kMaxLeaveReasonBytes);
@@ -108,19 +118,23 @@ void code(WireCodec& codec, MemberUpdate& update) {
 
 bool has_digest(PacketType type) { return type == PacketType::kPing || type == PacketType::kAck; }
 
+/// Writes or reads the fields of a packet that precede its updates.
 void code_header(WireCodec& codec, Packet& packet) {
   codec.fields(packet.type);
   codec.require(packet.type >= PacketType::kPing && packet.type <= PacketType::kLeaveAck);
+
   if (packet.type != PacketType::kGossip) codec.fields(packet.sequence);
   if (has_digest(packet.type)) codec.fields(packet.digest);
   if (packet.type == PacketType::kPingRequest) codec.fields(packet.target);
   codec.require(carries_updates(packet.type) || !codec.has_input());
 }
 
+/// Writes or reads the fields of a TCP message that precede its updates.
 void code_header(WireCodec& codec, TcpMessage& message) {
   using enum TcpMessageType;
   codec.fields(message.type, message.member);
   codec.require(message.type >= kPushPullRequest && message.type <= kLookupResponse);
+
   if (message.type == kPushPullRequest) {
     for (MemberSummary& summary : codec.counted<std::uint32_t>(message.summaries, kSummaryBytes)) {
       codec.fields(summary.short_id, summary.incarnation, summary.state);
@@ -130,6 +144,7 @@ void code_header(WireCodec& codec, TcpMessage& message) {
   } else if (message.type == kPushPullResponse) {
     codec.raw(codec.counted<std::uint32_t>(message.wanted, sizeof(std::uint64_t)));
   } else {
+    // Among the remaining types, only a lookup response has updates.
     codec.require(message.type == kLookupResponse || !codec.has_input());
   }
 }
@@ -145,6 +160,7 @@ std::vector<std::byte> write_message(auto message) {
 template <typename Message>
 std::optional<Message> read_message(std::span<const std::byte> bytes, std::size_t max_bytes) {
   if (bytes.size() > max_bytes) return std::nullopt;
+
   WireCodec codec(bytes);
   Message message;
   code_header(codec, message);

@@ -1,7 +1,6 @@
 #include "membership/view/broadcast_queue.hpp"
 
 #include <algorithm>
-#include <tuple>
 
 #include "membership/types/wire.hpp"
 
@@ -26,13 +25,16 @@ bool BroadcastQueue::contains(std::uint64_t subject) const {
 void BroadcastQueue::fill_packet(std::vector<std::byte>& packet, std::size_t max_bytes,
                                  std::uint32_t max_transmits, std::uint64_t excluded) {
   std::ranges::sort(rumors_, [](const Rumor& a, const Rumor& b) {
-    return std::tie(a.transmits, b.enqueue_index) < std::tie(b.transmits, a.enqueue_index);
+    if (a.transmits != b.transmits) return a.transmits < b.transmits;
+    return a.enqueue_index > b.enqueue_index;
   });
+
   for (Rumor& rumor : rumors_) {
     if (rumor.subject == excluded || packet.size() + rumor.bytes.size() > max_bytes) continue;
     packet.insert(packet.end(), rumor.bytes.begin(), rumor.bytes.end());
     ++rumor.transmits;
   }
+
   std::erase_if(rumors_, [&](const Rumor& rumor) { return rumor.transmits >= max_transmits; });
 }
 

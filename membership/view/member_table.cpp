@@ -21,6 +21,11 @@ std::uint64_t hash_member(const Member& member) {
   return mix(mix(member.short_id()) + precedence(member));
 }
 
+std::size_t& select_state_count(MemberCounts& counts, MemberState state) {
+  const std::array by_state = {&counts.alive, &counts.suspect, &counts.dead, &counts.left};
+  return *by_state[static_cast<std::size_t>(state)];
+}
+
 }  // namespace
 
 MemberTable::MemberTable(Profile self, Instant now) {
@@ -56,7 +61,7 @@ Member& MemberTable::add(Member member) {
   const bool is_new = index_.emplace(member.short_id(), members_.size()).second;
   assert(is_new);
   members_.push_back(std::move(member));
-  adjust_totals(members_.back(), true);
+  add_to_totals(members_.back());
   return members_.back();
 }
 
@@ -66,8 +71,11 @@ void MemberTable::remove(std::uint64_t short_id) {
   const std::size_t row = found->second;
   assert(row != 0);
   assert(!members_[row].is_live());
-  adjust_totals(members_[row], false);
+
+  subtract_from_totals(members_[row]);
   index_.erase(found);
+
+  // Fill the gap with the last row.
   if (row + 1 != members_.size()) {
     members_[row] = std::move(members_.back());
     index_[members_[row].short_id()] = row;
@@ -77,26 +85,30 @@ void MemberTable::remove(std::uint64_t short_id) {
 
 void MemberTable::set_state(Member& member, MemberState state, std::uint32_t incarnation,
                             Instant now) {
-  adjust_totals(member, false);
+  subtract_from_totals(member);
   if (member.state != state) member.since = now;
   member.state = state;
   member.incarnation = incarnation;
-  adjust_totals(member, true);
+  add_to_totals(member);
 }
 
-void MemberTable::adjust_totals(const Member& member, bool add) {
-  const std::size_t increment = add ? 1 : ~std::size_t{0};
-  const std::uint64_t digest = hash_member(member);
-  if (member.is_live()) digest_ += add ? digest : ~digest + 1;
-  const std::array by_state = {&counts_.alive, &counts_.suspect, &counts_.dead, &counts_.left};
-  *by_state[static_cast<std::size_t>(member.state)] += increment;
+void MemberTable::add_to_totals(const Member& member) {
+  ++select_state_count(counts_, member.state);
+  if (member.is_live()) digest_ += hash_member(member);
+}
+
+void MemberTable::subtract_from_totals(const Member& member) {
+  --select_state_count(counts_, member.state);
+  if (member.is_live()) digest_ -= hash_member(member);
 }
 
 void TombstoneSet::add(Tombstone tombstone) {
   const std::uint64_t id = tombstone.short_id;
-  const auto age = [](const auto& entry) { return std::pair(entry.second.since, entry.first); };
+  const auto creation_order = [](const auto& entry) {
+    return std::pair(entry.second.since, entry.first);
+  };
   if (by_id_.size() == kMaxTombstones && !by_id_.contains(id)) {
-    by_id_.erase(std::ranges::min_element(by_id_, {}, age));
+    by_id_.erase(std::ranges::min_element(by_id_, {}, creation_order));
   }
   by_id_[id] = std::move(tombstone);
 }

@@ -67,8 +67,10 @@ class MemberTable {
   void set_state(Member& member, MemberState state, std::uint32_t incarnation, Instant now);
 
  private:
-  /// Adds the member to the counts and the digest, or subtracts it if `add` is false.
-  void adjust_totals(const Member& member, bool add);
+  /// Adds the member to the counts and, if it is live, its hash to the digest.
+  void add_to_totals(const Member& member);
+  /// Reverses add_to_totals().
+  void subtract_from_totals(const Member& member);
 
   std::vector<Member> members_;
   std::unordered_map<std::uint64_t, std::size_t> index_;  ///< Short id -> index in members_.

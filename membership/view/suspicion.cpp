@@ -5,12 +5,16 @@
 
 namespace hogwild::membership {
 
+// Lifeguard's formula, for C confirmations (accusers besides the first) out of K expected:
+//
+//     timeout = max_timeout − (max_timeout − min_timeout) · min(1, log(C + 1) / log(K + 1))
 Instant Suspicion::deadline() const {
   double fraction = 1;  // 0 gives the maximum timeout, and 1 the minimum.
   if (limits_.confirmations > 0) {
     fraction =
         std::min(1.0, std::log(double(accusers_)) / std::log(double(limits_.confirmations) + 1));
   }
+
   const auto span = static_cast<double>((limits_.max_timeout - limits_.min_timeout).count());
   const Duration timeout =
       limits_.max_timeout - Duration(static_cast<Duration::rep>(span * fraction));

@@ -18,7 +18,9 @@ class LocalHealth {
   /// Raises the score by one, up to kMaxScore, after a sign that this node is slow.
   void record_failure() { score_ = std::min(kMaxScore, score_ + 1); }
   /// Lowers the score by one, down to 0, after a successful probe.
-  void record_success() { score_ -= score_ > 0 ? 1 : 0; }
+  void record_success() {
+    if (score_ > 0) --score_;
+  }
   /// Returns the estimate of this node's slowness, from 0 (healthy) to kMaxScore.
   [[nodiscard]] std::uint32_t score() const { return score_; }
   /// Sets the time that a typical round trip spends in queues. All scaled timeouts grow with it.

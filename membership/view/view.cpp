@@ -17,8 +17,10 @@ bool merge_accusations(std::vector<Accusation>& accusations,
   for (const Accusation& accusation : incoming) {
     const auto known = std::ranges::find(accusations, accusation.accuser, &Accusation::accuser);
     if (known != accusations.end()) {
-      changed |= accusation.refused && !known->refused;
-      known->refused |= accusation.refused;
+      if (accusation.refused && !known->refused) {
+        known->refused = true;
+        changed = true;
+      }
     } else if (accusations.size() < kMaxAccusations) {
       accusations.push_back(accusation);
       changed = true;
@@ -39,36 +41,48 @@ View::View(const SwimConfig& config, Profile self, Instant now, std::vector<Memb
 
 View::ApplyResult View::apply(const MemberUpdate& update, const ApplyContext& context) {
   assert(update.profile.has_value() == (update.state == MemberState::kAlive));
+
   Member* member = table_.find(update.subject);
   if (member == nullptr) {
     // Only an alive update can add an unknown member, because only it carries a profile.
     return update.state == MemberState::kAlive ? admit(update, context) : ApplyResult::kIgnored;
   }
-  if (member->is_self && !has_left()) apply_to_self(update, context.now);
-  if (member->is_self || precedence(update) < precedence(*member)) return ApplyResult::kIgnored;
+  if (member->is_self) {
+    if (!has_left()) apply_to_self(update, context.now);
+    return ApplyResult::kIgnored;
+  }
+
+  // Drop a stale update. An update of equal precedence may still add an accuser.
+  if (precedence(update) < precedence(*member)) return ApplyResult::kIgnored;
+
   switch (update.state) {
     case MemberState::kAlive:
       return apply_alive(*member, update, context);
     case MemberState::kSuspect:
       return apply_suspect(*member, update, context, format_accusations(update.accusations));
-    case MemberState::kDead:
-      return apply_dead_or_left(*member, update, context,
-                                update.declared_by == 0
-                                    ? "reported dead by another member"
-                                    : "declared dead by " + table_.name(update.declared_by));
-    case MemberState::kLeft:
-      return apply_dead_or_left(*member, update, context,
-                                member->state == MemberState::kAlive
-                                    ? "left the cluster"
-                                    : "left the cluster, or was removed by hand");
+    case MemberState::kDead: {
+      std::string evidence = update.declared_by == 0
+                                 ? "reported dead by another member"
+                                 : "declared dead by " + table_.name(update.declared_by);
+      return apply_dead_or_left(*member, update, context, std::move(evidence));
+    }
+    case MemberState::kLeft: {
+      const char* evidence = member->state == MemberState::kAlive
+                                 ? "left the cluster"
+                                 : "left the cluster, or was removed by hand";
+      return apply_dead_or_left(*member, update, context, evidence);
+    }
   }
   return ApplyResult::kIgnored;
 }
 
+/// Handles an update about this node. An accusation is refuted with a higher incarnation, and is a
+/// sign that this node is slow (Lifeguard). "Left" cannot be refuted, and is reported once.
 void View::apply_to_self(const MemberUpdate& update, Instant now) {
   const Member& self = table_.self();
   if (update.state == MemberState::kLeft) {
-    if (std::exchange(expelled_, true)) return;
+    if (expelled_) return;
+    expelled_ = true;
     events_->push_back(
         {MemberEventType::kExpelled, self, "the other members have marked this node as left"});
   } else if (update.state != MemberState::kAlive && update.incarnation >= self.incarnation) {
@@ -84,6 +98,8 @@ void View::announce_after(std::uint32_t incarnation, Instant now) {
   last_change_ = now;
 }
 
+/// Applies an alive update about a known member. A higher incarnation refutes a suspicion or a
+/// death, and may change the member's address and metadata, but never its id or name.
 View::ApplyResult View::apply_alive(Member& member, const MemberUpdate& update,
                                     const ApplyContext& context) {
   const Profile& profile = *update.profile;
@@ -91,11 +107,13 @@ View::ApplyResult View::apply_alive(Member& member, const MemberUpdate& update,
   if (!is_newer || profile.id != member.profile.id || profile.name != member.profile.name) {
     return ApplyResult::kIgnored;
   }
+
   const MemberState before = member.state;
   const bool is_changed = profile != member.profile;
   member.profile = profile;
   set_member_state(member, MemberState::kAlive, update.incarnation, context.now);
   if (context.should_gossip) rumors_.enqueue(update);
+
   const std::string evidence = "announced incarnation " + std::to_string(update.incarnation);
   if (before == MemberState::kSuspect) {
     events_->push_back({MemberEventType::kRefuted, member, evidence});
@@ -106,6 +124,8 @@ View::ApplyResult View::apply_alive(Member& member, const MemberUpdate& update,
   return ApplyResult::kApplied;
 }
 
+/// Starts a suspicion of `member`, or adds the update's accusers to the suspicion that is already
+/// running for the same incarnation.
 View::ApplyResult View::apply_suspect(Member& member, const MemberUpdate& update,
                                       const ApplyContext& context, std::string evidence) {
   const bool is_known =
@@ -116,39 +136,48 @@ View::ApplyResult View::apply_suspect(Member& member, const MemberUpdate& update
     if (context.should_gossip) rumors_.enqueue(make_update(member));
     return ApplyResult::kNewAccuser;
   }
+
   const bool was_suspect = member.state == MemberState::kSuspect;
   set_member_state(member, MemberState::kSuspect, update.incarnation, context.now);
   member.suspected_by = update.accusations;
   start_suspicion(member, context.now);
   if (context.should_gossip) rumors_.enqueue(update);
-  if (was_suspect) return ApplyResult::kNewSuspect;
-  events_->push_back({MemberEventType::kSuspected, member, std::move(evidence)});
+
+  // A member that was already suspect in an earlier incarnation causes no second event.
+  if (!was_suspect) events_->push_back({MemberEventType::kSuspected, member, std::move(evidence)});
   return ApplyResult::kNewSuspect;
 }
 
+/// Marks `member` as dead or left if the update overrides its state, and schedules its removal from
+/// the table.
 View::ApplyResult View::apply_dead_or_left(Member& member, const MemberUpdate& update,
                                            const ApplyContext& context, std::string evidence) {
-  const bool is_left = update.state == MemberState::kLeft;
-  if (precedence(update) <= precedence(member)) {
-    return ApplyResult::kIgnored;
-  }
-  const bool was_gone = !member.is_live();
-  const bool is_silent = member.state == MemberState::kSuspect && !is_left &&
-                         std::ranges::count(member.suspected_by, true, &Accusation::refused) == 0;
+  if (precedence(update) <= precedence(member)) return ApplyResult::kIgnored;
+
+  // A suspect that dies without any report of a closed port is "lost": it may be alive behind a
+  // partition. It stays lost if a later incarnation is declared dead too.
+  const bool is_death = update.state != MemberState::kLeft;
+  const bool is_repeated_death = is_death && !member.is_live();
+  const bool was_only_silent =
+      member.state == MemberState::kSuspect &&
+      std::ranges::count(member.suspected_by, true, &Accusation::refused) == 0;
+  member.is_lost = (is_death && was_only_silent) || (is_repeated_death && member.is_lost);
+
   set_member_state(member, update.state, update.incarnation, context.now);
   member.leave_reason = update.leave_reason;
-  member.is_lost = is_silent || (was_gone && !is_left && member.is_lost);
-  limit_confirmations();
+  limit_confirmations();  // Fewer members may be left to confirm the other suspicions.
   schedule_reap(context.now + config_.reap_after);
   if (context.should_gossip) rumors_.enqueue(update);
-  // A member that was already dead in an earlier incarnation causes no second event.
-  if (was_gone && !is_left) return ApplyResult::kApplied;
-  ++counters_.departures_total;
-  events_->push_back(
-      {is_left ? MemberEventType::kLeft : MemberEventType::kFailed, member, std::move(evidence)});
+
+  if (!is_repeated_death) {
+    ++counters_.departures_total;
+    const MemberEventType type = is_death ? MemberEventType::kFailed : MemberEventType::kLeft;
+    events_->push_back({type, member, std::move(evidence)});
+  }
   return ApplyResult::kApplied;
 }
 
+/// Changes the state of a peer, and ends any running suspicion of that peer.
 void View::set_member_state(Member& member, MemberState state, std::uint32_t incarnation,
                             Instant now) {
   table_.set_state(member, state, incarnation, now);

@@ -175,6 +175,8 @@ class View {
   [[nodiscard]] MemberUpdate make_update(MemberState state, std::uint64_t subject,
                                          std::uint32_t incarnation) const;
   void apply_to_self(const MemberUpdate& update, Instant now);
+  void apply_summary(const MemberSummary& summary, std::uint64_t from, Instant now);
+  void compare_summary(const MemberSummary& summary, ViewDiff& difference) const;
   ApplyResult admit(const MemberUpdate& update, const ApplyContext& context);
   [[nodiscard]] bool evict_if_full(Instant now);
   [[nodiscard]] Duration probe_order_offset(std::uint64_t short_id) const;

@@ -6,14 +6,20 @@
 
 namespace hogwild::membership {
 
+/// Adds the unknown subject of an alive update to the table, unless the update is stale, the table
+/// is full, or the newcomer's address or name is in use.
 View::ApplyResult View::admit(const MemberUpdate& update, const ApplyContext& context) {
   const Profile& profile = *update.profile;
+
+  // A reaped member can return only if it was dead, and only with a higher incarnation.
   const Tombstone* tombstone = tombstones_.find(update.subject);
   if (tombstone != nullptr &&
       (tombstone->state == MemberState::kLeft || update.incarnation <= tombstone->incarnation)) {
     return ApplyResult::kIgnored;
   }
-  // Read this first, because an eviction adds a tombstone, which may displace `*tombstone`.
+
+  // A newcomer that has refuted a death for an address conflict needs no second address check. Read
+  // the flag first, because an eviction adds a tombstone, which may displace `*tombstone`.
   const bool had_address_conflict = tombstone != nullptr && tombstone->had_address_conflict;
   if (!evict_if_full(context.now)) return ApplyResult::kIgnored;
   if (!had_address_conflict) {
@@ -30,6 +36,7 @@ View::ApplyResult View::admit(const MemberUpdate& update, const ApplyContext& co
   newcomer.last_probed = context.now - probe_order_offset(update.subject);
   const Member& member = table_.add(std::move(newcomer));
   last_change_ = context.now;
+
   if (context.should_gossip) rumors_.enqueue(update);
   events_->push_back({MemberEventType::kJoined, member,
                       context.is_first_hand ? "announced itself" : "announced by another member"});
@@ -40,12 +47,14 @@ View::ApplyResult View::admit(const MemberUpdate& update, const ApplyContext& co
 /// has been dead or left for longest. Otherwise a rolling restart would keep new members out.
 bool View::evict_if_full(Instant now) {
   if (table_.size() < config_.max_members) return true;
+
   const Member* oldest = nullptr;
   for (const Member& member : table_.all()) {
     if (member.is_self || member.is_live()) continue;
     if (oldest == nullptr || member.since < oldest->since) oldest = &member;
   }
   if (oldest == nullptr) return false;
+
   replace_with_tombstone(oldest->short_id(), now);
   return true;
 }
@@ -54,17 +63,18 @@ bool View::evict_if_full(Instant now) {
 /// members at once probe them in different orders. The range is constant: if it grew with the
 /// number of members, all nodes would probe the earliest members last.
 Duration View::probe_order_offset(std::uint64_t short_id) const {
+  // Fibonacci hashing: multiply by 2^64 / φ, and keep the top 10 bits.
   const std::uint64_t hash = (short_id ^ table_.self().short_id()) * 0x9e3779b97f4a7c15U;
-  const auto fraction = static_cast<Duration::rep>(hash >> 54U);  // 0 to 1023
-  return kProbeInterval * fraction / 16;
+  const auto sixteenths = static_cast<Duration::rep>(hash >> 54U);
+  return kProbeInterval * sixteenths / 16;  // 0 to 64 probe intervals.
 }
 
-/// Checks a newcomer's address, and returns kApplied if the address is free. An update may be stale
-/// or forged, so a live holder must be probed before it loses its address. A second-hand update
-/// about a process that started before the holder is certainly stale, and is ignored. A process at
-/// this node's own address is declared dead.
+/// Checks a newcomer's address. Returns kApplied if the address is free, kAddressInUse if its
+/// holder must be probed first, and kIgnored if the newcomer is rejected.
 View::ApplyResult View::check_address(const MemberUpdate& update, const ApplyContext& context) {
   const Profile& newcomer = *update.profile;
+
+  // No other process can be listening at this node's own address, so declare the newcomer dead.
   if (newcomer.gossip == table_.self().profile.gossip) {
     tombstones_.add({.short_id = update.subject,
                      .state = MemberState::kDead,
@@ -76,8 +86,12 @@ View::ApplyResult View::check_address(const MemberUpdate& update, const ApplyCon
     rumors_.enqueue(make_update(MemberState::kDead, update.subject, update.incarnation));
     return ApplyResult::kIgnored;
   }
+
   const Member* holder = table_.find_live_at(newcomer.gossip);
   if (holder == nullptr) return ApplyResult::kApplied;
+
+  // Second-hand news of a process that started before the holder is certainly stale. Any other
+  // update may be stale or forged too, so the holder loses its address only after a probe.
   const bool is_stale = !context.is_first_hand && !started_before(holder->profile, newcomer);
   return is_stale ? ApplyResult::kIgnored : ApplyResult::kAddressInUse;
 }
@@ -86,13 +100,11 @@ View::ApplyResult View::check_address(const MemberUpdate& update, const ApplyCon
 /// member by itself and challenges it. An older suspect with the name is declared dead.
 bool View::resolve_name_conflict(const Profile& newcomer, const ApplyContext& context) {
   for (const Member& member : table_.all()) {
-    if (!member.is_live() || member.profile.name != newcomer.name ||
-        !started_before(member.profile, newcomer)) {
-      continue;
-    }
-    if (member.state == MemberState::kAlive) {
-      return false;
-    }
+    const bool is_older_holder = member.is_live() && member.profile.name == newcomer.name &&
+                                 started_before(member.profile, newcomer);
+    if (!is_older_holder) continue;
+
+    if (member.state == MemberState::kAlive) return false;
     declare_dead(member.short_id(), "was suspect, and a newer process has its name", context.now);
   }
   return true;

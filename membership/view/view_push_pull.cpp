@@ -51,41 +51,63 @@ View::ViewDiff View::reconcile(const std::vector<MemberSummary>& remote, std::ui
                                Instant now) {
   ViewDiff difference;
   std::unordered_set<std::uint64_t> remote_ids;
-  const auto add_updates = [&](std::vector<MemberUpdate> updates) {
-    std::ranges::move(updates, std::back_inserter(difference.updates));
-  };
   for (const MemberSummary& summary : remote) {
-    if (!remote_ids.insert(summary.short_id).second) continue;
-    const bool is_gone = summary.state == MemberState::kDead || summary.state == MemberState::kLeft;
-    const Member* member = table_.find(summary.short_id);
-    const bool needs_no_profile = is_gone || (member != nullptr && member->is_self);
-    const bool is_trusted =
-        summary.state == MemberState::kLeft || can_accuse(from, summary.short_id, now);
-    if (needs_no_profile && is_trusted && summary.state != MemberState::kAlive) {
-      apply({summary.state, summary.short_id, summary.incarnation}, {.now = now});
-    }
-    const std::uint64_t remote_precedence = precedence(summary.state, summary.incarnation);
-    if (member != nullptr) {
-      if (precedence(*member) > remote_precedence) add_updates(make_full_updates(summary.short_id));
-      if (precedence(*member) < remote_precedence && !member->is_self) {
-        difference.wanted.push_back(summary.short_id);
-      }
-    } else if (const Tombstone* tombstone = tombstones_.find(summary.short_id);
-               tombstone != nullptr &&
-               precedence(tombstone->state, tombstone->incarnation) >= remote_precedence) {
-      if (!is_gone) {
-        add_updates({make_update(tombstone->state, summary.short_id, tombstone->incarnation)});
-      }
-    } else if (!is_gone) {
-      difference.wanted.push_back(summary.short_id);
-    }
+    const bool is_duplicate = !remote_ids.insert(summary.short_id).second;
+    if (is_duplicate) continue;
+    apply_summary(summary, from, now);
+    compare_summary(summary, difference);
   }
+
+  // Add the live members that the peer does not know at all.
   for (const Member& member : table_.all()) {
     if (member.is_live() && !remote_ids.contains(member.short_id())) {
-      add_updates(make_full_updates(member.short_id()));
+      std::ranges::move(make_full_updates(member.short_id()),
+                        std::back_inserter(difference.updates));
     }
   }
   return difference;
+}
+
+/// Applies a summary from the peer `from` if it says that a member is dead or left, or that this
+/// node is suspect. All other changes need a full update, with a profile or accusers.
+void View::apply_summary(const MemberSummary& summary, std::uint64_t from, Instant now) {
+  if (summary.state == MemberState::kAlive) return;
+  if (summary.state == MemberState::kSuspect && summary.short_id != table_.self().short_id()) {
+    return;
+  }
+
+  const bool is_trusted =
+      summary.state == MemberState::kLeft || can_accuse(from, summary.short_id, now);
+  if (is_trusted) apply({summary.state, summary.short_id, summary.incarnation}, {.now = now});
+}
+
+/// Compares a peer's summary of one member with this view. Adds updates to `difference` if this
+/// view is newer, and marks the member as wanted if the peer's view is newer.
+void View::compare_summary(const MemberSummary& summary, ViewDiff& difference) const {
+  const std::uint64_t id = summary.short_id;
+  const std::uint64_t remote_precedence = precedence(summary.state, summary.incarnation);
+
+  if (const Member* member = table_.find(id)) {
+    if (precedence(*member) > remote_precedence) {
+      std::ranges::move(make_full_updates(id), std::back_inserter(difference.updates));
+    } else if (precedence(*member) < remote_precedence && !member->is_self) {
+      difference.wanted.push_back(id);
+    }
+    return;
+  }
+
+  // A member that is not in the table matters only if the peer considers it live.
+  if (summary.state == MemberState::kDead || summary.state == MemberState::kLeft) return;
+
+  const Tombstone* tombstone = tombstones_.find(id);
+  const bool has_peer_missed_departure =
+      tombstone != nullptr &&
+      precedence(tombstone->state, tombstone->incarnation) >= remote_precedence;
+  if (has_peer_missed_departure) {
+    difference.updates.push_back(make_update(tombstone->state, id, tombstone->incarnation));
+  } else {
+    difference.wanted.push_back(id);
+  }
 }
 
 }  // namespace hogwild::membership

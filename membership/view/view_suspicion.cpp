@@ -10,6 +10,7 @@ namespace hogwild::membership {
 
 namespace {
 
+/// The period in which is_suspicion_storm() counts new suspects.
 constexpr Duration kStormWindow = std::chrono::seconds(2);
 /// Number of members that must find a suspect's port closed to cut its suspicion short.
 constexpr std::uint32_t kClosedPortObservers = 2;
@@ -42,11 +43,14 @@ bool View::remove(std::uint64_t short_id, Instant now) {
   return true;
 }
 
+/// Starts the timer of a new suspect. Gossip needs O(log N) rounds to reach N live members, so the
+/// minimum timeout on a healthy node is kSuspicionBase + kSuspicionPerLog2 · log2(N).
 void View::start_suspicion(const Member& member, Instant now) {
   const double log2_members = std::log2(static_cast<double>(table_.counts().live()));
   const auto extra = static_cast<double>(kSuspicionPerLog2.count()) * log2_members;
   const Duration min_timeout =
       health_.scale_long_timeout(kSuspicionBase + Duration(static_cast<Duration::rep>(extra)));
+
   suspicions_.insert_or_assign(member.short_id(),
                                Suspicion(now, {.min_timeout = min_timeout,
                                                .max_timeout = min_timeout * kSuspicionMaxFactor,
@@ -55,9 +59,12 @@ void View::start_suspicion(const Member& member, Instant now) {
   update_suspicion(member, now);
 }
 
+/// Shortens the timer of a suspect according to its current accusers.
 void View::update_suspicion(const Member& member, Instant now) {
   Suspicion& suspicion = suspicions_.at(member.short_id());
   suspicion.set_accusers(static_cast<std::uint32_t>(member.suspected_by.size()));
+
+  // A closed port shows that the process has exited, so no refutation is to be expected.
   const auto refused = std::ranges::count(member.suspected_by, true, &Accusation::refused);
   const auto observers = std::min<std::size_t>(kClosedPortObservers, table_.counts().alive);
   if (static_cast<std::size_t>(refused) >= observers) {
@@ -79,35 +86,43 @@ void View::on_tick(Instant now) {
   if (next_reap_ <= now) reap(now);
 }
 
+/// Declares each suspect dead whose timer has expired, unless its refutation may still be on the
+/// way.
 void View::expire_suspicions(Instant now) {
+  // Collect the ids first, because declare_dead() erases from suspicions_.
   std::vector<std::uint64_t> due;
   for (const auto& [id, suspicion] : suspicions_) {
     if (suspicion.deadline() <= now) due.push_back(id);
   }
+
   for (const std::uint64_t id : due) {
     Suspicion& suspicion = suspicions_.at(id);
     const Member& member = *table_.find(id);
+
+    // If this node was stalled, the refutation may be waiting in its socket.
     const bool was_late = now - suspicion.deadline() > kMaxTimerLateness;
+    if (was_late) health_.record_failure();
+
     // A suspect that still sends is alive, and will refute as soon as it gets the accusation. The
     // extension is bounded, because a member that cannot receive is of no use.
     const bool is_sending = member.last_contact > suspicion.start() &&
                             now - member.last_contact < kProbeInterval &&
                             now < suspicion.start() + suspicion.max_timeout();
+
     // Queues may have grown since the suspicion began. The accusation and its refutation travel by
     // gossip, so they pass through several queues.
     const bool may_be_queued = now - suspicion.start() < kRefutationHops * health_.queueing_delay();
-    if (was_late) health_.record_failure();
+
     if (was_late || is_sending || may_be_queued) {
       suspicion.postpone(now + kProbeInterval);
       continue;
     }
-    const Duration silence = now - suspicion.start();
-    declare_dead(
-        id,
-        "suspicion not refuted within " +
-            std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(silence).count()) +
-            " ms, " + format_accusations(member.suspected_by),
-        now);
+
+    const auto silence =
+        std::chrono::duration_cast<std::chrono::milliseconds>(now - suspicion.start());
+    std::string evidence = "suspicion not refuted within " + std::to_string(silence.count()) +
+                           " ms, " + format_accusations(member.suspected_by);
+    declare_dead(id, std::move(evidence), now);
   }
 }
 
@@ -117,15 +132,23 @@ void View::postpone_suspicions(Instant now) {
 
 void View::schedule_reap(Instant at) { next_reap_ = std::min(next_reap_, at); }
 
+/// Replaces the members that have been dead or left for long enough by tombstones, drops expired
+/// tombstones, and schedules the next call.
 void View::reap(Instant now) {
   next_reap_ = kNever;
+
   std::vector<std::uint64_t> due;
   for (const Member& member : table_.all()) {
     if (member.is_self || member.is_live()) continue;
     const Instant reap_at = member.since + config_.reap_after;
-    reap_at <= now ? due.push_back(member.short_id()) : schedule_reap(reap_at);
+    if (reap_at <= now) {
+      due.push_back(member.short_id());
+    } else {
+      schedule_reap(reap_at);
+    }
   }
   for (const std::uint64_t id : due) replace_with_tombstone(id, now);
+
   tombstones_.prune(now - kTombstoneLifetime);
   if (!tombstones_.empty()) schedule_reap(now + config_.reap_after);
 }
@@ -139,6 +162,7 @@ void View::replace_with_tombstone(std::uint64_t short_id, Instant now) {
                    .since = now,
                    .name = member.profile.name});
   events_->push_back({MemberEventType::kReaped, member, "removed from the member list"});
+
   rumors_.remove(short_id);
   table_.remove(short_id);
 }
