@@ -64,6 +64,12 @@ class NackTimer {
     Instant retry_at{};
   };
 
+  [[nodiscard]] static std::vector<SeqRange> select_ranges_to_retry(PendingNack& nack,
+                                                                    const SeqWindow& window,
+                                                                    std::uint64_t after);
+  void schedule_retry(PendingNack& nack, std::uint64_t missing_count, const RepairDelays& delays,
+                      Instant now);
+  void merge_oldest_nacks();
   /// Creates the first NACK for the gaps whose reorder timer has expired.
   [[nodiscard]] DueNack request_new_gaps(const SeqWindow& window, const RepairDelays& delays,
                                          Instant now);

@@ -20,19 +20,23 @@ void SeqWindow::insert(std::uint64_t seq) {
   bits_[seq % kSize] = true;
   ++out_of_order_count_;
   highest_ = std::max(highest_, seq);
+
+  // If `seq` has closed the first gap, move the cumulative ack up to the next gap.
   while (out_of_order_count_ > 0 && bits_[(cumulative_ack_ + 1) % kSize]) {
-    bits_[++cumulative_ack_ % kSize] = false;
+    ++cumulative_ack_;
+    bits_[cumulative_ack_ % kSize] = false;
     --out_of_order_count_;
   }
 }
 
 std::vector<SeqRange> SeqWindow::selective_acks(std::size_t max_ranges) const {
-  return find_ranges(0, highest_, true, max_ranges);
+  return find_ranges(/*after=*/0, highest_, /*is_received=*/true, max_ranges);
 }
 
 std::vector<SeqRange> SeqWindow::missing_ranges(std::uint64_t last, std::size_t max_ranges,
                                                 std::uint64_t after) const {
-  return find_ranges(after, std::min(last, cumulative_ack_ + kSize), false, max_ranges);
+  return find_ranges(after, std::min(last, cumulative_ack_ + kSize), /*is_received=*/false,
+                     max_ranges);
 }
 
 std::uint64_t SeqWindow::missing_count(std::uint64_t last) const {
@@ -45,7 +49,9 @@ std::vector<SeqRange> SeqWindow::find_ranges(std::uint64_t after, std::uint64_t 
   std::vector<SeqRange> found;
   for (std::uint64_t seq = std::max(after, cumulative_ack_) + 1; seq <= last; ++seq) {
     if (bits_[seq % kSize] != is_received) continue;
-    if (!found.empty() && found.back().last + 1 == seq) {
+
+    const bool extends_last_range = !found.empty() && found.back().last + 1 == seq;
+    if (extends_last_range) {
       found.back().last = seq;
     } else if (found.size() < max_ranges) {
       found.push_back({seq, seq});
