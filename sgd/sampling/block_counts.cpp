@@ -12,6 +12,7 @@ constexpr std::uint64_t kMaxClosedEpochs = 8;
 constexpr std::uint64_t kMaxLeftoverEpochs = 32;
 /// The maximum number of stored epochs, which span from the slowest to the fastest member.
 constexpr std::size_t kMaxStoredEpochs = 1024;
+/// The memory for the counters of all stored epochs. Four epochs are stored even if they need more.
 constexpr std::size_t kMaxCounterBytes = std::size_t{16} << 20U;
 /// Block indices share the 32-bit address space of a delta with the cells of the state.
 constexpr std::uint64_t kMaxBlockIndices = (std::uint64_t{1} << 31U) - (std::uint64_t{1} << 20U);
@@ -19,8 +20,26 @@ constexpr std::uint64_t kMaxBlockIndices = (std::uint64_t{1} << 31U) - (std::uin
 /// Returns the number of epochs after which block indices repeat.
 std::uint64_t epochs_per_index_cycle(std::uint64_t blocks) { return kMaxBlockIndices / blocks; }
 
-/// Returns the sum of the two 4-bit counters of a block.
-std::uint32_t total_count(std::uint8_t counter) { return counter % 16U + counter / 16U; }
+/// The value at which each of the two 4-bit counters of a block saturates.
+constexpr std::uint64_t kMaxBlockVisits = 15;
+
+/// Returns the visits by the assigned member, from a block's counter or an increment of it.
+std::uint64_t assigned_visits(std::uint64_t counter) { return counter % BlockCounts::kLeftover; }
+/// Returns the visits by other members, from a block's counter or an increment of it.
+std::uint64_t leftover_visits(std::uint64_t counter) { return counter / BlockCounts::kLeftover; }
+/// Returns the visits of both kinds.
+std::uint64_t total_count(std::uint64_t counter) {
+  return counter % BlockCounts::kLeftover + counter / BlockCounts::kLeftover;
+}
+
+/// Returns `counter` plus `increment`, where each kind of visits saturates separately.
+std::uint8_t add_block_visits(std::uint8_t counter, std::uint64_t increment) {
+  const std::uint64_t assigned =
+      std::min(assigned_visits(counter) + assigned_visits(increment), kMaxBlockVisits);
+  const std::uint64_t leftover =
+      std::min(leftover_visits(counter) + leftover_visits(increment), kMaxBlockVisits);
+  return static_cast<std::uint8_t>(assigned + BlockCounts::kLeftover * leftover);
+}
 
 }  // namespace
 
@@ -31,17 +50,20 @@ std::size_t BlockCounts::max_stored_epochs() const {
   return std::clamp<std::size_t>(kMaxCounterBytes / blocks_, 4, kMaxStoredEpochs);
 }
 
+/// Drops the counters of the oldest epoch, and keeps only their totals.
 void BlockCounts::evict_oldest_epoch() {
   const Epoch& epoch = epochs_.front();
   evicted_missed_ += blocks_ - epoch.trained;
   evicted_repeated_ += epoch.repeated;
   evicted_visits_ += epoch.visits;
+
   epochs_.pop_front();
   ++first_;
   closed_ = std::max(closed_, first_);
 }
 
-// If a member is very far ahead, this evicts the oldest epochs.
+/// Returns the counts of `epoch`, and adds all epochs up to it if needed. If a member is very far
+/// ahead, this evicts the oldest epochs.
 BlockCounts::Epoch& BlockCounts::find_or_add_epoch(std::uint64_t epoch) {
   assert(epoch >= first_);
   while (epoch - first_ >= epochs_.size()) {
@@ -58,31 +80,37 @@ std::uint64_t BlockCounts::block_index(std::uint64_t epoch, std::uint64_t positi
 
 std::optional<std::uint64_t> BlockCounts::add(std::uint64_t index, std::uint64_t increment) {
   if (blocks_ == 0) return std::nullopt;
+  const std::uint64_t visits = total_count(increment);
+
+  // The index holds the epoch only modulo `cycle`. Compute how far that epoch is ahead of the
+  // oldest stored epoch. As with wrapping sequence numbers, over half a cycle ahead means behind.
   const std::uint64_t cycle = epochs_per_index_cycle(blocks_);
-  const std::uint64_t ahead = (index / blocks_ % cycle + cycle - first_ % cycle) % cycle;
-  const std::uint64_t visits = increment % 16U + increment / 16U;
-  if (ahead > std::min(2 * max_stored_epochs(), cycle / 2)) {
-    // The epoch has been evicted, or no member can have reached it.
-    const bool is_evicted = ahead > cycle / 2 && cycle - ahead <= first_;
+  const std::uint64_t wrapped_epoch = index / blocks_ % cycle;
+  const std::uint64_t ahead = (wrapped_epoch + cycle - first_ % cycle) % cycle;
+  if (ahead > cycle / 2) {
+    const std::uint64_t behind = cycle - ahead;
+    const bool is_evicted = behind <= first_;
     if (is_evicted) evicted_visits_ += visits;
     return std::nullopt;
   }
+  if (ahead > 2 * max_stored_epochs()) return std::nullopt;  // No member can be that far ahead.
+
   const std::uint64_t epoch = first_ + ahead;
-  Epoch& at = find_or_add_epoch(epoch);
-  std::uint8_t& counter = at.counters[index % blocks_];
-  const std::uint32_t before = total_count(counter);
-  const std::uint64_t assigned = std::min<std::uint64_t>(counter % 16U + increment % 16U, 15);
-  const std::uint64_t leftover = std::min<std::uint64_t>(counter / 16U + increment / 16U, 15);
-  counter = static_cast<std::uint8_t>(assigned + 16U * leftover);
-  if (before == 0 && total_count(counter) > 0) ++at.trained;
-  if (before < 2 && total_count(counter) >= 2) ++at.repeated;
-  at.visits += visits;
+  Epoch& counts = find_or_add_epoch(epoch);
+  std::uint8_t& counter = counts.counters[index % blocks_];
+  const std::uint64_t visits_before = total_count(counter);
+  counter = add_block_visits(counter, increment);
+  const std::uint64_t visits_after = total_count(counter);
+
+  if (visits_before == 0 && visits_after > 0) ++counts.trained;
+  if (visits_before < 2 && visits_after >= 2) ++counts.repeated;
+  counts.visits += visits;
   return epoch;
 }
 
 bool BlockCounts::is_leftover(std::uint64_t epoch, std::uint64_t position) const {
   assert(has_epoch(epoch));
-  return epochs_[epoch - first_].counters[position] % 16U == 0;
+  return assigned_visits(epochs_[epoch - first_].counters[position]) == 0;
 }
 
 bool BlockCounts::is_trained(std::uint64_t epoch, std::uint64_t position) const {
@@ -139,15 +167,20 @@ void code(Codec& codec, BlockCounts& counts) {
   codec.bounded(counts.blocks_, BlockCounts::kMaxBlocksPerEpoch);
   codec.counter(counts.closed_, counts.first_, counts.evicted_missed_, counts.evicted_repeated_,
                 counts.evicted_visits_);
+
+  // The number of stored epochs, which must reach at least to the last closed epoch.
   std::uint64_t count = counts.epochs_.size();
   codec.bounded(count, counts.blocks_ == 0 ? 0 : counts.max_stored_epochs());
   codec.check(
       [&] { return counts.first_ <= counts.closed_ && counts.closed_ - counts.first_ <= count; });
   if (codec.is_reading()) counts.epochs_.resize(count);
+
   for (BlockCounts::Epoch& epoch : counts.epochs_) {
     codec.counter(epoch.visits);
     codec.raw(epoch.counters, counts.blocks_);
     if (!codec.is_reading()) continue;
+
+    // These two totals are not encoded, because they follow from the counters.
     for (const std::uint8_t counter : epoch.counters) {
       epoch.trained += total_count(counter) > 0 ? 1 : 0;
       epoch.repeated += total_count(counter) > 1 ? 1 : 0;

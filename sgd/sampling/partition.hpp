@@ -11,8 +11,8 @@ namespace hogwild::sgd {
 /// Identifies a private shard of training rows (--shard) by its content.
 struct ShardKey {
   std::uint64_t fingerprint = 0;
-  /// Never 0. It is no part of the identity, because only the common recipe of a table settles
-  /// which of its records have a label.
+  /// The number of rows, never 0. Comparisons ignore it, because the count can still change: which
+  /// records of a table have a label is known only once the shards have agreed on a recipe.
   std::uint64_t rows = 0;
 
   friend auto operator<=>(const ShardKey& a, const ShardKey& b) {

@@ -19,10 +19,11 @@ std::uint64_t count_partition_rows(std::span<const Partition> partitions) {
   return rows;
 }
 
+/// The work that assign_owners() should give to one member, and has given to it so far.
 struct MemberLoad {
   std::uint64_t key = 0;
-  double share = 1.0;  ///< The fair fraction of all partitions.
-  std::uint64_t load = 0;
+  double share = 1.0;      ///< The fair fraction of all partitions.
+  std::uint64_t load = 0;  ///< The total size of the member's partitions.
 };
 
 /// Returns the `members` with their shares, and without any load. The bytes that a member has
@@ -36,6 +37,8 @@ std::vector<MemberLoad> compute_shares(std::span<const Partition> partitions,
     parsed[partition.parsed_by] += static_cast<double>(partition.bytes);
     total += static_cast<double>(partition.bytes);
   }
+
+  // speed = the member's bytes / the mean bytes of the members that have parsed any.
   std::vector<MemberLoad> loads;
   for (const std::uint64_t key : members) {
     const double speed =
@@ -60,17 +63,22 @@ PartitionSampler::PartitionSampler(std::span<const Partition> partitions,
   for (std::size_t i = 0; i < slots_.size(); ++i) {
     slots_[i].is_readable = partitions[i].shard == shard;
   }
+
+  // Only segments of text are slow enough to read that they need a longer timeout.
   if (is_shuffled || shard) return;
   const std::uint64_t max_rows = std::ranges::max(partitions, {}, &Partition::rows).rows;
   stall_timeout_ += kReadTimePerRow * static_cast<std::int64_t>(max_rows);
 }
 
+/// Cuts each partition into blocks, and numbers the blocks consecutively across all partitions.
 std::vector<PartitionSampler::Slot> PartitionSampler::lay_out_blocks(
     std::span<const Partition> partitions) {
   const std::uint32_t rows_per_block =
       BlockSampler::rows_per_block(count_partition_rows(partitions));
+
   std::vector<Slot> slots;
-  for (std::uint64_t first_block = 0; const Partition& partition : partitions) {
+  std::uint64_t first_block = 0;
+  for (const Partition& partition : partitions) {
     const std::uint64_t blocks = (partition.rows + rows_per_block - 1) / rows_per_block;
     slots.push_back({partition.first_row, partition.rows, first_block, first_block + blocks});
     first_block += blocks;
@@ -97,8 +105,8 @@ std::vector<double> PartitionSampler::count_epochs(std::span<const Partition> pa
   return epochs;
 }
 
-// Each partition may have a block that is begun, and so is not counted yet.
 void PartitionSampler::limit_lead(double rows) {
+  // Allow one more block per partition, because a block in progress is not counted yet.
   max_lead_blocks_ =
       rows / BlockSampler::rows_per_block(rows_) + static_cast<double>(slots_.size());
 }
@@ -107,96 +115,130 @@ void PartitionSampler::limit_lead(double rows) {
 bool PartitionSampler::has_due_block() const {
   if (queued_.empty()) return false;
   if (!max_lead_blocks_) return true;
-  const double own_share =
+
+  // Compare the cluster's trained blocks with the number it would have at this member's pace.
+  const double taken_fraction =
       1 - static_cast<double>(queued_.size()) / static_cast<double>(scheduled_blocks_);
-  return own_share * static_cast<double>(block_count()) <=
+  return taken_fraction * static_cast<double>(block_count()) <=
          static_cast<double>(progress_->blocks) + *max_lead_blocks_;
 }
 
 std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
                                          const MemberKeys& members) {
   assert(!members.empty() || partitions.empty());
+
+  // Place large partitions first, so that the small partitions can even out the loads.
   std::vector<std::uint64_t> sizes;
   for (const Partition& partition : partitions) sizes.push_back(partition.size());
   std::vector<std::size_t> largest_first(sizes.size());
   std::iota(largest_first.begin(), largest_first.end(), std::size_t{0});
   std::ranges::sort(largest_first, std::ranges::greater{},
                     [&](std::size_t i) { return std::pair(sizes[i], mix64(i)); });
+
   const auto total = static_cast<double>(std::reduce(sizes.begin(), sizes.end()));
   std::vector<MemberLoad> loads = compute_shares(partitions, members);
-  std::vector<std::uint64_t> found(sizes.size());
+  std::vector<std::uint64_t> owners(sizes.size());
+
+  // A partition stays with the member that has parsed it, until that member has its fair load.
   std::vector<std::size_t> unowned;
   for (const std::size_t i : largest_first) {
     const auto parser = std::ranges::find(loads, partitions[i].parsed_by, &MemberLoad::key);
-    if (partitions[i].parsed_by != 0 && parser != loads.end() &&
-        static_cast<double>(parser->load) < parser->share * total) {
+    const bool has_parser = partitions[i].parsed_by != 0 && parser != loads.end();
+    if (has_parser && static_cast<double>(parser->load) < parser->share * total) {
       parser->load += sizes[i];
-      found[i] = parser->key;
+      owners[i] = parser->key;
     } else {
       unowned.push_back(i);
     }
   }
+
+  // Assign the rest by rendezvous hashing. All members that would stay within their fair load
+  // (relative_load ≤ total) tie in the first key, so the hash decides among them. If there is no
+  // such member, the least loaded member wins.
   for (const std::size_t i : unowned) {
-    // The hash decides among the members that stay within the fair load. If there is no such
-    // member, the least loaded member wins.
     const auto owner = std::ranges::min_element(loads, {}, [&](const MemberLoad& member) {
       const double relative_load = static_cast<double>(member.load + sizes[i]) / member.share;
       return std::pair(std::max(total, relative_load), mix64(member.key ^ mix64(i)));
     });
     owner->load += sizes[i];
-    found[i] = owner->key;
+    owners[i] = owner->key;
   }
-  return found;
+  return owners;
 }
 
 bool PartitionSampler::update(MemberKeys readers, const BlockCounts& counts, Instant now) {
   const auto before = std::exchange(progress_, counts.progress());
-  if (before != progress_ || has_due_block() || !taken_.empty()) progress_at_ = now;
   const bool is_new_epoch = !before || before->epoch != progress_->epoch;
+
+  // Training has stalled if this member is idle and the cluster finishes no block for a long time.
+  const bool has_work = has_due_block() || !taken_.empty();
+  if (before != progress_ || has_work) progress_at_ = now;
   const bool is_stalled = now - progress_at_ > stall_timeout_;
+
   if (is_new_epoch || is_stalled) {
     is_taken_.assign(block_count(), false);
     progress_at_ = now;
   } else if (readers == members_) {
     return false;
   }
+
+  // After a stall, this member acts as if it were alone, and takes over all missing blocks that it
+  // can read.
   members_ = std::move(readers);
   schedule_blocks(is_stalled ? MemberKeys{self_key_} : members_);
   return true;
 }
 
-// Disks are fastest when rows are read in order. If the rows are already shuffled, each epoch only
-// starts at a different partition. Text may be sorted, so its partitions are put into random
-// groups, and the blocks within a group are interleaved.
 void PartitionSampler::schedule_blocks(const MemberKeys& members) {
   const std::vector<std::uint64_t> owner = assign_owners(partitions_, members);
-  const std::uint64_t order = members.size() == 1 ? 0 : self_key_;  // as in BlockSampler
-  const std::uint64_t random = order ^ mix64(seed_ ^ mix64(progress_->epoch));
+
+  // Each member has its own order. With a single member, it depends only on the seed and the epoch.
+  const std::uint64_t order_key = members.size() == 1 ? 0 : self_key_;
+  const std::uint64_t epoch_seed = order_key ^ mix64(seed_ ^ mix64(progress_->epoch));
+
+  // Disks are fastest when rows are read in order. If the rows are already shuffled, each epoch
+  // therefore only starts at a different partition. Other partitions get a random order.
   std::map<std::uint64_t, const Slot*> owned;  // keyed by position in this epoch
   for (std::size_t i = 0; i < slots_.size(); ++i) {
     slots_[i].is_owned = slots_[i].is_readable && owner[i] == self_key_;
     const std::uint64_t position =
-        is_shuffled_ ? (i + random % owner.size()) % owner.size() : mix64(random + i);
+        is_shuffled_ ? (i + epoch_seed % owner.size()) % owner.size() : mix64(epoch_seed + i);
     if (slots_[i].is_owned) owned[position] = &slots_[i];
   }
+
+  queue_blocks(owned, epoch_seed);
+}
+
+/// Replaces queued_ by the blocks of the `owned` partitions, which are keyed by their order in this
+/// epoch.
+///
+/// The partitions are dealt into groups. The groups are visited one after another, and the blocks
+/// within a group are interleaved, which mixes the rows of text that may be sorted. Shuffled rows
+/// need no mixing, so each of their partitions is a group of its own.
+void PartitionSampler::queue_blocks(const std::map<std::uint64_t, const Slot*>& owned,
+                                    std::uint64_t epoch_seed) {
   constexpr std::size_t kMinInterleavedSegments = 64;
   const std::size_t groups = is_shuffled_
                                  ? owned.size()
                                  : std::max<std::size_t>(1, owned.size() / kMinInterleavedSegments);
-  // Pairs of (position, block). The positions of group g lie in [g, g + 1).
-  std::vector<std::pair<double, std::uint64_t>> schedule;
-  for (std::size_t i = 0; const auto& [key, slot] : owned) {
-    const auto group = static_cast<double>(i++ % groups);
-    const double offset = static_cast<double>(mix64(key)) * 0x1p-64;
+  // A single partition starts at a random block, or it would have the same order in every epoch.
+  const std::uint64_t rotation = owned.size() == 1 ? mix64(epoch_seed) / 2 : 0;
+
+  // Spread the blocks of each partition of group g evenly over the positions [g, g + 1).
+  std::vector<std::pair<double, std::uint64_t>> schedule;  // Pairs of (position, block).
+  std::size_t dealt = 0;
+  for (const auto& [key, slot] : owned) {
+    const auto group = static_cast<double>(dealt++ % groups);
+    const double offset = static_cast<double>(mix64(key)) * 0x1p-64;  // Random, from 0 to 1.
     const std::uint64_t blocks = slot->end_block - slot->first_block;
-    // A single partition would otherwise have the same order in every epoch.
-    const std::uint64_t rotation = owned.size() == 1 ? mix64(random) / 2 : 0;
     for (std::uint64_t block = 0; block < blocks; ++block) {
-      schedule.emplace_back(
-          group + (static_cast<double>(block) + offset) / static_cast<double>(blocks),
-          slot->first_block + (block + rotation) % blocks);
+      const double position =
+          group + (static_cast<double>(block) + offset) / static_cast<double>(blocks);
+      schedule.emplace_back(position, slot->first_block + (block + rotation) % blocks);
     }
   }
+
+  // Sort in descending order, because next() pops from the back.
   std::ranges::sort(schedule, std::ranges::greater{});
   queued_.clear();
   for (const auto& [position, block] : schedule) queued_.push_back(block);
@@ -210,6 +252,7 @@ std::optional<RowRange> PartitionSampler::next(const BlockCounts& counts) {
     queued_.pop_back();
     const Slot& slot = *std::ranges::upper_bound(slots_, block, {}, &Slot::end_block);
     if (!slot.is_owned || is_taken_[block] || counts.is_trained(progress_->epoch, block)) continue;
+
     const std::uint64_t first = (block - slot.first_block) * rows_per_block;
     const auto count = static_cast<std::uint32_t>(std::min(rows_per_block, slot.rows - first));
     is_taken_[block] = true;
@@ -220,10 +263,15 @@ std::optional<RowRange> PartitionSampler::next(const BlockCounts& counts) {
 }
 
 void PartitionSampler::requeue(std::span<const RowRange> rows) {
-  // `rows` may not be consecutive in taken_, because workers may have taken blocks in between.
-  for (auto taken = taken_.end(); !rows.empty();) {
+  // Match `rows` against taken_, both from the back. The matches may not be consecutive, because
+  // workers may have taken blocks in between.
+  auto taken = taken_.end();
+  while (!rows.empty()) {
     assert(taken != taken_.begin());
-    if ((--taken)->rows != rows.back()) continue;
+    --taken;
+    if (taken->rows != rows.back()) continue;
+
+    // A block of an earlier epoch is no longer needed.
     if (taken->epoch == progress_->epoch) {
       is_taken_[taken->block] = false;
       queued_.push_back(taken->block);
@@ -235,12 +283,16 @@ void PartitionSampler::requeue(std::span<const RowRange> rows) {
 
 std::vector<BlockSampler::FinishedBlock> PartitionSampler::take_finished(std::uint64_t rows) {
   trained_rows_ += rows;
+
+  // Credit the trained rows to the blocks in the order in which next() returned them.
   std::set<std::uint64_t> indices;
-  for (; !taken_.empty() && taken_.front().rows.count <= trained_rows_; taken_.pop_front()) {
-    trained_rows_ -= taken_.front().rows.count;
-    indices.insert(
-        BlockCounts::block_index(taken_.front().epoch, taken_.front().block, block_count()));
+  while (!taken_.empty() && taken_.front().rows.count <= trained_rows_) {
+    const TakenBlock& oldest = taken_.front();
+    trained_rows_ -= oldest.rows.count;
+    indices.insert(BlockCounts::block_index(oldest.epoch, oldest.block, block_count()));
+    taken_.pop_front();
   }
+
   std::vector<BlockSampler::FinishedBlock> finished;
   for (const std::uint64_t index : indices) finished.push_back({index, BlockCounts::kAssigned});
   return finished;

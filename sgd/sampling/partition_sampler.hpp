@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <set>
 #include <span>
@@ -59,8 +60,9 @@ class PartitionSampler {
   PartitionSampler(std::span<const Partition> partitions, std::optional<ShardKey> shard,
                    bool is_shuffled, std::uint64_t seed, std::uint64_t self);
 
-  /// Keeps this member from getting further through its own rows than the cluster will be through
-  /// the epoch after `rows` more rows. REQUIRES: this member can read only one partition.
+  /// Limits how far this member may run ahead: the finished fraction of its own rows may not exceed
+  /// the fraction of the epoch that the cluster will have finished after `rows` more rows.
+  /// REQUIRES: this member can read only one partition.
   void limit_lead(double rows);
 
   /// Reassigns the partitions to members if the members changed, a new epoch began
@@ -106,6 +108,7 @@ class PartitionSampler {
   [[nodiscard]] bool has_due_block() const;
   /// Assigns the partitions to `members`, and fills queued_ with this member's blocks.
   void schedule_blocks(const MemberKeys& members);
+  void queue_blocks(const std::map<std::uint64_t, const Slot*>& owned, std::uint64_t epoch_seed);
 
   // Fixed after construction.
   std::vector<Partition> partitions_;
