@@ -28,20 +28,25 @@ using Secret = std::array<std::byte, ClusterKey::kBytes>;
 
 /// Decodes a base64 key. Returns nullopt unless `text` encodes exactly 32 bytes.
 std::optional<Secret> decode_key(std::string_view text) {
+  // The base64 of 32 bytes ends with exactly one padding character.
   if (text.size() != kEncodedKeyBytes || text.back() != '=' || text[kEncodedKeyBytes - 2] == '=') {
     return std::nullopt;
   }
+
   std::array<unsigned char, 33> decoded;  // OpenSSL decodes the padding as an extra byte.
   const int length =
       ::EVP_DecodeBlock(decoded.data(), reinterpret_cast<const unsigned char*>(text.data()),
                         static_cast<int>(text.size()));
   if (length != static_cast<int>(decoded.size())) return std::nullopt;
+
   Secret secret;
   std::memcpy(secret.data(), decoded.data(), secret.size());
   wipe(std::as_writable_bytes(std::span(decoded)));
   return secret;
 }
 
+/// Derives the root key, HMAC(salt, secret), and the public id, which is the start of HMAC(root,
+/// label).
 ClusterKey derive_cluster_key(const Secret& secret) {
   constexpr std::string_view kSalt = "hogwild cluster key";
   constexpr std::string_view kIdLabel = "hogwild key id";
@@ -73,11 +78,13 @@ std::expected<KeyText, std::string> read_private_file(const std::filesystem::pat
   const auto unreadable = [] {
     return std::unexpected(fmt::format("cannot be read: {}", std::strerror(errno)));
   };
+
   std::ifstream in;
   in.rdbuf()->pubsetbuf(nullptr, 0);  // A stream buffer would keep a copy of the keys.
   in.open(path, std::ios::binary);
   struct stat status {};
   if (!in || ::stat(path.c_str(), &status) != 0) return unreadable();
+
   // This is like ssh's check of private keys, but allows group reads for mounted secrets.
   if (S_ISREG(status.st_mode) && (status.st_mode & (S_IROTH | S_IWOTH | S_IWGRP)) != 0) {
     return std::unexpected(
@@ -85,6 +92,8 @@ std::expected<KeyText, std::string> read_private_file(const std::filesystem::pat
                     "0640): chmod 600 {}",
                     static_cast<unsigned>(status.st_mode & 07777U), path.string()));
   }
+
+  // Read one byte more than the limit, to detect a file that is too large.
   KeyText text(kMaxKeyFileBytes + 1, '\0');
   if (in.read(text.data(), static_cast<std::streamsize>(text.size())).bad()) return unreadable();
   text.resize(static_cast<std::size_t>(in.gcount()));
@@ -120,6 +129,7 @@ std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
   for (std::size_t number = 1; !text.empty(); ++number) {
     const std::string_view line = http::trim_ascii(http::take_until(text, '\n'));
     if (!is_key_line(line)) continue;
+
     auto secret = decode_key(line);
     if (!secret) {
       return std::unexpected(
@@ -129,6 +139,7 @@ std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
     }
     const ClusterKey key = derive_cluster_key(*secret);
     wipe(*secret);
+
     if (std::ranges::find(ring, key.id, &ClusterKey::id) != ring.end()) {
       return std::unexpected(
           fmt::format("line {}: the key with the id {} appears twice; expected different keys",
@@ -141,6 +152,7 @@ std::expected<KeyRing, std::string> parse_keys(std::string_view text) {
     }
     ring.push_back(key);
   }
+
   if (ring.empty()) return std::unexpected("no key found; create a key with `hogwild keygen`");
   return ring;
 }
@@ -157,14 +169,18 @@ KeyText generate_key_file() {
   if (::RAND_bytes(secret.data(), static_cast<int>(secret.size())) != 1) {
     throw std::runtime_error("cannot get random bytes for a key");
   }
+
   KeyText text(kEncodedKeyBytes, '\0');
   ::EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()), secret.data(),
                     static_cast<int>(secret.size()));
   wipe(std::as_writable_bytes(std::span(secret)));
+
   const std::string comment = fmt::format(
       "# hogwild cluster key {}: the first key of a file encrypts, all of them decrypt\n",
       format_key_id(parse_keys(text).value().front().id));
-  return text.insert(0, comment) += '\n';
+  text.insert(0, comment);
+  text += '\n';
+  return text;
 }
 
 std::expected<std::string, std::string> rotate_key_file(const std::filesystem::path& path,
@@ -172,6 +188,9 @@ std::expected<std::string, std::string> rotate_key_file(const std::filesystem::p
   const auto fail = [&](std::string_view reason) {
     return std::unexpected(fmt::format("{}: {}", path.string(), reason));
   };
+
+  // Read the file as one entry per key, and a last entry for the trailing comments. Only kAdd
+  // accepts a missing file.
   std::vector<KeyText> entries(1);
   if (step != RotationStep::kAdd || std::filesystem::exists(path)) {
     const auto old = read_private_file(path);
@@ -179,6 +198,8 @@ std::expected<std::string, std::string> rotate_key_file(const std::filesystem::p
     if (const auto keys = parse_keys(*old); !keys) return fail(keys.error());
     entries = split_key_entries(*old);
   }
+
+  // Apply the step to the entries.
   const auto keys_end = entries.end() - 1;
   if (step == RotationStep::kAdd) {
     entries.push_back(generate_key_file());
@@ -188,10 +209,12 @@ std::expected<std::string, std::string> rotate_key_file(const std::filesystem::p
             ? "the file has only one key, which already encrypts; add a key with --add-to first"
             : "the file has only one key, so there is no old key to retire");
   } else if (step == RotationStep::kPromote) {
-    std::rotate(entries.begin(), keys_end - 1, keys_end);
+    std::rotate(entries.begin(), keys_end - 1, keys_end);  // The last key becomes the first.
   } else {
-    entries.erase(entries.begin() + 1, keys_end);
+    entries.erase(entries.begin() + 1, keys_end);  // Only the first key stays.
   }
+
+  // Validate the result before it replaces the file.
   KeyText text;
   for (const KeyText& entry : entries) text += entry;
   const auto keys = parse_keys(text);
@@ -199,6 +222,7 @@ std::expected<std::string, std::string> rotate_key_file(const std::filesystem::p
   if (const auto written = write_file(path, text, 0600); !written) {
     return std::unexpected(written.error());
   }
+
   return fmt::format("{} encrypts with {} and decrypts with {}", path.string(),
                      format_key_id(keys->front().id), format_key_ids(*keys, ", "));
 }

@@ -10,6 +10,9 @@
 namespace hogwild::daemon {
 namespace {
 
+// The thresholds and factors in this file are heuristics. They are checked on simulated links, in
+// tests/daemon/core/congestion_test.cpp.
+
 /// The rate never falls below this value, so that heartbeats to a few peers always fit.
 constexpr double kMinBytesPerSecond = 20e3;
 constexpr double kInitialBytesPerSecond = 1e6;
@@ -31,6 +34,14 @@ constexpr int kMaxBackoffs = 2;
 /// The estimate of the background loss decays with each adaptation, so that it is tested again
 /// after some seconds.
 constexpr double kBackgroundLossDecay = 0.995;
+/// The fraction of datagrams that may be lost, on top of the background loss, without a backoff.
+constexpr double kToleratedDatagramLoss = 0.1;
+/// A backoff sets the rate to this fraction of the delivered rate, so that the queues drain.
+constexpr double kBackoffRateFraction = 0.7;
+
+double compute_lost_fraction(DeliveryReceipt sample) {
+  return 1 - static_cast<double>(sample.arrived) / sample.sent;
+}
 
 }  // namespace
 
@@ -50,7 +61,9 @@ void DeliveryTracker::on_receipt(DeliveryReceipt receipt) {
 DeliveryReceipt DeliveryTracker::sample() const {
   if (!first_) return {};
   const std::uint32_t sent = newest_.sent - first_->sent;
-  return {sent, std::min(sent, newest_.arrived - first_->arrived)};  // Duplicates count twice.
+  const std::uint32_t arrived = newest_.arrived - first_->arrived;
+  // If the network duplicates datagrams, more can arrive than were sent.
+  return {sent, std::min(sent, arrived)};
 }
 
 CongestionControl::CongestionControl(double max_bytes_per_second, Instant now)
@@ -91,6 +104,7 @@ bool CongestionControl::is_slow_start(Instant now) const {
 bool CongestionControl::can_send(Instant now, double unacked_bytes, double window_seconds) {
   if (!first_send_at_) first_send_at_ = now;
   if (is_slow_start(now)) window_seconds = kSlowStartWindowSeconds;
+
   new_data_.refill(rate_, now);
   const bool is_allowed =
       new_data_.bytes >= 0 && unacked_bytes <= kMinWindowBytes + rate_ * window_seconds;
@@ -104,49 +118,103 @@ std::size_t CongestionControl::repair_budget(Instant now) {
 }
 
 CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt sample) {
-  const bool in_slow_start = is_slow_start(now);
-  if (sample.sent < kMinSampleDatagrams) return Change::kNone;
-  if (now - adapted_at_ < (in_slow_start ? kSlowStartAdaptInterval : kMinAdaptInterval)) {
-    return Change::kNone;
-  }
-  const double loss = 1 - static_cast<double>(sample.arrived) / sample.sent;
-  // If most of the sent data are still queued, nothing is lost yet, but the rate must not grow.
-  const bool is_queued = sample.arrived * kFullDatagramBytes < used_bytes_ / 3;
-  if (in_slow_start && is_queued && loss < 0.1) return Change::kNone;
-  // Tolerate 10% loss above the background, plus a margin for noise that shrinks with the sample.
-  const double excess = loss - background_loss_ - 0.1 - 1 / std::sqrt(sample.sent);
-  const double used = used_bytes_ / sgd::seconds_between(adapted_at_, now);
+  if (!is_sample_ready(sample, now)) return Change::kNone;
+
+  // End the measurement period, and begin the next.
+  const double loss = compute_lost_fraction(sample);
+  const double used_rate = used_bytes_ / sgd::seconds_between(adapted_at_, now);
+  const bool has_demand = was_throttled_ || used_rate > rate_ / 2;
   used_bytes_ = 0;
+  was_throttled_ = false;
   adapted_at_ = now;
-  const bool is_needed = std::exchange(was_throttled_, false) || used > rate_ / 2;
-  if (!is_needed && used < rate_ / 4) {  // Keep the rate near the demand.
-    rate_ = std::max(4 * used, std::min(rate_, kInitialBytesPerSecond));
+
+  // An unused rate has not been tested on the path, so keep the limit within four times the demand.
+  if (!has_demand && used_rate < rate_ / 4) {
+    rate_ = std::max(4 * used_rate, std::min(rate_, kInitialBytesPerSecond));
     return Change::kFaster;
   }
-  // A backoff follows an unusually bad sample, so the next sample looks better by chance alone.
-  const double standard_error = std::sqrt(loss * (1 - loss) / sample.sent);
-  const bool has_helped = !backoff_ || loss + 2 * standard_error < 0.75 * backoff_->loss;
-  if (!has_helped && backoff_->count == kMaxBackoffs) {
-    rate_ = backoff_->rate;
-    capacity_ = backoff_->capacity;
-    background_loss_ = loss;
-    backoff_.reset();
-  } else if (excess > 0 || !has_helped) {
-    if (has_helped) backoff_ = {rate_, capacity_, loss, 0};
-    backoff_->loss = std::max(backoff_->loss, loss);
-    ++backoff_->count;
-    // Send less than what arrived, so that the queues drain.
-    capacity_ = std::min(rate_, used) * std::max(1 - loss, 0.02);
-    rate_ = std::clamp(0.7 * capacity_, std::min(kMinBytesPerSecond, max_rate_), max_rate_);
+
+  // If the last backoff did not reduce the loss, try once more, and then give up.
+  if (has_backoff_failed(sample)) {
+    if (backoff_->count == kMaxBackoffs) {
+      undo_backoffs(loss);
+      return Change::kFaster;
+    }
+    back_off(loss, used_rate);
     return Change::kSlower;
-  } else {
-    backoff_.reset();
-    background_loss_ *= kBackgroundLossDecay;
-    const double growth = in_slow_start ? 2 : rate_ < 0.7 * capacity_ ? 1.5 : 1.1;
-    // A large model sends large bursts. If they arrived, the path has more capacity.
-    if (is_needed) rate_ = std::min(std::max(rate_ * growth, used / 2), max_rate_);
   }
+
+  // Too much loss begins a new series of backoffs. The margin for noise, 1 / √n, is at least two
+  // standard errors of a fraction of n datagrams.
+  const double noise_margin = 1 / std::sqrt(sample.sent);
+  const double excess_loss = loss - background_loss_ - kToleratedDatagramLoss - noise_margin;
+  if (excess_loss > 0) {
+    backoff_ = {.rate = rate_, .capacity = capacity_, .loss = loss, .count = 0};
+    back_off(loss, used_rate);
+    return Change::kSlower;
+  }
+
+  // The path is not congested.
+  backoff_.reset();
+  background_loss_ *= kBackgroundLossDecay;
+  if (has_demand) speed_up(used_rate, now);
   return Change::kFaster;
+}
+
+/// Returns true if `sample` covers enough datagrams and enough time to adapt the rate to it.
+bool CongestionControl::is_sample_ready(DeliveryReceipt sample, Instant now) const {
+  if (sample.sent < kMinSampleDatagrams) return false;
+  if (!is_slow_start(now)) return now - adapted_at_ >= kMinAdaptInterval;
+  if (now - adapted_at_ < kSlowStartAdaptInterval) return false;
+
+  // If most of the sent data are still queued, nothing is lost yet, but the rate must not double.
+  const bool is_queued = sample.arrived * kFullDatagramBytes < used_bytes_ / 3;
+  return !is_queued || compute_lost_fraction(sample) >= kToleratedDatagramLoss;
+}
+
+/// Returns true if `sample` follows a backoff, and its loss has not fallen by at least a quarter.
+bool CongestionControl::has_backoff_failed(DeliveryReceipt sample) const {
+  if (!backoff_) return false;
+
+  // A backoff follows an unusually bad sample, so the next sample looks better by chance alone.
+  // Therefore add two standard errors of a binomial proportion, √(p·(1 − p) / n).
+  const double loss = compute_lost_fraction(sample);
+  const double standard_error = std::sqrt(loss * (1 - loss) / sample.sent);
+  return loss + 2 * standard_error >= 0.75 * backoff_->loss;
+}
+
+/// Lowers the rate to below the delivered rate, as the next step of the series in backoff_.
+void CongestionControl::back_off(double loss, double used_rate) {
+  backoff_->loss = std::max(backoff_->loss, loss);
+  ++backoff_->count;
+
+  constexpr double kMinDeliveredFraction = 0.02;
+  capacity_ = std::min(rate_, used_rate) * std::max(1 - loss, kMinDeliveredFraction);
+  rate_ = std::clamp(kBackoffRateFraction * capacity_, std::min(kMinBytesPerSecond, max_rate_),
+                     max_rate_);
+}
+
+/// Restores the rate from before the series of backoffs, and accepts `loss` as unrelated to
+/// congestion.
+void CongestionControl::undo_backoffs(double loss) {
+  rate_ = backoff_->rate;
+  capacity_ = backoff_->capacity;
+  background_loss_ = loss;
+  backoff_.reset();
+}
+
+/// Raises the rate: quickly while it is far below the last known capacity, and otherwise
+/// cautiously.
+void CongestionControl::speed_up(double used_rate, Instant now) {
+  double growth = 1.1;
+  if (is_slow_start(now)) {
+    growth = 2;
+  } else if (rate_ < kBackoffRateFraction * capacity_) {
+    growth = 1.5;
+  }
+
+  // A large model sends bursts far above the limit. If they arrived, the path has more capacity.
+  rate_ = std::min(std::max(rate_ * growth, used_rate / 2), max_rate_);
 }
 
 }  // namespace hogwild::daemon

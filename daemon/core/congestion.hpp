@@ -85,7 +85,16 @@ class CongestionControl {
   [[nodiscard]] double bytes_per_second() const { return rate_; }
 
  private:
+  /// Returns true in the first second of sending, unless there has been a backoff.
   [[nodiscard]] bool is_slow_start(Instant now) const;
+
+  // The steps of adapt(). `loss` is a fraction, and `used_rate` is in bytes per second.
+  [[nodiscard]] bool is_sample_ready(DeliveryReceipt sample, Instant now) const;
+  [[nodiscard]] bool has_backoff_failed(DeliveryReceipt sample) const;
+  void back_off(double loss, double used_rate);
+  void undo_backoffs(double loss);
+  void speed_up(double used_rate, Instant now);
+
   /// A token bucket of bytes whose balance can become negative.
   struct SendCredit {
     double burst_seconds;  ///< The bucket holds at most this many seconds of unused rate.

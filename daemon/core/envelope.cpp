@@ -56,9 +56,12 @@ std::expected<Envelope, RefusalReason> decode_envelope(std::span<const std::byte
                                                        std::uint32_t cluster, std::uint64_t self) {
   const WireEnvelope header = read_wire_envelope(message);
   const int channel = header.channel & ~Envelope::kEncryptedBit;
+
+  // Check the version before the full length, because another version may have a shorter envelope.
   if (message.size() < sizeof(HintBytes)) return std::unexpected(RefusalReason::kTruncated);
   if (header.magic != kMagic) return std::unexpected(RefusalReason::kWrongProtocol);
   if (header.version != protocol_version()) return std::unexpected(RefusalReason::kOtherVersion);
+
   if (message.size() < Envelope::kBytes) return std::unexpected(RefusalReason::kTruncated);
   if (channel < 1 || channel >= kHintChannel) return std::unexpected(RefusalReason::kBadChannel);
   if (header.cluster != cluster) return std::unexpected(RefusalReason::kOtherCluster);
@@ -66,14 +69,20 @@ std::expected<Envelope, RefusalReason> decode_envelope(std::span<const std::byte
   if (header.recipient != 0 && header.recipient != self) {
     return std::unexpected(RefusalReason::kOtherProcess);
   }
-  return Envelope{static_cast<Channel>(channel), channel != header.channel, header.sender,
-                  header.recipient};
+
+  return Envelope{.channel = static_cast<Channel>(channel),
+                  .is_encrypted = (header.channel & Envelope::kEncryptedBit) != 0,
+                  .sender = header.sender,
+                  .recipient = header.recipient};
 }
 
 HintBytes encode(const RefusalHint& hint) {
-  const WireEnvelope header{kMagic,         hint.version,
-                            kHintChannel,   static_cast<std::uint32_t>(hint.reason),
-                            hint.requester, 0};
+  const WireEnvelope header{.magic = kMagic,
+                            .version = hint.version,
+                            .channel = kHintChannel,
+                            .cluster = static_cast<std::uint32_t>(hint.reason),
+                            .sender = hint.requester,
+                            .recipient = 0};
   HintBytes bytes;
   std::copy_n(std::bit_cast<EnvelopeBytes>(header).begin(), bytes.size(), bytes.begin());
   return bytes;

@@ -16,7 +16,7 @@ using membership::Swim;
 
 /// Returns a nonzero hash of a member's name that is the same on all nodes and in all runs.
 std::uint64_t hash_member_name(std::string_view name) {
-  std::uint64_t hash = 0xcbf29ce484222325U;
+  std::uint64_t hash = 0xcbf29ce484222325U;  // 64-bit FNV-1a.
   for (const char c : name) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3U;
   return sgd::mix64(hash) | 1U;
 }
@@ -50,6 +50,36 @@ bool is_repair(const sgd::PeerDatagram& datagram) {
   return type == sgd::MessageType::kDelta || type == sgd::MessageType::kNack;
 }
 
+/// Returns the peers that the run needs to know: the members that are live, lost or left.
+std::vector<sgd::MemberView> list_members_for_run(const membership::MemberTable& table) {
+  std::vector<sgd::MemberView> members;
+  for (const membership::Member& member : table.all()) {
+    const bool has_left = member.state == membership::MemberState::kLeft;
+    if (member.is_self || !(member.is_live() || member.is_lost || has_left)) continue;
+
+    // A leave reason starts with the exit code. `has_failed` is for a refusal or invalid input. It
+    // excludes kFailed, a fault of the machine, which the run treats like a death.
+    const bool has_failed =
+        !member.leave_reason.empty() && member.leave_reason.front() != std::byte{kFailed};
+    members.push_back({.id = sgd::PeerId(member.short_id()),
+                       .start_time = member.profile.start_time_unix_ms,
+                       .name_key = hash_member_name(member.profile.name),
+                       .is_lost = member.is_lost,
+                       .has_left = has_left,
+                       .name = member.profile.name,
+                       .has_failed = has_failed});
+  }
+  return members;
+}
+
+/// Returns true if `datagram` can become the last segment of `batch`.
+bool can_extend_datagram_batch(const OutgoingDatagrams& batch, const OutgoingDatagrams& datagram) {
+  if (datagram.size > batch.segment_bytes) return false;
+  const bool has_only_full_segments = batch.size % batch.segment_bytes == 0;
+  const bool is_adjacent = batch.begin + batch.size == datagram.begin;
+  return has_only_full_segments && is_adjacent;
+}
+
 }  // namespace
 
 NodeCore::NodeCore(NodeCoreOptions options, Instant now)
@@ -57,6 +87,7 @@ NodeCore::NodeCore(NodeCoreOptions options, Instant now)
       channel_(options.cluster, self_, options.keys),
       is_name_open_(options.adopts_cluster_name),
       swim_(options.swim, options.self, options.random_seed, now),
+      // An arbitrary constant gives the run other random numbers than Swim.
       run_(with_name(options.run, options.self.name), sgd::PeerId(self_),
            options.self.start_time_unix_ms, options.random_seed ^ 0x5bd1e9955bd1e995U, now),
       congestion_(options.max_bytes_per_second, now),
@@ -66,35 +97,56 @@ NodeCore::NodeCore(NodeCoreOptions options, Instant now)
 
 void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, Instant now) {
   const auto decrypted = channel_.decrypt_datagram(datagram);
-  if (!decrypted) return record_refusal(decrypted.error(), from, now);
+  if (!decrypted) {
+    record_refusal(decrypted.error(), from, now);
+    return;
+  }
+
   const std::uint64_t sender = decrypted->envelope.sender;
   traffic_.received_bytes_total += datagram.size();
   if (sender == self_) return;
   fix_cluster_name(now);
+
   if (decrypted->envelope.channel == Channel::kMembership) {
     trace(Direction::kReceived, sender, Channel::kMembership, Carrier::kDatagram,
           decrypted->payload);
-    return call_swim(now, &Swim::on_packet, from, sender, decrypted->payload);
+    call_swim(now, &Swim::on_packet, from, sender, decrypted->payload);
+  } else {
+    on_run_datagram(from, *decrypted, datagram.size(), now);
   }
+}
+
+/// Counts a decrypted datagram of the training run and passes it to the run, if its sender is a
+/// live member.
+void NodeCore::on_run_datagram(Endpoint from, const DecryptedMessage& message,
+                               std::size_t datagram_bytes, Instant now) {
+  const std::uint64_t sender = message.envelope.sender;
   const membership::Member* member = swim_.members().find(sender);
   if (member == nullptr || !member->is_live()) return;
   swim_.record_contact(sender, now);
+
   PeerTraffic& peer = peers_[sender];
   ++peer.datagrams_received_total;
   peer.last_received = now;
   ++traffic_.delta_datagrams_received_total;
-  traffic_.delta_bytes_received_total += datagram.size();
-  auto payload = decrypted->payload;
-  if (decrypted->envelope.recipient != 0) {
+  traffic_.delta_bytes_received_total += datagram_bytes;
+
+  // A datagram for this node alone ends with delivery counters, which are not part of the run's
+  // message.
+  auto payload = message.payload;
+  if (message.envelope.recipient != 0) {
     UnicastTrailer trailer;
     if (payload.size() < sizeof trailer) {
-      return record_refusal(RefusalReason::kTruncated, from, now);
+      record_refusal(RefusalReason::kTruncated, from, now);
+      return;
     }
     std::memcpy(&trailer, payload.last(sizeof trailer).data(), sizeof trailer);
     payload = payload.first(payload.size() - sizeof trailer);
-    peer.receipt = {trailer.sent, static_cast<std::uint32_t>(peer.datagrams_received_total)};
+    peer.receipt = {.sent = trailer.sent,
+                    .arrived = static_cast<std::uint32_t>(peer.datagrams_received_total)};
     peer.delivery.on_receipt(trailer.receipt);
   }
+
   trace(Direction::kReceived, sender, Channel::kReplication, Carrier::kDatagram, payload);
   call_run(now, &sgd::Run::on_datagram, sgd::PeerId(sender), payload);
 }
@@ -113,6 +165,7 @@ std::expected<Envelope, RefusalReason> NodeCore::check_head(std::string_view clu
 
 sgd::RpcMessage NodeCore::on_tcp_request(Endpoint from, std::span<const std::byte> request,
                                          bool has_key, Instant now) {
+  // A node that wants to learn the cluster's name sends its request under the empty name.
   const std::string& cluster = channel_.cluster();
   const bool asks_for_name = decode_envelope(request, hash_cluster_name(""), self_).has_value();
   const auto envelope = check_head(asks_for_name ? "" : cluster, request, has_key);
@@ -120,10 +173,13 @@ sgd::RpcMessage NodeCore::on_tcp_request(Endpoint from, std::span<const std::byt
     record_refusal(envelope.error(), from, now);
     return {encode_hint(request, envelope.error(), now)};
   }
+
   const Channel channel = envelope->channel;
   const std::uint64_t sender = envelope->sender;
   if (asks_for_name) return {encode_head("", channel, sender, std::as_bytes(std::span(cluster)))};
   if (sender != self_) fix_cluster_name(now);
+
+  // The run responds through a stream, and the membership protocol within the head.
   const auto payload = request.subspan(Envelope::kBytes);
   trace(Direction::kReceived, sender, channel, Carrier::kTcpRequest, payload);
   sgd::RpcMessage response;
@@ -134,26 +190,34 @@ sgd::RpcMessage NodeCore::on_tcp_request(Endpoint from, std::span<const std::byt
     route_membership(now);
     if (response.head.empty()) return {};
   }
+
   trace(Direction::kSent, sender, channel, Carrier::kTcpResponse, response.head);
   return {encode_head(cluster, channel, sender, response.head), response.rpc_stream};
 }
 
 std::expected<std::span<const std::byte>, membership::TcpFailure> NodeCore::open_response(
     const InFlightRequest& request, std::span<const std::byte> response, Instant now) {
-  const auto envelope =
-      check_head(request.asks_for_name ? "" : channel_.cluster(), response, /*has_key=*/true);
+  const auto failure = std::unexpected(membership::TcpFailure::kClosed);
+
+  // A hint says that the peer has refused the request.
   if (const auto hint = decode_hint(response); hint && hint->requester == self_) {
     on_hint(*hint, request.to, now);
-  } else if (!envelope) {
-    record_refusal(envelope.error(), request.to, now);
-  } else if (envelope->channel == request.channel) {
-    const auto payload = response.subspan(Envelope::kBytes);
-    trace(Direction::kReceived, envelope->sender, request.channel, Carrier::kTcpResponse, payload);
-    forget_refusal(request.to);
-    if (envelope->sender != self_ && !request.asks_for_name) fix_cluster_name(now);
-    return payload;
+    return failure;
   }
-  return std::unexpected(membership::TcpFailure::kClosed);
+
+  const auto envelope =
+      check_head(request.asks_for_name ? "" : channel_.cluster(), response, /*has_key=*/true);
+  if (!envelope) {
+    record_refusal(envelope.error(), request.to, now);
+    return failure;
+  }
+  if (envelope->channel != request.channel) return failure;
+
+  const auto payload = response.subspan(Envelope::kBytes);
+  trace(Direction::kReceived, envelope->sender, request.channel, Carrier::kTcpResponse, payload);
+  forget_refusal(request.to);
+  if (envelope->sender != self_ && !request.asks_for_name) fix_cluster_name(now);
+  return payload;
 }
 
 bool NodeCore::on_tcp_response(
@@ -162,6 +226,7 @@ bool NodeCore::on_tcp_response(
   const auto entry = pending_tcp_.extract(token);
   if (entry.empty()) return false;
   const InFlightRequest& request = entry.mapped();
+
   if (response) response = open_response(request, *response, now);
   if (response && request.asks_for_name) on_name_response(request.to, *response, now);
   if (request.swim_token != 0) call_swim(now, &Swim::on_tcp_response, request.swim_token, response);
@@ -175,6 +240,7 @@ void NodeCore::record_refusal(RefusalReason reason, Endpoint from, Instant now) 
   report_refusal({.reason = reason, .from = from, .time = now});
 }
 
+/// Appends `event` to the outbox, unless the same reason and direction were reported recently.
 void NodeCore::report_refusal(const RefusalEvent& event) {
   auto& last_reported =
       last_reported_[event.is_remote ? 1 : 0][static_cast<std::size_t>(event.reason)];
@@ -183,8 +249,9 @@ void NodeCore::report_refusal(const RefusalEvent& event) {
   outbox_.refusals.push_back(event);
 }
 
-// Hints cannot amplify an attack: TCP verifies the requester's address, and a hint is never longer
-// than the request.
+/// Returns the response that explains the refusal of `request`, or no bytes if none should be sent.
+/// Hints cannot amplify an attack: TCP verifies the requester's address, and a hint is never longer
+/// than the request.
 Bytes NodeCore::encode_hint(std::span<const std::byte> request, RefusalReason reason, Instant now) {
   const auto hint = make_hint(request, reason);
   if (!hint || !hint_limiter_.try_spend_one(now)) return {};
@@ -192,7 +259,8 @@ Bytes NodeCore::encode_hint(std::span<const std::byte> request, RefusalReason re
   return {bytes.begin(), bytes.end()};
 }
 
-// Hints can be forged, so they are only counted and reported.
+/// Records that the node at `from` has refused a request. Hints can be forged, so they are only
+/// counted and reported.
 void NodeCore::on_hint(const RefusalHint& hint, Endpoint from, Instant now) {
   ++traffic_.hints_total[static_cast<std::size_t>(hint.reason)];
   forget_refusal(from);
@@ -209,16 +277,19 @@ void NodeCore::on_tick(Instant now) {
   std::erase_if(refused_by_,
                 [&](const RefusalEvent& entry) { return now - entry.time > kRefusedByLifetime; });
   if (run_.spec() != nullptr) fix_cluster_name(now);
+
   if (now >= swim_.next_deadline()) {
     call_swim(now, &Swim::on_tick);
   }
   if (run_.needs_seed() && swim_.has_joined()) run_.allow_start(now);
+
   if (now >= run_.next_deadline()) {
     call_run(now, &sgd::Run::on_tick);
     adapt_rate(now);
     if (run_.is_training()) latency_s_ = measure_latency_s();
     swim_.set_queueing_delay(run_.timeouts().queueing_delay());
   }
+
   // Leave the run first, so that peers have all deltas of this node before it leaves the cluster.
   if (is_leaving_ && run_.has_left()) call_swim(now, &Swim::leave);
 }
@@ -251,8 +322,11 @@ Instant NodeCore::drive_workers(sgd::WorkerChannel& workers, bool has_backlog, I
 
 // ── Output ──
 
+/// Moves the output of the membership protocol into the node's outbox, and tells the run if the
+/// members have changed.
 void NodeCore::route_membership(Instant now) {
   membership::Outbox actions = std::exchange(swim_.outbox(), {});
+
   for (const membership::Datagram& datagram : actions.datagrams) {
     const OutgoingDatagrams encoded =
         encode_datagram(Channel::kMembership, datagram.to_id, datagram.bytes);
@@ -261,87 +335,40 @@ void NodeCore::route_membership(Instant now) {
     send(datagram.to, encoded);
     congestion_.on_control_sent(encoded.size, now);
   }
+
   for (const membership::TcpRequest& request : actions.tcp_requests) {
     send_tcp_request({Channel::kMembership, request.to, request.token}, request.to_id,
                      {request.bytes}, request.timeout);
   }
+
   if (actions.events.empty()) return;
   for (membership::MemberEvent& event : actions.events) {
-    // A member that is alive again no longer refuses this node's messages.
-    if (event.member.state == membership::MemberState::kAlive) {
-      forget_refusal(event.member.profile.gossip);
-    }
-    // The datagrams that a member missed while it was gone were not lost to congestion.
-    if (const auto peer = peers_.find(event.member.short_id());
-        peer != peers_.end() && !event.member.is_live()) {
-      peer->second.delivery.restart_after(
-          static_cast<std::uint32_t>(peer->second.datagrams_sent_total));
-    }
+    on_member_changed(event.member);
     outbox_.member_events.push_back(std::move(event));
   }
-
-  std::vector<sgd::MemberView> members;
-  for (const membership::Member& member : swim_.members().all()) {
-    const sgd::PeerId id(member.short_id());
-    const bool has_left = member.state == membership::MemberState::kLeft;
-    if (member.is_self || !(member.is_live() || member.is_lost || has_left)) continue;
-    // The reason starts with the exit code. A fault of the machine counts like a death.
-    const bool has_failed =
-        !member.leave_reason.empty() && member.leave_reason.front() != std::byte{kFailed};
-    members.push_back({id, member.profile.start_time_unix_ms, hash_member_name(member.profile.name),
-                       member.is_lost, has_left, member.profile.name, has_failed});
-  }
+  const std::vector<sgd::MemberView> members = list_members_for_run(swim_.members());
   call_run(now, &sgd::Run::set_members, members);
 }
 
+/// Discards the records about `member` that its new state makes obsolete.
+void NodeCore::on_member_changed(const membership::Member& member) {
+  // A member that is alive again no longer refuses this node's messages.
+  if (member.state == membership::MemberState::kAlive) forget_refusal(member.profile.gossip);
+
+  // The datagrams that a member missed while it was gone were not lost to congestion.
+  const auto peer = peers_.find(member.short_id());
+  if (peer != peers_.end() && !member.is_live()) {
+    PeerTraffic& traffic = peer->second;
+    traffic.delivery.restart_after(static_cast<std::uint32_t>(traffic.datagrams_sent_total));
+  }
+}
+
+/// Moves the output of the run into the node's outbox, and encodes and addresses its messages.
 void NodeCore::route(sgd::RunOutbox& actions, Instant now) {
   // Send deltas first, because a heartbeat that overtook them would make its receiver request them.
-  // Broadcasts are encrypted once, and all peers get the same bytes.
-  if (!actions.broadcast_to.empty()) {
-    // Start each flush with a different peer, so that a full socket buffer does not always delay
-    // the same peer.
-    std::ranges::rotate(actions.broadcast_to,
-                        actions.broadcast_to.begin() +
-                            static_cast<std::ptrdiff_t>(++flushes_ % actions.broadcast_to.size()));
-    const auto batches = encode_broadcasts(actions.broadcasts);
-    for (const sgd::PeerId peer : actions.broadcast_to) {
-      for (std::size_t i = 0; is_tracing_ && i < actions.broadcasts.size(); ++i) {
-        trace(Direction::kSent, peer.bits, Channel::kReplication, Carrier::kDatagram,
-              actions.broadcasts[i]);
-      }
-      for (const OutgoingDatagrams& batch : batches) {
-        send_to_peer(peer, batch);
-        congestion_.on_deltas_sent(batch.size);
-      }
-    }
-  }
-  // Use only half of the budget, because another peer may also request retransmissions.
-  std::size_t repair_budget = congestion_.repair_budget(now) / 2;
-  for (sgd::PeerDatagram& datagram : actions.datagrams) {
-    if (datagram.bytes.empty()) {
-      outbox_.run_events.push_back(sgd::notice::InvalidObject{sgd::PeerId(self_), "datagram"});
-      continue;
-    }
-    if (is_repair(datagram)) {
-      if (datagram.bytes.size() > repair_budget) continue;  // The nack will be repeated.
-      repair_budget -= datagram.bytes.size();
-      congestion_.on_repair_sent(datagram.bytes.size());
-    }
-    trace(Direction::kSent, datagram.to.bits, Channel::kReplication, Carrier::kDatagram,
-          datagram.bytes);
-    UnicastTrailer trailer{.sent = 1, .receipt = {}};
-    if (const auto peer = peers_.find(datagram.to.bits); peer != peers_.end()) {
-      trailer.sent += static_cast<std::uint32_t>(peer->second.datagrams_sent_total);
-      trailer.receipt = peer->second.receipt;
-    }
-    const auto bytes = std::as_bytes(std::span(&trailer, 1));
-    datagram.bytes.insert(datagram.bytes.end(), bytes.begin(), bytes.end());
-    const OutgoingDatagrams encoded =
-        encode_datagram(Channel::kReplication, datagram.to.bits, datagram.bytes);
-    send_to_peer(datagram.to, encoded);
-    is_repair(datagram) ? congestion_.on_deltas_sent(encoded.size)
-                        : congestion_.on_control_sent(encoded.size, now);
-  }
+  send_broadcasts(actions.broadcasts, actions.broadcast_to);
+  send_unicasts(actions.datagrams, now);
+
   for (const sgd::PeerRequest& request : actions.requests) {
     const membership::Member* member = swim_.members().find(request.to.bits);
     // Without an address, the request fails in the same way as a request without a response.
@@ -349,6 +376,7 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now) {
     send_tcp_request({Channel::kReplication, to}, request.to.bits, request.message,
                      kTransferAcceptTimeout);
   }
+
   for (sgd::FetchedRows& chunk : actions.chunks) outbox_.chunks.push_back(std::move(chunk));
   for (sgd::RunEvent& event : actions.events) {
     if (std::holds_alternative<sgd::notice::RunEntered>(event)) meet_initial_members(now);
@@ -357,8 +385,78 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now) {
   for (sgd::RunJob& job : actions.jobs) outbox_.jobs.push_back(std::move(job));
 }
 
-// A member does not train before it knows them, and a short run ends before lost gossip is
-// repaired.
+/// Sends all `deltas` to each of the `recipients`.
+void NodeCore::send_broadcasts(const sgd::DatagramBatch& deltas,
+                               std::span<sgd::PeerId> recipients) {
+  if (recipients.empty()) return;
+
+  // Start each flush with a different peer, so that a full socket buffer does not always delay the
+  // same peer.
+  ++flushes_;
+  const auto first = static_cast<std::ptrdiff_t>(flushes_ % recipients.size());
+  std::ranges::rotate(recipients, recipients.begin() + first);
+
+  // The deltas are encrypted once, and all peers get the same bytes.
+  const std::vector<OutgoingDatagrams> batches = encode_broadcasts(deltas);
+  for (const sgd::PeerId peer : recipients) {
+    if (is_tracing_) {
+      for (std::size_t i = 0; i < deltas.size(); ++i) {
+        trace(Direction::kSent, peer.bits, Channel::kReplication, Carrier::kDatagram, deltas[i]);
+      }
+    }
+    for (const OutgoingDatagrams& batch : batches) {
+      send_to_peer(peer, batch);
+      congestion_.on_deltas_sent(batch.size);
+    }
+  }
+}
+
+/// Sends the run's datagrams for single peers. Control messages always go out, but nacks and
+/// retransmissions only within the repair budget.
+void NodeCore::send_unicasts(std::span<sgd::PeerDatagram> datagrams, Instant now) {
+  // Use only half of the budget, because another peer may also request retransmissions.
+  std::size_t repair_budget = congestion_.repair_budget(now) / 2;
+
+  for (sgd::PeerDatagram& datagram : datagrams) {
+    if (datagram.bytes.empty()) {  // The run could not encode the message.
+      outbox_.run_events.push_back(sgd::notice::InvalidObject{sgd::PeerId(self_), "datagram"});
+      continue;
+    }
+    if (is_repair(datagram)) {
+      if (datagram.bytes.size() > repair_budget) continue;  // The nack will be repeated.
+      repair_budget -= datagram.bytes.size();
+      congestion_.on_repair_sent(datagram.bytes.size());
+    }
+
+    trace(Direction::kSent, datagram.to.bits, Channel::kReplication, Carrier::kDatagram,
+          datagram.bytes);
+    append_trailer(datagram);
+    const OutgoingDatagrams encoded =
+        encode_datagram(Channel::kReplication, datagram.to.bits, datagram.bytes);
+    send_to_peer(datagram.to, encoded);
+
+    if (is_repair(datagram)) {
+      congestion_.on_deltas_sent(encoded.size);
+    } else {
+      congestion_.on_control_sent(encoded.size, now);
+    }
+  }
+}
+
+/// Appends the delivery counters from which this node and the recipient measure packet loss.
+void NodeCore::append_trailer(sgd::PeerDatagram& datagram) const {
+  UnicastTrailer trailer{.sent = 1, .receipt = {}};  // The count includes this datagram.
+  if (const auto peer = peers_.find(datagram.to.bits); peer != peers_.end()) {
+    trailer.sent += static_cast<std::uint32_t>(peer->second.datagrams_sent_total);
+    trailer.receipt = peer->second.receipt;
+  }
+
+  const auto bytes = std::as_bytes(std::span(&trailer, 1));
+  datagram.bytes.insert(datagram.bytes.end(), bytes.begin(), bytes.end());
+}
+
+// A node does not train until it knows all initial members of the run. If it waited for the regular
+// repair of lost gossip, a short run would be over by then.
 void NodeCore::meet_initial_members(Instant now) {
   const auto is_unknown = [this](sgd::PeerId id) {
     return swim_.members().find(id.bits) == nullptr;
@@ -375,20 +473,23 @@ OutgoingDatagrams NodeCore::encode_datagram(Channel channel, std::uint64_t recip
     ++traffic_.encrypt_failures_total;
   }
   const std::size_t size = outbox_.bytes.size() - begin;
-  return {{}, channel == Channel::kReplication, begin, size, size};
+  return {.to = {},
+          .is_data = channel == Channel::kReplication,
+          .begin = begin,
+          .size = size,
+          .segment_bytes = size};
 }
 
 std::vector<OutgoingDatagrams> NodeCore::encode_broadcasts(const sgd::DatagramBatch& payloads) {
   std::vector<OutgoingDatagrams> batches;
   outbox_.bytes.reserve(outbox_.bytes.size() + payloads.total_bytes() +
                         payloads.size() * channel_.overhead());
+
   for (std::size_t i = 0; i < payloads.size(); ++i) {
-    const OutgoingDatagrams encoded = encode_datagram(Channel::kReplication, 0, payloads[i]);
+    const OutgoingDatagrams encoded =
+        encode_datagram(Channel::kReplication, /*recipient=*/0, payloads[i]);
     if (encoded.size == 0) continue;
-    const bool can_append = !batches.empty() && encoded.size <= batches.back().segment_bytes &&
-                            batches.back().size % batches.back().segment_bytes == 0 &&
-                            batches.back().begin + batches.back().size == encoded.begin;
-    if (can_append) {
+    if (!batches.empty() && can_extend_datagram_batch(batches.back(), encoded)) {
       batches.back().size += encoded.size;
     } else {
       batches.push_back(encoded);
@@ -404,27 +505,35 @@ void NodeCore::send(Endpoint to, OutgoingDatagrams datagrams) {
   traffic_.sent_bytes_total += datagrams.size;
 }
 
+/// Addresses encoded datagrams of the run to `peer`, and counts them. Drops them if the peer is
+/// unknown.
 void NodeCore::send_to_peer(sgd::PeerId peer, OutgoingDatagrams datagrams) {
   const membership::Member* receiver = swim_.members().find(peer.bits);
   if (datagrams.size == 0 || receiver == nullptr) return;
+
+  // Every restart adds a peer, so make room by forgetting the peers that are gone.
   if (peers_.size() >= kMaxTrackedPeers && !peers_.contains(peer.bits)) {
     std::erase_if(peers_, [&](const auto& entry) {
       const membership::Member* member = swim_.members().find(entry.first);
       return member == nullptr || !member->is_live();
     });
   }
+
   PeerTraffic& traffic = peers_[peer.bits];
   const std::size_t count =
       (datagrams.size + datagrams.segment_bytes - 1) / datagrams.segment_bytes;
   traffic.datagrams_sent_total += count;
   traffic_.delta_datagrams_sent_total += count;
   traffic_.delta_bytes_sent_total += datagrams.size;
+
   send(receiver->profile.gossip, datagrams);
 }
 
+/// Records a message if tracing is on. Consecutive messages of one kind and peer share a record.
 void NodeCore::trace(Direction direction, std::uint64_t peer, Channel channel, Carrier carrier,
                      std::span<const std::byte> payload) {
   if (!is_tracing_) return;
+
   const MessageKind kind = classify_message(channel, carrier, payload);
   std::vector<MessageTrace>& traces = outbox_.traces;
   const bool continues_last = !traces.empty() && traces.back().direction == direction &&
@@ -435,15 +544,18 @@ void NodeCore::trace(Direction direction, std::uint64_t peer, Channel channel, C
 }
 
 bool NodeCore::can_send(Instant now) {
+  // Estimate the bytes in flight as unacknowledged deltas × bytes per full delta × recipients.
   const double others = std::max(1.0, static_cast<double>(swim_.members().counts().live()) - 1);
   const std::uint64_t lag = run_.joined() == nullptr ? 0 : run_.joined()->lag();
   const double unacked_bytes = static_cast<double>(lag * sgd::kMaxPayloadBytes) * others;
+
   // Acks travel in heartbeats, so allow for two to three heartbeat intervals.
   const std::chrono::duration<double> ack_delay =
       run_.timeouts().coordinator_heartbeat_interval() * 5 / 2;
   return congestion_.can_send(now, unacked_bytes, ack_delay.count());
 }
 
+/// Adapts the send rate to the packet loss, measured over all peers together.
 void NodeCore::adapt_rate(Instant now) {
   DeliveryReceipt all;
   for (const auto& [id, peer] : peers_) {
@@ -451,8 +563,12 @@ void NodeCore::adapt_rate(Instant now) {
     all.sent += sample.sent;
     all.arrived += sample.arrived;
   }
+
   const CongestionControl::Change change = congestion_.adapt(now, all);
   if (change == CongestionControl::Change::kNone) return;
+
+  // Start the next sample. After a backoff, it must exclude the datagrams that were sent at the old
+  // rate.
   for (auto& [id, peer] : peers_) {
     if (change == CongestionControl::Change::kFaster) {
       peer.delivery.restart();
@@ -488,6 +604,7 @@ double NodeCore::measure_latency_s() const {
     round_trips.push_back(std::chrono::duration<double>(*measured).count());
   }
   if (round_trips.empty()) return 0;
+
   const auto middle = round_trips.begin() + static_cast<std::ptrdiff_t>(round_trips.size() / 2);
   std::nth_element(round_trips.begin(), middle, round_trips.end());
   return *middle / 2;

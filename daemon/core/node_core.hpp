@@ -10,6 +10,7 @@
 // * SecureChannel encrypts and authenticates datagrams with the keys from cluster_key.hpp.
 // * CongestionControl (congestion.hpp) adapts the send rate to the measured packet loss.
 // * MemberMeta is the HTTP address, version and key ids that a node gossips.
+// * message_trace.hpp names the kind of each message, for the log.
 //
 // Each input is a call with the current time. The output accumulates in a NodeOutbox:
 //
@@ -264,8 +265,14 @@ class NodeCore {
     bool asks_for_name = false;
   };
 
+  void on_run_datagram(Endpoint from, const DecryptedMessage& message, std::size_t datagram_bytes,
+                       Instant now);
   void route_membership(Instant now);
+  void on_member_changed(const membership::Member& member);
   void route(sgd::RunOutbox& actions, Instant now);
+  void send_broadcasts(const sgd::DatagramBatch& deltas, std::span<sgd::PeerId> recipients);
+  void send_unicasts(std::span<sgd::PeerDatagram> datagrams, Instant now);
+  void append_trailer(sgd::PeerDatagram& datagram) const;
   /// Asks a seed for its member list if this node does not know all initial members of its run.
   void meet_initial_members(Instant now);
   /// Appends one datagram to NodeOutbox::bytes. `recipient` is a short id, or 0 for any process.
@@ -290,7 +297,8 @@ class NodeCore {
   [[nodiscard]] std::expected<Envelope, RefusalReason> check_head(std::string_view cluster,
                                                                   std::span<const std::byte> head,
                                                                   bool has_key) const;
-  /// Returns the payload of `response`, or records why it is a refusal or is refused.
+  /// Returns the payload of `response`. If the peer has refused the request, or this node refuses
+  /// the response, records the reason and returns a failure.
   [[nodiscard]] std::expected<std::span<const std::byte>, membership::TcpFailure> open_response(
       const InFlightRequest& request, std::span<const std::byte> response, Instant now);
   void send_tcp_request(const InFlightRequest& request, std::uint64_t recipient,
@@ -319,8 +327,8 @@ class NodeCore {
   std::uint64_t last_token_ = 0;
   std::map<std::uint64_t, PeerTraffic> peers_;
   CongestionControl congestion_;
-  double latency_s_ = 0;  ///< The result of measure_latency_s() at the last tick.
-  std::size_t flushes_ = 0;
+  double latency_s_ = 0;     ///< The result of measure_latency_s() at the last tick.
+  std::size_t flushes_ = 0;  ///< Counts the broadcasts, to rotate the order of their recipients.
   NodeTraffic traffic_;
   std::vector<RefusalEvent> refused_by_;
   /// Time of the last RefusalEvent, indexed by is_remote and then by RefusalReason.

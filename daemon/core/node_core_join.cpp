@@ -17,21 +17,30 @@
 namespace hogwild::daemon {
 
 void NodeCore::join_and_adopt_name(Endpoint seed, Instant now) {
-  if (!is_name_open_) return join(seed, now);
+  if (!is_name_open_) {
+    join(seed, now);
+    return;
+  }
+
   if (std::ranges::count(open_seeds_, seed) == 0) open_seeds_.push_back(seed);
   const bool is_asking = std::ranges::any_of(pending_tcp_, [&](const auto& entry) {
     return entry.second.asks_for_name && entry.second.to == seed;
   });
   if (is_asking) return;
-  send_tcp_request({.channel = Channel::kMembership, .to = seed, .asks_for_name = true}, 0, {},
-                   membership::kPushPullTimeout);
+
+  send_tcp_request({.channel = Channel::kMembership, .to = seed, .asks_for_name = true},
+                   /*recipient=*/0, /*message=*/{}, membership::kPushPullTimeout);
 }
 
+/// Adopts the cluster name in a seed's response if this node's name is still open, and then joins
+/// the seed.
 void NodeCore::on_name_response(Endpoint seed, std::span<const std::byte> payload, Instant now) {
   std::string name(reinterpret_cast<const char*>(payload.data()), payload.size());
   if (!membership::is_valid_name(name)) {
-    return record_refusal(RefusalReason::kWrongProtocol, seed, now);
+    record_refusal(RefusalReason::kWrongProtocol, seed, now);
+    return;
   }
+
   if (run_.spec() != nullptr || is_leaving_) fix_cluster_name(now);
   if (is_name_open_ && name != channel_.cluster()) {
     channel_.set_cluster(name);
@@ -43,7 +52,8 @@ void NodeCore::on_name_response(Endpoint seed, std::span<const std::byte> payloa
 void NodeCore::fix_cluster_name(Instant now) {
   is_name_open_ = false;
   // From now on the membership protocol retries these seeds, including those that are down.
-  for (const Endpoint& seed : std::exchange(open_seeds_, {})) join(seed, now);
+  const std::vector<Endpoint> seeds = std::exchange(open_seeds_, {});
+  for (const Endpoint& seed : seeds) join(seed, now);
 }
 
 }  // namespace hogwild::daemon

@@ -23,17 +23,23 @@ unsigned char* as_uchars(std::byte* bytes) { return reinterpret_cast<unsigned ch
 /// the additional authenticated data. If `key` is null, the context keeps its key.
 bool run_cipher(EVP_CIPHER_CTX* context, const std::byte* key, std::uint64_t number,
                 SecureChannel::ByteView header, SecureChannel::ByteView in, std::byte* out) {
+  // The 96-bit nonce is four zero bytes, followed by the message number.
   std::array<unsigned char, 12> nonce{};
   std::memcpy(nonce.data() + 4, &number, sizeof number);
+  constexpr int kKeepDirection = -1;
+  if (::EVP_CipherInit_ex(context, nullptr, nullptr, as_uchars(key), nonce.data(),
+                          kKeepDirection) != 1) {
+    return false;
+  }
+
+  // Without an output buffer, OpenSSL only authenticates the bytes.
   const auto add = [context](SecureChannel::ByteView bytes, std::byte* to) {
     int length = 0;
     return bytes.empty() ||
            ::EVP_CipherUpdate(context, as_uchars(to), &length, as_uchars(bytes.data()),
                               static_cast<int>(bytes.size())) == 1;
   };
-  return ::EVP_CipherInit_ex(context, nullptr, nullptr, as_uchars(key), nonce.data(), /*enc=*/-1) ==
-             1 &&
-         add(header, nullptr) && add(in, out);
+  return add(header, nullptr) && add(in, out);
 }
 
 std::uint32_t key_generation(std::uint64_t number) {
@@ -48,9 +54,9 @@ void SecureChannel::ContextDeleter::operator()(evp_cipher_ctx_st* context) const
 
 SecureChannel::CipherContext SecureChannel::new_context(bool encrypts, const DerivedKey* key) {
   CipherContext context(::EVP_CIPHER_CTX_new());
-  if (!context ||
-      ::EVP_CipherInit_ex(context.get(), ::EVP_aes_256_gcm(), nullptr,
-                          key ? as_uchars(key->bytes.data()) : nullptr, nullptr, encrypts) != 1) {
+  const unsigned char* key_bytes = key ? as_uchars(key->bytes.data()) : nullptr;
+  if (!context || ::EVP_CipherInit_ex(context.get(), ::EVP_aes_256_gcm(), nullptr, key_bytes,
+                                      nullptr, encrypts) != 1) {
     throw std::bad_alloc();
   }
   return context;
@@ -85,6 +91,10 @@ void SecureChannel::forget_derived_keys() {
 
 SecureChannel::DerivedKey SecureChannel::derive_key(const ClusterKey& key, std::uint64_t sender,
                                                     Lane lane, std::uint32_t generation) const {
+  // HKDF-Expand (RFC 5869) of these fields, with their sizes in bytes:
+  //
+  //     version:1 lane:1 generation:4 sender:8 cluster_name
+  //
   // The only variable-length field comes last, so different inputs give different bytes.
   std::vector<std::byte> info(14 + cluster_.size() + 1);
   info[0] = std::byte{protocol_version()};
@@ -99,33 +109,43 @@ SecureChannel::DerivedKey SecureChannel::derive_key(const ClusterKey& key, std::
 bool SecureChannel::encrypt_datagram(Channel channel, std::uint64_t recipient, ByteView payload,
                                      Bytes& out) {
   const Lane lane = datagram_lane(channel);
-  auto& [next_number, context] = sending_[lane];
-  if (is_encrypted() && next_number >= kMaxMessages) return false;
+  if (is_encrypted() && sending_[lane].next_number >= kMaxMessages) return false;
+
   out.resize(out.size() + overhead() + payload.size());
   const auto message = std::span(out).last(overhead() + payload.size());
   std::ranges::copy(encode(Envelope{channel, is_encrypted(), self_, recipient}, cluster_hash_),
                     message.begin());
-  if (!is_encrypted()) {
+
+  if (is_encrypted()) {
+    encrypt_payload(lane, payload, message);
+  } else {
     // std::ranges::copy would be slower: GCC 12 copies spans byte by byte.
     std::copy_n(payload.data(), payload.size(), message.data() + Envelope::kBytes);
-    return true;
   }
+  return true;
+}
+
+/// Fills in the parts of `message` that follow its envelope: the key id, the next message number,
+/// the encrypted `payload` and the authentication tag.
+void SecureChannel::encrypt_payload(Lane lane, ByteView payload, std::span<std::byte> message) {
+  auto& [next_number, context] = sending_[lane];
   const std::uint64_t number = next_number++;
   if (!context || number % kMessagesPerKey == 0) {
     const DerivedKey key = derive_key(keys_.front(), self_, lane, key_generation(number));
     context = new_context(/*encrypts=*/true, &key);
   }
+
   const std::uint64_t number_and_key_id = number << 16U | keys_.front().id;
   std::memcpy(&message[Envelope::kBytes], &number_and_key_id, sizeof number_and_key_id);
+
   std::byte* const tag = message.last(kTagBytes).data();
   int length = 0;
   const bool is_done =
-      run_cipher(context.get(), nullptr, number, message.first(kEncryptedHeaderBytes), payload,
-                 &message[kEncryptedHeaderBytes]) &&
+      run_cipher(context.get(), /*key=*/nullptr, number, message.first(kEncryptedHeaderBytes),
+                 payload, &message[kEncryptedHeaderBytes]) &&
       ::EVP_CipherFinal_ex(context.get(), as_uchars(tag), &length) == 1 &&
       ::EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_AEAD_GET_TAG, kTagBytes, tag) == 1;
   assert(is_done);  // Encryption does not depend on input from the network.
-  return true;
 }
 
 std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt_datagram(ByteView message) {
@@ -137,6 +157,9 @@ std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt_datagram(B
   }
   if (!is_encrypted()) return DecryptedMessage{*envelope, message.subspan(Envelope::kBytes)};
   if (message.size() < overhead()) return std::unexpected(RefusalReason::kTruncated);
+
+  // The word after the envelope has the key id in its low 16 bits, and the message number above
+  // them.
   std::uint64_t number_and_key_id = 0;
   std::memcpy(&number_and_key_id, &message[Envelope::kBytes], sizeof number_and_key_id);
   const std::uint64_t number = number_and_key_id >> 16U;
@@ -144,38 +167,54 @@ std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt_datagram(B
       std::ranges::find(keys_, static_cast<std::uint16_t>(number_and_key_id), &ClusterKey::id);
   if (key == keys_.end()) return std::unexpected(RefusalReason::kUnknownKey);
 
+  // Reject a replay before spending any time on cryptography.
   const Lane lane = datagram_lane(envelope->channel);
   const auto known = senders_.find(envelope->sender);
   const ReceiveLane* const state = known == senders_.end() ? nullptr : &known->second.lanes[lane];
   if (state && !state->window.is_new(number)) return std::unexpected(RefusalReason::kReplayed);
-  const bool has_key = state && state->key && state->key->cluster_key_id == key->id &&
-                       state->key->generation == key_generation(number);
-  const DerivedKey derived_key =
-      has_key ? *state->key : derive_key(*key, envelope->sender, lane, key_generation(number));
 
-  const ByteView body = message.subspan(kEncryptedHeaderBytes, message.size() - overhead());
-  plaintext_.resize(body.size());
-  std::array<std::byte, kTagBytes> tag;
-  std::ranges::copy(message.last(kTagBytes), tag.begin());
-  int length = 0;
-  const bool is_authentic =
-      run_cipher(decrypt_context_.get(), derived_key.bytes.data(), number,
-                 message.first(kEncryptedHeaderBytes), body, plaintext_.data()) &&
-      ::EVP_CIPHER_CTX_ctrl(decrypt_context_.get(), EVP_CTRL_AEAD_SET_TAG, kTagBytes, tag.data()) ==
-          1 &&
-      ::EVP_CipherFinal_ex(decrypt_context_.get(), as_uchars(tag.data()), &length) == 1;
-  if (!is_authentic) return std::unexpected(RefusalReason::kForged);
+  // Derive the sender's AES key, unless its previous message used the same key.
+  const bool is_key_cached = state && state->key && state->key->cluster_key_id == key->id &&
+                             state->key->generation == key_generation(number);
+  const DerivedKey derived_key =
+      is_key_cached ? *state->key
+                    : derive_key(*key, envelope->sender, lane, key_generation(number));
+  if (!decrypt_payload(derived_key, number, message)) {
+    return std::unexpected(RefusalReason::kForged);
+  }
 
   // Update the state only after authentication, so that forged messages cannot change it.
-  if (!state && senders_.size() >= kMaxSenders) {
-    senders_.erase(std::ranges::min_element(
-        senders_, {}, [](const auto& entry) { return entry.second.last_used; }));
-  }
-  Sender& sender = state ? known->second : senders_[envelope->sender];
+  Sender& sender = state ? known->second : add_sender(envelope->sender);
   sender.last_used = ++decrypted_count_;
   sender.lanes[lane].key = derived_key;
   sender.lanes[lane].window.mark_seen(number);
   return DecryptedMessage{*envelope, plaintext_};
+}
+
+/// Decrypts the payload of `message` into plaintext_. Returns false if the message is not
+/// authentic.
+bool SecureChannel::decrypt_payload(const DerivedKey& key, std::uint64_t number, ByteView message) {
+  EVP_CIPHER_CTX* const context = decrypt_context_.get();
+  const ByteView header = message.first(kEncryptedHeaderBytes);
+  const ByteView body = message.subspan(kEncryptedHeaderBytes, message.size() - overhead());
+  plaintext_.resize(body.size());
+  std::array<std::byte, kTagBytes> tag;
+  std::ranges::copy(message.last(kTagBytes), tag.begin());
+
+  // The final step compares the computed tag with the received tag.
+  int length = 0;
+  return run_cipher(context, key.bytes.data(), number, header, body, plaintext_.data()) &&
+         ::EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_SET_TAG, kTagBytes, tag.data()) == 1 &&
+         ::EVP_CipherFinal_ex(context, as_uchars(tag.data()), &length) == 1;
+}
+
+/// Adds the state of a new sender. At the limit, it replaces the least recently used sender.
+SecureChannel::Sender& SecureChannel::add_sender(std::uint64_t id) {
+  if (senders_.size() >= kMaxSenders) {
+    const auto last_used = [](const auto& entry) { return entry.second.last_used; };
+    senders_.erase(std::ranges::min_element(senders_, {}, last_used));
+  }
+  return senders_[id];
 }
 
 }  // namespace hogwild::daemon

@@ -170,6 +170,9 @@ class SecureChannel {
   [[nodiscard]] static CipherContext new_context(bool encrypts, const DerivedKey* key);
   [[nodiscard]] DerivedKey derive_key(const ClusterKey& key, std::uint64_t sender, Lane lane,
                                       std::uint32_t generation) const;
+  void encrypt_payload(Lane lane, ByteView payload, std::span<std::byte> message);
+  [[nodiscard]] bool decrypt_payload(const DerivedKey& key, std::uint64_t number, ByteView message);
+  [[nodiscard]] Sender& add_sender(std::uint64_t id);
 
   // Fixed after construction.
   std::uint64_t self_;
