@@ -22,6 +22,7 @@ IpAddress resolve(const http::HostPort& host, std::string_view flag, bool prefer
   if (!found) {
     throw std::runtime_error(fmt::format("--{} {}: {}", flag, host.text(), found.error()));
   }
+
   const auto is_v4 = [](const auto& endpoint) { return endpoint.address().is_v4(); };
   const auto v4 = prefers_v4 ? std::ranges::find_if(*found, is_v4) : found->end();
   return (v4 != found->end() ? *v4 : found->front()).address();
@@ -29,10 +30,13 @@ IpAddress resolve(const http::HostPort& host, std::string_view flag, bool prefer
 
 std::optional<IpAddress> local_address_toward(const IpAddress& peer, bool is_v6) {
   if ((peer.is_v6() && !is_v6) || peer.is_loopback()) return std::nullopt;
+
+  // Connecting a UDP socket sends nothing, and only selects a route. Any port would do.
+  constexpr std::uint16_t kDiscardPort = 9;
   boost::asio::io_context context;
   boost::system::error_code error;
   ip::udp::socket socket(context);
-  socket.connect({peer, 9}, error);  // Connecting a UDP socket only selects a route.
+  socket.connect({peer, kDiscardPort}, error);
   const auto local = error ? IpAddress() : socket.local_endpoint(error).address();
   return local.is_unspecified() ? std::nullopt : std::optional(local);
 }
@@ -42,20 +46,26 @@ IpAddress guess_local_address(bool is_v6) {
   for (const char* remote : {"192.0.2.1", "2001:db8::1"}) {
     if (const auto local = local_address_toward(ip::make_address(remote), is_v6)) return *local;
   }
+
+  // Without a default route, take the first usable address of any interface.
   ifaddrs* first = nullptr;
   if (::getifaddrs(&first) != 0) first = nullptr;
   const std::unique_ptr<ifaddrs, decltype(&::freeifaddrs)> owner(first, &::freeifaddrs);
   for (const ifaddrs* entry = first; entry != nullptr; entry = entry->ifa_next) {
     constexpr unsigned kIsUp = IFF_UP | IFF_RUNNING;
-    if (entry->ifa_addr == nullptr || (entry->ifa_flags & (kIsUp | IFF_LOOPBACK)) != kIsUp) {
-      continue;
-    }
+    const bool is_up = (entry->ifa_flags & kIsUp) == kIsUp;
+    const bool is_loopback = (entry->ifa_flags & IFF_LOOPBACK) != 0;
+    if (entry->ifa_addr == nullptr || !is_up || is_loopback) continue;
+
     const bool has_v4 = entry->ifa_addr->sa_family == AF_INET;
-    if (!has_v4 && (entry->ifa_addr->sa_family != AF_INET6 || !is_v6)) continue;
+    const bool has_usable_v6 = entry->ifa_addr->sa_family == AF_INET6 && is_v6;
+    if (!has_v4 && !has_usable_v6) continue;
+
     ip::udp::endpoint found;
     std::memcpy(found.data(), entry->ifa_addr, has_v4 ? sizeof(sockaddr_in) : sizeof(sockaddr_in6));
     if (has_v4 || !found.address().to_v6().is_link_local()) return found.address();
   }
+
   return ip::address_v4::loopback();
 }
 

@@ -12,10 +12,12 @@ int cluster_tls_slot() {
   return slot;
 }
 
+/// Gives OpenSSL the pre-shared key, HMAC(cluster key, label). Returns its size, or 0 on failure.
 unsigned provide_psk(SSL* session, const char* /*identity*/, unsigned char* psk,
                      unsigned max_bytes) {
   constexpr std::string_view kLabel = "hogwild tls psk";
   if (max_bytes < ClusterKey::kBytes) return 0;
+
   const void* tls = SSL_CTX_get_ex_data(SSL_get_SSL_CTX(session), cluster_tls_slot());
   auto secret =
       hmac_sha256(static_cast<const ClusterTls*>(tls)->key.root, std::as_bytes(std::span(kLabel)));
@@ -41,6 +43,7 @@ ClusterTls::ClusterTls(const ClusterKey& cluster_key) : key(cluster_key) {
     SSL_CTX_set1_groups_list(context, "X25519:P-256");
     SSL_CTX_set_num_tickets(context, 0);
   }
+
   SSL_CTX_set_psk_client_callback(client.native_handle(), provide_client_psk);
   SSL_CTX_set_psk_server_callback(server.native_handle(), provide_psk);
   // A server may ignore the key and send a certificate. The client trusts no issuer, so that fails.

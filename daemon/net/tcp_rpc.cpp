@@ -45,10 +45,10 @@ constexpr std::chrono::seconds kRequestReadTimeout{5};
 constexpr std::chrono::seconds kServerIdleTimeout{60};
 /// Leaves time for three SYN attempts. After that, it is better to try another member.
 constexpr std::chrono::milliseconds kTcpConnectTimeout{3500};
-/// After a pause, the rate limit lets the bytes of this time pass at once.
+/// After a pause, the rate limit allows a burst of this much time's worth of bytes.
 constexpr std::chrono::milliseconds kSendBurstTime{100};
-/// The delay that bodies may add to a link. Probes wait in the same queue, and TCP alone would fill
-/// it, even if that takes so many seconds that this node looks dead.
+/// The queueing delay that bodies may add to a link. Without a limit, TCP fills the link's queue.
+/// Probes wait in the same queue, possibly for so many seconds that this node looks dead.
 constexpr std::chrono::duration<double> kMaxLinkQueueTime{0.25};
 /// A connection may always have this much in flight, so that other traffic cannot starve it.
 constexpr double kMinBytesInFlight = 64 << 10;
@@ -76,6 +76,8 @@ class InFlightLimit {
  public:
   /// Returns how many of the `wanted` bytes may be written to `socket` now.
   std::size_t find_room(tcp::socket& socket, std::size_t wanted) {
+    // Ask the kernel for the round-trip times and the unacknowledged bytes. Without them, there is
+    // no limit.
     TcpPathInfo path{};
     socklen_t size = sizeof path;
     int in_flight = 0;
@@ -84,20 +86,24 @@ class InFlightLimit {
         path.state == TCP_ESTABLISHED && path.min_round_trip_us > 0 &&
         ::ioctl(socket.native_handle(), SIOCOUTQ, &in_flight) == 0;
     if (!is_measured) return wanted;
+
     adapt(path, steady_clock::now());
     const double room = std::max(limit_bytes_, kMinBytesInFlight) - in_flight;
     return static_cast<std::size_t>(std::clamp(room, 0.0, static_cast<double>(wanted)));
   }
 
  private:
+  /// Raises the limit at once to the bytes delivered per period. Lowers the limit to that value
+  /// only at the end of a period, and only if a round trip takes longer than a period.
   void adapt(const TcpPathInfo& path, steady_clock::time_point now) {
     using std::chrono::microseconds;
     const auto period = 2 * microseconds(path.min_round_trip_us) + kMaxLinkQueueTime;
-    const double periods = (now - period_start_) / period;
+    const double elapsed_periods = (now - period_start_) / period;
     const double delivered =
-        static_cast<double>(path.acked_bytes - acked_before_) / std::max(periods, 1.0);
+        static_cast<double>(path.acked_bytes - acked_before_) / std::max(elapsed_periods, 1.0);
     limit_bytes_ = std::max(limit_bytes_, delivered);
-    if (periods < 1) return;
+
+    if (elapsed_periods < 1) return;
     if (microseconds(path.round_trip_us) > period) limit_bytes_ = delivered;
     period_start_ = now;
     acked_before_ = path.acked_bytes;
@@ -145,7 +151,12 @@ struct TcpRpc::SharedState {
   steady_clock::time_point reserve_turn(std::size_t bytes) {
     const auto now = steady_clock::now();
     if (!bytes_per_second) return now;
-    const std::size_t charged = bytes + std::min(bytes, std::exchange(other_bytes, 0));
+
+    // Charge other traffic too, but at most as much as the chunk, so that bodies keep half of the
+    // rate.
+    const std::size_t charged = bytes + std::min(bytes, other_bytes);
+    other_bytes = 0;
+
     const std::chrono::duration<double> cost(static_cast<double>(charged) / *bytes_per_second);
     const auto turn = std::max(next_send_at, now - kSendBurstTime);
     next_send_at = turn + std::chrono::ceil<steady_clock::duration>(cost);
@@ -155,8 +166,8 @@ struct TcpRpc::SharedState {
 
 /// One connection, at either end. It is owned by its coroutine, or by its wait while it is idle.
 ///
-/// The first error sticks, and makes all later reads and writes do nothing. A series of them
-/// therefore needs one check, before it uses a result.
+/// The first error is kept in error_, and turns all later reads and writes into no-ops. A series of
+/// operations therefore needs only one check, before a result is used.
 class TcpRpc::Link : public std::enable_shared_from_this<Link> {
  public:
   enum class Role : std::uint8_t {
@@ -170,57 +181,76 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
       : shared_(std::move(shared)), connection_(std::move(socket)), peer_(std::move(peer)) {}
   ~Link() { shared_->links.erase(entry_); }
 
-  /// Responds to requests until the connection fails, or a request has no RpcStream.
+  /// Responds to requests until the connection fails, or a request has no RpcStream. `self` keeps
+  /// this link alive. After an error, reads and writes do nothing.
   asio::awaitable<void> serve([[maybe_unused]] std::shared_ptr<Link> self) {
     admit_as(Role::kStranger);
     configure_socket();
     connection_.set_timeout(kRequestReadTimeout);
     sgd::Bytes head = co_await read_frame(kMaxRequestHeadBytes);
+
+    // If the first frame is a greeting for one of this node's keys, accept it with an empty frame
+    // and start TLS. Otherwise that frame is the first request.
     const auto key = std::ranges::find_if(
         shared_->keys, [&](const auto& tls) { return head == make_greeting(head, tls->key); });
     if (key != shared_->keys.end()) {
       tls_ = *key;
       co_await write_frame({});
-      if (!error_) check(co_await connection_.handshake(tls_->server));
+      if (!error_) record_error(co_await connection_.handshake(tls_->server));
       head = co_await read_frame(kMaxRequestHeadBytes);
     }
+
     while (!error_) {
-      const sgd::RpcMessage response = shared_->handler(to_endpoint(peer_), head, tls_ != nullptr);
+      const bool has_key = tls_ != nullptr;
+      const sgd::RpcMessage response = shared_->handler(to_endpoint(peer_), head, has_key);
       if (response.head.empty()) co_return;
       const bool has_bodies = attach(response.rpc_stream);
       connection_.set_timeout(kServerIdleTimeout);
       co_await write_frame(response.head);
       if (!has_bodies) co_return;
+
       admit_as(Role::kServing);
       co_await receive_body();
       co_await send_body();
       detach();
+
+      // Keep the connection for the client's next request.
       connection_.set_timeout(kServerIdleTimeout);
       head = co_await read_frame(kMaxRequestHeadBytes);
     }
   }
 
-  /// Carries out TcpRpc::request().
+  /// Sends one request and receives its response, as TcpRpc::request() describes. `self` keeps this
+  /// link alive. After an error, reads and writes do nothing.
   asio::awaitable<void> call(std::shared_ptr<Link> self, sgd::RpcMessage request,
                              std::chrono::milliseconds timeout, ResponseCallback callback) {
     const bool has_bodies = attach(request.rpc_stream);
+
+    // Connect, unless this link is being reused. If the server refuses the key, its hint takes the
+    // place of the response's head.
     sgd::Bytes head;
     connection_.set_timeout(timeout);
     if (!error_ && !connection_.socket().is_open()) head = co_await connect(request.head, timeout);
+
     co_await write_frame(request.head);
     if (has_bodies) {
       co_await send_body();
       connection_.set_timeout(timeout);
     }
+
+    // The callback gets the head of the response, and decides whether the body is read.
     if (!error_) head = co_await read_frame(kMaxResponseHeadBytes);
-    if (!shared_->acceptor.is_open()) co_return;
+    if (!shared_->acceptor.is_open()) co_return;  // No callback may run after TcpRpc::close().
     const bool is_accepted = head.empty() ? callback(std::unexpected(to_failure(error_)))
                                           : callback(std::span<const std::byte>(head));
     if (!is_accepted || !has_bodies) close();
     co_await receive_body();
     detach();
     if (error_) co_return;
-    role_ = Role::kIdle;  // The wait ends when the server closes the connection, or on try_reuse().
+
+    // Stay open for the next request. The pending wait owns this link, and ends when the server
+    // closes the connection, or on try_reuse().
+    role_ = Role::kIdle;
     connection_.socket().async_wait(tcp::socket::wait_read, [self](error_code) {});
   }
 
@@ -238,17 +268,18 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
   }
 
   void close() {
-    check(asio::error::operation_aborted);
+    record_error(asio::error::operation_aborted);
     connection_.close();
     timer_.cancel();
   }
 
  private:
-  void check(error_code error) {
+  void record_error(error_code error) {
     if (!error_) error_ = error;
   }
 
-  // A response may take any time, so the kernel's probes have to notice a broken path.
+  /// Disables Nagle's algorithm, and enables TCP keep-alive. Bodies have no timeout here, so the
+  /// kernel has to notice a broken path.
   void configure_socket() {
     constexpr int kKeepAliveSeconds = 2;
     set_socket_option(connection_.socket(), IPPROTO_TCP, TCP_NODELAY, 1);
@@ -258,11 +289,13 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
     }
   }
 
-  /// Takes an inbound `role`. Beyond its limit, closes the least recently used connection of the
-  /// host that has the most, so that a host that hoards connections displaces only its own.
+  /// Gives this connection an inbound `role`. If too many connections have that role, closes the
+  /// least recently used connection of the host that has the most. A host that hoards connections
+  /// thus displaces only its own.
   void admit_as(Role role) {
     role_ = role;
-    shared_->links.splice(shared_->links.end(), shared_->links, entry_);
+    shared_->links.splice(shared_->links.end(), shared_->links, entry_);  // Move to the back.
+
     std::vector<Link*> rivals;
     std::map<membership::Endpoint, std::size_t> counts;
     for (Link* link : shared_->links) {
@@ -271,7 +304,11 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
       ++counts[link->host_];
     }
     if (rivals.size() <= kMaxInboundConnections) return;
-    std::ranges::max(rivals, {}, [&](const Link* link) { return counts[link->host_]; })->close();
+
+    // Among equal elements, max() returns the first, which is the least recently used.
+    Link* victim =
+        std::ranges::max(rivals, {}, [&](const Link* link) { return counts[link->host_]; });
+    victim->close();
   }
 
   /// Opens the connection, and starts TLS if there is a key. If the server refuses that, fails and
@@ -279,35 +316,40 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
   asio::awaitable<sgd::Bytes> connect(const sgd::Bytes& head, std::chrono::milliseconds timeout) {
     const auto deadline = steady_clock::now() + timeout;
     const auto connect_timeout = std::min(timeout, kTcpConnectTimeout);
-    check(co_await connection_.connect(std::span(&peer_, 1), connect_timeout));
+    record_error(co_await connection_.connect(std::span(&peer_, 1), connect_timeout));
     configure_socket();
     connection_.set_timeout(std::chrono::ceil<http::Duration>(deadline - steady_clock::now()));
     if (shared_->keys.empty()) co_return sgd::Bytes();
+
+    // Name the key in a greeting. A server that has the key responds with an empty frame.
     tls_ = shared_->keys.front();
     const sgd::Bytes greeting = make_greeting(head, tls_->key);
     co_await write_frame(greeting);
     sgd::Bytes hint = co_await read_frame(sizeof(HintBytes));
     if (!hint.empty()) close();
-    if (!error_) check(co_await connection_.handshake(tls_->client));
+    if (!error_) record_error(co_await connection_.handshake(tls_->client));
     co_return hint;
   }
 
   // ── Frames ──
 
-  /// Writes `frame`. If `is_paced`, it obeys the InFlightLimit.
+  /// Writes `frame`, preceded by its length. If `is_paced`, writes it in as many pieces as the
+  /// InFlightLimit requires.
   asio::awaitable<void> write_frame(std::span<const std::byte> frame, bool is_paced = false) {
     const auto length = static_cast<std::uint32_t>(frame.size());
     std::string_view prefix(reinterpret_cast<const char*>(&length), sizeof length);
     std::string_view content(reinterpret_cast<const char*>(frame.data()), frame.size());
+
     while (!error_) {
       const std::size_t room =
           is_paced ? in_flight_limit_.find_room(connection_.socket(), content.size())
                    : content.size();
       if (prefix.size() + room > 0) {
-        check(co_await connection_.write(prefix, content.substr(0, room)));
+        record_error(co_await connection_.write(prefix, content.substr(0, room)));
       }
       prefix = {};
       content.remove_prefix(room);
+
       if (content.empty()) break;
       if (room == 0) co_await pause(steady_clock::now() + kSendRoomPollInterval);
     }
@@ -321,8 +363,9 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
     while (!error_ && buffer.size() < count) {
       const std::size_t step =
           std::min(count - buffer.size(), std::max(kInitialReadBytes, buffer.capacity()));
-      check(co_await connection_.read_some(step));
+      record_error(co_await connection_.read_some(step));
     }
+
     const auto* first = static_cast<const std::byte*>(buffer.data().data());
     co_return sgd::Bytes(first, error_ ? first : first + count);
   }
@@ -330,20 +373,22 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
   asio::awaitable<sgd::Bytes> read_frame(std::size_t max_bytes) {
     const sgd::Bytes prefix = co_await read_exactly(sizeof(std::uint32_t));
     const auto length = sgd::ByteReader(prefix).fixed<std::uint32_t>();
-    if (length > max_bytes) check(asio::error::message_size);
+    if (length > max_bytes) record_error(asio::error::message_size);
     co_return co_await read_exactly(length);
   }
 
   // ── Bodies. Between attach() and detach(), the RpcStream exists unless there is an error. ──
 
-  /// Returns false if there is no RpcStream to attach to.
+  /// Makes changes of `rpc_stream` end a pause(), and its destruction close this link. Returns
+  /// false if there is no RpcStream.
   bool attach(std::weak_ptr<sgd::RpcStream> rpc_stream) {
     rpc_stream_ = std::move(rpc_stream);
     if (rpc_stream_.expired()) return false;
     rpc_stream_.lock()->attach([weak = weak_from_this()] {
       const auto link = weak.lock();
-      if (link) link->timer_.cancel();
-      if (link && link->rpc_stream_.expired()) link->close();
+      if (!link) return;
+      link->timer_.cancel();
+      if (link->rpc_stream_.expired()) link->close();
     });
     return true;
   }
@@ -358,9 +403,12 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
     co_await timer_.async_wait(kAwait);
   }
 
+  /// Waits for the RpcStream's outgoing body, and sends its chunks within the rate limit. An empty
+  /// frame ends the body.
   asio::awaitable<void> send_body() {
     connection_.clear_timeout();
     while (!error_ && !rpc_stream_.lock()->has_body()) co_await pause();
+
     while (!error_) {
       const sgd::Bytes chunk = rpc_stream_.lock()->next_chunk(steady_clock::now());
       if (chunk.empty()) break;
@@ -371,6 +419,8 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
     co_await write_frame({});
   }
 
+  /// Passes incoming chunks to the RpcStream until the body is complete. Pauses while the stream is
+  /// full.
   asio::awaitable<void> receive_body() {
     connection_.clear_timeout();
     while (!error_ && !rpc_stream_.lock()->has_arrived()) {
@@ -393,11 +443,13 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
   std::weak_ptr<sgd::RpcStream> rpc_stream_;
 };
 
+/// Accepts connections until the acceptor is closed, and serves each in a coroutine of its own.
 asio::awaitable<void> TcpRpc::SharedState::accept(std::shared_ptr<SharedState> self) {
   const auto executor = self->acceptor.get_executor();
   while (true) {
     auto [error, socket] = co_await self->acceptor.async_accept(kAwait);
     if (!self->acceptor.is_open()) co_return;
+
     if (error) {  // Out of file descriptors or memory, which may be temporary.
       asio::steady_timer pause(executor, std::chrono::milliseconds(100));
       co_await pause.async_wait(kAwait);
@@ -414,7 +466,8 @@ TcpRpc::TcpRpc(asio::io_context& context, const tcp::endpoint& bind,
   tcp::acceptor& acceptor = shared_->acceptor;
   acceptor.set_option(tcp::acceptor::reuse_address(true));
   acceptor.bind(bind);
-  // The packets of both directions then fit into 1,280 bytes, the minimum MTU of IPv6.
+  // Limit segments in both directions to the minimum MTU of IPv6 (1,280 bytes), minus the headers
+  // of IPv6 (40) and TCP (20).
   set_socket_option(acceptor, IPPROTO_TCP, TCP_MAXSEG, 1220);
   acceptor.listen();
 }
@@ -440,13 +493,18 @@ void TcpRpc::request(const membership::Endpoint& to, sgd::RpcMessage message,
                      std::chrono::nanoseconds timeout, ResponseCallback callback) {
   const tcp::endpoint peer(to_address(to), to.port);
   const auto executor = shared_->acceptor.get_executor();
+
+  // Only a request with bodies may reuse a connection. A probe must test that a new connection is
+  // accepted.
   std::shared_ptr<Link> link;
   for (Link* open : shared_->links) {
-    if (!link && !message.rpc_stream.expired() && open->try_reuse(peer)) {
+    if (!message.rpc_stream.expired() && open->try_reuse(peer)) {
       link = open->shared_from_this();
+      break;
     }
   }
   if (!link) link = std::make_shared<Link>(shared_, tcp::socket(executor), peer);
+
   const auto limit = std::chrono::ceil<std::chrono::milliseconds>(timeout);
   asio::co_spawn(executor, link->call(link, std::move(message), limit, std::move(callback)),
                  asio::detached);

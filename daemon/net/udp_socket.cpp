@@ -59,13 +59,13 @@ struct MessageSlot {
   /// Returns a header that points into this slot. The kernel overwrites the lengths in it, so each
   /// system call needs a new header.
   msghdr header() {
-    return {peer.data(),
-            static_cast<socklen_t>(peer.capacity()),
-            &bytes,
-            1,
-            control.data(),
-            control.size(),
-            0};
+    return {.msg_name = peer.data(),
+            .msg_namelen = static_cast<socklen_t>(peer.capacity()),
+            .msg_iov = &bytes,
+            .msg_iovlen = 1,
+            .msg_control = control.data(),
+            .msg_controllen = control.size(),
+            .msg_flags = 0};
   }
 };
 
@@ -76,6 +76,9 @@ bool send_once(int socket, const ip::udp::endpoint& to, std::span<const std::byt
   // The cast is safe, because sendmsg() only reads the bytes.
   MessageSlot slot{to, {const_cast<std::byte*>(bytes.data()), bytes.size()}};
   msghdr message = slot.header();
+
+  // A control message tells the kernel where to split the bytes. It is left out for a single
+  // datagram.
   const auto size = static_cast<std::uint16_t>(segment_bytes);
   cmsghdr* const control = CMSG_FIRSTHDR(&message);
   control->cmsg_level = SOL_UDP;
@@ -83,6 +86,7 @@ bool send_once(int socket, const ip::udp::endpoint& to, std::span<const std::byt
   control->cmsg_len = CMSG_LEN(sizeof size);
   std::memcpy(CMSG_DATA(control), &size, sizeof size);
   message.msg_controllen = bytes.size() > segment_bytes ? CMSG_SPACE(sizeof size) : 0;
+
   return ::sendmsg(socket, &message, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0;
 }
 
@@ -112,15 +116,19 @@ struct FaultInjector {
       }
       if (chance(spec.duplicate)) deliver(from, datagram);
     }
+
+    // Each arrival brings the delayed datagrams one step closer to their delivery.
     for (DelayedDatagram& each : delayed) --each.delay;
-    for (; !delayed.empty() && delayed.front().delay <= 0; delayed.pop_front()) {
+    while (!delayed.empty() && delayed.front().delay <= 0) {
       deliver(delayed.front().from, delayed.front().bytes);
+      delayed.pop_front();
     }
   }
 };
 
 }  // namespace
 
+/// The `count` buffers, of `size` bytes each, that one call of recvmmsg() fills.
 struct UdpSocket::ReceiveBatch {
   ReceiveBatch(std::size_t count, std::size_t size)
       : bytes(count * size), slots(count), messages(count) {
@@ -139,17 +147,28 @@ UdpSocket::UdpSocket(boost::asio::io_context& context, const ip::udp::endpoint& 
   set_socket_option(socket_, SOL_SOCKET, SO_REUSEPORT, 1);
   socket_.bind(bind);
   socket_.non_blocking(true);
+
+  // Set the sizes of both buffers. Only a privileged process may exceed the system's limit.
   for (const auto& [privileged, unprivileged] :
        {std::pair(SO_RCVBUFFORCE, SO_RCVBUF), std::pair(SO_SNDBUFFORCE, SO_SNDBUF)}) {
     if (!set_socket_option(socket_, SOL_SOCKET, privileged, buffer_bytes)) {
       set_socket_option(socket_, SOL_SOCKET, unprivileged, buffer_bytes);
     }
   }
+
+  // Ask for the number of dropped datagrams, and for ICMP errors.
   set_socket_option(socket_, SOL_SOCKET, SO_RXQ_OVFL, 1);
-  is_v6_ ? set_socket_option(socket_, IPPROTO_IPV6, IPV6_RECVERR, 1)
-         : set_socket_option(socket_, IPPROTO_IP, IP_RECVERR, 1);
+  if (is_v6_) {
+    set_socket_option(socket_, IPPROTO_IPV6, IPV6_RECVERR, 1);
+  } else {
+    set_socket_option(socket_, IPPROTO_IP, IP_RECVERR, 1);
+  }
+
   // Test whether the kernel supports UDP_SEGMENT. The value 0 does not change any send.
   has_segmentation_ = set_socket_option(socket_, SOL_UDP, UDP_SEGMENT, 0);
+
+  // With generic receive offload (GRO), one buffer takes many datagrams, so use fewer, larger
+  // buffers.
   const bool is_coalesced = set_socket_option(socket_, SOL_UDP, UDP_GRO, 1);
   batch_ = is_coalesced ? std::make_unique<ReceiveBatch>(kCoalescedBatchSize, kCoalescedBytes)
                         : std::make_unique<ReceiveBatch>(kReceiveBatchSize, kSlotBytes);
@@ -158,13 +177,17 @@ UdpSocket::UdpSocket(boost::asio::io_context& context, const ip::udp::endpoint& 
 UdpSocket::~UdpSocket() = default;
 
 bool UdpSocket::divert_to_second_socket() {
-  // The receiver coalesces the datagrams between two ports (GRO) before it chooses a socket. A hop
-  // limit of their own keeps this socket's datagrams out of the other socket's batches.
+  // The receiving kernel coalesces datagrams with equal headers (GRO) before it chooses a socket.
+  // This socket therefore sends with another hop limit than the usual 64, which keeps its datagrams
+  // out of the batches from the second socket.
   const int hops = 128;
   set_socket_option(socket_, IPPROTO_IP, IP_TTL, hops);
   set_socket_option(socket_, IPPROTO_IPV6, IPV6_UNICAST_HOPS, hops);
-  // Classic BPF needs no privileges. The program returns the index of a socket, and 0 if the
-  // datagram is too short.
+
+  // This program returns the index of the receiving socket, and 0 if the datagram is too short. It
+  // is classic BPF, which needs no privileges.
+  //
+  //     return (datagram[kChannelOffset] & ~kEncryptedBit) == kReplication ? 1 : 0;
   std::array<sock_filter, 5> instructions{{
       BPF_STMT(BPF_LD | BPF_B | BPF_ABS, Envelope::kChannelOffset),
       BPF_STMT(BPF_ALU | BPF_AND | BPF_K, ~std::uint32_t{Envelope::kEncryptedBit}),
@@ -194,44 +217,63 @@ void UdpSocket::wait_readable() {
 
 void UdpSocket::receive_some() {
   auto& [bytes, slots, messages] = *batch_;
-  for (std::size_t received = 0; received < kMaxDatagramsPerWakeup;) {
+  std::size_t received = 0;
+  while (received < kMaxDatagramsPerWakeup) {
     for (std::size_t i = 0; i < slots.size(); ++i) messages[i] = {slots[i].header(), 0};
     const int count = ::recvmmsg(socket_.native_handle(), messages.data(),
                                  static_cast<unsigned>(slots.size()), MSG_DONTWAIT, nullptr);
+
     // The kernel reports an error of an earlier send before it returns any queued datagram.
     if (count < 0 && errno != EAGAIN && receive_errors()) continue;
-    for (std::size_t i = 0; std::cmp_less(i, count); ++i) {
-      auto& [header, size] = messages[i];
-      if (const auto drops = control_value<std::uint32_t>(header, SOL_SOCKET, SO_RXQ_OVFL)) {
-        counters_.receive_drops_total = *drops;
-      }
-      if ((header.msg_flags & MSG_TRUNC) != 0) continue;
-      // With GRO, the buffer may hold several datagrams of gro_size bytes each.
-      const unsigned gro_size = control_value<unsigned>(header, SOL_UDP, UDP_GRO).value_or(0);
-      const membership::Endpoint from = to_endpoint(slots[i].peer);
-      std::span left(static_cast<const std::byte*>(slots[i].bytes.iov_base), size);
-      do {  // An empty datagram is delivered too.
-        const auto datagram = gro_size > 0 && gro_size < left.size() ? left.first(gro_size) : left;
-        receive_(from, datagram);
-        left = left.subspan(datagram.size());
-        ++received;
-      } while (!left.empty());
-    }
-    if (std::cmp_less(count, slots.size())) return;
+
+    for (std::size_t i = 0; std::cmp_less(i, count); ++i) received += deliver_buffer(i);
+    const bool is_drained = std::cmp_less(count, slots.size());
+    if (is_drained) return;
   }
+}
+
+std::size_t UdpSocket::deliver_buffer(std::size_t index) {
+  const MessageSlot& slot = batch_->slots[index];
+  auto& [header, size] = batch_->messages[index];
+  if (const auto drops = control_value<std::uint32_t>(header, SOL_SOCKET, SO_RXQ_OVFL)) {
+    counters_.receive_drops_total = *drops;
+  }
+  if ((header.msg_flags & MSG_TRUNC) != 0) return 0;  // No valid datagram is that long.
+
+  // With GRO, the buffer may hold several datagrams of gro_size bytes each.
+  const unsigned gro_size = control_value<unsigned>(header, SOL_UDP, UDP_GRO).value_or(0);
+  const membership::Endpoint from = to_endpoint(slot.peer);
+  std::span rest(static_cast<const std::byte*>(slot.bytes.iov_base), size);
+  std::size_t delivered = 0;
+  do {  // An empty datagram is delivered too.
+    const bool is_last = gro_size == 0 || rest.size() <= gro_size;
+    const auto datagram = is_last ? rest : rest.first(gro_size);
+    receive_(from, datagram);
+    rest = rest.subspan(datagram.size());
+    ++delivered;
+  } while (!rest.empty());
+  return delivered;
+}
+
+void UdpSocket::count_send_failures(std::size_t bytes, std::size_t segment_bytes) {
+  counters_.send_failures_total += (bytes + segment_bytes - 1) / segment_bytes;
 }
 
 void UdpSocket::send(const membership::Endpoint& to, std::span<const std::byte> datagrams,
                      std::size_t segment_bytes) {
   if (!socket_.is_open()) return;
   if (!is_v6_ && !to.is_v4()) {  // An IPv4 socket cannot reach an IPv6 address.
-    counters_.send_failures_total += (datagrams.size() + segment_bytes - 1) / segment_bytes;
+    count_send_failures(datagrams.size(), segment_bytes);
     return;
   }
+
+  // Send at once, unless that would overtake the backlog.
   const auto rest = has_backlog() ? datagrams : send_some(to, datagrams, segment_bytes);
   if (rest.empty()) return;
+
+  // Queue the rest. The first entry starts the wait until the socket is writable.
   if (backlog_bytes_ + rest.size() > kMaxBacklogBytes) {
-    counters_.send_failures_total += (rest.size() + segment_bytes - 1) / segment_bytes;
+    count_send_failures(rest.size(), segment_bytes);
     return;
   }
   backlog_bytes_ += rest.size();
@@ -242,13 +284,15 @@ void UdpSocket::send(const membership::Endpoint& to, std::span<const std::byte> 
 void UdpSocket::flush_backlog() {
   socket_.async_wait(ip::udp::socket::wait_write, [this](const boost::system::error_code& error) {
     if (error) return;  // The socket was closed.
+
     while (!backlog_.empty()) {
       BacklogEntry& first = backlog_.front();
       const auto rest = send_some(first.to, first.datagrams, first.segment_bytes);
       backlog_bytes_ -= first.datagrams.size() - rest.size();
       if (!rest.empty()) {
         first.datagrams = {rest.begin(), rest.end()};
-        return flush_backlog();
+        flush_backlog();  // The kernel's buffer is full again.
+        return;
       }
       backlog_.pop_front();
     }
@@ -260,9 +304,10 @@ std::span<const std::byte> UdpSocket::send_some(const membership::Endpoint& to,
                                                 std::size_t segment_bytes) {
   const ip::udp::endpoint destination(is_v6_ ? ip::address_v6(to.address) : to_address(to),
                                       to.port);
-  const std::size_t max_bytes =
-      std::min(kMaxSegmentsPerSend, std::max<std::size_t>(kMaxBytesPerSend / segment_bytes, 1)) *
-      segment_bytes;
+  const std::size_t max_segments =
+      std::clamp<std::size_t>(kMaxBytesPerSend / segment_bytes, 1, kMaxSegmentsPerSend);
+  const std::size_t max_bytes = max_segments * segment_bytes;
+
   while (!datagrams.empty()) {
     const auto batch =
         datagrams.first(std::min(datagrams.size(), has_segmentation_ ? max_bytes : segment_bytes));
@@ -271,14 +316,17 @@ std::span<const std::byte> UdpSocket::send_some(const membership::Endpoint& to,
     if (!is_sent && errno != EAGAIN) {
       is_sent = send_once(socket_.native_handle(), destination, batch, segment_bytes);
     }
-    if (!is_sent && errno == EAGAIN) return datagrams;
-    if (!is_sent && batch.size() > segment_bytes &&
-        (errno == EIO || errno == EINVAL || errno == EMSGSIZE)) {
-      has_segmentation_ = false;  // The route does not support it. Send datagrams singly.
-      continue;
-    }
+
     if (!is_sent) {
-      counters_.send_failures_total += (batch.size() + segment_bytes - 1) / segment_bytes;
+      if (errno == EAGAIN) return datagrams;  // The kernel's buffer is full.
+
+      // If the route does not support segmentation, send single datagrams from now on.
+      const bool was_segmented = batch.size() > segment_bytes;
+      if (was_segmented && (errno == EIO || errno == EINVAL || errno == EMSGSIZE)) {
+        has_segmentation_ = false;
+        continue;
+      }
+      count_send_failures(batch.size(), segment_bytes);
     }
     datagrams = datagrams.subspan(batch.size());
   }
@@ -291,6 +339,9 @@ bool UdpSocket::receive_errors() {
     MessageSlot slot;
     msghdr message = slot.header();
     if (::recvmsg(socket_.native_handle(), &message, MSG_ERRQUEUE | MSG_DONTWAIT) < 0) break;
+
+    // An ICMP "port unreachable" appears as ECONNREFUSED, with the destination of the failed
+    // datagram.
     const auto error = is_v6_ ? control_value<sock_extended_err>(message, SOL_IPV6, IPV6_RECVERR)
                               : control_value<sock_extended_err>(message, SOL_IP, IP_RECVERR);
     const bool is_closed =

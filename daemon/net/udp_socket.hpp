@@ -7,6 +7,7 @@
 //   gossip port, one for membership and one for the messages of the training run.
 // * TcpRpc (tcp_rpc.hpp) sends and serves requests over TCP, on the gossip port. It
 //   carries member lists, probes, snapshots and chunks of data.
+// * ClusterTls (cluster_tls.hpp) secures these TCP connections with the cluster key.
 // * addresses.hpp converts between Asio addresses and membership::Endpoint, resolves names, and
 //   finds the address of this host.
 //
@@ -96,6 +97,11 @@ class UdpSocket {
   void flush_backlog();
   /// Receives a bounded number of batches.
   void receive_some();
+  /// Passes the datagrams in buffer `index` of the received batch to the handler, and returns their
+  /// number.
+  std::size_t deliver_buffer(std::size_t index);
+  /// Counts `bytes` of datagrams as not sent.
+  void count_send_failures(std::size_t bytes, std::size_t segment_bytes);
   /// Reads the queued errors of earlier sends. Returns true if there were any.
   bool receive_errors();
 
