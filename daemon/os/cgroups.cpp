@@ -13,20 +13,24 @@ std::vector<std::filesystem::path> cgroup_directories(const std::filesystem::pat
   std::vector<std::filesystem::path> groups;
   std::ifstream file(root / "proc/self/cgroup");
   bool has_unified = false;
-  // NUMBER:CONTROLLERS:/GROUP, or 0::/GROUP in the unified hierarchy.
+
+  // Each line is NUMBER:CONTROLLERS:/GROUP, or 0::/GROUP in the unified hierarchy (cgroup v2).
   for (std::string line; std::getline(file, line);) {
     std::string_view group = line;
     const bool is_unified = http::take_until(group, ':') == "0";
     const std::string controllers(http::take_until(group, ':'));
-    if (!is_unified && !(',' + controllers + ',').contains(',' + std::string(controller) + ',')) {
-      continue;
-    }
+    const bool has_controller =
+        (',' + controllers + ',').contains(',' + std::string(controller) + ',');
+    if (!is_unified && !has_controller) continue;
     has_unified |= is_unified;
+
+    // Add the root of the hierarchy, and each directory on the way down to the group.
     groups.push_back(mounts / controllers);
     for (const auto& component : std::filesystem::path(group).relative_path()) {
       groups.push_back(groups.back() / component);
     }
   }
+
   if (!has_unified) groups.push_back(mounts);
   return groups;
 }

@@ -38,24 +38,27 @@ bool is_private(const std::filesystem::path& directory) {
          status.st_uid == ::geteuid() && (status.st_mode & kGroupAndOtherBits) == 0;
 }
 
+/// Creates `directory` if it is missing, and returns it if only this user can access it.
+std::optional<std::filesystem::path> make_private_token_directory(
+    const std::filesystem::path& directory) {
+  static_cast<void>(::mkdir(directory.c_str(), S_IRWXU));
+  if (!is_private(directory)) return std::nullopt;
+  return directory;
+}
+
 /// Returns a private directory for this user's runtime files, and creates it if necessary.
 std::optional<std::filesystem::path> runtime_directory() {
-  const auto make_private =
-      [](const std::filesystem::path& directory) -> std::optional<std::filesystem::path> {
-    static_cast<void>(::mkdir(directory.c_str(), S_IRWXU));
-    if (!is_private(directory)) return std::nullopt;
-    return directory;
-  };
   const std::string configured(http::get_env("XDG_RUNTIME_DIR"));
   const std::filesystem::path runtime =
       configured.starts_with('/') ? configured : fmt::format("/run/user/{}", ::geteuid());
   if (is_private(runtime)) {
-    if (auto directory = make_private(runtime / "hogwild")) return directory;
+    if (auto directory = make_private_token_directory(runtime / "hogwild")) return directory;
   }
+
   std::error_code error;
   const auto temporary = std::filesystem::temp_directory_path(error);
   if (error) return std::nullopt;
-  return make_private(temporary / fmt::format("hogwild-{}", ::geteuid()));
+  return make_private_token_directory(temporary / fmt::format("hogwild-{}", ::geteuid()));
 }
 
 /// Removes the token files left by killed processes. A live process holds a lock on its file.
@@ -77,11 +80,14 @@ std::optional<std::filesystem::path> write_private_file(const std::filesystem::p
   std::string path = directory / "http-token-XXXXXX";
   const int descriptor = ::mkostemp(path.data(), O_CLOEXEC);  // Mode 0600; follows no symlink.
   if (descriptor < 0) return std::nullopt;
+
+  // Check the mode before writing the secret, because some file systems ignore it.
   struct stat status {};
   const bool is_written =
       ::fstat(descriptor, &status) == 0 && (status.st_mode & kGroupAndOtherBits) == 0 &&
       ::write(descriptor, text.data(), text.size()) == static_cast<ssize_t>(text.size());
   if (is_written && ::flock(descriptor, LOCK_EX | LOCK_NB) == 0) return path;
+
   ::close(descriptor);
   ::unlink(path.c_str());
   return std::nullopt;
@@ -100,6 +106,7 @@ std::optional<std::string> read_token(const std::filesystem::path& file) {
 std::optional<std::filesystem::path> create_token_file(const std::filesystem::path& state_directory,
                                                        std::uint16_t http_port) {
   const std::string text = new_token(http_port) + '\n';
+
   if (!state_directory.empty()) {
     if (const auto written = write_private_file(state_directory, text)) {
       // A fixed name keeps killed processes from piling up files. The path is absolute because
@@ -109,8 +116,10 @@ std::optional<std::filesystem::path> create_token_file(const std::filesystem::pa
       ::unlink(written->c_str());
     }
   }
+
   const auto directory = runtime_directory();
   if (!directory) return std::nullopt;
+
   // Lock the directory: another process's new file is briefly unlocked, and would look stale.
   const int directory_lock = ::open(directory->c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   ::flock(directory_lock, LOCK_EX);

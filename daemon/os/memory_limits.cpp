@@ -52,14 +52,17 @@ std::uint64_t cgroup_available_bytes(const std::filesystem::path& group) {
     used = read_number(group / "memory.usage_in_bytes");
   }
   if (!limit) return kUnlimited;
+
   std::uint64_t reclaimable = 0;
   std::ifstream stat(group / "memory.stat");
   std::uint64_t value = 0;
   for (std::string key; stat >> key >> value;) {
     if (key == "inactive_file" || key == "active_file") reclaimable += value;
   }
+
   const std::uint64_t in_use = used.value_or(0);
-  return *limit - std::min(*limit, in_use - std::min(in_use, reclaimable));
+  const std::uint64_t unreclaimable = in_use - std::min(in_use, reclaimable);
+  return *limit - std::min(*limit, unreclaimable);
 }
 
 /// Returns the resident memory of this process, excluding mapped files.
@@ -74,6 +77,38 @@ std::uint64_t private_resident_bytes() {
 bool is_tmpfs(const std::filesystem::path& directory) {
   struct statfs system {};
   return ::statfs(directory.c_str(), &system) == 0 && system.f_type == TMPFS_MAGIC;
+}
+
+/// Polls the memory of this process until `stop` is requested, and exits with a message if memory
+/// is about to run out. `limit` is the expected maximum of private_resident_bytes().
+void watch_resident_memory(std::uint64_t limit, const std::stop_token& stop) {
+  constexpr std::uint64_t kMaxGrowthBytesPerUs = (8U << 20U) / 1000;  // 8 MiB per millisecond.
+  constexpr std::uint64_t kMaxPauseUs = 60'000'000;
+  const std::uint64_t reserve = (4U << 20U) + limit / 200;  // 4 MiB plus 0.5%.
+
+  // The condition variable only provides a sleep that `stop` can interrupt.
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any sleeper;
+
+  while (!stop.stop_requested()) {
+    const std::uint64_t resident = private_resident_bytes();
+    std::uint64_t remaining = limit - std::min(limit, resident);
+
+    // Before giving up, check whether other processes have freed memory since `limit` was measured.
+    if (remaining < reserve) remaining = available_memory_bytes();
+    if (remaining < reserve) {
+      print_to(stderr,
+               "hogwild: out of memory: the command needs more than the {} MiB that it has, and {} "
+               "MiB are available; add memory, or use fewer features or threads\n",
+               resident >> 20U, remaining >> 20U);
+      ::_exit(kFailed);
+    }
+
+    // Sleep for as long as the remaining memory would last at the fastest plausible growth.
+    const std::chrono::microseconds pause(std::min(remaining / kMaxGrowthBytesPerUs, kMaxPauseUs));
+    sleeper.wait_for(lock, stop, pause, [] { return false; });
+  }
 }
 
 }  // namespace
@@ -91,9 +126,6 @@ std::filesystem::path temporary_directory() {
 }
 
 sgd::StorageLimits find_storage_limits(const std::filesystem::path& directory) {
-  // The reserve and the remaining third are for input buffers, per-row metadata and the model.
-  constexpr std::uint64_t kReservedBytes = std::uint64_t{32} << 20U;
-  const std::uint64_t available = available_memory_bytes();
   const auto new_file = [directory] {
     const int file = open_anonymous_file(directory, 0600);
     if (file >= 0) return file;
@@ -101,6 +133,11 @@ sgd::StorageLimits find_storage_limits(const std::filesystem::path& directory) {
         errno, std::generic_category(),
         "cannot spill rows that do not fit into memory to " + directory.string() + "; set TMPDIR");
   };
+
+  // Rows get two thirds of the memory beyond a reserve. The rest is for input buffers, per-row
+  // metadata and the model. A file on a tmpfs takes memory too, so its size is limited.
+  constexpr std::uint64_t kReservedBytes = std::uint64_t{32} << 20U;
+  const std::uint64_t available = available_memory_bytes();
   return {.memory_bytes = (available - std::min(available, kReservedBytes)) / 3 * 2,
           .file_bytes = is_tmpfs(directory) ? available / 4 : kUnlimited,
           .create_file = new_file,
@@ -120,30 +157,7 @@ std::expected<void, std::string> validate_memory(const std::string& purpose,
 std::jthread start_memory_watchdog() {
   const std::uint64_t limit =
       private_resident_bytes() + std::min(available_memory_bytes(), kUnlimited / 2);
-  return std::jthread([limit](const std::stop_token& stop) {
-    constexpr std::uint64_t kMaxGrowthBytesPerMs = 8U << 20U;
-    const std::uint64_t reserve = (4U << 20U) + limit / 200;
-    std::mutex mutex;
-    std::unique_lock lock(mutex);
-    std::condition_variable_any sleeper;
-    while (!stop.stop_requested()) {
-      const std::uint64_t resident = private_resident_bytes();
-      std::uint64_t remaining = limit - std::min(limit, resident);
-      if (remaining < reserve) remaining = available_memory_bytes();  // Others may have freed some.
-      if (remaining < reserve) {
-        print_to(
-            stderr,
-            "hogwild: out of memory: the command needs more than the {} MiB that it has, and {} "
-            "MiB are available; add memory, or use fewer features or threads\n",
-            resident >> 20U, remaining >> 20U);
-        ::_exit(kFailed);
-      }
-      // Sleep for as long as the remaining memory would last at the fastest plausible growth.
-      const std::chrono::microseconds pause(
-          std::min<std::uint64_t>(remaining / (kMaxGrowthBytesPerMs / 1000), 60'000'000));
-      sleeper.wait_for(lock, stop, pause, [] { return false; });
-    }
-  });
+  return std::jthread([limit](const std::stop_token& stop) { watch_resident_memory(limit, stop); });
 }
 
 }  // namespace hogwild::daemon

@@ -80,6 +80,7 @@ fs::path resolve_trusted_links(fs::path path) {
   for (int links = 0; links < kMaxSymlinks; ++links) {
     std::error_code error;
     if (fs::canonical(parent_directory(path), error).string().starts_with("/proc/")) return {};
+
     struct stat link {};
     const bool is_followed =
         ::lstat(path.c_str(), &link) == 0 && S_ISLNK(link.st_mode) && is_trusted(link);
@@ -91,9 +92,11 @@ fs::path resolve_trusted_links(fs::path path) {
 
 int open_anonymous_file(const fs::path& directory, mode_t mode) {
   const int anonymous = ::open(directory.c_str(), O_RDWR | O_TMPFILE | O_CLOEXEC, mode);
-  if (anonymous >= 0 || (errno != EOPNOTSUPP && errno != EISDIR && errno != EINVAL)) {
-    return anonymous;
-  }
+  if (anonymous >= 0) return anonymous;
+  const bool is_unsupported = errno == EOPNOTSUPP || errno == EISDIR || errno == EINVAL;
+  if (!is_unsupported) return -1;
+
+  // Without support for O_TMPFILE, create a named file and unlink it at once.
   const fs::path name = make_sibling_name(directory / "output");
   const int named = ::open(name.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, mode);
   if (named >= 0) ::unlink(name.c_str());
@@ -107,40 +110,58 @@ std::expected<std::unique_ptr<OutputFile>, std::string> OutputFile::open(
   if (auto opened = file->open_descriptor(mode); !opened) {
     return std::unexpected(std::move(opened.error()));
   }
+
   if (compression == CompressionMode::kByExtension && path.extension() == ".gz") {
+    // zlib gets a duplicate, because gzclose() closes its descriptor before commit() is done.
     file->gzip_ = ::gzdopen(::fcntl(file->descriptor_, F_DUPFD_CLOEXEC, 0), "wb6");
     if (file->gzip_ == nullptr) return file->write_error();
   }
   return file;
 }
 
+/// Opens the descriptor that write() uses: the destination itself for a stream, and otherwise an
+/// anonymous file.
 std::expected<void, std::string> OutputFile::open_descriptor(mode_t mode) {
   if (path_ == "-") {
     descriptor_ = STDOUT_FILENO;
     return {};
   }
+
+  // Pipes, devices and inherited descriptors such as /dev/fd/3 are written directly.
   target_ = resolve_trusted_links(path_);
-  const int append_flag = target_.empty() ? O_APPEND : 0;
-  if (const auto existing = try_lstat(target_);
-      target_.empty() || (existing && is_written_in_place(*existing))) {
+  const bool is_inherited = target_.empty();
+  const auto existing = try_lstat(target_);
+  if (is_inherited || (existing && is_written_in_place(*existing))) {
+    const int append_flag = is_inherited ? O_APPEND : 0;
     target_.clear();
     descriptor_ = ::open(path_.c_str(), O_WRONLY | O_CLOEXEC | append_flag);
     if (descriptor_ < 0) return write_error();
     return {};
   }
+
+  // Normally, the content goes to a file beside the target, which commit() renames.
   if (!is_mount_point(target_)) {
     descriptor_ = open_anonymous_file(parent_directory(target_), mode);
     if (descriptor_ >= 0) return {};
   }
-  // The target cannot be replaced, so it must already exist and be writable in place.
-  const int saved_errno = errno;
+  return open_for_overwrite();
+}
+
+/// Prepares to write a target that cannot be replaced. The content is collected in the temporary
+/// directory or in memory, and commit() copies it over the target.
+std::expected<void, std::string> OutputFile::open_for_overwrite() {
   can_replace_ = false;
+
+  // The target must exist and be writable. If it is missing, the earlier error says why it cannot
+  // be created.
+  const int saved_errno = errno;
   const int old = ::open(target_.c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
   if (old < 0) {
     if (errno == ENOENT) errno = saved_errno;
     return write_error();
   }
   ::close(old);
+
   std::error_code error;
   descriptor_ = open_anonymous_file(fs::temp_directory_path(error), 0600);
   if (descriptor_ < 0) descriptor_ = ::memfd_create("output", MFD_CLOEXEC);
@@ -156,12 +177,14 @@ OutputFile::~OutputFile() {
 }
 
 std::expected<void, std::string> OutputFile::write(std::string_view content) {
-  constexpr std::size_t kMinWritebackBytes = std::size_t{1} << 16U;
+  // The content may quote data, whose control characters a terminal would execute.
   std::string printable;
   if (target_.empty() && ::isatty(descriptor_) != 0) {
     printable = http::to_printable_lines(content);
     content = printable;
   }
+
+  constexpr std::size_t kMinWritebackBytes = std::size_t{1} << 16U;
   const bool is_large = content.size() >= kMinWritebackBytes;
   while (!content.empty()) {
     const std::string_view chunk = content.substr(0, kMaxWriteBytes);
@@ -176,6 +199,7 @@ std::expected<void, std::string> OutputFile::write(std::string_view content) {
     }
     content.remove_prefix(static_cast<std::size_t>(written));
   }
+
   // Start writeback now, so that fsync() waits less. This fails harmlessly on a pipe.
   if (is_large) ::sync_file_range(descriptor_, 0, 0, SYNC_FILE_RANGE_WRITE);
   return {};
@@ -186,10 +210,14 @@ std::expected<void, std::string> OutputFile::commit(std::string_view rest) {
   if (gzip_ != nullptr && ::gzclose(std::exchange(gzip_, nullptr)) != Z_OK) return write_error();
   if (target_.empty()) return {};
   if (::fsync(descriptor_) != 0) return write_error();
+
+  // Prefer the atomic replacement. Fall back to overwriting the target, unless the disk is full.
   std::error_code error;
   fs::create_directories(parent_directory(target_), error);
-  if (can_replace_ && replace_target()) return {};
-  if (can_replace_ && (errno == ENOSPC || errno == EDQUOT)) return write_error();
+  if (can_replace_) {
+    if (replace_target()) return {};
+    if (errno == ENOSPC || errno == EDQUOT) return write_error();
+  }
   if (!copy_to(target_)) return write_error();
   return {};
 }
@@ -198,6 +226,9 @@ std::expected<void, std::string> OutputFile::commit(std::string_view rest) {
 bool OutputFile::replace_target() const {
   const auto old = try_lstat(target_);
   if (old && S_ISREG(old->st_mode)) copy_permissions(descriptor_, *old);
+
+  // linkat() cannot replace a file, so link or copy the content to a temporary name, and rename
+  // that.
   const fs::path name = make_sibling_name(target_);
   const std::string anonymous = fmt::format("/proc/self/fd/{}", descriptor_);
   const bool is_staged =
@@ -207,6 +238,7 @@ bool OutputFile::replace_target() const {
     sync_directory(parent_directory(target_));
     return true;
   }
+
   const int saved_errno = errno;
   ::unlink(name.c_str());
   errno = saved_errno;
@@ -222,12 +254,18 @@ bool OutputFile::copy_to(const fs::path& path) const {
   if (to < 0) return false;
   const off_t old_size = ::lseek(to, 0, SEEK_END);
   if (old_size == 0 && can_replace_) copy_permissions(to, content);
+
+  // posix_fallocate() returns its error instead of setting errno.
   errno = content.st_size > old_size ? ::posix_fallocate(to, 0, content.st_size) : 0;
   bool is_copied = errno == 0 && ::lseek(to, 0, SEEK_SET) == 0;
-  for (off_t from = 0; is_copied && from < content.st_size;) {
-    is_copied = ::sendfile(to, descriptor_, &from, kMaxWriteBytes) > 0;
+
+  off_t offset = 0;  // sendfile() advances it.
+  while (is_copied && offset < content.st_size) {
+    is_copied = ::sendfile(to, descriptor_, &offset, kMaxWriteBytes) > 0;
   }
   is_copied = is_copied && ::ftruncate(to, content.st_size) == 0 && ::fsync(to) == 0;
+
+  // After a failure, give back the allocated space. The `!` silences glibc's warn_unused_result.
   const int saved_errno = errno;
   if (!is_copied) static_cast<void>(!::ftruncate(to, old_size));
   ::close(to);
@@ -256,7 +294,8 @@ bool is_terminal(const std::filesystem::path& path) {
 std::optional<std::string> read_file(const fs::path& path) {
   std::ifstream file(path, std::ios::binary);
   std::string text;
-  for (char chunk[4096]; file.read(chunk, sizeof chunk).gcount() > 0;) {
+  char chunk[4096];
+  while (file.read(chunk, sizeof chunk).gcount() > 0) {
     text.append(chunk, static_cast<std::size_t>(file.gcount()));
   }
   return file.is_open() && !file.bad() ? std::optional(text) : std::nullopt;

@@ -63,6 +63,7 @@ class OutputFile {
   explicit OutputFile(std::filesystem::path path) : path_(std::move(path)) {}
 
   [[nodiscard]] std::expected<void, std::string> open_descriptor(mode_t mode);
+  [[nodiscard]] std::expected<void, std::string> open_for_overwrite();
   [[nodiscard]] bool replace_target() const;
   [[nodiscard]] bool copy_to(const std::filesystem::path& path) const;
   [[nodiscard]] std::unexpected<std::string> write_error() const;

@@ -24,12 +24,15 @@ void exit_with_parent() { ::prctl(PR_SET_PDEATHSIG, SIGTERM); }
 
 pid_t start_child(const std::function<int()>& work) {
   const pid_t parent = ::getpid();
-  std::fflush(nullptr);
+  std::fflush(nullptr);  // Otherwise both processes would write the buffered output.
   const pid_t pid = ::fork();
   if (pid != 0) return pid;
+
+  // This is the child. Its parent may have exited before exit_with_parent() took effect.
   exit_with_parent();
   if (::getppid() != parent) ::_exit(kTerminated);
   ::setpgid(0, 0);  // Ctrl-C should reach only the parent, which stops its children.
+
   int exit_code = kFailed;
   try {
     exit_code = work();
@@ -51,6 +54,7 @@ Terminal::Terminal() {
   struct sigaction hang_up {};
   ::sigaction(SIGHUP, nullptr, &hang_up);
   if (hang_up.sa_handler == SIG_IGN) return;
+
   descriptor_ = ::open("/dev/tty", O_RDONLY | O_NOCTTY | O_CLOEXEC);
   if (descriptor_ < 0) descriptor_ = STDERR_FILENO;
 }
@@ -66,10 +70,13 @@ std::string host_name() {
 
 void notify_systemd(std::string_view lines) {
   const std::string_view name = http::get_env("NOTIFY_SOCKET");
-  sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
   if (!name.starts_with('/') && !name.starts_with('@')) return;
-  if (name.copy(address.sun_path, sizeof address.sun_path) == sizeof address.sun_path) return;
+
+  sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
+  if (name.size() >= sizeof address.sun_path) return;
+  name.copy(address.sun_path, name.size());
   if (name.starts_with('@')) address.sun_path[0] = '\0';  // An abstract socket address.
+
   const int socket = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   const auto length = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + name.size());
   static_cast<void>(::sendto(socket, lines.data(), lines.size(), MSG_NOSIGNAL | MSG_DONTWAIT,

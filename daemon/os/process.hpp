@@ -41,7 +41,8 @@ void exit_with_parent();
 /// signal stays pending, so a process can postpone it until it has installed a handler.
 void set_sighup_blocked(bool is_blocked);
 
-/// The terminal that started this process. It tells a hangup from a SIGHUP that asks for a reload.
+/// The terminal that started this process. Its state shows whether a SIGHUP is a real hangup or a
+/// request to reload.
 class Terminal {
  public:
   /// Finds the terminal. REQUIRES: no handler for reloads has been installed for SIGHUP yet.
