@@ -107,7 +107,11 @@ using Variables = std::map<std::string, std::string>;
 auto proxy_for(const std::string& url, const Variables& variables) {
   for (const char* name : {"http_proxy", "HTTP_PROXY", "https_proxy", "HTTPS_PROXY", "all_proxy",
                            "ALL_PROXY", "no_proxy", "NO_PROXY"}) {
-    variables.contains(name) ? ::setenv(name, variables.at(name).c_str(), 1) : ::unsetenv(name);
+    if (variables.contains(name)) {
+      ::setenv(name, variables.at(name).c_str(), 1);
+    } else {
+      ::unsetenv(name);
+    }
   }
   return find_proxy(parse_url(url).value());
 }

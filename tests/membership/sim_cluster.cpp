@@ -40,6 +40,7 @@ SimCluster::NodeIndex SimCluster::start(const std::string& name, std::uint16_t a
   Node node;
   node.name = name;
   node.endpoint = make_endpoint(address);
+
   Profile self;
   // Use separate statements, because the evaluation order of function arguments is unspecified.
   const std::uint64_t low = random_();
@@ -50,6 +51,7 @@ SimCluster::NodeIndex SimCluster::start(const std::string& name, std::uint16_t a
       static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(
                                      now_.time_since_epoch() + wall_clock_error_)
                                      .count());
+
   node.id = self.id.short_id();
   node.swim = std::make_unique<Swim>(options_.config, self, random_(), now_);
   nodes_.push_back(std::move(node));
@@ -83,10 +85,14 @@ void SimCluster::suspend(NodeIndex node) {
 void SimCluster::resume(NodeIndex node) {
   Node& woken = nodes_[node];
   if (woken.state != ProcessState::kStalled && woken.state != ProcessState::kSuspended) return;
+
   if (woken.state == ProcessState::kSuspended) woken.slept += now_ - woken.asleep_since;
   const bool detects = woken.state == ProcessState::kSuspended && detects_suspend_;
   woken.state = ProcessState::kRunning;
   woken.timer = kNever;
+
+  // Overdue timers fire before the waiting inputs are read, which is the worst case for false
+  // suspicions.
   if (detects) call(node, &Swim::on_host_resumed);
   if (woken.swim->next_deadline() <= local_time(node)) call(node, &Swim::on_tick);
   while (!woken.waiting.empty()) {
@@ -115,6 +121,7 @@ void SimCluster::flap(NodeIndex a, NodeIndex b, Duration period) {
     cut(a, b);
     cut(b, a);
   }
+
   schedule(now_ + period, [this, a, b, period, heals = heals_] {
     if (heals == heals_) flap(a, b, period);
   });
@@ -129,6 +136,7 @@ bool SimCluster::run_until(FunctionRef<bool()> condition, Duration timeout) {
   while (violation_.empty()) {
     if (condition()) return true;
     if (event_queue_.empty() || event_queue_.begin()->first > end) break;
+
     const auto next = event_queue_.extract(event_queue_.begin());
     now_ = next.key();
     next.mapped()();
@@ -145,6 +153,7 @@ void SimCluster::step(NodeIndex node, const std::function<void(Swim&)>& step) {
     stepped.waiting.push_back([this, node, step] { this->step(node, step); });
     return;
   }
+
   step(*stepped.swim);
   Outbox out = std::exchange(stepped.swim->outbox(), {});
   process_outbox(node, out);
@@ -165,11 +174,12 @@ void SimCluster::send(NodeIndex from, const Datagram& datagram) {
   const int copies = draw(options_.network.duplicate) ? 2 : 1;
   for (int i = 0; i < copies; ++i) {
     if (draw(options_.network.loss)) continue;
+
     const Duration delay = draw_delay();
     schedule(now_ + delay, [this, from, datagram] {
       const auto to = process_at(datagram.to);
       if (to) {
-        // As the envelope would check.
+        // In the daemon, the envelope makes any other process refuse the datagram.
         const bool is_addressed_to_it = datagram.to_id == nodes_[*to].id;
         if (is_addressed_to_it && !is_cut(from, *to)) deliver(from, *to, datagram.bytes);
       } else if (options_.has_icmp) {
@@ -184,6 +194,7 @@ void SimCluster::deliver(NodeIndex from, NodeIndex to, const std::vector<std::by
       nodes_[to].state == ProcessState::kSuspended ||
       nodes_[to].waiting.size() >= kSocketBufferPackets;
   if (is_lost) return;
+
   const Endpoint source = nodes_[from].endpoint;
   const std::uint64_t sender = nodes_[from].id;
   step(to, [this, to, source, sender, bytes](Swim& swim) {
@@ -200,6 +211,7 @@ void SimCluster::send_tcp_request(NodeIndex from, const TcpRequest& request) {
   schedule(now_ + request.timeout, [this, from, request] {
     finish_tcp_request(from, request.token, std::unexpected(TcpFailure::kTimeout));
   });
+
   schedule(now_ + draw_tcp_delay(), [this, from, request] {
     const auto to = process_at(request.to);
     if (!to && options_.hosts_survive) {
@@ -221,9 +233,13 @@ void SimCluster::serve_tcp_request(NodeIndex from, NodeIndex to, const TcpReques
       if (message) record_updates(to, sender, message->updates);
       response = swim.on_tcp_request(source, sender, request.bytes, local_time(to));
     }
+
     if (is_cut(to, from) || is_cut(from, to)) return;
     schedule(now_ + draw_tcp_delay(), [this, from, request, response] {
-      if (!response.empty()) return finish_tcp_request(from, request.token, response);
+      if (!response.empty()) {
+        finish_tcp_request(from, request.token, response);
+        return;
+      }
       finish_tcp_request(from, request.token, std::unexpected(TcpFailure::kClosed));
     });
   });
@@ -235,6 +251,7 @@ void SimCluster::finish_tcp_request(NodeIndex client, TcpToken token,
   call(client, &Swim::on_tcp_response, token, response);
 }
 
+/// Schedules on_tick() for the node's next deadline. A new generation cancels the earlier timer.
 void SimCluster::arm_timer(NodeIndex index) {
   Node& node = nodes_[index];
   const Instant deadline = node.swim->next_deadline();
@@ -242,11 +259,13 @@ void SimCluster::arm_timer(NodeIndex index) {
   node.timer = deadline;
   const std::uint64_t generation = ++node.timer_generation;
   if (deadline == kNever) return;
+
   schedule(std::max(deadline + node.slept, now_), [this, index, generation] {
     if (nodes_[index].timer_generation != generation ||
         nodes_[index].state != ProcessState::kRunning) {
       return;
     }
+
     nodes_[index].timer = kNever;
     call(index, &Swim::on_tick);
     if (nodes_[index].swim->next_deadline() <= local_time(index)) {
@@ -258,6 +277,8 @@ void SimCluster::arm_timer(NodeIndex index) {
 void SimCluster::record_event(NodeIndex node, const MemberEvent& event) {
   trace_ = mix(trace_, static_cast<std::uint64_t>(event.type) + event.member.short_id());
   nodes_[node].events.emplace_back(now_, event);
+
+  // An accusation is false if its subject has neither exited nor left.
   const auto subject = process_with_id(event.member.short_id());
   if (!subject || nodes_[*subject].state == ProcessState::kGone ||
       nodes_[*subject].swim->members().self().state == MemberState::kLeft) {
@@ -267,27 +288,33 @@ void SimCluster::record_event(NodeIndex node, const MemberEvent& event) {
   if (event.type == MemberEventType::kSuspected) ++false_suspicions_;
 }
 
+/// Records the received updates that `node` has to apply, so that check() can verify that it did.
 void SimCluster::record_updates(NodeIndex node, std::uint64_t sender,
                                 const std::vector<MemberUpdate>& updates) {
-  // A node that has left applies no updates, and no node applies the accusations of a suspect.
+  // A node that has left applies no updates.
   const bool has_left = nodes_[node].swim->members().self().state == MemberState::kLeft;
   if (has_left || sender == nodes_[node].id) return;
+
+  // Accusations count only under the rule of View::can_accuse().
   const Member* source = nodes_[node].swim->members().find(sender);
   const Instant trusted = local_time(node) - View::kMinAccuserAge;
   const bool can_accuse =
       nodes_[node].swim->members().self().since > trusted ||
       (source != nullptr && source->state == MemberState::kAlive && source->since <= trusted);
+
   for (const MemberUpdate& update : updates) {
     if (nodes_[node].swim->members().find(update.subject) == nullptr) continue;
     const bool is_accusation =
         update.state == MemberState::kSuspect || update.state == MemberState::kDead;
     if (is_accusation && !can_accuse) continue;
     if (update.subject == nodes_[node].id) continue;
+
     std::uint64_t& seen = nodes_[node].seen[update.subject];
     seen = std::max(seen, precedence(update.state, update.incarnation));
   }
 }
 
+/// Checks the invariants of a node's view after each step.
 void SimCluster::check(NodeIndex index) {
   Node& node = nodes_[index];
   const MemberTable& table = node.swim->members();
@@ -296,6 +323,8 @@ void SimCluster::check(NodeIndex index) {
     const std::uint64_t current = precedence(member.state, member.incarnation);
     std::uint64_t& before = node.last_precedence[id];
     const std::string about = " about " + member.profile.name;
+
+    // A member's state never moves backwards, and is as new as any update that was received.
     if (current < before) fail(index, "precedence decreased" + about);
     before = current;
     const auto seen = node.seen.find(id);
@@ -303,12 +332,14 @@ void SimCluster::check(NodeIndex index) {
       fail(index, "a newer update was not applied" + about + ": " + std::to_string(current) +
                       " < " + std::to_string(seen->second));
     }
+
     if (member.is_self != (id == node.id)) fail(index, "is_self is set on the wrong member");
     const auto owner = process_with_id(id);
     if (owner && member.incarnation > nodes_[*owner].swim->members().self().incarnation) {
       fail(index, "an incarnation that its owner never had" + about);
     }
   }
+
   const View& view = node.swim->view();
   const bool is_bounded = view.rumors().size() <= table.size() + view.tombstones().size() + 1 &&
                           node.swim->pending_request_count() <= 4 * table.size() + 64 &&
@@ -325,6 +356,7 @@ bool SimCluster::can_reach(NodeIndex a, NodeIndex b) const {
          !is_cut(a, b) && !is_cut(b, a);
 }
 
+/// Fails if a node has considered a reachable process dead for over kMaxFalseDeathDuration.
 void SimCluster::check_false_deaths() {
   next_false_death_check_ = now_ + std::chrono::seconds(1);
   for (NodeIndex observer = 0; observer < nodes_.size(); ++observer) {
@@ -335,6 +367,7 @@ void SimCluster::check_false_deaths() {
         marked_dead_since.erase(subject);
         continue;
       }
+
       const Instant since = marked_dead_since.try_emplace(subject, now_).first->second;
       if (now_ - since > kMaxFalseDeathDuration) {
         fail(observer, "sees a reachable process as dead for too long: " + nodes_[subject].name);
@@ -433,6 +466,7 @@ std::string SimCluster::describe() const {
            << member.incarnation;
     }
     text << "; health " << node.swim->view().health().score() << '\n';
+
     for (const auto& [at, event] : node.events) {
       text << "    " << seconds(at) << ' ' << to_string(event.type) << ' '
            << event.member.profile.name << ": " << event.evidence << '\n';

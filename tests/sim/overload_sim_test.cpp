@@ -107,7 +107,11 @@ void check_run(SimCluster& cluster) {
   }
 
   BOOST_TEST(has_ended, "the run did not end" << cluster.describe());
-  has_ended ? require_consistent_result(cluster, 0s) : check_invariants(cluster);
+  if (has_ended) {
+    require_consistent_result(cluster, 0s);
+  } else {
+    check_invariants(cluster);
+  }
 }
 
 /// Calls `test` with `options` for every 50th seed, because the runs are slow.

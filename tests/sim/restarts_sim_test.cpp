@@ -78,7 +78,11 @@ BOOST_AUTO_TEST_CASE(processes_that_crash_or_leave_on_a_lossy_network_are_retire
       for (std::uint64_t i = 0; i < restarts; ++i) {
         const std::size_t node = start_and_train(cluster);
         cluster.run_for(milliseconds(random() % 30));
-        random() % 2 == 0 ? cluster.crash(node) : cluster.leave(node);
+        if (random() % 2 == 0) {
+          cluster.crash(node);
+        } else {
+          cluster.leave(node);
+        }
         require_within(cluster, 60s, [&] { return cluster.live_members(0) <= 4; });
       }
       require_within(cluster, 60s, [&] {

@@ -52,7 +52,11 @@ BOOST_AUTO_TEST_CASE(
     SimCluster cluster(options);
     for (const std::uint64_t rows : kRows) {
       cluster.options().rows = rows;
-      cluster.size() == 0 ? cluster.start({}) : cluster.start({0});
+      if (cluster.size() == 0) {
+        cluster.start({});
+      } else {
+        cluster.start({0});
+      }
     }
     const auto epochs = [&](std::size_t node) {
       return static_cast<double>(cluster.trained_updates(node)) / static_cast<double>(kRows[node]);
@@ -74,7 +78,11 @@ BOOST_AUTO_TEST_CASE(a_shard_that_is_gone_pauses_the_run_and_is_missing_if_the_u
   for (const bool is_graceful : {false, true}) {
     in_both_modes(three_shards(10), [&](SimCluster& cluster) {
       cluster.run_for(1s);
-      is_graceful ? cluster.leave(2) : cluster.crash(2);
+      if (is_graceful) {
+        cluster.leave(2);
+      } else {
+        cluster.crash(2);
+      }
       cluster.run_for(10s);
       const std::uint64_t updates = cluster.applied_updates(0);
       cluster.run_for(60s);
@@ -175,7 +183,11 @@ BOOST_AUTO_TEST_CASE(every_seed_accounts_for_every_shard) {
       require_within(cluster, 60s, [&] { return cluster.all_training(); });
       cluster.run_for(milliseconds(random() % 2'000));
       const std::size_t victim = random() % shards;
-      random() % 2 == 0 ? cluster.crash(victim) : cluster.leave(victim);
+      if (random() % 2 == 0) {
+        cluster.crash(victim);
+      } else {
+        cluster.leave(victim);
+      }
       require_within(cluster, 20s, [&] { return !cluster.is_up(victim); });
       cluster.run_for(milliseconds(random() % 2'000));
       const bool is_restarted = random() % 2 == 0;

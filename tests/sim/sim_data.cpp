@@ -25,6 +25,7 @@ float generate_row(const SimFile& file, std::uint64_t row, std::span<std::uint32
     entries.front() = static_cast<std::uint32_t>(row % file.features);
     return 1;
   }
+
   constexpr std::uint64_t kMislabelOneIn = 50;
   constexpr std::uint32_t kStopWords = 8;
   auto random = [state = sgd::mix64(file.seed << 32U | row)]() mutable {
@@ -32,6 +33,9 @@ float generate_row(const SimFile& file, std::uint64_t row, std::span<std::uint32
   };
   const auto octaves = static_cast<std::uint64_t>(std::bit_width(file.features - 1));
   const bool is_positive = random() % 3 == 0;
+
+  // Draw distinct features, each below a random power of two, so that low indices are frequent,
+  // like common words. The parity of an informative feature reveals the class.
   for (std::size_t size = 0; size < entries.size();) {
     const std::uint64_t end = std::min<std::uint64_t>(file.features, 2U << random() % octaves);
     auto feature = static_cast<std::uint32_t>(random() % end);
@@ -41,7 +45,12 @@ float generate_row(const SimFile& file, std::uint64_t row, std::span<std::uint32
     entries[size++] = feature;
   }
   std::ranges::sort(entries);
-  if (!is_regression(file.task)) return is_positive != (random() % kMislabelOneIn == 0) ? 1 : -1;
+
+  if (!is_regression(file.task)) {
+    const bool is_mislabeled = random() % kMislabelOneIn == 0;
+    return is_positive != is_mislabeled ? 1 : -1;
+  }
+
   // The target is the sum of a fixed weight in [−100, 100] per feature, plus bell-shaped noise.
   const std::uint64_t noise_range = file.task == SimTask::kNoisyRegression ? 400 : 40;
   std::int64_t sum = 0;
@@ -66,6 +75,8 @@ sgd::RowBatch read_rows(const SimFile& file, std::uint64_t first, std::uint64_t 
   return data;
 }
 
+/// Returns the rows of a segment. The boundaries grow quadratically, so that segments differ in
+/// size.
 sgd::RowSpan locate_segment(const SimFiles& files, std::uint64_t index) {
   const std::uint64_t count = files.text_segments;
   const auto first_row = [&](std::uint64_t i) { return files.train->rows * i * i / count / count; };
@@ -92,7 +103,7 @@ const sgd::DataSummary& summarize_file(const SimFile& file) {
   return entry->second;
 }
 
-/// Returns nothing if a fuzzer has changed the run.
+/// Returns the rows of `file`, encoded for a run, or nullopt if a fuzzer has changed the run.
 std::optional<sgd::TrainingRows> encode_file(const SimFile& file, sgd::DataSplit split,
                                              const sgd::RunConstants& constants) {
   constexpr std::size_t kMaxCachedFiles = 64;
@@ -100,6 +111,7 @@ std::optional<sgd::TrainingRows> encode_file(const SimFile& file, sgd::DataSplit
                   std::optional<sgd::TrainingRows>>
       cache;
   if (cache.size() > kMaxCachedFiles) cache.clear();
+
   const auto [entry, is_new] = cache.try_emplace({file, split, sgd::hash_encoding(constants)});
   if (is_new) {
     sgd::Batches batches;
@@ -117,12 +129,15 @@ std::optional<sgd::TrainingRows> encode_file(const SimFile& file, sgd::DataSplit
 
 SimData::SimData(const SimFiles& files, const sgd::RunSettings& settings) : files_(files) {
   if (!files.train) return;
+
   sgd::DataSummary summary = summarize_file(*files.train);
   description_ = {.has_train = true, .has_test = files.test.has_value()};
   if (files.test && settings.holdout == 0) {
     description_.test_fingerprint = summary.test_fingerprint =
         summarize_file(*files.test).fingerprint;
   }
+
+  // With split text, a node knows only the sizes of the segments until summarize() reads them.
   if (files.text_segments > 0) {
     description_.files_id = summary.fingerprint % sgd::ByteReader::kMaxCounter + 1;
     // As in real text, the bytes are only roughly proportional to the rows.
@@ -131,6 +146,8 @@ SimData::SimData(const SimFiles& files, const sgd::RunSettings& settings) : file
     }
     return;
   }
+
+  // A shard must wait for the summaries of the others. A node with all rows encodes them at once.
   description_.summary = std::make_shared<const sgd::DataSummary>(summary);
   if (settings.is_sharded) {
     description_.shard = {summary.fingerprint, summary.rows()};
@@ -149,10 +166,12 @@ void SimData::summarize(const std::vector<std::uint32_t>& indices,
     batches.push_back(read_rows(files_.train.value(), rows.first, rows.count()));
     segments.push_back({rows.count(), sgd::compute_fingerprint({&batches.back(), 1}, 1), i});
   }
+
   sgd::DataSummary summary = summarize_batches(*files_.train, batches, /*share=*/1e-3);
   summary.fingerprint = indices.front();
   summary.test_fingerprint = description_.test_fingerprint;
   summary.segments = std::move(segments);
+
   description_.segment_starts = starts;
   description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
 }

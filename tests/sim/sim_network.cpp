@@ -48,6 +48,8 @@ std::optional<std::size_t> SimCluster::node_at(Endpoint endpoint) const {
   return found->second;
 }
 
+/// Carries one datagram over the sender's uplink and through the network, to the receiver's
+/// downlink.
 void SimCluster::send_datagram(std::size_t from, const daemon::OutgoingDatagrams& datagrams,
                                std::span<const std::byte> content, Instant sent_at) {
   trace(content);
@@ -55,6 +57,7 @@ void SimCluster::send_datagram(std::size_t from, const daemon::OutgoingDatagrams
   if (content.size() > kMaxDatagramBytes) {
     node(from).violations.push_back("a datagram of " + std::to_string(content.size()) + " bytes");
   }
+
   const auto departure =
       hosts_[from].uplink.send_datagram(content.size(), sent_at, options_.limits);
   if (!departure) {
@@ -63,6 +66,8 @@ void SimCluster::send_datagram(std::size_t from, const daemon::OutgoingDatagrams
   }
   const auto to = node_at(datagrams.to);
   if (!to || is_cut(from, *to)) return;
+
+  // The network may duplicate the datagram, and drops or delays each copy independently.
   const Endpoint source = node_endpoint(address(from), kGossipPort);
   const int copies = draw_bernoulli(options_.duplicate) ? 2 : 1;
   for (int copy = 0; copy < copies; ++copy) {
@@ -92,6 +97,7 @@ void SimCluster::cross_downlink(std::size_t to, bool is_data, Datagram datagram)
 void SimCluster::enqueue_datagram(std::size_t to, bool is_data, Datagram datagram) {
   // Even with unlimited buffers, a stalled process receives only the datagrams of its last 200 ms.
   if (!is_up(to) || now() + milliseconds(200) < node(to).stalled_until) return;
+
   Host& host = hosts_[to];
   const Limits& limits = options_.limits;
   auto& socket = is_data ? host.data_socket : host.gossip_socket;
@@ -100,29 +106,40 @@ void SimCluster::enqueue_datagram(std::size_t to, bool is_data, Datagram datagra
     ++(is_data ? drops_.data_buffer : drops_.gossip_buffer);
     return;
   }
+
   socket.push_back(std::move(datagram));
   scheduler_.wake(host.network_thread);
 }
 
-// The request fails if the server is down, cut off or too slow.
+/// Carries the head of a request to its server. The request fails if the server is down, cut off or
+/// too slow.
 void SimCluster::send_tcp_request(std::size_t from, const daemon::OutgoingRequest& request) {
   trace(request.message.head);
   const auto rpc =
       std::make_shared<TcpRequest>(TcpRequest{request.token, {from, request.message.rpc_stream}});
   fail_tcp_request_after(request.timeout, rpc, TcpFailure::kTimeout);
+
   const auto to = node_at(request.to);
-  if (!to) return fail_tcp_request_after(draw_latency(), rpc, TcpFailure::kRefused);
-  if (is_path_broken(from, *to)) {
-    return fail_tcp_request_after(seconds(2), rpc, TcpFailure::kTimeout);
+  if (!to) {
+    fail_tcp_request_after(draw_latency(), rpc, TcpFailure::kRefused);
+    return;
   }
+  if (is_path_broken(from, *to)) {
+    fail_tcp_request_after(seconds(2), rpc, TcpFailure::kTimeout);
+    return;
+  }
+
+  // The handshake and the request take three one-way trips.
   const Duration with_handshake = draw_latency() * 3;
   send_tcp_message(from, *to, request.message.head.size(), with_handshake,
                    [this, rpc, to = *to, bytes = request.message.head]() mutable {
                      if (!is_up(to)) {
-                       return fail_tcp_request_after(draw_latency(), rpc, TcpFailure::kRefused);
+                       fail_tcp_request_after(draw_latency(), rpc, TcpFailure::kRefused);
+                       return;
                      }
                      if (!can_run(to)) {
-                       return fail_tcp_request_after(seconds(2), rpc, TcpFailure::kTimeout);
+                       fail_tcp_request_after(seconds(2), rpc, TcpFailure::kTimeout);
+                       return;
                      }
                      post(to, [this, rpc, to, bytes = std::move(bytes)]() mutable {
                        return serve_tcp_request(rpc, to, bytes);
@@ -130,6 +147,7 @@ void SimCluster::send_tcp_request(std::size_t from, const daemon::OutgoingReques
                    });
 }
 
+/// Passes a request to `server`, and sends the head of the response. Returns the server's CPU time.
 Duration SimCluster::serve_tcp_request(const std::shared_ptr<TcpRequest>& rpc, std::size_t server,
                                        Bytes& request) {
   const std::size_t client = rpc->client.node;
@@ -137,6 +155,8 @@ Duration SimCluster::serve_tcp_request(const std::shared_ptr<TcpRequest>& rpc, s
   if (log != nullptr) log->add_request(now(), client, server, request);
   auto [response, rpc_stream] = core(server).on_tcp_request(node_endpoint(address(client), 50000),
                                                             request, options_.is_encrypted, now());
+
+  // From now on, a change of the stream at either end moves the bodies.
   rpc->server = {server, rpc_stream};
   for (const TcpEnd* end : {&rpc->client, &rpc->server}) {
     if (end->rpc_stream.expired()) continue;
@@ -144,15 +164,18 @@ Duration SimCluster::serve_tcp_request(const std::shared_ptr<TcpRequest>& rpc, s
         [this, rpc] { schedule({}, [this, rpc] { move_bodies(rpc); }); });
   }
   watch_connection(rpc, now());
+
   const std::size_t size = response.size();
   const CpuCosts& cpu = options_.limits.cpu;
   const Duration cost = 2 * cpu.tcp_message + time_for_bytes(request.size(), cpu.receive_byte) +
                         time_for_bytes(size, cpu.send_byte);
+
   const milliseconds transfer = size >= 1'000 ? options_.transfer_time : milliseconds(0);
   send_tcp_message(server, client, size, cost + draw_latency() + transfer,
                    [this, rpc, server, response = std::move(response)]() mutable {
                      if (response.empty() || !is_up(server) || is_cut(server, rpc->client.node)) {
-                       return complete_tcp_request(rpc, std::unexpected(TcpFailure::kClosed));
+                       complete_tcp_request(rpc, std::unexpected(TcpFailure::kClosed));
+                       return;
                      }
                      complete_tcp_request(rpc, std::move(response));
                    });
@@ -172,20 +195,33 @@ void SimCluster::send_tcp_message(std::size_t from, std::size_t to, std::size_t 
 
 void SimCluster::complete_tcp_request(const std::shared_ptr<TcpRequest>& rpc, TcpResult result) {
   if (std::exchange(rpc->has_ended, true)) return;
+
   post(rpc->client.node, [this, rpc, result = std::move(result)]() mutable {
     const CpuCosts& cpu = options_.limits.cpu;
     std::expected<std::span<const std::byte>, TcpFailure> head;
     if (result && intercept) intercept(rpc->client.node, *result);
-    result ? head = *result : head = std::unexpected(result.error());
+    if (result) {
+      head = *result;
+    } else {
+      head = std::unexpected(result.error());
+    }
+
     rpc->is_accepted = core(rpc->client.node).on_tcp_response(rpc->token, head, now());
-    rpc->is_accepted ? move_bodies(rpc) : close_connection(*rpc);
+    if (rpc->is_accepted) {
+      move_bodies(rpc);
+    } else {
+      close_connection(*rpc);
+    }
     return cpu.tcp_message + time_for_bytes(result ? result->size() : 0, cpu.receive_byte);
   });
 }
 
 void SimCluster::watch_connection(const std::shared_ptr<TcpRequest>& rpc, Instant alive_at) {
   if (!is_path_broken(rpc->client.node, rpc->server.node)) alive_at = now();
-  if (rpc->is_closed || now() - alive_at > seconds(20)) return close_connection(*rpc);
+  if (rpc->is_closed || now() - alive_at > seconds(20)) {
+    close_connection(*rpc);
+    return;
+  }
   move_bodies(rpc);
   schedule(milliseconds(200), [this, rpc, alive_at] { watch_connection(rpc, alive_at); });
 }
@@ -194,18 +230,24 @@ void SimCluster::move_bodies(const std::shared_ptr<TcpRequest>& rpc) {
   TcpEnd& client = rpc->client;
   TcpEnd& server = rpc->server;
   if (rpc->is_closed || is_path_broken(client.node, server.node)) return;
+
   const bool is_refused = server.rpc_stream.expired() && !server.has_sent_all;
   if (is_refused || client.rpc_stream.expired() || !is_up(client.node) || !is_up(server.node)) {
-    return close_connection(*rpc);
+    close_connection(*rpc);
+    return;
   }
+
+  // The body of the response starts only after the whole request has been delivered.
   deliver_chunks(client, server);
   send_chunks(rpc, client, server.node);
   if (rpc->is_accepted) deliver_chunks(server, client);
   if (client.has_sent_all && client.in_flight.empty()) send_chunks(rpc, server, client.node);
+
   if (server.has_sent_all) close_end(server);
   if (client.rpc_stream.lock()->has_arrived()) close_connection(*rpc);
 }
 
+/// Sends chunks of the body at `from` until its window is full. An empty chunk ends the body.
 void SimCluster::send_chunks(const std::shared_ptr<TcpRequest>& rpc, TcpEnd& from, std::size_t to) {
   constexpr std::size_t kWindowChunks = 8;
   const auto rpc_stream = from.rpc_stream.lock();
@@ -215,6 +257,8 @@ void SimCluster::send_chunks(const std::shared_ptr<TcpRequest>& rpc, TcpEnd& fro
     trace(chunk);
     const std::size_t size = chunk.size();
     from.has_sent_all = size == 0;
+
+    // With a rate limit, the chunk also waits for the host's earlier chunks.
     Duration delay = draw_latency() + (size >= 1'000 ? options_.transfer_time : milliseconds(0));
     if (const double rate = options_.donor_bytes_per_second; rate > 0 && size > 0) {
       Instant& turn = hosts_[from.node].next_chunk_at;
@@ -223,6 +267,8 @@ void SimCluster::send_chunks(const std::shared_ptr<TcpRequest>& rpc, TcpEnd& fro
       turn += nanoseconds(static_cast<std::int64_t>(1e9 * static_cast<double>(size) / rate));
     }
     post(from.node, [this, size] { return time_for_bytes(size, options_.limits.cpu.send_byte); });
+
+    // Chunks may overtake each other, so each has a slot that keeps its place in the order.
     auto* slot = &from.in_flight.emplace_back();
     send_tcp_message(from.node, to, size, delay,
                      [this, rpc, slot, chunk = std::move(chunk)]() mutable {
@@ -232,6 +278,7 @@ void SimCluster::send_chunks(const std::shared_ptr<TcpRequest>& rpc, TcpEnd& fro
   }
 }
 
+/// Passes the chunks that have arrived to the receiving stream, in order, while it has room.
 void SimCluster::deliver_chunks(TcpEnd& from, TcpEnd& to) {
   const auto rpc_stream = to.rpc_stream.lock();
   while (!from.in_flight.empty() && from.in_flight.front() && can_run(to.node) &&
@@ -239,6 +286,7 @@ void SimCluster::deliver_chunks(TcpEnd& from, TcpEnd& to) {
     Bytes chunk = std::move(*from.in_flight.front());
     from.in_flight.pop_front();
     if (intercept && !chunk.empty()) intercept(to.node, chunk);
+
     const Duration cost = time_for_bytes(chunk.size(), options_.limits.cpu.receive_byte);
     if (!rpc_stream->has_arrived()) rpc_stream->receive(std::move(chunk), now());
     post(to.node, [cost] { return cost; });

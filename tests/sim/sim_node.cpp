@@ -18,12 +18,14 @@ daemon::NodeCoreOptions make_core_options(const SimOptions& options, const SimPr
   const std::uint64_t low = random();
   core.self.id = membership::NodeId::from_words(random(), low);
   core.random_seed = random();
+
   core.self.name = process.name;
   core.self.gossip = node_endpoint(process.address);
   const Duration wall_time = now.time_since_epoch() + process.clock_offset;
   core.self.start_time_unix_ms =
       1 + static_cast<std::uint64_t>(wall_time / std::chrono::milliseconds(1));
   core.self.meta = daemon::encode_meta({"127.0.0.1:7421", "sim"});
+
   if (options.is_encrypted) core.keys.emplace_back().id = 1;
   core.run = process.run;
   return core;
@@ -51,6 +53,7 @@ SimProcess make_process(const SimOptions& options, std::size_t index,
   sgd::RunOptions run;
   run.must_meet_peer = !seeds.empty();
   run.names_training_data = has_data;
+
   sgd::JobOptions& job = run.job;
   job = {.solver = sgd::SolverKind::kSgd,  // A finish would hide the faults of the first stage.
          .loss = options.is_regression ? sgd::Loss::kSquared : sgd::Loss::kHinge,
@@ -60,6 +63,7 @@ SimProcess make_process(const SimOptions& options, std::size_t index,
              sgd::Interval{false, static_cast<std::uint64_t>(options.loss_interval.count())},
          .is_sharded = options.is_sharded,
          .is_split = options.is_split};
+
   if (options.min_loss > 0) job.min_loss = options.min_loss;
   if (options.epochs > 0) job.epochs = options.epochs;
   if (seeds.empty() || options.states_job) job.expect = options.expect;
@@ -71,9 +75,11 @@ SimProcess make_process(const SimOptions& options, std::size_t index,
     run.default_seed = options.run_seed;
   }
   if (options.configure) options.configure(job);
+
   run.delta_log_bytes = options.delta_log_bytes;
   run.max_ended_origins = options.max_ended_origins;
   run.max_inline_bytes = options.max_inline_bytes;
+
   return {.name = node_name(index),
           .address = index,
           .seeds = std::move(seeds),
@@ -127,11 +133,14 @@ bool SimNode::store_chunk(const sgd::FetchedRows& chunk, Instant now) {
     leave(LeaveCause::kDiskFull, now);
     return false;
   }
+
   for (const Bytes& part : chunk.chunks) {
     downloaded.insert(downloaded.end(), part.begin(), part.end());
   }
   core.run().on_chunk_stored(sgd::DataSplit::kTrain, now);
   if (!chunk.is_last) return false;
+
+  // Verify the complete download, and start over at the first wrong byte.
   for (std::uint64_t i = 0; i < downloaded.size(); ++i) {
     if (downloaded[i] == data_byte(i)) continue;
     require(options_.bad_donors > 0, "data fetched wrongly");
@@ -194,11 +203,13 @@ bool SimNode::check_progress() {
     progress_ = {.run = run.spec()->id};
     max_applied_updates = 0;
   }
+
   // The phase may step back when a final record is replaced by a record with more updates.
   const sgd::Phase before = std::exchange(progress_.phase, run.phase());
   const bool is_replaced = before == sgd::Phase::kConfirmed && run.phase() == sgd::Phase::kStopped;
   require(run.phase() >= before || is_replaced, "the phase fell");
   if (run.rounds() == nullptr) return false;
+
   // This bounds the work in flight: each member has at most one uncommitted contribution. Only a
   // snapshot from the other side of a partition can undo a commit during a round.
   const sgd::Replica& replica = *run.replica();
@@ -207,15 +218,19 @@ bool SimNode::check_progress() {
   const bool was_in_round = std::exchange(progress_.is_in_round, is_in_round);
   require(is_committed || !is_in_round || was_in_round,
           "began a round while its previous contribution was uncommitted");
+
   // Deltas that are retransmitted after the stop may arrive too late for the final state.
   if (run.phase() == sgd::Phase::kTraining) {
     max_applied_updates = std::max(max_applied_updates, run.replica()->sums().updates());
   }
+
   const sgd::RoundCommit& commit = run.rounds()->last_commit();
   require(commit.round >= progress_.round, "the round fell");
   require(commit.number >= progress_.commit, "the commit number decreased");
+  const bool is_new_round = commit.round != progress_.round;
   progress_.commit = commit.number;
-  return commit.round != std::exchange(progress_.round, commit.round);
+  progress_.round = commit.round;
+  return is_new_round;
 }
 
 }  // namespace hogwild::sim

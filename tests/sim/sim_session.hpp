@@ -40,7 +40,11 @@ class SimSession {
   /// exits. A worker with a rate of 0 hangs until it is stopped.
   std::optional<Duration> step(double rows_per_second, const auto& on_trained) {
     if (const auto rows = std::exchange(current_, std::nullopt)) {
-      learner_ ? learner_->train_rows(*rows) : add_random_work(rows->count);
+      if (learner_) {
+        learner_->train_rows(*rows);
+      } else {
+        add_random_work(rows->count);
+      }
       on_trained(*rows);
     }
     if (has_exited_ || (rows_per_second == 0 && !channel.queue.is_stopped())) return std::nullopt;

@@ -172,7 +172,11 @@ BOOST_AUTO_TEST_CASE(moved_or_removed_directory_is_recreated) {
   for (const bool is_moved : {true, false}) {
     fs::create_directory("out");
     const auto file = OutputFile::open("out/f").value();
-    is_moved ? fs::rename("out", "moved") : void(fs::remove_all("out"));
+    if (is_moved) {
+      fs::rename("out", "moved");
+    } else {
+      fs::remove_all("out");
+    }
     BOOST_TEST((file->commit("result") && read_file_to_string("out/f") == "result"));
   }
   BOOST_TEST(count_directory_entries("moved") == 0U);
