@@ -16,12 +16,12 @@ const chartDescriptions = new Map();
 
 /// Draws a vertical line for each marker. The labels are above the plot, so that they hide no data.
 /// A label for which no row has room is left out; the list of events has it.
-function drawMarkers({ctx, chartArea, scales, width}, markers) {
-  const freeFrom = Array(kMarkerRows).fill(0);  // The x position from which each row is free.
+function drawMarkers({ ctx, chartArea, scales, width }, markers) {
+  const freeFrom = Array(kMarkerRows).fill(0); // The x position from which each row is free.
   ctx.save();
   ctx.font = `600 12px ${Chart.defaults.font.family}`;
   ctx.setLineDash([3, 3]);
-  for (const {x: value, label, colour} of markers) {
+  for (const { x: value, label, colour } of markers) {
     const x = Math.round(Math.min(scales.x.getPixelForValue(value), chartArea.right)) - 0.5;
     const labelWidth = ctx.measureText(label).width;
     const left = Math.max(0, Math.min(x - labelWidth / 2, width - labelWidth));
@@ -47,7 +47,7 @@ function roundStepUp(step) {
 /// Returns the options of an axis whose ticks are at `listValues(min, max)`.
 const placeTicks = (listValues) => ({
   afterBuildTicks(axis) {
-    axis.ticks = listValues(axis.min, axis.max).map((value) => ({value}));
+    axis.ticks = listValues(axis.min, axis.max).map((value) => ({ value }));
   },
 });
 
@@ -59,46 +59,64 @@ function makeTimeAxis(endSeconds) {
   return {
     min: 0,
     max: endSeconds,
-    ...placeTicks(() => Array.from({length: Math.floor(endSeconds / step) + 1}, (_, index) => index * step)),
-    ticks: {color: getColour("soft"), maxRotation: 0, callback: (seconds) => `${formatNumber(seconds / unit.seconds)} ${unit.name}`},
+    ...placeTicks(() => Array.from({ length: Math.floor(endSeconds / step) + 1 }, (_, index) => index * step)),
+    ticks: {
+      color: getColour("soft"),
+      maxRotation: 0,
+      callback: (seconds) => `${formatNumber(seconds / unit.seconds)} ${unit.name}`,
+    },
   };
 }
 
-function makeNumberAxis({name, formatTick = formatAxisNumber, maxTicks = 7, ...options}) {
+function makeNumberAxis({ name, formatTick = formatAxisNumber, maxTicks = 7, ...options }) {
   return {
     ...options,
-    title: {display: Boolean(name), text: name, color: getColour("soft")},
-    ticks: {color: getColour("soft"), maxRotation: 0, maxTicksLimit: maxTicks, includeBounds: false, callback: (value) => formatTick(value)},
+    title: { display: Boolean(name), text: name, color: getColour("soft") },
+    ticks: {
+      color: getColour("soft"),
+      maxRotation: 0,
+      maxTicksLimit: maxTicks,
+      includeBounds: false,
+      callback: (value) => formatTick(value),
+    },
   };
 }
 
-function makeChartOptions({endSeconds, xAxis, yAxis, isScatter, formatTick, formatValue, formatFooter}) {
+function makeChartOptions({ endSeconds, xAxis, yAxis, isScatter, formatTick, formatValue, formatFooter }) {
   return {
     animation: false,
     maintainAspectRatio: false,
-    layout: {padding: {top: (xAxis ? 1 : kMarkerRows) * kMarkerRowPixels + 4}},
-    interaction: {mode: isScatter ? "nearest" : "index", intersect: false},
+    layout: { padding: { top: (xAxis ? 1 : kMarkerRows) * kMarkerRowPixels + 4 } },
+    interaction: { mode: isScatter ? "nearest" : "index", intersect: false },
     scales: {
       x: {
         type: "linear",
         ...(xAxis ? makeNumberAxis(xAxis) : makeTimeAxis(endSeconds)),
-        grid: {drawOnChartArea: false, offset: false, color: getColour("line"), borderColor: getColour("line")},
+        grid: { drawOnChartArea: false, offset: false, color: getColour("line"), borderColor: getColour("line") },
       },
       y: {
         ...yAxis,
-        ticks: {color: getColour("soft"), maxTicksLimit: 7, includeBounds: false, padding: 6, callback: (value) => formatTick(value)},
-        grid: {color: getColour("line"), drawBorder: false, drawTicks: false},
+        ticks: {
+          color: getColour("soft"),
+          maxTicksLimit: 7,
+          includeBounds: false,
+          padding: 6,
+          callback: (value) => formatTick(value),
+        },
+        grid: { color: getColour("line"), drawBorder: false, drawTicks: false },
       },
     },
     plugins: {
-      legend: {display: false},
+      legend: { display: false },
       tooltip: {
-        filter: ({dataset, raw}) => dataset.label && isKnown(raw.y),
+        filter: ({ dataset, raw }) => dataset.label && isKnown(raw.y),
         itemSort: (a, b) => b.datasetIndex - a.datasetIndex,
         callbacks: {
-          title: ([first]) => first && joinFacts([first.raw.name ?? (xAxis ? formatNumber : formatDuration)(first.raw.x), first.raw.note]),
-          label: ({dataset, raw}) => `${dataset.label}: ${formatValue(raw.y)}`,
-          footer: (items) => formatFooter?.(items.map(({raw}) => raw.y)),
+          title: ([first]) =>
+            first &&
+            joinFacts([first.raw.name ?? (xAxis ? formatNumber : formatDuration)(first.raw.x), first.raw.note]),
+          label: ({ dataset, raw }) => `${dataset.label}: ${formatValue(raw.y)}`,
+          footer: (items) => formatFooter?.(items.map(({ raw }) => raw.y)),
         },
       },
     },
@@ -106,11 +124,14 @@ function makeChartOptions({endSeconds, xAxis, yAxis, isScatter, formatTick, form
 }
 
 function createChart(figure, options) {
-  const canvas = element("canvas", {role: "img"});
-  figure.append(element("h2"), element("div", {class: "plot"}, canvas), element("ul", {class: "legend"}));
+  const canvas = element("canvas", { role: "img" });
+  figure.append(element("h2"), element("div", { class: "plot" }, canvas), element("ul", { class: "legend" }));
   Chart.defaults.font.family = getComputedStyle(figure).fontFamily;
-  const markers = {id: "markers", afterDatasetsDraw: (chart) => drawMarkers(chart, chartDescriptions.get(figure).markers)};
-  return new Chart(canvas, {type: "line", options, plugins: [markers]});
+  const markers = {
+    id: "markers",
+    afterDatasetsDraw: (chart) => drawMarkers(chart, chartDescriptions.get(figure).markers),
+  };
+  return new Chart(canvas, { type: "line", options, plugins: [markers] });
 }
 
 /// Draws or updates the chart in the element `figure`. `description` has these members:
@@ -142,20 +163,26 @@ function removeCharts(parent) {
 }
 
 function paintChart(figure, description) {
-  const {title, series} = description;
+  const { title, series } = description;
   const options = makeChartOptions(description);
   const chart = figure.hasChildNodes() ? Chart.getChart(figure.querySelector("canvas")) : createChart(figure, options);
   setContent(figure.querySelector("h2"), title);
-  setContent(figure.querySelector(".legend"),
-    series.filter(({label}) => label).map(({label, colour}) => element("li", {}, createSwatch(colour), label)));
+  setContent(
+    figure.querySelector(".legend"),
+    series.filter(({ label }) => label).map(({ label, colour }) => element("li", {}, createSwatch(colour), label)),
+  );
   chart.canvas.setAttribute("aria-label", description.xAxis ? title : `${title} over time`);
   chart.options = options;
   // Reusing the dataset objects keeps an open tooltip in place.
-  chart.data.datasets = series.map(({label, colour, opacity = "", points, ...style}, index) => {
+  chart.data.datasets = series.map(({ label, colour, opacity = "", points, ...style }, index) => {
     const old = chart.data.datasets[index];
     const paint = getColour(colour) + opacity;
     const dataset = old && old.label === label ? old : {};
-    return Object.assign(dataset, {label, data: points, borderColor: paint, backgroundColor: paint, pointRadius: 0}, style);
+    return Object.assign(
+      dataset,
+      { label, data: points, borderColor: paint, backgroundColor: paint, pointRadius: 0 },
+      style,
+    );
   });
   chart.update();
 }

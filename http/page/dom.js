@@ -46,20 +46,38 @@ function setContent(target, ...children) {
 /// Creates a table with one row per item. Each column is {title, cell(item), style}, where `style`
 /// is an optional CSS class. The first column holds the headings of the rows.
 function createTable(columns, items) {
-  const headings = columns.map(({title, style = ""}) => element("th", {scope: "col", class: style}, title));
-  const createRow = (item) => element("tr", {}, columns.map(({cell, style = ""}, index) =>
-    (index === 0 ? element("th", {scope: "row", class: style}, cell(item)) : element("td", {class: style}, cell(item)))));
-  return element("table", {}, element("thead", {}, element("tr", {}, headings)), element("tbody", {}, items.map(createRow)));
+  const headings = columns.map(({ title, style = "" }) => element("th", { scope: "col", class: style }, title));
+  const createRow = (item) =>
+    element(
+      "tr",
+      {},
+      columns.map(({ cell, style = "" }, index) => (index === 0
+        ? element("th", { scope: "row", class: style }, cell(item))
+        : element("td", { class: style }, cell(item)))
+      ),
+    );
+  return element(
+    "table",
+    {},
+    element("thead", {}, element("tr", {}, headings)),
+    element("tbody", {}, items.map(createRow)),
+  );
 }
 
 /// Creates a box whose content can be scrolled, also with the keyboard.
-const createScrollBox = (label, ...children) => element("div", {class: "scroll", role: "group", "aria-label": label, tabindex: 0}, ...children);
+const createScrollBox = (label, ...children) =>
+  element("div", { class: "scroll", role: "group", "aria-label": label, tabindex: 0 }, ...children);
 
 /// Creates a small square. `colour` names a colour variable of page.css; without it, the square is grey.
-const createSwatch = (colour) => element("span", {class: "swatch", "--colour": `var(--${colour ?? "line"})`});
+const createSwatch = (colour) => element("span", { class: "swatch", "--colour": `var(--${colour ?? "line"})` });
 
 /// Creates a list of horizontal bars. Each is {name, value, share}, with a share from 0 to 1.
 function createBars(bars, colour) {
-  return element("ol", {class: "bars", "--colour": `var(--${colour})`}, bars.map(({name, value, share}) =>
-    element("li", {"--share": `${100 * share}%`}, element("span", {}, name), element("span", {}, value))));
+  return element(
+    "ol",
+    { class: "bars", "--colour": `var(--${colour})` },
+    bars.map(({ name, value, share }) =>
+      element("li", { "--share": `${100 * share}%` }, element("span", {}, name), element("span", {}, value))
+    ),
+  );
 }

@@ -3,12 +3,12 @@
 
 /// The wording and the colour of each kind of event. Only changes of the membership are marked.
 const kEventKinds = {
-  joined: {verb: "joined", colour: "good", isMarked: true},
-  returned: {verb: "returned", colour: "good", isMarked: true},
-  failed: {verb: "died", colour: "bad", isMarked: true},
-  left: {verb: "left", colour: "soft", isMarked: true},
-  coordinator: {verb: "became the coordinator"},
-  stopped: {verb: "ended the training"},
+  joined: { verb: "joined", colour: "good", isMarked: true },
+  returned: { verb: "returned", colour: "good", isMarked: true },
+  failed: { verb: "died", colour: "bad", isMarked: true },
+  left: { verb: "left", colour: "soft", isMarked: true },
+  coordinator: { verb: "became the coordinator" },
+  stopped: { verb: "ended the training" },
 };
 
 /// Merges events of one kind that follow each other closely, such as the failure of a whole rack.
@@ -16,8 +16,8 @@ const kEventKinds = {
 function groupEvents(events) {
   const kMaxSpreadSeconds = 2;
   const groups = [];
-  for (const {t_seconds: seconds, change, name, detail} of events) {
-    if (!Object.hasOwn(kEventKinds, change)) continue;  // A newer node may know more kinds.
+  for (const { t_seconds: seconds, change, name, detail } of events) {
+    if (!Object.hasOwn(kEventKinds, change)) continue; // A newer node may know more kinds.
     const kind = kEventKinds[change];
     const group = groups.findLast((each) => each.kind === kind);
     if (kind.isMarked && group && seconds - group.seconds < kMaxSpreadSeconds && !group.names.includes(name)) {
@@ -25,7 +25,7 @@ function groupEvents(events) {
       group.summary = `${group.names.length} nodes ${kind.verb}`;
       group.detail = formatNames(group.names);
     } else {
-      groups.push({seconds, kind, names: [name], summary: `${name} ${kind.verb}`, detail});
+      groups.push({ seconds, kind, names: [name], summary: `${name} ${kind.verb}`, detail });
     }
   }
   return groups;
@@ -33,15 +33,26 @@ function groupEvents(events) {
 
 /// Returns the markers for drawChart().
 function toMarkers(events) {
-  return groupEvents(events).filter(({kind}) => kind.isMarked)
-    .map(({seconds, summary, kind}) => ({x: seconds, label: summary, colour: kind.colour}));
+  return groupEvents(events).filter(({ kind }) => kind.isMarked)
+    .map(({ seconds, summary, kind }) => ({ x: seconds, label: summary, colour: kind.colour }));
 }
 
 /// Lists the events, newest first.
 function renderEvents(events) {
-  const start = {seconds: 0, kind: {}, summary: "The run began"};
-  const items = [start, ...groupEvents(events)].reverse().map(({seconds, kind, summary, detail}) => element("li", {},
-    element("span", {class: "soft"}, formatDuration(seconds)),
-    element("span", {}, element("b", {class: kind.colour ?? ""}, summary), " ", detail && element("span", {class: "soft"}, `· ${detail}`))));
-  setContent($("events"), element("ol", {class: "events"}, items));
+  const start = { seconds: 0, kind: {}, summary: "The run began" };
+  const items = [start, ...groupEvents(events)].reverse().map(({ seconds, kind, summary, detail }) =>
+    element(
+      "li",
+      {},
+      element("span", { class: "soft" }, formatDuration(seconds)),
+      element(
+        "span",
+        {},
+        element("b", { class: kind.colour ?? "" }, summary),
+        " ",
+        detail && element("span", { class: "soft" }, `· ${detail}`),
+      ),
+    )
+  );
+  setContent($("events"), element("ol", { class: "events" }, items));
 }

@@ -9,23 +9,29 @@ const formatEpoch = (value) => formatIfKnown(value, (x) => x.toFixed(1));
 const formatLoss = (value) => formatIfKnown(value, (x) => x.toFixed(x < 1e5 ? 5 : 0));
 /// Formats a fraction from 0 to 1.
 const formatPercent = (value, decimals = 2) => formatIfKnown(value, (x) => `${(100 * x).toFixed(decimals)} %`);
-const formatNumber = (value, digits = 6) => formatIfKnown(value, (x) => x.toLocaleString("en", {maximumSignificantDigits: digits}));
+const formatNumber = (value, digits = 6) =>
+  formatIfKnown(value, (x) => x.toLocaleString("en", { maximumSignificantDigits: digits }));
 /// Formats a large number with three digits, such as "18.8K".
-const formatCompact = (value) => formatIfKnown(value, (x) => x.toLocaleString("en", {maximumSignificantDigits: 3, notation: "compact"}));
+const formatCompact = (value) =>
+  formatIfKnown(value, (x) => x.toLocaleString("en", { maximumSignificantDigits: 3, notation: "compact" }));
 /// Formats a round number for an axis, such as "2015" or "250K".
-const formatAxisNumber = (value) => value.toLocaleString("en",
-  {maximumSignificantDigits: 10, notation: Math.abs(value) >= 1e4 ? "compact" : "standard", useGrouping: false});
+const formatAxisNumber = (value) =>
+  value.toLocaleString("en", {
+    maximumSignificantDigits: 10,
+    notation: Math.abs(value) >= 1e4 ? "compact" : "standard",
+    useGrouping: false,
+  });
 /// Formats a count with its noun, such as "1 node" or "1,200 rows".
 const formatCountOf = (count, noun) => `${formatCount(count)} ${noun}${count === 1 ? "" : "s"}`;
 const formatTime = (time) => new Date(time).toLocaleTimeString();
 
 /// Returns the unit in which to show a duration, as {name, seconds}.
 function chooseTimeUnit(seconds) {
-  if (seconds >= 2 * 86400) return {name: "days", seconds: 86400};
-  if (seconds >= 2 * 3600) return {name: "h", seconds: 3600};
-  if (seconds >= 2 * 60) return {name: "min", seconds: 60};
-  if (seconds >= 0.1 || seconds === 0) return {name: "s", seconds: 1};
-  return {name: "ms", seconds: 0.001};
+  if (seconds >= 2 * 86400) return { name: "days", seconds: 86400 };
+  if (seconds >= 2 * 3600) return { name: "h", seconds: 3600 };
+  if (seconds >= 2 * 60) return { name: "min", seconds: 60 };
+  if (seconds >= 0.1 || seconds === 0) return { name: "s", seconds: 1 };
+  return { name: "ms", seconds: 0.001 };
 }
 
 function formatDuration(seconds) {

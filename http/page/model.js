@@ -10,54 +10,97 @@ function describeEffectGroup(label, isRegression) {
 /// Shows the most important columns and words. `data` is that of report.json, if there is one.
 function renderEffects(data, isRegression) {
   const words = data?.words ?? [];
-  const effects = [...(data?.effects ?? []).filter(({label}) => label === ""), ...words];
-  const largestWeight = Math.max(...words.map(({effect}) => effect));
-  const toBar = ({name, label, effect}) => (label === "" ? {name, value: formatPercent(effect, 0), share: effect}
-                                                        : {name, value: formatNumber(effect, 3), share: effect / largestWeight});
-  const labels = [...new Set(effects.map(({label}) => label))];
-  const groups = labels.map((label, index) => element("div", {},
-    element("h3", {}, describeEffectGroup(label, isRegression)),
-    createBars(effects.filter((each) => each.label === label).map(toBar), `node-${index % kNodeColours}`)));
-  setContent($("effects"), groups.length > 0 && [
-    element("h2", {}, "What matters most ", words.length > 0 && element("span", {class: "soft"}, "a word's effect is its weight times the spread of its values, and holds with the other columns and words fixed")),
-    element("div", {class: "groups"}, groups),
-  ]);
+  const effects = [...(data?.effects ?? []).filter(({ label }) => label === ""), ...words];
+  const largestWeight = Math.max(...words.map(({ effect }) => effect));
+  const toBar = (
+    { name, label, effect },
+  ) => (label === ""
+    ? { name, value: formatPercent(effect, 0), share: effect }
+    : { name, value: formatNumber(effect, 3), share: effect / largestWeight });
+  const labels = [...new Set(effects.map(({ label }) => label))];
+  const groups = labels.map((label, index) =>
+    element(
+      "div",
+      {},
+      element("h3", {}, describeEffectGroup(label, isRegression)),
+      createBars(effects.filter((each) => each.label === label).map(toBar), `node-${index % kNodeColours}`),
+    )
+  );
+  setContent(
+    $("effects"),
+    groups.length > 0 && [
+      element(
+        "h2",
+        {},
+        "What matters most ",
+        words.length > 0 &&
+          element(
+            "span",
+            { class: "soft" },
+            "a word's effect is its weight times the spread of its values, and holds with the other columns and words fixed",
+          ),
+      ),
+      element("div", { class: "groups" }, groups),
+    ],
+  );
 }
 
 /// Creates the confusion matrix. Each cell is shaded by its share of the rows of its true class.
 function createConfusionMatrix(confusion, names) {
   const createRow = (counts, actual) => {
     const total = Math.max(1, counts.reduce((a, b) => a + b, 0));
-    const cells = counts.map((count, predicted) => element("td", {
-      "--colour": `var(--${predicted === actual ? "node-0" : "node-7"})`,
-      "--share": `${50 * Math.sqrt(count / total)}%`,  // The root keeps rare mistakes visible.
-    }, formatCount(count)));
-    return element("tr", {}, element("th", {scope: "row", title: names[actual]}, names[actual]), cells);
+    const cells = counts.map((count, predicted) =>
+      element("td", {
+        "--colour": `var(--${predicted === actual ? "node-0" : "node-7"})`,
+        "--share": `${50 * Math.sqrt(count / total)}%`, // The root keeps rare mistakes visible.
+      }, formatCount(count))
+    );
+    return element("tr", {}, element("th", { scope: "row", title: names[actual] }, names[actual]), cells);
   };
-  const headings = ["true class", ...names].map((name) => element("th", {scope: "col", title: name}, name));
-  return element("table", {class: "matrix", "--columns": headings.length},
-    element("thead", {}, element("tr", {}, headings)), element("tbody", {}, confusion.map(createRow)));
+  const headings = ["true class", ...names].map((name) => element("th", { scope: "col", title: name }, name));
+  return element(
+    "table",
+    { class: "matrix", "--columns": headings.length },
+    element("thead", {}, element("tr", {}, headings)),
+    element("tbody", {}, confusion.map(createRow)),
+  );
 }
 
 /// Returns the name of `label`. `classNames` are those of the labels 1, 2, …, if they have names.
-const getClassName = (label, classNames) => (classNames.length > 0 ? classNames[label - 1] ?? "(unknown)" : `${Number(label?.toPrecision(7))}`);
+const getClassName = (
+  label,
+  classNames,
+) => (classNames.length > 0 ? classNames[label - 1] ?? "(unknown)" : `${Number(label?.toPrecision(7))}`);
 
 /// Shows the test results by class. `measures` is as in report.json.
-function renderClasses({labels = [], confusion}, classNames) {
+function renderClasses({ labels = [], confusion }, classNames) {
   const kMaxMatrixClasses = 40;
-  const getName = ({label}) => getClassName(label, classNames);
-  const createCard = (title, note, table) => element("section", {class: "card"},
-    element("h2", {}, title, " ", element("span", {class: "soft"}, note)), createScrollBox(title, table));
+  const getName = ({ label }) => getClassName(label, classNames);
+  const createCard = (title, note, table) =>
+    element(
+      "section",
+      { class: "card" },
+      element("h2", {}, title, " ", element("span", { class: "soft" }, note)),
+      createScrollBox(title, table),
+    );
   const columns = [
-    {title: "Class", cell: getName},
-    {title: "Rows", cell: ({rows}) => formatCount(rows), style: "number"},
-    {title: "Precision", cell: ({precision}) => formatPercent(precision, 1), style: "number"},
-    {title: "Recall", cell: ({recall}) => formatPercent(recall, 1), style: "number"},
-    {title: "F1", cell: ({f1}) => formatPercent(f1, 1), style: "number optional"},
+    { title: "Class", cell: getName },
+    { title: "Rows", cell: ({ rows }) => formatCount(rows), style: "number" },
+    { title: "Precision", cell: ({ precision }) => formatPercent(precision, 1), style: "number" },
+    { title: "Recall", cell: ({ recall }) => formatPercent(recall, 1), style: "number" },
+    { title: "F1", cell: ({ f1 }) => formatPercent(f1, 1), style: "number optional" },
   ];
   const showsMatrix = confusion?.length === labels.length && labels.length <= kMaxMatrixClasses;
-  setContent($("classes"), labels.length > 0 && [
-    showsMatrix && createCard("Confusion matrix", "one column per predicted class", createConfusionMatrix(confusion, labels.map(getName))),
-    createCard("Results by class", "on the test rows", createTable(columns, labels)),
-  ]);
+  setContent(
+    $("classes"),
+    labels.length > 0 && [
+      showsMatrix &&
+      createCard(
+        "Confusion matrix",
+        "one column per predicted class",
+        createConfusionMatrix(confusion, labels.map(getName)),
+      ),
+      createCard("Results by class", "on the test rows", createTable(columns, labels)),
+    ],
+  );
 }

@@ -2,40 +2,70 @@
 "use strict";
 
 const formatShare = (value) => `${formatNumber(100 * value, 3)} %`;
-const kShareAxis = {min: 0, max: 1};
+const kShareAxis = { min: 0, max: 1 };
 
 /// Adds a chart to `parent`. `description` is that of drawChart().
 function addChart(parent, attributes, description) {
   parent.hidden = false;
-  drawChart(parent.appendChild(element("figure", attributes)),
-    {markers: [], formatTick: formatAxisNumber, formatValue: formatNumber, ...description});
+  drawChart(parent.appendChild(element("figure", attributes)), {
+    markers: [],
+    formatTick: formatAxisNumber,
+    formatValue: formatNumber,
+    ...description,
+  });
 }
 
 /// Returns the line on which a perfect model has its points.
-const makeDiagonal = (from, to) => ({colour: "soft", borderWidth: 1, borderDash: [4, 4], pointHoverRadius: 0, points: [{x: from, y: from}, {x: to, y: to}]});
+const makeDiagonal = (from, to) => ({
+  colour: "soft",
+  borderWidth: 1,
+  borderDash: [4, 4],
+  pointHoverRadius: 0,
+  points: [{ x: from, y: from }, { x: to, y: to }],
+});
 
 /// Draws precision and recall by threshold.
-function drawThresholdChart({thresholds, calibration, positive}, quoteClass, threshold) {
+function drawThresholdChart({ thresholds, calibration, positive }, quoteClass, threshold) {
   const name = quoteClass(positive);
-  const makeSeries = (label, colour) => ({label, colour, borderWidth: 2, clip: 2, points: thresholds.map((row) => ({x: row.threshold, y: row[label]}))});
-  addChart($("quality"), {id: "thresholds", class: "card"}, {
+  const makeSeries = (label, colour) => ({
+    label,
+    colour,
+    borderWidth: 2,
+    clip: 2,
+    points: thresholds.map((row) => ({ x: row.threshold, y: row[label] })),
+  });
+  addChart($("quality"), { id: "thresholds", class: "card" }, {
     title: `Precision and recall of ${name}`,
     series: [makeSeries("precision", "accent"), makeSeries("recall", "train")],
-    xAxis: calibration ? {...kShareAxis, name: `--threshold: the probability of ${name}`} : {name: `threshold of the score of ${name}`},
-    markers: isKnown(threshold) ? [{x: threshold, label: `this model: ${threshold}`, colour: "soft"}] : [],
+    xAxis: calibration
+      ? { ...kShareAxis, name: `--threshold: the probability of ${name}` }
+      : { name: `threshold of the score of ${name}` },
+    markers: isKnown(threshold) ? [{ x: threshold, label: `this model: ${threshold}`, colour: "soft" }] : [],
     yAxis: kShareAxis,
     formatTick: formatShare,
     formatValue: formatShare,
   });
 }
 
-function drawCalibrationChart({calibration, weight: total}, positive) {
-  const radii = calibration.map(({rows}) => 2 + 8 * Math.sqrt(rows / total));
-  const points = calibration.map(({probability, observed, rows}) => ({x: probability, y: observed, note: formatCountOf(rows, "row")}));
-  addChart($("quality"), {id: "calibration", class: "card"}, {
+function drawCalibrationChart({ calibration, weight: total }, positive) {
+  const radii = calibration.map(({ rows }) => 2 + 8 * Math.sqrt(rows / total));
+  const points = calibration.map(({ probability, observed, rows }) => ({
+    x: probability,
+    y: observed,
+    note: formatCountOf(rows, "row"),
+  }));
+  addChart($("quality"), { id: "calibration", class: "card" }, {
     title: "Calibration",
-    series: [{label: `share of the rows that are ${positive}`, colour: "accent", borderWidth: 1, pointRadius: radii, pointHoverRadius: radii, clip: 10, points}, makeDiagonal(0, 1)],
-    xAxis: {...kShareAxis, name: "predicted probability"},
+    series: [{
+      label: `share of the rows that are ${positive}`,
+      colour: "accent",
+      borderWidth: 1,
+      pointRadius: radii,
+      pointHoverRadius: radii,
+      clip: 10,
+      points,
+    }, makeDiagonal(0, 1)],
+    xAxis: { ...kShareAxis, name: "predicted probability" },
     yAxis: kShareAxis,
     isScatter: true,
     formatTick: formatShare,
@@ -45,11 +75,21 @@ function drawCalibrationChart({calibration, weight: total}, positive) {
 
 /// Draws a sample of the test rows of a regression, of which there are `rows` in all.
 function drawPredictionChart(points, label, rows) {
-  const values = points.map(({x}) => x);
-  addChart($("quality"), {id: "predictions", class: "card"}, {
-    title: `Predicted against true values${points.length < rows ? `, for ${formatCount(points.length)} of the rows` : ""}`,
-    series: [{label: `predicted ${label}`, colour: "accent", opacity: "80", showLine: false, borderWidth: 0, pointRadius: 2.5, points}, makeDiagonal(Math.min(...values), Math.max(...values))],
-    xAxis: {name: `true ${label}`},
+  const values = points.map(({ x }) => x);
+  addChart($("quality"), { id: "predictions", class: "card" }, {
+    title: `Predicted against true values${
+      points.length < rows ? `, for ${formatCount(points.length)} of the rows` : ""
+    }`,
+    series: [{
+      label: `predicted ${label}`,
+      colour: "accent",
+      opacity: "80",
+      showLine: false,
+      borderWidth: 0,
+      pointRadius: 2.5,
+      points,
+    }, makeDiagonal(Math.min(...values), Math.max(...values))],
+    xAxis: { name: `true ${label}` },
     isScatter: true,
   });
 }

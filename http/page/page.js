@@ -33,14 +33,23 @@ const kPollIntervalMs = 1000;
 
 /// The latest responses, by the name of their route. `nowMs` is the node's clock, as Unix time.
 /// `finalReport` is the content of report.json, once the run has ended.
-const latest = {status: null, members: null, history: [], timeline: null, model: null, report: null, finalReport: null, nowMs: 0};
-let loadedStage = "";  // The run id and the node state for which the slowly changing responses were loaded.
-let lastResponseMs = 0;  // The time of the last successful poll.
-let failedPolls = 0;  // The number of failed polls since then.
+const latest = {
+  status: null,
+  members: null,
+  history: [],
+  timeline: null,
+  model: null,
+  report: null,
+  finalReport: null,
+  nowMs: 0,
+};
+let loadedStage = ""; // The run id and the node state for which the slowly changing responses were loaded.
+let lastResponseMs = 0; // The time of the last successful poll.
+let failedPolls = 0; // The number of failed polls since then.
 
 /// Sends a GET request. Throws on a timeout or an error status.
 async function request(path) {
-  const response = await fetch(path, {headers: {Accept: "application/json"}, signal: AbortSignal.timeout(5000)});
+  const response = await fetch(path, { headers: { Accept: "application/json" }, signal: AbortSignal.timeout(5000) });
   if (!response.ok) throw new Error(`${path}: ${response.status}`);
   latest.nowMs = Date.parse(response.headers.get("Date")) || Date.now();
   return response;
@@ -54,27 +63,34 @@ const isServer = () => isKnown(latest.model?.file);
 async function fetchLatest() {
   if (latest.model === null || isServer() || failedPolls > 0) latest.model = await fetchJson("v1/model");
   if (isServer()) return;
-  const [status, members, timeline] = await Promise.all(["v1/status", "v1/members", "v1/training/timeline"].map(fetchJson));
+  const [status, members, timeline] = await Promise.all(
+    ["v1/status", "v1/members", "v1/training/timeline"].map(fetchJson),
+  );
   const stage = `${status.node.id} ${status.run.id} ${status.node.state}`;
   const known = stage === loadedStage ? latest.history : [];
   if (stage !== loadedStage) {
     [latest.model, latest.report] = await Promise.all(["v1/model", "v1/report"].map(fetchJson));
-    const hasReport = status.node.state === "finished" && latest.report.files.some(({name}) => name === "report.json");
+    const hasReport = status.node.state === "finished" &&
+      latest.report.files.some(({ name }) => name === "report.json");
     latest.finalReport = hasReport ? await fetchJson("v1/report/report.json") : null;
   }
-  const {points} = await fetchJson(`v1/training/history${known.length > 0 ? `?since=${known.at(-1).updates}` : ""}`);
-  Object.assign(latest, {status, members, timeline, history: known.concat(points)});
+  const { points } = await fetchJson(`v1/training/history${known.length > 0 ? `?since=${known.at(-1).updates}` : ""}`);
+  Object.assign(latest, { status, members, timeline, history: known.concat(points) });
   loadedStage = stage;
 }
 
 async function createSettingsTable() {
-  const {settings, sources} = await fetchJson("v1/config");
-  return createRowTable(Object.entries(settings).map(([name, value]) => ({name, value: formatCell(value), source: sources[name]})));
+  const { settings, sources } = await fetchJson("v1/config");
+  return createRowTable(
+    Object.entries(settings).map(([name, value]) => ({ name, value: formatCell(value), source: sources[name] })),
+  );
 }
 
 async function createFileList() {
-  const {files} = await fetchJson("v1/report");
-  return createFileLinks(files.map(({name, link}) => ({name, url: `v1/report/${encodeURIComponent(name)}`, uploadedUrl: link})));
+  const { files } = await fetchJson("v1/report");
+  return createFileLinks(
+    files.map(({ name, link }) => ({ name, url: `v1/report/${encodeURIComponent(name)}`, uploadedUrl: link })),
+  );
 }
 
 const detailRefreshers = [
@@ -88,7 +104,9 @@ const detailRefreshers = [
 /// Redirects to the page of the first other node that responds. It has the same timeline.
 async function failOver() {
   for (const page of findOtherPages(latest.members?.members ?? []).values()) {
-    const response = await fetch(`${page}livez`, {mode: "no-cors", signal: AbortSignal.timeout(1000)}).catch(() => null);
+    const response = await fetch(`${page}livez`, { mode: "no-cors", signal: AbortSignal.timeout(1000) }).catch(() =>
+      null
+    );
     if (response) return location.replace(page);
   }
 }
@@ -96,8 +114,11 @@ async function failOver() {
 function showNoResponse() {
   const subject = isServer() ? "The server" : "This node";
   setHeadline("No response", $("origin").textContent);
-  renderProblems([lastResponseMs ? `${subject} has not responded since ${formatTime(lastResponseMs)}. The page shows its last known state.`
-                                 : `${subject} is not responding.`]);
+  renderProblems([
+    lastResponseMs
+      ? `${subject} has not responded since ${formatTime(lastResponseMs)}. The page shows its last known state.`
+      : `${subject} is not responding.`,
+  ]);
 }
 
 async function refresh() {
@@ -107,7 +128,7 @@ async function refresh() {
   document.body.classList.toggle("exited", !isFresh && hasEnded);
   if (!isFresh) {
     if (!hasEnded) showNoResponse();
-    if (++failedPolls > 1) await failOver();  // Wait once, because all nodes exit together after a run.
+    if (++failedPolls > 1) await failOver(); // Wait once, because all nodes exit together after a run.
     return;
   }
   lastResponseMs = Date.now();
@@ -125,5 +146,8 @@ async function poll() {
   }
 }
 
-$("details").addEventListener("toggle", () => latest.status && !document.body.classList.contains("stale") && renderNode(latest));
+$("details").addEventListener(
+  "toggle",
+  () => latest.status && !document.body.classList.contains("stale") && renderNode(latest),
+);
 poll();

@@ -1,10 +1,14 @@
 // The form that sends one row or sentence to POST /v1/predict, and shows the answer.
 "use strict";
 
-let formModel = null;  // The model that the form describes, as in GET /v1/model.
-let predictionNumber = 0;  // Counts the requests, so that a late answer cannot replace a newer one.
+let formModel = null; // The model that the form describes, as in GET /v1/model.
+let predictionNumber = 0; // Counts the requests, so that a late answer cannot replace a newer one.
 
-const kFormHints = {csv: "An empty field is a missing value.", text: "", svmlight: "Features that you leave out are 0."};
+const kFormHints = {
+  csv: "An empty field is a missing value.",
+  text: "",
+  svmlight: "Features that you leave out are 0.",
+};
 
 /// Returns the number in `text`, or undefined if it is not a plain decimal number.
 function parseNumber(text) {
@@ -14,30 +18,44 @@ function parseNumber(text) {
 /// Creates the control for a column with `categories`: a menu, or for many a field with suggestions.
 function createCategoryInput(categories, id) {
   const kMaxMenuItems = 300;
-  const options = categories.map((value) => element("option", {value}, value || "(missing)"));
+  const options = categories.map((value) => element("option", { value }, value || "(missing)"));
   if (options.length <= kMaxMenuItems) return element("select", {}, options);
-  const suggestions = element("datalist", {id});
-  for (const option of options) suggestions.append(option);  // There may be too many for one call.
-  return [element("input", {list: id, placeholder: "category", autocapitalize: "off"}), suggestions];
+  const suggestions = element("datalist", { id });
+  for (const option of options) suggestions.append(option); // There may be too many for one call.
+  return [element("input", { list: id, placeholder: "category", autocapitalize: "off" }), suggestions];
 }
 
-function createField({name, kind, mean, categories}, index) {
-  if (categories?.length > 0) return element("label", {class: "soft"}, name, createCategoryInput(categories, `categories-${index}`));
-  const placeholders = {numeric: isKnown(mean) ? `mean ${Number(mean.toPrecision(4))}` : "number", date: "YYYY-MM-DD", categorical: "category"};
-  const input = kind === "text" ? element("textarea", {rows: 2, placeholder: "Type a sentence"})
-                                : element("input", {placeholder: placeholders[kind], autocapitalize: "off"});
-  return element("label", {class: kind === "text" ? "soft wide" : "soft"}, name, input);
+function createField({ name, kind, mean, categories }, index) {
+  if (categories?.length > 0) {
+    return element("label", { class: "soft" }, name, createCategoryInput(categories, `categories-${index}`));
+  }
+  const placeholders = {
+    numeric: isKnown(mean) ? `mean ${Number(mean.toPrecision(4))}` : "number",
+    date: "YYYY-MM-DD",
+    categorical: "category",
+  };
+  const input = kind === "text"
+    ? element("textarea", { rows: 2, placeholder: "Type a sentence" })
+    : element("input", { placeholder: placeholders[kind], autocapitalize: "off" });
+  return element("label", { class: kind === "text" ? "soft wide" : "soft" }, name, input);
 }
 
-function createFields({input_format: format, columns}) {
+function createFields({ input_format: format, columns }) {
   if (format !== "svmlight") return columns.map(createField);
-  return [element("label", {class: "soft wide"}, "A row, as pairs of a feature id and its value", element("input", {placeholder: "3:0.5 17:1"}))];
+  return [
+    element(
+      "label",
+      { class: "soft wide" },
+      "A row, as pairs of a feature id and its value",
+      element("input", { placeholder: "3:0.5 17:1" }),
+    ),
+  ];
 }
 
 /// Converts a line such as "3:0.5 17:1" to an object. Throws an Error for the user if it is malformed.
 function parseSvmlightRow(line) {
   const words = line.split(/\s+/).filter(Boolean);
-  if (words.length > 1 && !words[0].includes(":")) words.shift();  // A line from a file starts with its label.
+  if (words.length > 1 && !words[0].includes(":")) words.shift(); // A line from a file starts with its label.
   return Object.fromEntries(words.map((word) => {
     const [, id, value] = /^(\d+):(.+)$/.exec(word) ?? [];
     if (parseNumber(value) === undefined) throw new Error(`“${word}” is not a pair such as 3:0.5`);
@@ -47,17 +65,25 @@ function parseSvmlightRow(line) {
 
 /// Returns the content of the form as a row for POST /v1/predict.
 function readRow() {
-  const texts = [...$("predict-fields").querySelectorAll("input, select, textarea")].map(({value}) => value.trim());
+  const texts = [...$("predict-fields").querySelectorAll("input, select, textarea")].map(({ value }) => value.trim());
   if (formModel.input_format === "svmlight") return parseSvmlightRow(texts[0]);
-  return Object.fromEntries(formModel.columns.map(({name, kind}, index) => {
+  return Object.fromEntries(formModel.columns.map(({ name, kind }, index) => {
     const text = texts[index];
-    return [name, text === "" ? null : (["numeric", "exposure"].includes(kind) ? parseNumber(text) : undefined) ?? text];
+    return [
+      name,
+      text === "" ? null : (["numeric", "exposure"].includes(kind) ? parseNumber(text) : undefined) ?? text,
+    ];
   }));
 }
 
 /// Sends `row` to the model, and returns the answer. Throws an Error for the user on failure.
 async function requestPrediction(row) {
-  const options = {method: "POST", headers: {"Content-Type": "application/json"}, body: JSON.stringify([row]), signal: AbortSignal.timeout(30000)};
+  const options = {
+    method: "POST",
+    headers: { "Content-Type": "application/json" },
+    body: JSON.stringify([row]),
+    signal: AbortSignal.timeout(30000),
+  };
   const response = await fetch("v1/predict", options).catch(() => null);
   if (response === null) throw new Error("No response");
   const answer = await response.json().catch(() => null);
@@ -71,25 +97,34 @@ function formatLabel(label) {
 }
 
 /// Creates bars for the likeliest classes: their probabilities if the model has any, else their scores.
-function createClassBars({probabilities, scores}) {
+function createClassBars({ probabilities, scores }) {
   const kMaxBars = 5;
   const ranked = Object.entries(probabilities ?? scores).sort(([, a], [, b]) => b - a);
   const [highest, lowest] = [ranked[0][1], ranked.at(-1)[1]];
-  return createBars(ranked.slice(0, kMaxBars).map(([name, value]) => (probabilities
-    ? {name, value: formatPercent(value, 1), share: value}
-    : {name, value: `score ${formatNumber(value, 3)}`, share: (value - lowest) / (highest - lowest || 1)})), "node-0");
+  return createBars(
+    ranked.slice(0, kMaxBars).map((
+      [name, value],
+    ) => (probabilities
+      ? { name, value: formatPercent(value, 1), share: value }
+      : { name, value: `score ${formatNumber(value, 3)}`, share: (value - lowest) / (highest - lowest || 1) })
+    ),
+    "node-0",
+  );
 }
 
-function createPrediction({predictions: [prediction], warnings = []}) {
-  const {label, score, scores, probabilities} = prediction;
-  const {task, label_column: column, positive_class: positive, threshold} = formModel;
+function createPrediction({ predictions: [prediction], warnings = [] }) {
+  const { label, score, scores, probabilities } = prediction;
+  const { task, label_column: column, positive_class: positive, threshold } = formModel;
   const scoreNote = joinFacts([`score ${formatNumber(score, 3)}`, isKnown(positive) && `above 0 means “${positive}”`]);
   return [
     element("h3", {}, column ? `Predicted ${column}` : "Prediction"),
-    element("b", {class: "figure"}, formatLabel(label)),
-    probabilities || scores ? createClassBars(prediction) : task !== "regression" && element("p", {class: "soft"}, scoreNote),
-    isKnown(threshold) && element("p", {class: "soft"}, `“${positive}” is predicted above ${formatNumber(100 * threshold)} %.`),
-    ...warnings.map((warning) => element("p", {class: "warning"}, warning)),
+    element("b", { class: "figure" }, formatLabel(label)),
+    probabilities || scores
+      ? createClassBars(prediction)
+      : task !== "regression" && element("p", { class: "soft" }, scoreNote),
+    isKnown(threshold) &&
+    element("p", { class: "soft" }, `“${positive}” is predicted above ${formatNumber(100 * threshold)} %.`),
+    ...warnings.map((warning) => element("p", { class: "warning" }, warning)),
   ];
 }
 
@@ -100,20 +135,21 @@ async function predict(event) {
   try {
     content = createPrediction(await requestPrediction(readRow()));
   } catch (error) {
-    content = [element("p", {class: "bad"}, error.message)];
+    content = [element("p", { class: "bad" }, error.message)];
   }
   if (number === predictionNumber) patchChildren($("prediction"), toNodes(content));
 }
 
 /// Shows the form for `model`, as in GET /v1/model. Keeps the user's input unless the columns changed.
 function renderPredictForm(model) {
-  const describeInput = (each) => JSON.stringify([each?.input_format, each?.columns?.map(({name, kind, categories}) => [name, kind, categories])]);
+  const describeInput = (each) =>
+    JSON.stringify([each?.input_format, each?.columns?.map(({ name, kind, categories }) => [name, kind, categories])]);
   $("predict").hidden = !model.input_format;
   if (model.input_format && describeInput(model) !== describeInput(formModel)) {
     $("predict-fields").replaceChildren(...createFields(model));
     setContent($("predict-hint"), kFormHints[model.input_format]);
   }
-  if (model.digest !== formModel?.digest) $("prediction").replaceChildren();  // The server has loaded another model.
+  if (model.digest !== formModel?.digest) $("prediction").replaceChildren(); // The server has loaded another model.
   formModel = model;
 }
 

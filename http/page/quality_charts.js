@@ -7,13 +7,13 @@
 /// noisy. The smoothed value is the mean over all training rows in a window around it. The window
 /// starts narrow, because a fixed width would blur the steep drop at the start of a run.
 function smoothTrainLoss(history) {
-  const sums = [{rows: 0, loss: 0}];  // Prefix sums, so that each window takes constant time.
+  const sums = [{ rows: 0, loss: 0 }]; // Prefix sums, so that each window takes constant time.
   history.forEach((row, index) => {
     const rows = isKnown(row.train_loss) ? Math.max(0, row.updates - (history[index - 1]?.updates ?? 0)) : 0;
-    sums.push({rows: sums[index].rows + rows, loss: sums[index].loss + rows * row.train_loss});
+    sums.push({ rows: sums[index].rows + rows, loss: sums[index].loss + rows * row.train_loss });
   });
   let [begin, end] = [0, 0];
-  return history.map(({updates, train_loss: loss, exact_passes: passes}) => {
+  return history.map(({ updates, train_loss: loss, exact_passes: passes }) => {
     const radius = Math.min(0.3 * updates, 0.1 * history.at(-1).updates);
     while (history[begin].updates < updates - radius) begin++;
     while (end < history.length && history[end].updates <= updates + radius) end++;
@@ -28,46 +28,57 @@ function makeSeriesBuilder(history, marked) {
   const kMaxPoints = 600;
   const stride = Math.ceil(history.length / kMaxPoints);
   const indices = [...history.keys()].filter((index) =>
-    index % stride === 0 || index === history.length - 1 || history[index] === marked);
+    index % stride === 0 || index === history.length - 1 || history[index] === marked
+  );
   return (options, getValue) => ({
     borderWidth: 2,
     spanGaps: true,
     pointRadius: history.length < 3 ? 3 : 0,
-    points: indices.map((index) => ({x: history[index].t_seconds, y: getValue(history[index], index)})),
+    points: indices.map((index) => ({ x: history[index].t_seconds, y: getValue(history[index], index) })),
     ...options,
   });
 }
 
-const hasValues = ({points}) => points.some(({y}) => isKnown(y));
+const hasValues = ({ points }) => points.some(({ y }) => isKnown(y));
 
 /// Returns the range of a y axis for `series`. It leaves out the first 4 % of the run, whose steep
 /// change would flatten the rest. It spans at least 5 % of the values, so that noise does not look
 /// like a trend.
 function fitYAxis(series, endSeconds) {
-  const values = series.flatMap(({points}) => points).filter(({x, y}) => isKnown(y) && x >= 0.04 * endSeconds).map(({y}) => y);
+  const values = series.flatMap(({ points }) => points).filter(({ x, y }) => isKnown(y) && x >= 0.04 * endSeconds).map((
+    { y },
+  ) => y);
   const [low, high] = [Math.min(...values), Math.max(...values)];
   const margin = Math.max(0.08 * (high - low), (0.05 * Math.abs(high) - (high - low)) / 2);
   if (values.length === 0 || margin === 0) return {};
-  return {min: low >= 0 ? Math.max(0, low - margin) : low - margin, max: high + margin};
+  return { min: low >= 0 ? Math.max(0, low - margin) : low - margin, max: high + margin };
 }
 
 /// Draws the loss, or the RMSE of a regression with test data.
-function drawLossChart(figure, {history, marked, isFinished, link, lossName, endSeconds, markers}) {
+function drawLossChart(figure, { history, marked, isFinished, link, lossName, endSeconds, markers }) {
   const showsRmse = link !== "log" && history.some((row) => isKnown(row.test_rmse));
   const getTest = (row) => (showsRmse ? row.test_rmse : row.test_loss);
   const scaleTrain = (loss) => {
     if (!showsRmse) return loss;
-    return lossName === "squared" && isKnown(loss) ? Math.sqrt(2 * loss) : null;  // That loss is half the squared error.
+    return lossName === "squared" && isKnown(loss) ? Math.sqrt(2 * loss) : null; // That loss is half the squared error.
   };
   const smoothed = smoothTrainLoss(history);
   const makeSeries = makeSeriesBuilder(history, marked);
   const curves = [
-    makeSeries({label: isFinished ? "saved model" : "lowest so far", colour: "good", pointRadius: 4, pointHoverRadius: 5, clip: 6},
-      (row) => (row === marked ? getTest(row) : null)),
-    makeSeries({label: "test", colour: "accent"}, getTest),
-    makeSeries({label: "training, smoothed", colour: "train"}, (_, index) => scaleTrain(smoothed[index])),
+    makeSeries({
+      label: isFinished ? "saved model" : "lowest so far",
+      colour: "good",
+      pointRadius: 4,
+      pointHoverRadius: 5,
+      clip: 6,
+    }, (row) => (row === marked ? getTest(row) : null)),
+    makeSeries({ label: "test", colour: "accent" }, getTest),
+    makeSeries({ label: "training, smoothed", colour: "train" }, (_, index) => scaleTrain(smoothed[index])),
   ].filter(hasValues);
-  const unsmoothed = makeSeries({colour: "train", opacity: "40", borderWidth: 1, pointHoverRadius: 0}, (row) => scaleTrain(row.train_loss));
+  const unsmoothed = makeSeries(
+    { colour: "train", opacity: "40", borderWidth: 1, pointHoverRadius: 0 },
+    (row) => scaleTrain(row.train_loss),
+  );
   drawChart(figure, {
     title: showsRmse ? "RMSE" : "Loss",
     series: [...curves, unsmoothed],
@@ -80,9 +91,12 @@ function drawLossChart(figure, {history, marked, isFinished, link, lossName, end
 }
 
 /// Draws the test accuracy, or the explained variance of a regression. Hides it without test data.
-function drawAccuracyChart(figure, {history, endSeconds, markers}) {
+function drawAccuracyChart(figure, { history, endSeconds, markers }) {
   const isRegression = history.some((row) => isKnown(row.test_r2));
-  const series = makeSeriesBuilder(history)({label: "test", colour: "accent"}, (row) => (isRegression ? row.test_r2 : row.test_accuracy));
+  const series = makeSeriesBuilder(history)(
+    { label: "test", colour: "accent" },
+    (row) => (isRegression ? row.test_r2 : row.test_accuracy),
+  );
   figure.hidden = !hasValues(series);
   if (figure.hidden) return;
   drawChart(figure, {

@@ -4,22 +4,31 @@
 
 /// Returns the run of summary.js. A node that left early has no result, so its last evaluation is used.
 function toReportedRun(report) {
-  const {result, settings, history, timeline} = report;
+  const { result, settings, history, timeline } = report;
   const isFinished = isKnown(result.elapsed_seconds);
   const measures = result.measures ?? {};
   const last = history.at(-1) ?? {};
   const seconds = isFinished ? result.sgd_seconds : last.t_seconds;
   const updates = isFinished ? result.updates : last.updates;
-  const nodes = result.nodes > 0 ? describeFinalNodes(result) : {value: `${report.nodes.length}`, note: "this node left before the end"};
+  const nodes = result.nodes > 0
+    ? describeFinalNodes(result)
+    : { value: `${report.nodes.length}`, note: "this node left before the end" };
   return {
     isFinished,
     task: report.task,
     link: report.link,
     lossName: settings?.loss,
     hasTestData: Boolean(report.run?.test_fingerprint || result.measures || Number(settings?.holdout)),
-    test: isFinished ? {accuracy: result.test_accuracy, loss: result.test_loss, rmse: measures.rmse, r2: measures.r2, mae: measures.mae}
-                     : {accuracy: last.test_accuracy, loss: last.test_loss, rmse: last.test_rmse, r2: last.test_r2},
-    baseline: {accuracy: measures.majority_accuracy, rmse: measures.mean_rmse},
+    test: isFinished
+      ? {
+        accuracy: result.test_accuracy,
+        loss: result.test_loss,
+        rmse: measures.rmse,
+        r2: measures.r2,
+        mae: measures.mae,
+      }
+      : { accuracy: last.test_accuracy, loss: last.test_loss, rmse: last.test_rmse, r2: last.test_r2 },
+    baseline: { accuracy: measures.majority_accuracy, rmse: measures.mean_rmse },
     history,
     marked: isFinished ? history.at(-1) : undefined,
     timeline,
@@ -31,57 +40,105 @@ function toReportedRun(report) {
 }
 
 /// Returns the sentences that say from which data the model and its test results come.
-function describeSources({run, result: {measures, shards}}, {train, test, model}) {
-  const describeRows = (rows, source) => formatCountOf(rows, "row") + (source ? ` of ${source === "-" ? "standard input" : source}` : "");
-  const tested = measures && (test?.endsWith("%") ? `${formatCount(measures.rows)} others that were held out` : describeRows(measures.rows, test));
+function describeSources({ run, result: { measures, shards } }, { train, test, model }) {
+  const describeRows = (rows, source) =>
+    formatCountOf(rows, "row") + (source ? ` of ${source === "-" ? "standard input" : source}` : "");
+  const tested = measures &&
+    (test?.endsWith("%")
+      ? `${formatCount(measures.rows)} others that were held out`
+      : describeRows(measures.rows, test));
   if (model) return `The model ${model}, tested on ${tested}.`;
   const source = shards.length > 1 ? `${shards.length} shards` : train;
   return run && `Trained on ${describeRows(run.rows, source)}${tested ? `, and tested on ${tested}` : ""}.`;
 }
 
 /// Returns the key figures of the final model, each beside that of a constant prediction.
-function makeResultTiles({measures, test_accuracy: accuracy}, quoteClass) {
+function makeResultTiles({ measures, test_accuracy: accuracy }, quoteClass) {
   if (isKnown(measures.deviance)) {
-    const {deviance, null_deviance: baseline} = measures;
+    const { deviance, null_deviance: baseline } = measures;
     return [
-      {id: "deviance", title: "Deviance", value: formatNumber(deviance, 4), note: `always predicting the mean: ${formatNumber(baseline, 4)}`},
-      {id: "d2", title: "Explained deviance", value: formatPercent(baseline > 0 ? 1 - deviance / baseline : 0, 1)},
+      {
+        id: "deviance",
+        title: "Deviance",
+        value: formatNumber(deviance, 4),
+        note: `always predicting the mean: ${formatNumber(baseline, 4)}`,
+      },
+      { id: "d2", title: "Explained deviance", value: formatPercent(baseline > 0 ? 1 - deviance / baseline : 0, 1) },
     ];
   }
   if (isKnown(measures.rmse)) {
     return [
-      {id: "rmse", title: "RMSE", value: formatNumber(measures.rmse, 4), note: `always predicting the mean: ${formatNumber(measures.mean_rmse, 4)}`},
-      {id: "r2", title: "Explained variance", value: formatPercent(measures.r2, 1), note: "always predicting the mean: 0 %"},
-      {id: "mae", title: "Mean absolute error", value: formatNumber(measures.mae, 4)},
+      {
+        id: "rmse",
+        title: "RMSE",
+        value: formatNumber(measures.rmse, 4),
+        note: `always predicting the mean: ${formatNumber(measures.mean_rmse, 4)}`,
+      },
+      {
+        id: "r2",
+        title: "Explained variance",
+        value: formatPercent(measures.r2, 1),
+        note: "always predicting the mean: 0 %",
+      },
+      { id: "mae", title: "Mean absolute error", value: formatNumber(measures.mae, 4) },
     ];
   }
-  const {labels = [], majority_accuracy: majority} = measures;
+  const { labels = [], majority_accuracy: majority } = measures;
   if (!isKnown(majority)) {
     return [
-      {id: "accuracy", title: "Rows with all labels right", value: formatPercent(accuracy)},
-      {id: "f1", title: "Micro-F1", value: formatPercent(measures.micro_f1, 1), note: `macro-F1: ${formatPercent(measures.macro_f1, 1)}`},
+      { id: "accuracy", title: "Rows with all labels right", value: formatPercent(accuracy) },
+      {
+        id: "f1",
+        title: "Micro-F1",
+        value: formatPercent(measures.micro_f1, 1),
+        note: `macro-F1: ${formatPercent(measures.macro_f1, 1)}`,
+      },
     ];
   }
-  const first = {id: "accuracy", title: "Accuracy", value: formatPercent(accuracy),
-                 note: `always predicting ${quoteClass(measures.majority)}: ${formatPercent(majority)}`};
+  const first = {
+    id: "accuracy",
+    title: "Accuracy",
+    value: formatPercent(accuracy),
+    note: `always predicting ${quoteClass(measures.majority)}: ${formatPercent(majority)}`,
+  };
   if (!isKnown(measures.positive)) {
-    return [first, {id: "balanced", title: "Balanced accuracy", value: formatPercent(measures.balanced_accuracy), note: "the mean recall of the classes"}];
+    return [first, {
+      id: "balanced",
+      title: "Balanced accuracy",
+      value: formatPercent(measures.balanced_accuracy),
+      note: "the mean recall of the classes",
+    }];
   }
-  const {label, rows, predicted, precision, recall} = labels.find((each) => each.label === measures.positive);
+  const { label, rows, predicted, precision, recall } = labels.find((each) => each.label === measures.positive);
   const found = formatCount(recall * rows);
   return [
     first,
-    {id: "recall", title: `Recall of ${quoteClass(label)}`, value: formatPercent(recall, 1), note: `finds ${found} of ${formatCountOf(rows, "row")}`},
-    {id: "precision", title: `Precision of ${quoteClass(label)}`, value: formatPercent(precision, 1), note: `right in ${found} of ${formatCountOf(predicted, "prediction")}`},
-    {id: "ranking", title: "Average precision", value: formatNumber(measures.average_precision, 3), note: `guessing: ${formatNumber(rows / measures.weight, 3)}`},
+    {
+      id: "recall",
+      title: `Recall of ${quoteClass(label)}`,
+      value: formatPercent(recall, 1),
+      note: `finds ${found} of ${formatCountOf(rows, "row")}`,
+    },
+    {
+      id: "precision",
+      title: `Precision of ${quoteClass(label)}`,
+      value: formatPercent(precision, 1),
+      note: `right in ${found} of ${formatCountOf(predicted, "prediction")}`,
+    },
+    {
+      id: "ranking",
+      title: "Average precision",
+      value: formatNumber(measures.average_precision, 3),
+      note: `guessing: ${formatNumber(rows / measures.weight, 3)}`,
+    },
   ];
 }
 
 /// Shows how well the final model predicts, and what it has learnt.
 function renderModel(report, run) {
-  const {result, settings, data} = report;
-  const {classes = [], predictions = [], label} = data ?? {};
-  const {measures} = result;
+  const { result, settings, data } = report;
+  const { classes = [], predictions = [], label } = data ?? {};
+  const { measures } = result;
   const quoteClass = (value) => `“${getClassName(value, classes)}”`;
   if (measures) renderTiles($("results"), makeResultTiles(result, quoteClass));
   else if (!run.nodes) renderTiles($("results"), makeQualityTiles(run));
@@ -97,35 +154,51 @@ function renderModel(report, run) {
 }
 
 function renderReportHeader(report, names) {
-  const {node, version, run, settings, result, nodes} = report;
+  const { node, version, run, settings, result, nodes } = report;
   const isCluster = nodes.length > 0;
-  setContent($("origin"), joinFacts([isCluster && run && `run ${run.id}`, isCluster && `seen from ${node.name}`, `version ${version}`]));
+  setContent(
+    $("origin"),
+    joinFacts([isCluster && run && `run ${run.id}`, isCluster && `seen from ${node.name}`, `version ${version}`]),
+  );
   const isDone = node.state === "finished" && result.outcome !== "incomplete" && !result.diverged;
   if (isDone && names.label) setContent(document.querySelector("h1"), `Predicting “${names.label}”`);
   setContent($("sources"), describeSources(report, names));
-  setContent($("about"),
-    run && describeRun({...run, lossName: settings?.loss, lambda: settings?.lambda, mode: isCluster && settings?.mode, stopReason: result.stop_reason, result}));
+  setContent(
+    $("about"),
+    run &&
+      describeRun({
+        ...run,
+        lossName: settings?.loss,
+        lambda: settings?.lambda,
+        mode: isCluster && settings?.mode,
+        stopReason: result.stop_reason,
+        result,
+      }),
+  );
 }
 
-function renderReportedNodes({nodes, timeline}) {
+function renderReportedNodes({ nodes, timeline }) {
   const colours = findNodeColours(timeline);
-  const isDead = ({state}) => state === "dead";
+  const isDead = ({ state }) => state === "dead";
   $("cluster").hidden = nodes.length === 0;
-  setContent($("members"), createTable([
-    {title: "Node", cell: ({name}) => [createSwatch(colours.get(name)), name]},
-    {title: "State at the end", cell: (node) => element("span", {class: isDead(node) ? "bad" : ""}, node.state)},
-    {title: "Address", cell: ({gossip}) => gossip, style: "optional"},
-  ], [...nodes].sort((a, b) => isDead(b) - isDead(a))));
+  setContent(
+    $("members"),
+    createTable([
+      { title: "Node", cell: ({ name }) => [createSwatch(colours.get(name)), name] },
+      { title: "State at the end", cell: (node) => element("span", { class: isDead(node) ? "bad" : "" }, node.state) },
+      { title: "Address", cell: ({ gossip }) => gossip, style: "optional" },
+    ], [...nodes].sort((a, b) => isDead(b) - isDead(a))),
+  );
 }
 
 function renderReportedFiles(names, links) {
-  const files = names.map((name) => ({name, url: encodeURIComponent(name), uploadedUrl: links?.[name]}));
+  const files = names.map((name) => ({ name, url: encodeURIComponent(name), uploadedUrl: links?.[name] }));
   setContent($("files"), files.length > 0 && [element("h2", {}, "Files"), createFileLinks(files)]);
 }
 
-function addReportDetails({run, result, settings, members, history}) {
-  const {measures, shards, ...outcome} = result;
-  const {labels, confusion, thresholds, calibration, ...metrics} = measures ?? {};  // renderClasses() shows the first two.
+function addReportDetails({ run, result, settings, members, history }) {
+  const { measures, shards, ...outcome } = result;
+  const { labels, confusion, thresholds, calibration, ...metrics } = measures ?? {}; // renderClasses() shows the first two.
   $("details").hidden = false;
   if (run) addEvaluations(() => history);
   if (run) addDetails("result", "Result", () => createFieldTable(outcome));
@@ -139,22 +212,26 @@ function addReportDetails({run, result, settings, members, history}) {
 
 /// Shows the content of report.json, and links to the `files` beside it.
 function renderReport(report, files) {
-  const names = report.data;  // null in an uploaded copy
+  const names = report.data; // null in an uploaded copy
   const run = toReportedRun(report);
   renderReportHeader(report, names ?? {});
   renderProblems([
-    ...report.nodes.filter(({failure}) => failure).slice(0, 3).map(describeFailure),
+    ...report.nodes.filter(({ failure }) => failure).slice(0, 3).map(describeFailure),
     ...describeResultProblems(report.result, report.timeline.events),
     ...(names?.leak_warning ? [`Warning: ${names.leak_warning}.`] : []),
   ]);
   addReportDetails(report);
-  if (!run.nodes) $("accuracy").before($("charts"));  // On one machine, the course of training matters little.
+  if (!run.nodes) $("accuracy").before($("charts")); // On one machine, the course of training matters little.
   renderSummary(run);
   renderModel(report, run);
   renderReportedNodes(report);
-  renderReportedFiles(files.map(({name}) => name).filter((name) => name !== "report.html"), report.links);
-  setContent($("privacy"), names ? "This file may quote names and values from your data. The copy that --upload sends does not."
-                                 : "This copy quotes no names or values from the data. The local report.html also names the classes and the features.");
+  renderReportedFiles(files.map(({ name }) => name).filter((name) => name !== "report.html"), report.links);
+  setContent(
+    $("privacy"),
+    names
+      ? "This file may quote names and values from your data. The copy that --upload sends does not."
+      : "This copy quotes no names or values from the data. The local report.html also names the classes and the features.",
+  );
   $("details").addEventListener("toggle", () => renderCharts(run));
 }
 

@@ -10,66 +10,94 @@ function setHeadline(headline, origin) {
 
 // ---- A node
 
-function formatHeadline({node, training, result}) {
-  if (node.wait_reason === "join") return "Waiting to join a cluster";  // findProblems() gives the cause.
+function formatHeadline({ node, training, result }) {
+  if (node.wait_reason === "join") return "Waiting to join a cluster"; // findProblems() gives the cause.
   if (node.waiting_for) return `Waiting for ${node.waiting_for}`;
   const epoch = formatEpoch(training.epoch);
   const outcome = result?.diverged ? "Diverged" : result?.outcome === "incomplete" ? "Incomplete" : "Finished";
   switch (node.state) {
     case "training":
-      return `Training: epoch ${epoch}${isKnown(training.eta_seconds) ? `, ${formatDuration(training.eta_seconds)} left` : ""}`;
+      return `Training: epoch ${epoch}${
+        isKnown(training.eta_seconds) ? `, ${formatDuration(training.eta_seconds)} left` : ""
+      }`;
     case "following":
       return `Following: the other nodes are in epoch ${epoch}`;
     case "finishing":
-      if (training.finishing) return `Finishing: exact pass ${training.finishing.pass} on ${formatNames(training.finishing.working_nodes)}`;
+      if (training.finishing) {
+        return `Finishing: exact pass ${training.finishing.pass} on ${formatNames(training.finishing.working_nodes)}`;
+      }
       return "Finishing: the nodes are agreeing on the final model";
     case "finished":
       if (isKnown(training.test_rmse)) return `${outcome}: RMSE ${formatNumber(training.test_rmse)}`;
-      return isKnown(training.test_accuracy) ? `${outcome}: ${formatPercent(training.test_accuracy)} accuracy` : outcome;
+      return isKnown(training.test_accuracy)
+        ? `${outcome}: ${formatPercent(training.test_accuracy)} accuracy`
+        : outcome;
     default:
-      return {starting: "Starting", loading: "Loading data", waiting: "Waiting", failed: "This node has failed"}[node.state];
+      return {
+        starting: "Starting",
+        loading: "Loading data",
+        waiting: "Waiting",
+        failed: "This node has failed",
+      }[node.state];
   }
 }
 
 /// Returns the warnings about the node and its cluster, as sentences.
-function findProblems({node, run, training, result}, {members, refused_by: refusals}, timeline) {
+function findProblems({ node, run, training, result }, { members, refused_by: refusals }, timeline) {
   const kMaxFailures = 3;
-  const alive = members.filter(({state}) => state === "alive");
-  const gone = members.filter(({name}) => !alive.some((each) => each.name === name));  // Leaves out those that were restarted.
-  const dead = gone.filter(({state}) => state === "dead").sort((a, b) => b.since.localeCompare(a.since));
+  const alive = members.filter(({ state }) => state === "alive");
+  const gone = members.filter(({ name }) => !alive.some((each) => each.name === name)); // Leaves out those that were restarted.
+  const dead = gone.filter(({ state }) => state === "dead").sort((a, b) => b.since.localeCompare(a.since));
   const problems = [];
   if (dead.length > 0 && !result) {
     const when = `${dead.length > 1 ? ", the last one" : ""} at ${formatTime(dead[0].since)}`;
     const outlook = alive.length > 1 ? "The other nodes continue." : "This node continues alone.";
-    problems.push(`${formatNames(dead.map(({name}) => name))} stopped responding${when}. ${outlook}`);
+    problems.push(`${formatNames(dead.map(({ name }) => name))} stopped responding${when}. ${outlook}`);
   }
-  problems.push(...gone.filter(({failure}) => failure).slice(0, kMaxFailures).map(describeFailure));
+  problems.push(...gone.filter(({ failure }) => failure).slice(0, kMaxFailures).map(describeFailure));
   if (node.join_error && refusals.length === 0) problems.push(`${node.join_error}.`);
-  for (const {gossip, last, detail} of refusals) problems.push(`${gossip} refused this node at ${formatTime(last)}: ${detail}.`);
-  if (run.rows_missing) problems.push(`${formatCount(run.rows_missing)} training rows are missing, because their nodes are gone.`);
+  for (const { gossip, last, detail } of refusals) {
+    problems.push(`${gossip} refused this node at ${formatTime(last)}: ${detail}.`);
+  }
+  if (run.rows_missing) {
+    problems.push(`${formatCount(run.rows_missing)} training rows are missing, because their nodes are gone.`);
+  }
   if (training.waiting_ratio > 0.2) problems.push("The workers are waiting for the network. More nodes will not help.");
   return result ? [...problems, ...describeResultProblems(result, timeline.events)] : problems;
 }
 
-function describeLiveNodes({alive, suspect, dead}) {
+function describeLiveNodes({ alive, suspect, dead }) {
   const total = alive + suspect + dead;
   const note = joinFacts([suspect > 0 && `${suspect} not responding`, dead > 0 && `${dead} dead`]);
-  return total > alive ? {value: `${alive} of ${total}`, note} : {value: `${alive}`, note: alive > 1 ? "all alive" : "alive"};
+  return total > alive
+    ? { value: `${alive} of ${total}`, note }
+    : { value: `${alive}`, note: alive > 1 ? "all alive" : "alive" };
 }
 
 /// Returns the run of summary.js. `nowMs` is the node's clock, as Unix time.
-function toRun({cluster, run, training, result}, history, timeline, nowMs) {
+function toRun({ cluster, run, training, result }, history, timeline, nowMs) {
   const evaluated = history.filter((row) => isKnown(row.test_loss));
   const lastSeconds = history.at(-1)?.t_seconds ?? 0;
-  const seconds = result ? result.sgd_seconds : Math.max(lastSeconds, timeline.end_seconds, (nowMs - Date.parse(run.started_at)) / 1000);
+  const seconds = result
+    ? result.sgd_seconds
+    : Math.max(lastSeconds, timeline.end_seconds, (nowMs - Date.parse(run.started_at)) / 1000);
   return {
     isFinished: Boolean(result),
     task: run.task,
     link: run.link,
     lossName: run.loss,
     hasTestData: run.has_test_data !== false,
-    test: {accuracy: training.test_accuracy, loss: training.test_loss, rmse: training.test_rmse, r2: training.test_r2, mae: result?.measures?.mae},
-    baseline: {accuracy: result?.measures?.majority_accuracy ?? training.majority_accuracy, rmse: result?.measures?.mean_rmse},
+    test: {
+      accuracy: training.test_accuracy,
+      loss: training.test_loss,
+      rmse: training.test_rmse,
+      r2: training.test_r2,
+      mae: result?.measures?.mae,
+    },
+    baseline: {
+      accuracy: result?.measures?.majority_accuracy ?? training.majority_accuracy,
+      rmse: result?.measures?.mean_rmse,
+    },
     history,
     marked: result ? history.at(-1) : evaluated.findLast((row) => row.test_loss === training.best_test_loss),
     timeline,
@@ -81,24 +109,45 @@ function toRun({cluster, run, training, result}, history, timeline, nowMs) {
 }
 
 /// Shows the page of a node. The argument is `latest` of page.js.
-function renderNode({status, members, history, timeline, model, report, finalReport, nowMs}) {
-  const {node, cluster, run, training} = status;
+function renderNode({ status, members, history, timeline, model, report, finalReport, nowMs }) {
+  const { node, cluster, run, training } = status;
   const hasRun = run.id !== null;
   const summary = toRun(status, history, timeline, nowMs);
   setHeadline(formatHeadline(status), `${node.name} in cluster ${cluster.name}`);
-  setContent($("about"), hasRun && describeRun({...run, lossName: run.loss, mode: cluster.mode, stopReason: training.stop_reason, result: status.result}));
-  const progress = isKnown(training.eta_seconds) ? summary.seconds / (summary.seconds + training.eta_seconds) : node.loaded_ratio;
+  setContent(
+    $("about"),
+    hasRun &&
+      describeRun({
+        ...run,
+        lossName: run.loss,
+        mode: cluster.mode,
+        stopReason: training.stop_reason,
+        result: status.result,
+      }),
+  );
+  const progress = isKnown(training.eta_seconds)
+    ? summary.seconds / (summary.seconds + training.eta_seconds)
+    : node.loaded_ratio;
   $("progress").hidden = !isKnown(progress);
   $("progress").value = progress || 0;
-  $("downloads").hidden = !report.files.some(({name}) => name === "report.html") || !summary.isFinished;
-  setContent($("exit-note"), `The run is over, and this node has exited.${report.directory ? ` Its model and its report are in ${report.directory}.` : ""}`);
+  $("downloads").hidden = !report.files.some(({ name }) => name === "report.html") || !summary.isFinished;
+  setContent(
+    $("exit-note"),
+    `The run is over, and this node has exited.${
+      report.directory ? ` Its model and its report are in ${report.directory}.` : ""
+    }`,
+  );
 
-  const isEncrypted = members.members.some(({keys}) => keys.length > 0);
+  const isEncrypted = members.members.some(({ keys }) => keys.length > 0);
   $("join").hidden = node.wait_reason !== "more_nodes";
   setContent($("command"), `hogwild node --join ${node.gossip}${isEncrypted ? " --key-file FILE" : ""}`);
 
   $("cluster").hidden = $("details").hidden = false;
-  $("tiles").hidden = $("charts").hidden = $("accuracy").hidden = $("events-card").hidden = !hasRun;
+  $("tiles").hidden =
+    $("charts").hidden =
+    $("accuracy").hidden =
+    $("events-card").hidden =
+      !hasRun;
   if (hasRun) renderSummary(summary);
   renderProblems(findProblems(status, members, timeline));
   renderMembers(members.members, timeline);
@@ -109,15 +158,23 @@ function renderNode({status, members, history, timeline, model, report, finalRep
 
 // ---- hogwild serve
 
-function describeOutput({task, classes, label_column: column}) {
-  if (task === "regression") return {value: column ?? "a number", note: "regression"};
+function describeOutput({ task, classes, label_column: column }) {
+  if (task === "regression") return { value: column ?? "a number", note: "regression" };
   const count = `${formatCount(classes.length)} ${task === "multilabel" ? "labels" : "classes"}`;
-  return {value: column ?? count, note: formatNames(classes)};
+  return { value: column ?? count, note: formatNames(classes) };
 }
 
-function describeInput({input_format: format, columns, features}) {
-  if (format === "csv") return {value: formatCountOf(columns.length, "column"), note: formatNames(columns.map(({name}) => name))};
-  return {value: format === "text" ? "text" : "svmlight rows", note: isKnown(features) && formatCountOf(features, "feature")};
+function describeInput({ input_format: format, columns, features }) {
+  if (format === "csv") {
+    return {
+      value: formatCountOf(columns.length, "column"),
+      note: formatNames(columns.map(({ name }) => name)),
+    };
+  }
+  return {
+    value: format === "text" ? "text" : "svmlight rows",
+    note: isKnown(features) && formatCountOf(features, "feature"),
+  };
 }
 
 /// Shows the page of a server. `model` is the response of GET /v1/model.
@@ -125,11 +182,23 @@ function renderServer(model) {
   setHeadline(`Serving ${model.file}`, location.host);
   setContent($("about"), `Programs send rows to POST ${new URL("v1/predict", location)}`);
   renderTiles($("tiles"), [
-    {id: "output", title: "Predicts", ...describeOutput(model)},
-    {id: "input", title: "From", ...describeInput(model)},
-    {id: "training", title: "Trained on", value: isKnown(model.rows) ? formatCountOf(model.rows, "row") : "–", note: model.loss && `${model.loss} loss`},
-    {id: "loaded", title: "Loaded", value: formatTime(model.loaded_at), note: `${new Date(model.loaded_at).toLocaleDateString()} · ${model.digest}`},
+    { id: "output", title: "Predicts", ...describeOutput(model) },
+    { id: "input", title: "From", ...describeInput(model) },
+    {
+      id: "training",
+      title: "Trained on",
+      value: isKnown(model.rows) ? formatCountOf(model.rows, "row") : "–",
+      note: model.loss && `${model.loss} loss`,
+    },
+    {
+      id: "loaded",
+      title: "Loaded",
+      value: formatTime(model.loaded_at),
+      note: `${new Date(model.loaded_at).toLocaleDateString()} · ${model.digest}`,
+    },
   ]);
-  renderProblems(model.reload_error ? [`The last reload failed, so the previous model still answers: ${model.reload_error}`] : []);
+  renderProblems(
+    model.reload_error ? [`The last reload failed, so the previous model still answers: ${model.reload_error}`] : [],
+  );
   renderPredictForm(model);
 }

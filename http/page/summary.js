@@ -18,48 +18,88 @@
 "use strict";
 
 const formatPasses = (count) => `${count} exact ${count === 1 ? "pass" : "passes"}`;
-const isRegressionRun = ({task}) => task === "regression";
+const isRegressionRun = ({ task }) => task === "regression";
 
 /// Shows key figures, each of which is {id, title, value, note}.
 function renderTiles(parent, tiles) {
-  setContent(parent, tiles.map(({id, title, value, note}) => element("div", {id: `${id}-tile`, class: "card"},
-    element("h2", {}, title), element("b", {class: "figure"}, value), element("p", {class: "soft"}, note))));
+  setContent(
+    parent,
+    tiles.map(({ id, title, value, note }) =>
+      element(
+        "div",
+        { id: `${id}-tile`, class: "card" },
+        element("h2", {}, title),
+        element("b", { class: "figure" }, value),
+        element("p", { class: "soft" }, note),
+      )
+    ),
+  );
 }
 
-function describeMarked({marked, isFinished}, formatMetric) {
+function describeMarked({ marked, isFinished }, formatMetric) {
   if (!marked) return "";
   if (marked.exact_passes > 0) return `the saved model, after ${formatPasses(marked.exact_passes)}`;
-  return isFinished ? `the saved model, after epoch ${formatEpoch(marked.epoch)}`
-                    : `lowest: ${formatMetric(marked)} in epoch ${formatEpoch(marked.epoch)}`;
+  return isFinished
+    ? `the saved model, after epoch ${formatEpoch(marked.epoch)}`
+    : `lowest: ${formatMetric(marked)} in epoch ${formatEpoch(marked.epoch)}`;
 }
 
 function makeQualityTiles(run) {
-  const {test, baseline} = run;
+  const { test, baseline } = run;
   if (!run.hasTestData) {
     const trainLoss = smoothTrainLoss(run.history).findLast(isKnown);
     return [
-      {id: "metric", title: isRegressionRun(run) ? "Test RMSE" : "Test accuracy", value: "–", note: "unknown without test data, see --test"},
-      {id: "loss", title: "Training loss", value: formatLoss(trainLoss), note: "smoothed"},
+      {
+        id: "metric",
+        title: isRegressionRun(run) ? "Test RMSE" : "Test accuracy",
+        value: "–",
+        note: "unknown without test data, see --test",
+      },
+      { id: "loss", title: "Training loss", value: formatLoss(trainLoss), note: "smoothed" },
     ];
   }
   if (run.link === "log") {
     const formatDeviance = (loss) => formatNumber(isKnown(loss) ? 2 * loss : null);
     return [
-      {id: "metric", title: "Test deviance", value: formatDeviance(test.loss), note: describeMarked(run, (row) => formatDeviance(row.test_loss))},
-      {id: "loss", title: "Test RMSE", value: formatNumber(test.rmse)},
+      {
+        id: "metric",
+        title: "Test deviance",
+        value: formatDeviance(test.loss),
+        note: describeMarked(run, (row) => formatDeviance(row.test_loss)),
+      },
+      { id: "loss", title: "Test RMSE", value: formatNumber(test.rmse) },
     ];
   }
   if (isRegressionRun(run)) {
     return [
-      {id: "metric", title: "Test RMSE", value: formatNumber(test.rmse), note: describeMarked(run, (row) => formatNumber(row.test_rmse))},
-      {id: "loss", title: "Explained variance", value: formatPercent(test.r2),
-       note: isKnown(test.mae) && `MAE ${formatNumber(test.mae)}; always predicting the mean has RMSE ${formatNumber(baseline.rmse)}`},
+      {
+        id: "metric",
+        title: "Test RMSE",
+        value: formatNumber(test.rmse),
+        note: describeMarked(run, (row) => formatNumber(row.test_rmse)),
+      },
+      {
+        id: "loss",
+        title: "Explained variance",
+        value: formatPercent(test.r2),
+        note: isKnown(test.mae) &&
+          `MAE ${formatNumber(test.mae)}; always predicting the mean has RMSE ${formatNumber(baseline.rmse)}`,
+      },
     ];
   }
   return [
-    {id: "metric", title: "Test accuracy", value: formatPercent(test.accuracy),
-     note: isKnown(baseline.accuracy) && `always the largest class: ${formatPercent(baseline.accuracy)}`},
-    {id: "loss", title: "Test loss", value: formatLoss(test.loss), note: describeMarked(run, (row) => formatLoss(row.test_loss))},
+    {
+      id: "metric",
+      title: "Test accuracy",
+      value: formatPercent(test.accuracy),
+      note: isKnown(baseline.accuracy) && `always the largest class: ${formatPercent(baseline.accuracy)}`,
+    },
+    {
+      id: "loss",
+      title: "Test loss",
+      value: formatLoss(test.loss),
+      note: describeMarked(run, (row) => formatLoss(row.test_loss)),
+    },
   ];
 }
 
@@ -67,7 +107,7 @@ function makeQualityTiles(run) {
 /// rows are counted after that time.
 function markExactFinish(history) {
   const [before, last] = history.slice(-2);
-  return last?.exact_passes > 0 ? [{x: before.t_seconds, label: "exact passes", colour: "soft"}] : [];
+  return last?.exact_passes > 0 ? [{ x: before.t_seconds, label: "exact passes", colour: "soft" }] : [];
 }
 
 function renderCharts(run) {
@@ -75,19 +115,23 @@ function renderCharts(run) {
   $("charts").hidden = $("accuracy").hidden = !canDrawCharts || endSeconds === 0;
   if ($("charts").hidden) return;
   const markers = [...toMarkers(run.timeline.events), ...markExactFinish(run.history)];
-  const unlabelled = markers.map((marker) => ({...marker, label: "", colour: "line"}));
+  const unlabelled = markers.map((marker) => ({ ...marker, label: "", colour: "line" }));
   $("throughput").hidden = !run.nodes;
-  if (run.nodes) drawThroughputChart($("throughput"), {...run, endSeconds, markers});
-  drawLossChart($("loss"), {...run, endSeconds, markers: run.nodes ? unlabelled : markers});
-  if ($("details").open) drawAccuracyChart($("accuracy"), {...run, endSeconds, markers});
+  if (run.nodes) drawThroughputChart($("throughput"), { ...run, endSeconds, markers });
+  drawLossChart($("loss"), { ...run, endSeconds, markers: run.nodes ? unlabelled : markers });
+  if ($("details").open) drawAccuracyChart($("accuracy"), { ...run, endSeconds, markers });
 }
 
 /// Shows the key figures, the charts and the events of `run`.
 function renderSummary(run) {
   const clusterTiles = [
-    {id: "speed", title: run.isFinished ? "Mean speed" : "Speed", value: `${formatCompact(run.rate)} rows/s`,
-     note: `${formatCount(run.updates)} rows in ${formatDuration(run.seconds)}`},
-    {id: "nodes", title: "Nodes", ...run.nodes},
+    {
+      id: "speed",
+      title: run.isFinished ? "Mean speed" : "Speed",
+      value: `${formatCompact(run.rate)} rows/s`,
+      note: `${formatCount(run.updates)} rows in ${formatDuration(run.seconds)}`,
+    },
+    { id: "nodes", title: "Nodes", ...run.nodes },
   ];
   renderTiles($("tiles"), run.nodes ? [...clusterTiles, ...makeQualityTiles(run)] : []);
   renderCharts(run);
@@ -95,17 +139,22 @@ function renderSummary(run) {
 }
 
 /// Returns the tile on the nodes of a finished run. `result` is that of the status or of report.json.
-function describeFinalNodes({nodes, lost}) {
+function describeFinalNodes({ nodes, lost }) {
   const missing = lost.length;
-  return {value: missing > 0 ? `${nodes} of ${nodes + missing}` : `${nodes}`, note: nodes > 1 ? "have the same model" : "has the model"};
+  return {
+    value: missing > 0 ? `${nodes} of ${nodes + missing}` : `${nodes}`,
+    note: nodes > 1 ? "have the same model" : "has the model",
+  };
 }
 
 /// Returns the warnings about a finished run, as sentences.
-function describeResultProblems({outcome, outcome_reason: reason, nodes, lost, advice}, events) {
+function describeResultProblems({ outcome, outcome_reason: reason, nodes, lost, advice }, events) {
   const problems = [];
-  if (outcome === "incomplete") problems.push(`Incomplete result (${reason.replaceAll("_", " ")}): the job was not done as stated.`);
+  if (outcome === "incomplete") {
+    problems.push(`Incomplete result (${reason.replaceAll("_", " ")}): the job was not done as stated.`);
+  }
   if (lost.length > 0) {
-    const death = lost.length === 1 && events.findLast(({change, name}) => change === "failed" && name === lost[0]);
+    const death = lost.length === 1 && events.findLast(({ change, name }) => change === "failed" && name === lost[0]);
     const when = death ? `at ${formatDuration(death.t_seconds)}` : "during the run";
     const others = nodes > 1 ? `the other ${nodes} nodes have the same model` : "the remaining node has the model";
     problems.push(`${formatNames(lost)} ${lost.length > 1 ? "were" : "was"} lost ${when}; ${others}.`);
@@ -115,22 +164,24 @@ function describeResultProblems({outcome, outcome_reason: reason, nodes, lost, a
 }
 
 /// Returns the sentence on a member that has left because of a failure.
-const describeFailure = ({name, exit_code: code, failure}) => `${name} failed with exit code ${code}: ${failure}.`;
+const describeFailure = ({ name, exit_code: code, failure }) => `${name} failed with exit code ${code}: ${failure}.`;
 
 function renderProblems(sentences) {
-  setContent($("problems"), sentences.map((sentence) => element("p", {class: "card problem"}, sentence)));
+  setContent($("problems"), sentences.map((sentence) => element("p", { class: "card problem" }, sentence)));
 }
 
 /// Returns the line below the headline, on the data and the settings of a run.
-function describeRun({rows, features, lossName, lambda, mode, stopReason, result}) {
+function describeRun({ rows, features, lossName, lambda, mode, stopReason, result }) {
   return joinFacts([
     formatCountOf(rows, "row"),
     formatCountOf(features, "feature"),
     `${lossName} loss`,
-    isKnown(lambda) && `λ ${lambda > 0 && lambda < 1e-4 ? Number(lambda.toPrecision(3)).toExponential() : formatNumber(lambda, 3)}`,
+    isKnown(lambda) &&
+    `λ ${lambda > 0 && lambda < 1e-4 ? Number(lambda.toPrecision(3)).toExponential() : formatNumber(lambda, 3)}`,
     mode,
     stopReason && `stop reason: ${stopReason.replaceAll("_", " ")}`,
-    isKnown(result?.sgd_seconds) && `reading ${formatDuration(result.reading_seconds)}, Hogwild! ${formatDuration(result.sgd_seconds)}`,
+    isKnown(result?.sgd_seconds) &&
+    `reading ${formatDuration(result.reading_seconds)}, Hogwild! ${formatDuration(result.sgd_seconds)}`,
     result?.exact_passes > 0 && `${formatPasses(result.exact_passes)} ${formatDuration(result.exact_seconds)}`,
   ]);
 }

@@ -24,60 +24,78 @@ function formatFactor(score) {
 /// Returns the logarithms of a few round factors from e^min to e^max. REQUIRES: min ≤ 0 ≤ max.
 function listFactorTicks(min, max) {
   const kMaxSteps = 6;
-  const listMultiples = (step, from, to) => Array.from({length: Math.floor(to / step) - Math.ceil(from / step) + 1},
-    (_, index) => (Math.ceil(from / step) + index) * step);
+  const listMultiples = (step, from, to) =>
+    Array.from(
+      { length: Math.floor(to / step) - Math.ceil(from / step) + 1 },
+      (_, index) => (Math.ceil(from / step) + index) * step,
+    );
   if (max - min < Math.log(8)) {
     const [from, to] = [Math.exp(min), Math.exp(max)];
     return listMultiples(roundStepUp((to - from) / kMaxSteps), from - 1, to - 1).map(Math.log1p);
   }
   const smallestStep = (max - min) / kMaxSteps;
-  const step = [Math.LN2, Math.log(5)].find((each) => each >= smallestStep) ?? Math.LN10 * Math.ceil(smallestStep / Math.LN10);
+  const step = [Math.LN2, Math.log(5)].find((each) => each >= smallestStep) ??
+    Math.LN10 * Math.ceil(smallestStep / Math.LN10);
   return listMultiples(step, min, max);
 }
 
-const kFactorUnit = {format: formatFactor, formatTick: formatFactor, listTicks: listFactorTicks};
+const kFactorUnit = { format: formatFactor, formatTick: formatFactor, listTicks: listFactorTicks };
 
 /// Returns the unit of the scores of `className`, and a `caption` that says what they mean.
-function chooseUnit({task, link, run, data: {label, charts}}, className) {
+function chooseUnit({ task, link, run, data: { label, charts } }, className) {
   const target = task === "regression" ? `the predicted ${label || "value"}` : `“${className}”`;
-  if (link === "identity") return {...kAmountUnit, caption: `what each term adds to ${task === "regression" ? "" : "the score of "}${target}`};
+  if (link === "identity") {
+    return {
+      ...kAmountUnit,
+      caption: `what each term adds to ${task === "regression" ? "" : "the score of "}${target}`,
+    };
+  }
   const isSoftmax = task === "classification" && (run?.labels ?? charts[0].series.length) > 2;
   const product = link === "log" ? target : `the odds of ${target}${isSoftmax ? " against the average class" : ""}`;
-  return {...kFactorUnit, caption: `the factor by which each term multiplies ${product}`};
+  return { ...kFactorUnit, caption: `the factor by which each term multiplies ${product}` };
 }
 
 // ---- Axes
 
-const getLevelName = ({name}) => name || "(missing)";
+const getLevelName = ({ name }) => name || "(missing)";
 /// Returns the label of a level on an axis. A bin such as "[3, 6)" is marked by its start.
-const getTickName = ({kind}, level) => (kind === "steps" && level.name.match(/^\[(.*), /)?.[1]) || getLevelName(level);
+const getTickName = ({ kind }, level) =>
+  (kind === "steps" && level.name.match(/^\[(.*), /)?.[1]) || getLevelName(level);
 /// Returns how many labels like `names` fit side by side.
-const countFittingNames = (names) => Math.floor(kCharactersAcross / Math.max(...names.map(({length}) => length + 1)));
-const getAxisName = ({name, unit}) => (unit ? `${name} (${unit})` : name);
-const isContinuous = ({kind}) => kind !== "categories" && kind !== "steps";
-const findRange = (scores) => scores.reduce(([min, max], score) => [Math.min(min, score), Math.max(max, score)], [0, 0]);
+const countFittingNames = (names) => Math.floor(kCharactersAcross / Math.max(...names.map(({ length }) => length + 1)));
+const getAxisName = ({ name, unit }) => (unit ? `${name} (${unit})` : name);
+const isContinuous = ({ kind }) => kind !== "categories" && kind !== "steps";
+const findRange = (scores) =>
+  scores.reduce(([min, max], score) => [Math.min(min, score), Math.max(max, score)], [0, 0]);
 
 /// Returns the `xAxis` of drawChart(). Steps are drawn at their indices.
 function makeTermAxis(axis, hasBars) {
-  const levels = axis.levels.filter(({position}) => isKnown(position));
+  const levels = axis.levels.filter(({ position }) => isKnown(position));
   const name = getAxisName(axis);
   if (!isContinuous(axis)) {
     const names = levels.map((level) => getTickName(axis, level));
     const margin = hasBars ? 0.5 : 0;
-    return {name, min: -margin, max: levels.length - 1 + margin, offset: false, maxTicks: Math.max(2, countFittingNames(names)),
-            ...placeTicks(() => [...levels.keys()]), formatTick: (index) => names[index]};
+    return {
+      name,
+      min: -margin,
+      max: levels.length - 1 + margin,
+      offset: false,
+      maxTicks: Math.max(2, countFittingNames(names)),
+      ...placeTicks(() => [...levels.keys()]),
+      formatTick: (index) => names[index],
+    };
   }
   const [min, max] = [levels[0].position, levels.at(-1).position];
-  if (axis.kind === "numbers") return {name, min, max};
+  if (axis.kind === "numbers") return { name, min, max };
   const formatTick = (days) => {
     const [date, time] = new Date(Math.round(days * kDayMs)).toISOString().split("T");
     return [axis.kind === "dates" && date, max - min < 2 && time.slice(0, 5)].filter(Boolean).join(" ");
   };
-  return {name, min, max, ...placeTicks(() => [min, (min + max) / 2, max]), formatTick};
+  return { name, min, max, ...placeTicks(() => [min, (min + max) / 2, max]), formatTick };
 }
 
 /// Returns the scores of `output`, with null for each combination that no training row had.
-function listSeenScores({series, unseen_cells: unseenCells = []}, output) {
+function listSeenScores({ series, unseen_cells: unseenCells = [] }, output) {
   const scores = [...series[output].scores];
   for (const cell of unseenCells) scores[cell] = null;
   return scores;
@@ -85,8 +103,8 @@ function listSeenScores({series, unseen_cells: unseenCells = []}, output) {
 
 /// Returns a chart as a table with one row of `scores` per level of the axis `down`, which is
 /// undefined unless the chart is a pair. The axis with the most ordered levels runs `across`.
-function arrangeCells({axes: [first, second]}, scores) {
-  if (!second) return {across: first, rows: [{scores}]};
+function arrangeCells({ axes: [first, second] }, scores) {
+  if (!second) return { across: first, rows: [{ scores }] };
   const rank = (axis) => (axis.kind === "categories" ? -axis.levels.length : axis.levels.length);
   const getScore = (i, j) => scores[i * second.levels.length + j];
   const [across, down] = rank(first) >= rank(second) ? [first, second] : [second, first];
@@ -94,7 +112,7 @@ function arrangeCells({axes: [first, second]}, scores) {
     name: getLevelName(level),
     scores: across.levels.map((_, column) => (across === first ? getScore(column, row) : getScore(row, column))),
   }));
-  return {across, down, rows};
+  return { across, down, rows };
 }
 
 // ---- The kinds of charts. Each takes the result of arrangeCells(), and a unit with the `range` to show.
@@ -102,83 +120,143 @@ function arrangeCells({axes: [first, second]}, scores) {
 const chooseColour = (score) => (score < 0 ? kLoweringColour : kRaisingColour);
 
 /// Creates one horizontal bar per level, which starts at the score 0.
-function createLevelBars({across, rows: [{scores}]}, {format, range: [min, max]}) {
-  const bars = across.levels.map((level, index) => ({name: getLevelName(level), score: scores[index]}));
+function createLevelBars({ across, rows: [{ scores }] }, { format, range: [min, max] }) {
+  const bars = across.levels.map((level, index) => ({ name: getLevelName(level), score: scores[index] }));
   if (across.kind === "categories") bars.sort((a, b) => b.score - a.score);
   const toPercent = (length) => `${100 * length / (max - min || 1)}%`;
-  return element("ol", {class: "levels", "--zero": toPercent(-min)}, bars.map(({name, score}) => element("li", {},
-    element("span", {title: name}, name),
-    element("span", {"--start": toPercent(Math.min(score, 0) - min), "--length": toPercent(Math.abs(score)), "--colour": `var(--${chooseColour(score)})`}),
-    element("span", {}, format(score)))));
+  return element(
+    "ol",
+    { class: "levels", "--zero": toPercent(-min) },
+    bars.map(({ name, score }) =>
+      element(
+        "li",
+        {},
+        element("span", { title: name }, name),
+        element("span", {
+          "--start": toPercent(Math.min(score, 0) - min),
+          "--length": toPercent(Math.abs(score)),
+          "--colour": `var(--${chooseColour(score)})`,
+        }),
+        element("span", {}, format(score)),
+      )
+    ),
+  );
 }
 
 /// Creates a heat map with its legend. Long axes name only some of their levels.
-function createHeatMap({across, down, rows}, {format, range: [min, max]}) {
+function createHeatMap({ across, down, rows }, { format, range: [min, max] }) {
   const kMaxNames = 16;
-  const paint = (score) => `color-mix(in srgb, var(--${chooseColour(score)}) ${100 * Math.abs(score) / (Math.max(-min, max) || 1)}%, var(--page))`;
+  const paint = (score) =>
+    `color-mix(in srgb, var(--${chooseColour(score)}) ${
+      100 * Math.abs(score) / (Math.max(-min, max) || 1)
+    }%, var(--page))`;
   const rowStep = Math.ceil(rows.length / kMaxNames);
   const names = across.levels.map(getLevelName);
   const ticks = across.levels.map((level) => getTickName(across, level));
   const isCrowded = ticks.length > countFittingNames(ticks);
   const columnStep = Math.ceil(names.length / kMaxNames);
-  const createRow = ({name, scores}, row) => [
-    element("span", {class: "row-name", title: name}, row % rowStep === 0 && getTickName(down, down.levels[row])),
-    ...scores.map((score, column) => element("span", {class: isKnown(score) ? "" : "unseen", "--colour": paint(score), title: `${names[column]}, ${name}: ${format(score)}`})),
+  const createRow = ({ name, scores }, row) => [
+    element("span", { class: "row-name", title: name }, row % rowStep === 0 && getTickName(down, down.levels[row])),
+    ...scores.map((score, column) =>
+      element("span", {
+        class: isKnown(score) ? "" : "unseen",
+        "--colour": paint(score),
+        title: `${names[column]}, ${name}: ${format(score)}`,
+      })
+    ),
   ];
   const cells = rows.map(createRow);
-  if (down.kind !== "categories") cells.reverse();  // Numbers grow upwards.
-  const hasUnseenCells = rows.some(({scores}) => scores.includes(null));
-  const legend = [...new Set([...findRange(rows.flatMap(({scores}) => scores)), 0])].sort((a, b) => a - b);
+  if (down.kind !== "categories") cells.reverse(); // Numbers grow upwards.
+  const hasUnseenCells = rows.some(({ scores }) => scores.includes(null));
+  const legend = [...new Set([...findRange(rows.flatMap(({ scores }) => scores)), 0])].sort((a, b) => a - b);
   return [
-    element("p", {class: "axis-name"}, getAxisName(down)),
-    element("div", {class: "heat-map", role: "img", "aria-label": `Heat map of ${across.name} and ${down.name}`, "--columns": names.length, "--rows": rows.length, "--named-rows": rows.length / rowStep},
-      cells.flat(), element("span"),
-      names.map((name, column) => element("span", {class: `column-name${isCrowded ? " upright" : ""}`, title: name}, column % columnStep === 0 && ticks[column]))),
-    element("p", {class: "axis-name across"}, getAxisName(across)),
-    element("ul", {class: "legend"}, legend.map((score) => element("li", {}, element("span", {class: "swatch", "--colour": paint(score)}), format(score))),
-      hasUnseenCells && element("li", {}, element("span", {class: "swatch unseen"}), format(null))),
+    element("p", { class: "axis-name" }, getAxisName(down)),
+    element(
+      "div",
+      {
+        class: "heat-map",
+        role: "img",
+        "aria-label": `Heat map of ${across.name} and ${down.name}`,
+        "--columns": names.length,
+        "--rows": rows.length,
+        "--named-rows": rows.length / rowStep,
+      },
+      cells.flat(),
+      element("span"),
+      names.map((name, column) =>
+        element(
+          "span",
+          { class: `column-name${isCrowded ? " upright" : ""}`, title: name },
+          column % columnStep === 0 && ticks[column],
+        )
+      ),
+    ),
+    element("p", { class: "axis-name across" }, getAxisName(across)),
+    element(
+      "ul",
+      { class: "legend" },
+      legend.map((score) =>
+        element("li", {}, element("span", { class: "swatch", "--colour": paint(score) }), format(score))
+      ),
+      hasUnseenCells && element("li", {}, element("span", { class: "swatch unseen" }), format(null)),
+    ),
   ];
 }
 
 /// Draws one line per row into `figure`, or upright bars for a single row of steps.
-function plotRows(figure, title, {across, down, rows}, {format, formatTick, listTicks, range: [min, max]}) {
+function plotRows(figure, title, { across, down, rows }, { format, formatTick, listTicks, range: [min, max] }) {
   const hasBars = !down && !isContinuous(across);
-  const toPoints = (scores) => across.levels.flatMap(({name, position}, index) =>
-    (isKnown(position) && isKnown(scores[index]) ? [{x: isContinuous(across) ? position : index, y: scores[index], name}] : []));
-  const style = hasBars ? {type: "bar", categoryPercentage: 1, backgroundColor: ({raw}) => getColour(chooseColour(raw?.y))}
-                        : {borderWidth: 2, pointRadius: isContinuous(across) ? 0 : 1.5, clip: 4};
+  const toPoints = (scores) =>
+    across.levels.flatMap((
+      { name, position },
+      index,
+    ) => (isKnown(position) && isKnown(scores[index])
+      ? [{ x: isContinuous(across) ? position : index, y: scores[index], name }]
+      : [])
+    );
+  const style = hasBars
+    ? { type: "bar", categoryPercentage: 1, backgroundColor: ({ raw }) => getColour(chooseColour(raw?.y)) }
+    : { borderWidth: 2, pointRadius: isContinuous(across) ? 0 : 1.5, clip: 4 };
   const colours = [kRaisingColour, kLoweringColour, "node-4", "node-3", "node-2"];
   drawChart(figure, {
     title,
-    series: rows.map(({name, scores}, index) => ({label: down ? `${down.name}: ${name}` : title, colour: colours[index], points: toPoints(scores), ...style})),
+    series: rows.map(({ name, scores }, index) => ({
+      label: down ? `${down.name}: ${name}` : title,
+      colour: colours[index],
+      points: toPoints(scores),
+      ...style,
+    })),
     xAxis: makeTermAxis(across, hasBars),
-    yAxis: {suggestedMin: min, suggestedMax: max, ...(listTicks && placeTicks(listTicks))},
+    yAxis: { suggestedMin: min, suggestedMax: max, ...(listTicks && placeTicks(listTicks)) },
     markers: [],
     formatTick,
     formatValue: format,
   });
   figure.querySelector(".legend").hidden = !down;
   if (isKnown(across.levels.at(-1).position)) return;
-  const missing = rows.map(({name, scores}) => `${format(scores.at(-1))}${down ? ` for ${name}` : ""}`);
-  figure.append(element("p", {class: "soft"}, `If ${across.name} is missing: ${missing.join(", ")}`));
+  const missing = rows.map(({ name, scores }) => `${format(scores.at(-1))}${down ? ` for ${name}` : ""}`);
+  figure.append(element("p", { class: "soft" }, `If ${across.name} is missing: ${missing.join(", ")}`));
 }
 
-const createOmissionNote = (text) => element("p", {class: "soft"}, `Not shown: ${text}`);
+const createOmissionNote = (text) => element("p", { class: "soft" }, `Not shown: ${text}`);
 
 /// Draws `output` of `chart` into the empty `figure`. Its scale includes the scores `minRange`.
 function drawTermChart(figure, chart, output, unit, minRange) {
   const kMaxListedSteps = 12;
   const scores = listSeenScores(chart, output);
   const cells = arrangeCells(chart, scores);
-  const {across, down, rows} = cells;
+  const { across, down, rows } = cells;
   const format = (score) => (isKnown(score) ? unit.format(score) : "no rows");
-  const scale = {...unit, format, range: findRange([...minRange, ...scores])};
-  const title = chart.axes.map(({name}) => name).join(":");
-  const points = across.levels.filter(({position}) => isKnown(position)).length;
+  const scale = { ...unit, format, range: findRange([...minRange, ...scores]) };
+  const title = chart.axes.map(({ name }) => name).join(":");
+  const points = across.levels.filter(({ position }) => isKnown(position)).length;
   const suitsPlot = down ? rows.length <= kMaxPairLines : isContinuous(across) || points > kMaxListedSteps;
-  if (canDrawCharts && points > 1 && suitsPlot) plotRows(figure, title, cells, scale);
-  else figure.append(element("h2", {}, title), ...(down ? createHeatMap(cells, scale) : [createLevelBars(cells, scale)]));
-  for (const {name, omitted} of chart.axes.filter((axis) => axis.omitted > 0)) {
+  if (canDrawCharts && points > 1 && suitsPlot) {
+    plotRows(figure, title, cells, scale);
+  } else {
+    figure.append(element("h2", {}, title), ...(down ? createHeatMap(cells, scale) : [createLevelBars(cells, scale)]));
+  }
+  for (const { name, omitted } of chart.axes.filter((axis) => axis.omitted > 0)) {
     figure.append(createOmissionNote(`${formatCountOf(omitted, "more value")} of ${name}`));
   }
 }
@@ -196,10 +274,10 @@ function renderTermCharts(report) {
   removeCharts($("terms"));
   $("terms").hidden = charts.length === 0;
   if (charts.length === 0) return;
-  const classNames = charts[0].series.map(({label}) => label);
-  const caption = element("span", {class: "soft"});
+  const classNames = charts[0].series.map(({ label }) => label);
+  const caption = element("span", { class: "soft" });
   const choice = element("select", {}, classNames.map((name) => element("option", {}, name)));
-  const figures = element("div", {class: "groups"});
+  const figures = element("div", { class: "groups" });
   const draw = () => {
     const output = choice.selectedIndex;
     const unit = chooseUnit(report, classNames[output]);
@@ -208,11 +286,20 @@ function renderTermCharts(report) {
     const reach = Math.min(...findRange(listSeenScores(charts[0], output)).map(Math.abs)) / 2;
     setContent(caption, `${unit.caption}, beside the average row. A pair A:B comes on top of A and B`);
     removeCharts(figures);
-    for (const chart of charts) drawTermChart(figures.appendChild(element("figure")), chart, output, unit, [-reach, reach]);
+    for (const chart of charts) {
+      drawTermChart(figures.appendChild(element("figure")), chart, output, unit, [-reach, reach]);
+    }
   };
   choice.addEventListener("change", draw);
-  setContent($("terms"), element("h2", {}, "What the model has learnt ", caption), classNames.length > 1 && element("label", {}, "Class", choice), figures);
+  setContent(
+    $("terms"),
+    element("h2", {}, "What the model has learnt ", caption),
+    classNames.length > 1 && element("label", {}, "Class", choice),
+    figures,
+  );
   const classCount = report.run?.labels ?? report.data.classes.length;
-  if (classCount > Math.max(2, classNames.length)) figures.after(createOmissionNote(`${classCount - classNames.length} of the ${classCount} classes`));
+  if (classCount > Math.max(2, classNames.length)) {
+    figures.after(createOmissionNote(`${classCount - classNames.length} of the ${classCount} classes`));
+  }
   draw();
 }
