@@ -19,11 +19,16 @@ def read_archive(content: bytes) -> dict[str, Any]:
     checksum = int.from_bytes(content[-4:], "little")
     if not content.startswith(_FIRST_LINE + b"\n") or zlib.crc32(memoryview(content)[:-4]) != checksum:
         raise ValueError("the model is corrupt, or another version of hogwild wrote it")
+
     _, header, arrays = content.split(b"\n", 2)
-    # The copy aligns an array, which NumPy needs for fast products.
-    return json.loads(
-        header, object_hook=lambda each: np.frombuffer(arrays, **each).copy() if "dtype" in each else each
-    )
+
+    def load_if_array(fields: dict[str, Any]) -> Any:
+        if "dtype" not in fields:
+            return fields
+        # The copy aligns the array, which NumPy needs for fast products.
+        return np.frombuffer(arrays, **fields).copy()
+
+    return json.loads(header, object_hook=load_if_array)
 
 
 def write_archive(fields: dict[str, Any]) -> bytes:
@@ -31,6 +36,7 @@ def write_archive(fields: dict[str, Any]) -> bytes:
     arrays = bytearray()
 
     def store(array: np.ndarray) -> dict[str, Any]:
+        """Append `array` to the arrays of the file, and return the reference that replaces it in the header."""
         offset = len(arrays)
         arrays.extend(array.tobytes())
         return {"dtype": array.dtype.str, "offset": offset, "count": array.size}

@@ -48,7 +48,10 @@ def _is_uuid(type_: pa.DataType) -> bool:
 
 
 def find_writer_type(type_: pa.DataType, may_be_id: bool = False) -> WriterType | None:
-    """Return the meaning of `type_`, or None if the program cannot read it. Numbers in a file `may_be_id`."""
+    """Return the meaning of `type_`, or None if the program cannot read this type.
+
+    With `may_be_id`, as for a Parquet file, the program decides whether numbers are quantities or identifiers.
+    """
     if types.is_dictionary(type_):
         return None if find_writer_type(type_.value_type) is None else WriterType.CATEGORY
     if any(test(type_) for test in (types.is_integer, types.is_floating, types.is_decimal, types.is_boolean)):
@@ -63,7 +66,7 @@ def find_writer_type(type_: pa.DataType, may_be_id: bool = False) -> WriterType 
 
 
 def _find_format(type_: pa.DataType) -> str | None:
-    """Return the format in which the program reads `type_` as it is, if there is one."""
+    """Return Arrow's format string for `type_`, or None if the program needs the values converted to another type."""
     if types.is_timestamp(type_):
         return f"ts{type_.unit[0]}:{type_.tz or ''}"
     if types.is_time(type_) or types.is_duration(type_):
@@ -72,10 +75,11 @@ def _find_format(type_: pa.DataType) -> str | None:
 
 
 def _convert(array: pa.Array) -> pa.Array:
-    """Convert `array` to a type that has a format."""
+    """Convert `array` to a type that the program reads directly. The last resort is strings."""
     type_ = array.type
     if _find_format(type_):
         return array
+
     if types.is_dictionary(type_):
         return _convert(array.dictionary).take(array.indices)
     if types.is_float16(type_):
@@ -85,7 +89,7 @@ def _convert(array: pa.Array) -> pa.Array:
     if types.is_decimal(type_):
         return _format_decimals(array)
     if types.is_uint64(type_):
-        with suppress(pa.ArrowInvalid):
+        with suppress(pa.ArrowInvalid):  # a value of 2**63 or more
             return array.cast(pa.int64())
     return _format_strings(array)
 
@@ -96,13 +100,15 @@ def _format_strings(array: pa.Array) -> pa.Array:
 
     from pyarrow import compute
 
-    def decode(value: bytes) -> str:
-        return str(UUID(bytes=value)) if is_uuid else value.decode(errors="backslashreplace")
-
     is_uuid = _is_uuid(array.type)
     if not is_uuid:
         with suppress(pa.ArrowInvalid):
             return array.cast(pa.large_string())
+
+    def decode(value: bytes) -> str:
+        return str(UUID(bytes=value)) if is_uuid else value.decode(errors="backslashreplace")
+
+    # Python is slow, so decode each distinct value only once.
     values = array.cast(pa.large_binary())
     distinct = values.unique().drop_null()
     return pa.array(map(decode, distinct.to_pylist()), pa.large_string()).take(compute.index_in(values, distinct))
@@ -115,26 +121,40 @@ def _format_decimals(array: pa.Array) -> pa.Array:
     texts = array.cast(pa.string())
     if array.type.scale == 0:
         return texts
-    # Arrow writes the smallest values with an exponent, and 0 as in 0E-18.
+
+    # Arrow writes the smallest values with an exponent, whose zeros must stay, and it writes 0 as in 0E-18.
     short = compute.ascii_rtrim(compute.ascii_rtrim(texts, "0"), ".")
     trimmed = compute.if_else(compute.match_substring(texts, "E"), texts, short)
     return compute.if_else(compute.starts_with(texts, "0E"), "0", trimmed)
 
 
 def _cut_buffers(array: pa.Array, format_: str) -> tuple[int, Parts]:
-    """Return the offset of `array` and its three buffers, without the rows of the array that it is a slice of."""
+    """Return the number of leading rows to skip, and the validity bitmap, the string offsets and the values of `array`.
+
+    A slice shares the buffers of a larger array, so the buffers are cut to the rows of the slice. A buffer that the
+    array does not need is empty.
+    """
     if format_ == "n" or len(array) == 0:
         return 0, [b"", b"", b""]
-    first, end = array.offset - array.offset % 8, array.offset + len(array)  # a bitmap can be cut only at a byte
+
+    skipped_rows = array.offset % 8  # a bitmap can be cut only at a whole byte
+    first, end = array.offset - skipped_rows, array.offset + len(array)
     validity, *buffers = array.buffers()
     validity = validity[first // 8 : (end + 7) // 8] if array.null_count else b""
-    if format_ not in ("u", "U"):
+
+    has_strings = format_ in ("u", "U")
+    if not has_strings:
         bits = array.type.bit_width
-        return array.offset - first, [validity, b"", buffers[0][first * bits // 8 : (end * bits + 7) // 8]]
-    width, code = (4, "<i") if format_ == "u" else (8, "<q")
-    (start,), (stop,) = (struct.unpack_from(code, buffers[0], width * index) for index in (first, end))
-    values = buffers[1][start:stop] if stop > start else b""
-    return array.offset - first, [validity, buffers[0][width * first : width * (end + 1)], values]
+        values = buffers[0][first * bits // 8 : (end * bits + 7) // 8]
+        return skipped_rows, [validity, b"", values]
+
+    # String i consists of the bytes from offsets[i] to offsets[i + 1].
+    offsets, characters = buffers
+    offset_bytes, offset_format = (4, "<i") if format_ == "u" else (8, "<q")
+    (start,) = struct.unpack_from(offset_format, offsets, offset_bytes * first)
+    (stop,) = struct.unpack_from(offset_format, offsets, offset_bytes * end)
+    values = characters[start:stop] if stop > start else b""
+    return skipped_rows, [validity, offsets[offset_bytes * first : offset_bytes * (end + 1)], values]
 
 
 def _prefix_length(content: bytes) -> bytes:
@@ -142,7 +162,7 @@ def _prefix_length(content: bytes) -> bytes:
 
 
 class Field(NamedTuple):
-    """A column whose arrays have one type. It keeps what need not be derived again for each batch."""
+    """Encodes the arrays of one column. It caches the encoded name and the format, which all batches share."""
 
     name: bytes
     type: pa.DataType
@@ -160,6 +180,7 @@ class Field(NamedTuple):
         if array is not None and (format_ is None or array.type != self.type):
             array = _convert(array)
             format_ = _find_format(array.type)
+
         offset, buffers = _cut_buffers(array, format_)
         parts = [self.name, _prefix_length(format_.encode()), struct.pack("<QQ", self.writer_type, offset)]
         for buffer in buffers:

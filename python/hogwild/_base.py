@@ -113,16 +113,19 @@ class LinearModel(BaseEstimator):
         """Train on labelled `rows` with the flags `options`, and set the fitted attributes."""
         threads = _options.resolve_threads(self)
         options = [*options, f"--threads={threads}"]
-        if rows.is_table and rows.weights is not None and initial_model is not None:
-            initial_model = _add_weight_column(initial_model)
+        if rows.is_table:
+            if initial_model is None:
+                options += _options.make_recipe_options(self)
+            elif rows.sample_weights is not None:
+                initial_model = _add_weight_column(initial_model)
+
         columns = list(getattr(self, "feature_names_in_", ()))
-        if rows.is_table and initial_model is None:
-            options += _options.make_recipe_options(self)
         recipe = initial_model.recipe if initial_model else None
         with open_rows([rows], recipe, _options.resolve_column_kinds(self)) as data:
             result = train(data, options, initial_model, self.join, self.key_file, bool(self.verbose), columns)
+
         if not rows.is_table:
-            self.n_features_in_ = rows.X.shape[1]  # a loaded model of sparse rows did not know it
+            self.n_features_in_ = rows.X.shape[1]  # still unset if the initial model came from a file of sparse rows
         known_names = self._feature_names if initial_model else {}
         self._set_result(result._replace(feature_names=known_names | result.feature_names))
         return result
@@ -155,6 +158,7 @@ class LinearModel(BaseEstimator):
         coef, intercept = self._extract_coefficients(self._model)
         if np.array_equal(coef, self.coef_) and np.array_equal(intercept, self.intercept_):
             return self._model
+
         if np.shape(self.coef_) != coef.shape:
             raise ValueError(f"coef_ was changed to the shape {np.shape(self.coef_)}; expected {coef.shape}")
         return self._insert_coefficients(np.atleast_2d(self.coef_), np.broadcast_to(self.intercept_, intercept.shape))
@@ -170,10 +174,16 @@ class LinearModel(BaseEstimator):
         features = self._model.list_coefficient_features(np.shape(self.coef_)[-1]).tolist()
         if self._model.recipe is None:
             return np.array(getattr(self, "feature_names_in_", name_positions(len(features))), dtype=object)
-        numbers = self._model.recipe.name_number_features()
-        known = self._feature_names | export_feature_names(self._model) | numbers
-        counts = Counter(known.values())  # the program truncates long names, so they may repeat
-        names = [known[i] if counts[known.get(i, "")] == 1 else f"{known.get(i, '')}#{i + 1}" for i in features]
+
+        number_names = self._model.recipe.name_number_features()
+        known_names = self._feature_names | export_feature_names(self._model) | number_names
+
+        # A feature without a unique name gets its id appended. Names may repeat, because the program truncates them.
+        name_counts = Counter(known_names.values())
+        names = []
+        for feature in features:
+            name = known_names.get(feature, "")
+            names.append(name if name_counts[name] == 1 else f"{name}#{feature + 1}")
         return np.array(names, dtype=object)
 
     @property
@@ -208,13 +218,13 @@ class LinearModel(BaseEstimator):
 
     @property
     def feature_importances_(self) -> np.ndarray:
-        """The share of each column of X, including half of that of each of its pairs."""
+        """The share of each column of X in what the model explains. The two columns of a pair split its share."""
         shares: dict[str, float] = defaultdict(float)
         for term, share in self._compute_importances().items():
             for column in term.columns:
                 shares[column] += share / len(term.columns)
 
-        # The recipe has the names without their spaces, and lacks the columns of groups among its inputs.
+        # Prefer the columns of X to the recipe's inputs, which omit group columns. The recipe's names are trimmed.
         names = getattr(self, "feature_names_in_", [column.name for column in self._model.recipe.input_columns])
         return np.array([shares[name.strip()] for name in names])
 
@@ -268,6 +278,7 @@ class LinearModel(BaseEstimator):
         rows = Rows(_validation.validate_features(self, X))
         if rows.is_table:
             return self._order_outputs(score_table(self._get_model(), rows.X, _options.resolve_threads(self)))
+
         coef = np.atleast_2d(self.coef_)
         # A loaded model has no weights beyond the last feature seen in training.
         matrix = rows.X[:, : coef.shape[1]] if rows.X.shape[1] > coef.shape[1] else rows.X
@@ -305,9 +316,11 @@ class LinearModel(BaseEstimator):
             raise TypeError("predict_contributions needs an X in memory; pass X.compute(), or one partition at a time")
         if model.recipe is None:
             raise ValueError("the model was fitted on a matrix, whose columns contribute their values times coef_")
+
         table = _validation.validate_features(self, X)
         if len(table) == 0:
             raise ValueError("X has no rows; expected at least one to explain")
+
         parts = split_table_scores(model, table, _options.resolve_threads(self))
         ordered = {name: self._order_outputs(part) for name, part in parts.items()}
         return {name: part.ravel() if part.shape[1] == 1 else part for name, part in ordered.items()}
@@ -361,11 +374,13 @@ class LinearModel(BaseEstimator):
         if loss is None:
             kind, other = ("classes", "Classifier") if len(model.labels) else ("numbers", "Regressor")
             raise ValueError(f"{path}: the model predicts {kind}; use Hogwild{other}.load")
+
         estimator = cls(loss, fit_intercept=model.intercept is not None)
         if model.recipe and not model.recipe.is_for_text:
             _validation.record_columns(estimator, [column.name for column in model.recipe.input_columns])
         elif model.array_columns >= max(1, model.n_features):
             estimator.n_features_in_ = model.array_columns
+
         estimator._set_loaded_model(model, read_feature_names(weights_csv) if weights_csv else {})
         return estimator
 

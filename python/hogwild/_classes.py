@@ -24,11 +24,14 @@ def find_classes(y: np.ndarray) -> np.ndarray:
             return np.array(sorted(values), dtype=object)
         if any(not isinstance(value, str | Number | np.bool_) or value != value for value in values):
             raise ValueError("y has missing values, or others that are neither strings nor numbers; drop those rows")
+
+    # Booleans and integers are always valid classes.
     if y.dtype.kind in "biu" and len(y):
         classes = np.unique(np.concatenate([np.unique(block) for block in iterate_blocks(y)]))
         # scikit-learn would search all of y again, only to warn if most of its values are distinct.
         if 2 * len(classes) <= len(y):
             return classes
+
     check_classification_targets(y)
     return np.unique(y)
 
@@ -59,10 +62,14 @@ class ClassEncoding:
         """Create the encoding of sorted distinct `classes`. Raise ValueError if there are fewer than two."""
         if len(classes) < 2:
             raise ValueError(f"training needs at least two classes, but got only 1 class: {classes}")
+
+        # Numbers that are exact in float32 serve as their own labels.
         if classes.dtype.kind in "iuf":
             labels = classes.astype(np.float32)
             if np.all((np.abs(labels) < _MIN_INEXACT_LABEL) & (labels == classes)):
                 return cls(classes, labels)
+
+        # Other classes get the labels 1, 2, … in the order of their names.
         names = [str(int(value) if classes.dtype.kind == "f" else value) for value in classes]
         label_of_name = {name: index + 1 for index, name in enumerate(sorted(names))}
         return cls(classes, np.array([label_of_name[name] for name in names], np.float32), tuple(label_of_name))
@@ -72,8 +79,11 @@ class ClassEncoding:
         """Create the encoding of the classes in a model file."""
         labels = np.sort(model.labels)
         if not model.label_names:
+            if np.all(labels % 1 == 0):
+                return cls(labels.astype(int), labels)
             # The detour through text turns the float32 nearest to 0.1 into 0.1.
-            return cls(labels.astype(int) if np.all(labels % 1 == 0) else labels.astype(str).astype(float), labels)
+            return cls(labels.astype(str).astype(float), labels)
+
         classes = _parse_names([model.label_names[int(label) - 1] for label in labels])
         order = classes.argsort()
         return cls(classes[order], labels[order], model.label_names)
@@ -81,11 +91,13 @@ class ClassEncoding:
     def find_indices(self, y: np.ndarray) -> np.ndarray:
         """Return the index in `classes` of each element of y. Raise ValueError if one is not a class."""
         if y.dtype.kind in "biuf" and self.classes.dtype.kind in "biuf":
+            # Leaving out the last class keeps the index in range for a value above all classes.
             indices = np.searchsorted(self.classes[:-1], y)
             indices[self.classes[indices] != y] = -1
         else:
             index_of_class = {value: index for index, value in enumerate(self.classes.tolist())}
             indices = np.array([index_of_class.get(value, -1) for value in y.tolist()], dtype=np.intp)
+
         if np.any(indices < 0):
             raise ValueError(
                 f"y has classes that the first call did not name, such as {y[indices < 0].tolist()[0]!r}; "
@@ -97,20 +109,22 @@ class ClassEncoding:
         """Return the label of each element of y. Raise ValueError if one is not a class."""
         return self.encode_and_count(y)[0]
 
-    def encode_and_count(self, y: np.ndarray, weights: np.ndarray | None = None) -> tuple[np.ndarray, np.ndarray]:
-        """Return the result of encode(), and the total of the rows' `weights` in each class. None counts the rows."""
+    def encode_and_count(
+        self, y: np.ndarray, sample_weights: np.ndarray | None = None
+    ) -> tuple[np.ndarray, np.ndarray]:
+        """Return the result of encode(), and the total sample weight of each class. By default, each row counts 1."""
         labels, totals = np.empty(len(y), self.labels.dtype), np.zeros(len(self.classes))
         for first in range(0, len(y), _ROWS_PER_BLOCK):
             rows = slice(first, first + _ROWS_PER_BLOCK)
             indices = self.find_indices(y[rows])
             labels[rows] = self.labels[indices]
-            totals += np.bincount(indices, None if weights is None else weights[rows], len(self.classes))
+            totals += np.bincount(indices, None if sample_weights is None else sample_weights[rows], len(self.classes))
         return labels, totals
 
     def convert_threshold(self, threshold: float, model: Model | None) -> float:
         """Convert a threshold for ``classes[1]`` to one for the positive label of `model`, or back.
 
-        Without a model, that is the larger label.
+        Without a model, the positive label is the larger one.
         """
         positive = self.labels.max() if model is None else model.labels[0]
         return threshold if positive == self.labels[-1] else 1 - threshold

@@ -179,9 +179,12 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
             raise ValueError(
                 "a multi-label model can be trained further only by the program; see `hogwild train --init`"
             )
-        if initial_model is not None and initial_model.threshold:  # the parameter replaces it, even if it is None
+
+        # The parameter `threshold` replaces the threshold of the initial model, even if the parameter is None.
+        if initial_model is not None and initial_model.threshold:
             initial_model = initial_model.with_fields(threshold=None)
-        labels, totals = self._encoding.encode_and_count(y, rows.weights)
+
+        labels, totals = self._encoding.encode_and_count(y, rows.sample_weights)
         options = [*options, *make_class_options(self, self._encoding, totals, initial_model)]
         return self._train(replace(rows, labels=labels), options, initial_model)
 
@@ -235,6 +238,7 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         is_binary = len(self.coef_) == 1
         if label not in classes and not (is_binary and label is None):
             raise ValueError(f"label={label!r}; expected one of the classes {classes}")
+
         if is_binary:
             return self._name_weights(-self.coef_[0] if label == classes[0] else self.coef_[0])
         return self._name_weights(self.coef_[classes.index(label)])
@@ -276,10 +280,15 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
     def _choose_classes(self, scores: np.ndarray) -> np.ndarray:
         """Return the prediction for each row of `scores`, which has the shape (n_samples, n_outputs)."""
         if threshold := self._model.threshold:
-            scores = self._to_log_odds(scores)[:, 1:] - logit(self._encoding.convert_threshold(threshold, self._model))
+            # probability > threshold is equivalent to log-odds − logit(threshold) > 0.
+            second_class_threshold = self._encoding.convert_threshold(threshold, self._model)
+            scores = self._to_log_odds(scores)[:, 1:] - logit(second_class_threshold)
+
         if self._model.is_multilabel:
             return (scores > 0).astype(int)
-        return self.classes_[(scores[:, 0] > 0).astype(int) if scores.shape[1] == 1 else scores.argmax(axis=1)]
+        if scores.shape[1] == 1:
+            return self.classes_[(scores[:, 0] > 0).astype(int)]
+        return self.classes_[scores.argmax(axis=1)]
 
     @available_if(_has_probabilities)
     @per_partition
@@ -376,17 +385,22 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         if is_dask(X):
             reject_distributed_groups(groups)
             return import_dask_engine().fit(self, X, y, sample_weight)
+
         initial_model = self._get_model() if self.warm_start and self.__sklearn_is_fitted__() else None
         rows, y = self._validate_rows(X, y, sample_weight, groups, reset=initial_model is None)
-        classes, options = find_classes(y), self._make_fit_options(initial_model)
+        classes = find_classes(y)
+        options = self._make_fit_options(initial_model)
+
         if initial_model is None:
             self._set_classes(ClassEncoding.from_classes(classes))
         elif classes.tolist() != self.classes_.tolist():
             raise ValueError(
                 f"warm_start needs the same classes: the classes were {self.classes_}, but y has {classes}"
             )
-        else:  # X may repeat the rows of the previous fit, so the old model gets only a tenth of the weight of X
+        else:
+            # X may repeat the rows of the previous fit, so the old model counts only as much as a tenth of X.
             options += [f"--forget={1 + len(y) // 10}", "--force"]
+
         warn_if_unconverged(self._train_classes(rows, y, options, initial_model))
         return self
 
@@ -436,5 +450,6 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         rows, y = self._validate_rows(X, y, sample_weight, groups, reset=initial_model is None)
         if initial_model is None:
             self._set_classes(ClassEncoding.from_classes(find_classes(y if classes is None else np.asarray(classes))))
+
         self._train_classes(rows, y, self._make_partial_fit_options(initial_model, force), initial_model)
         return self

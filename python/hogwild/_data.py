@@ -32,7 +32,7 @@ class Rows:
         its values. A table comes from _frames.to_arrow().
     labels : ndarray of shape (n_samples,) or None
         Numeric class labels (see ClassEncoding) or regression targets. None for prediction.
-    weights : ndarray of shape (n_samples,) or None
+    sample_weights : ndarray of shape (n_samples,) or None
         Positive sample weights. None means that all are 1.
     label_name : str
         Name of the label column in a new recipe.
@@ -44,7 +44,7 @@ class Rows:
 
     X: Any
     labels: np.ndarray | None = None
-    weights: np.ndarray | None = None
+    sample_weights: np.ndarray | None = None
     label_name: str = "label"
     groups: np.ndarray | None = None
     group_column: str | None = None
@@ -89,10 +89,12 @@ def open_rows(
     parts = iter(parts)
     first = next(parts)
     matrices = [] if first.is_table else [first, *parts]
+
     if _are_dense(matrices):
         with _open_arrays(matrices, create_file) as data:
             yield data
         return
+
     with (create_file or create_memory_file)() as file:
         if matrices:
             options = []
@@ -107,14 +109,35 @@ def open_rows(
 
 # ── Matrices ──
 
+# A block of a row file should have about a megabyte, and an entry takes 8 bytes.
 _ENTRIES_PER_BLOCK = 1 << 17
 _ROW_FILE_HEADER = struct.Struct("<8sIH2BQ4I")
+_NO_CHECKSUM = bytes(8)
+
+
+class _RowFileHeader(NamedTuple):
+    """The fields of `_ROW_FILE_HEADER`, which docs/reference/formats.md describes."""
+
+    magic: bytes = b"\x89HWD\r\n\x1a\n"
+    version: int = 13
+    has_checksums: bool = False
+    has_sample_weights: bool = False
+    has_groups: bool = False
+    encoding_id: int = 0
+    array_columns: int = 0
+    block_count: int = 0
+    name_count: int = 0
+    name_bytes: int = 0
 
 
 def _are_dense(parts: list[Rows]) -> bool:
-    """Return True if all `parts` are arrays, and some value is not 0. Only a row file has an explicit 0, or groups."""
+    """Return True if `parts` can go to the program in NumPy's format.
+
+    That format has no groups. A matrix of zeros also needs a row file, which can store an explicit 0.
+    """
     if any(sparse.issparse(part.X) or part.groups is not None for part in parts):
         return False
+    # The first row usually decides, which saves a pass over the array.
     return any(part.X[:1].any() or part.X.any() for part in parts)
 
 
@@ -128,21 +151,24 @@ def _open_arrays(parts: list[Rows], create_file: Callable[[], BinaryIO] | None) 
             write_npy(file, arrays, dtype)
             return file
 
+        # The program takes a list of files: X, the labels, and any sample weights.
         matrices = [part.X for part in parts]
         files = [write_file(matrices) if create_file else stack.enter_context(stream_npy(matrices))]
         files.append(write_file([part.labels for part in parts], "<f8"))
-        if any(part.weights is not None for part in parts):
-            files.append(write_file([_get_weights(part) for part in parts]))
+        if any(part.sample_weights is not None for part in parts):
+            files.append(write_file([_get_sample_weights(part) for part in parts]))
+
         try:
             yield ProgramInput(",".join(map(get_path, files)), [], [file.fileno() for file in files], False)
         except ValueError:
-            for X in matrices:  # if that was the cause, scikit-learn's message is the familiar one
+            # If the program has failed because X is not finite, raise scikit-learn's familiar error instead.
+            for X in matrices:
                 assert_all_finite(X, input_name="X")
             raise
 
 
-def _get_weights(rows: Rows) -> np.ndarray:
-    return np.ones(rows.X.shape[0], np.float32) if rows.weights is None else rows.weights
+def _get_sample_weights(rows: Rows) -> np.ndarray:
+    return np.ones(rows.X.shape[0], np.float32) if rows.sample_weights is None else rows.sample_weights
 
 
 def _concatenate_matrices(parts: list[Rows]) -> Rows:
@@ -150,8 +176,8 @@ def _concatenate_matrices(parts: list[Rows]) -> Rows:
         return parts[0]
     matrices = [part.X for part in parts]
     X = sparse.vstack(matrices, format="csr") if any(map(sparse.issparse, matrices)) else np.concatenate(matrices)
-    weights = [_get_weights(part) for part in parts]
-    return Rows(X, np.concatenate([part.labels for part in parts]), np.concatenate(weights))
+    sample_weights = [_get_sample_weights(part) for part in parts]
+    return Rows(X, np.concatenate([part.labels for part in parts]), np.concatenate(sample_weights))
 
 
 def write_row_file(file: BinaryIO, rows: Rows) -> None:
@@ -159,42 +185,51 @@ def write_row_file(file: BinaryIO, rows: Rows) -> None:
     X = sparse.csr_matrix(rows.X.astype(np.float32, copy=False))
     if X.nnz == 0 and X.shape[0] > 0:  # the program needs at least one entry, even to fit only the intercept
         X = sparse.csr_matrix(([0.0], ([0], [0])), shape=X.shape)
-    cuts = np.searchsorted(X.indptr, np.arange(0, X.nnz, _ENTRIES_PER_BLOCK))
-    bounds = np.union1d(cuts, [0, X.shape[0]]).tolist()
-    has_weights = rows.weights is not None and bool(np.any(rows.weights != 1))
-    has_groups = rows.groups is not None
-    sizes = np.zeros((len(bounds) - 1, 3), "<u4")
-    header = _ROW_FILE_HEADER.pack(b"\x89HWD\r\n\x1a\n", 13, False, has_weights, has_groups, 0, 0, len(sizes), 0, 0)
-    no_checksum = bytes(8)
-    file.write(header + sizes.tobytes() + no_checksum)
-    for index, (first, last) in enumerate(pairwise(bounds)):
-        entries = slice(X.indptr[first], X.indptr[last])
-        sizes[index, :2] = last - first, entries.stop - entries.start
-        for array, dtype in (
-            (np.diff(X.indptr[first : last + 1]), "<u4"),
-            (X.indices[entries], "<u4"),
-            (X.data[entries], "<f4"),
-            (rows.labels[first:last], "<f8"),
-            (rows.weights[first:last] if has_weights else [], "<f4"),
-            (rows.groups[first:last] if has_groups else [], "<u4"),
-        ):
-            file.write(np.ascontiguousarray(array, dtype).data)
-        file.write(no_checksum)
-    file.seek(len(header))
-    file.write(sizes.tobytes())
+
+    # A block consists of whole rows. The file lists the rows, the entries and the further labels (none) of each block.
+    first_rows = np.searchsorted(X.indptr, np.arange(0, X.nnz, _ENTRIES_PER_BLOCK))
+    bounds = np.union1d(first_rows, [0, X.shape[0]]).tolist()
+    block_sizes = [(end - first, X.indptr[end] - X.indptr[first], 0) for first, end in pairwise(bounds)]
+
+    header = _RowFileHeader(
+        has_sample_weights=rows.sample_weights is not None and bool(np.any(rows.sample_weights != 1)),
+        has_groups=rows.groups is not None,
+        block_count=len(block_sizes),
+    )
+    file.write(_ROW_FILE_HEADER.pack(*header) + np.array(block_sizes, "<u4").tobytes() + _NO_CHECKSUM)
+
+    def write_array(array: np.ndarray, dtype: str) -> None:
+        file.write(np.ascontiguousarray(array, dtype).data)
+
+    for first, end in pairwise(bounds):
+        row_lengths = np.diff(X.indptr[first : end + 1])
+        entries = slice(X.indptr[first], X.indptr[end])
+        write_array(row_lengths, "<u4")
+        write_array(X.indices[entries], "<u4")
+        write_array(X.data[entries], "<f4")
+        write_array(rows.labels[first:end], "<f8")
+        if header.has_sample_weights:
+            write_array(rows.sample_weights[first:end], "<f4")
+        if header.has_groups:
+            write_array(rows.groups[first:end], "<u4")
+        file.write(_NO_CHECKSUM)
     file.flush()
 
 
 def read_hashed_names(row_file: bytes) -> dict[int, str]:
     """Return the names of the hashed features in a row file, by zero-based feature."""
-    *_, blocks, count, name_bytes = _ROW_FILE_HEADER.unpack_from(row_file)
-    start = _ROW_FILE_HEADER.size + 12 * blocks
-    names = row_file[start + 8 * count :][:name_bytes].decode(errors="replace").split("\0")
-    return dict(zip(np.frombuffer(row_file, "<u4", count, start).tolist(), names))
+    header = _RowFileHeader(*_ROW_FILE_HEADER.unpack_from(row_file))
+    features_start = _ROW_FILE_HEADER.size + 12 * header.block_count  # three 32-bit sizes per block
+    names_start = features_start + 8 * header.name_count  # a 32-bit feature and a 32-bit column per name
+
+    features = np.frombuffer(row_file, "<u4", header.name_count, features_start).tolist()
+    names = row_file[names_start : names_start + header.name_bytes].decode(errors="replace").split("\0")
+    return dict(zip(features, names))
 
 
 # ── Tables ──
 
+_FRAME_FILE_MAGIC = b"\x89HWT\r\n\x1a\n"
 _BATCH_BYTES = 1 << 20
 _MIN_BATCH_ROWS, _MAX_BATCH_ROWS = 256, 1 << 17
 
@@ -204,7 +239,7 @@ class _Layout(NamedTuple):
 
     label: str
     kinds: dict[str, str | None]
-    weight: str | None
+    weight_column: str | None
     options: list[str]
     is_label_first: bool = False
 
@@ -213,24 +248,28 @@ def _plan_recipe(rows: Rows, column_kinds: Mapping[str, str]) -> _Layout:
     """Return the layout from which the program fits a new recipe."""
     kinds = {name: "group" if name == rows.group_column else column_kinds.get(name) for name in rows.X.column_names}
     label = make_unique_name(rows.label_name, list(kinds))
-    weight = None if rows.weights is None else make_unique_name("sample_weight", [*kinds, label])
-    declared = kinds | ({weight: "weight"} if weight else {})
+    weight_column = None if rows.sample_weights is None else make_unique_name("sample_weight", [*kinds, label])
+
+    declared = kinds | ({weight_column: "weight"} if weight_column else {})
     options = [f"--columns={escape_commas(name)}={kind}" for name, kind in declared.items() if kind]
-    return _Layout(label, kinds, weight, ["--from=csv", f"--label={label}", *options])
+    return _Layout(label, kinds, weight_column, ["--from=csv", f"--label={label}", *options])
 
 
 def _follow_recipe(rows: Rows, recipe: Recipe) -> _Layout:
     """Return the layout that `recipe` expects."""
     if recipe.is_for_text:
-        if rows.weights is not None:
+        if rows.sample_weights is not None:
             raise ValueError("a model that was trained on lines of text does not support sample_weight")
-        return _Layout("label", {"text": "text"}, None, ["--from=text"], is_label_first=True)
-    assert rows.weights is None or recipe.weight_column, "the program would ignore the sample weights"
+        return _Layout(
+            label="label", kinds={"text": "text"}, weight_column=None, options=["--from=text"], is_label_first=True
+        )
+
+    assert rows.sample_weights is None or recipe.weight_column, "the program would ignore the sample weights"
     kinds: dict[str, str | None] = {c.name: c.kind for c in recipe.input_columns if c.kind != "ignored"}
     kinds |= {column.name: None for column in recipe.update_columns if column.name in rows.X.column_names}
-    weight = None if rows.weights is None else recipe.weight_column
+    weight_column = None if rows.sample_weights is None else recipe.weight_column
     label = recipe.label or make_unique_name("label", [column.name for column in recipe.columns])
-    return _Layout(label, kinds, weight, ["--from=csv", f"--decimal={',' if recipe.has_decimal_comma else '.'}"])
+    return _Layout(label, kinds, weight_column, ["--from=csv", f"--decimal={',' if recipe.has_decimal_comma else '.'}"])
 
 
 def _has_infinity(column: Any) -> bool:
@@ -256,8 +295,9 @@ def _arrange_columns(rows: Rows, layout: _Layout) -> Any:
         if kind not in ("categorical", "ignored") and _has_infinity(column):
             raise ValueError(f"column {name!r} of X contains infinity; replace it with a number or with NaN")
         columns[name] = absent if kind == "ignored" else column
-    if layout.weight:
-        columns[layout.weight] = pyarrow.array(rows.weights)
+
+    if layout.weight_column:
+        columns[layout.weight_column] = pyarrow.array(rows.sample_weights)
     label = {layout.label: absent if rows.labels is None else pyarrow.array(rows.labels)}
     return pyarrow.table(label | columns if layout.is_label_first else columns | label)
 
@@ -267,13 +307,15 @@ def _write_frame_file(file: BinaryIO, parts: Iterable[Rows], layout: _Layout) ->
     import_pyarrow()
     from ._arrow import Field, encode_batch, find_writer_type
 
-    file.write(b"\x89HWT\r\n\x1a\n")
+    file.write(_FRAME_FILE_MAGIC)
     for rows in parts:
         table = _arrange_columns(rows, layout)
         fields = [Field.create(field.name, field.type, find_writer_type(field.type)) for field in table.schema]
-        step = int(np.clip(_BATCH_BYTES * len(table) // max(1, table.nbytes), _MIN_BATCH_ROWS, _MAX_BATCH_ROWS))
-        for first in range(0, len(table), step):
-            for batch in table.slice(first, step).combine_chunks().to_batches():
+
+        fitting_rows = _BATCH_BYTES * len(table) // max(1, table.nbytes)
+        batch_rows = int(np.clip(fitting_rows, _MIN_BATCH_ROWS, _MAX_BATCH_ROWS))
+        for first in range(0, len(table), batch_rows):
+            for batch in table.slice(first, batch_rows).combine_chunks().to_batches():
                 encoded = encode_batch(len(batch), fields, batch.columns)
                 file.write(struct.pack("<Q", sum(map(len, encoded))))
                 file.writelines(encoded)

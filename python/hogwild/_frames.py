@@ -89,8 +89,9 @@ def name_positions(n_columns: int) -> list[str]:
 
 
 def has_missing_values(X: Any) -> bool:
-    """Return True if the array or sparse matrix X has a NaN. Only a table can take it to the program."""
+    """Return True if the array or sparse matrix X has a NaN. The program accepts missing values only in a table."""
     values = X.data if sparse.issparse(X) else X
+    # min() propagates NaN, and needs no temporary array.
     return values.dtype.kind == "f" and bool(np.isnan(values.min(initial=0)))
 
 
@@ -152,6 +153,7 @@ def array_to_arrow(X: Any, names: Sequence[str]) -> Any:
             f"a sparse X of the shape {X.shape} is too large for a model with missing values or curves; "
             "fill the values in, and leave splines=False and auto_features=False"
         )
+
     values = X.toarray() if sparse.issparse(X) else np.asarray(X, dtype=None if hasattr(X, "dtype") else object)
     if values.ndim != 2 or values.shape[1] != len(names):
         raise ValueError(f"X has the shape {values.shape}, but the model was trained on {len(names)} columns")
@@ -168,7 +170,9 @@ def _convert_series(series: Any) -> Any:
         if isinstance(categories.dtype, pandas.IntervalDtype | pandas.PeriodDtype):
             categories = categories.astype(object).map(str).astype("string")
         dictionary = pyarrow.chunked_array([_convert_series(categories)]).combine_chunks()
+        # pandas gives a missing value the code -1.
         return pyarrow.DictionaryArray.from_arrays(pyarrow.array(codes, mask=codes < 0), dictionary)
+
     if isinstance(series.dtype, pandas.PeriodDtype):
         series = series.dt.to_timestamp()
     if isinstance(series.dtype, pandas.SparseDtype):

@@ -52,12 +52,19 @@ class HogwildWarning(UserWarning):
 
 
 def describe_event(event: dict, columns: Sequence[str]) -> str:
-    """Return the reason and the hint of an event in Python's terms. `columns` names those of a matrix, or is empty."""
+    """Return the reason and the hint of an event in Python's terms.
+
+    `columns` has the names of the columns of a matrix, or is empty.
+    """
     fields = [event.get(f"{key}_parts", [{"text": event[key]}]) for key in ("reason", "hint") if key in event]
     return "; ".join(_join_parts(parts, columns) for parts in fields)
 
 
 def _join_parts(parts: list[dict], columns: Sequence[str]) -> str:
+    """Join the parts of a message of the program, and translate the parts that are specific to its command line.
+
+    Each part has its original `text`. Further keys mark a part as an option, a feature, a file or a line.
+    """
     message = ""
     for part, following in zip(parts, [*parts[1:], {"text": ""}]):
         match part:
@@ -73,9 +80,11 @@ def _join_parts(parts: list[dict], columns: Sequence[str]) -> str:
             case {"feature": id_}:
                 is_named = 0 < id_ <= len(columns)
                 message += f'column "{columns[id_ - 1]}"' if is_named else f"the column with index {id_ - 1}"
-            # Places in the files that this package writes mean nothing to its caller.
+
+            # The caller has never seen the files that this package writes, so their paths and lines are left out.
             case {"file": path} if path.startswith("/dev/fd/"):
-                message = message.rstrip() if following["text"].startswith(":") else message + "X"
+                is_prefix = following["text"].startswith(":")  # as in "FILE: reason"
+                message = message.rstrip() if is_prefix else message + "X"
             case {"line": _}:
                 message = message.removesuffix(" in ") if message.endswith(" in ") else message + "a row"
             case _:
@@ -99,6 +108,7 @@ def warn(message: str, category: type[Warning] = HogwildWarning) -> None:
     if (messages := _collected_warnings.get()) is not None:
         messages.append(message)
         return
+
     frame: FrameType | None = sys._getframe()
     level = 1
     internal = (os.path.dirname(__file__) + os.sep, contextlib.__file__)  # the package uses context managers

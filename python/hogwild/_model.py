@@ -75,20 +75,19 @@ class Model:
         self.link = fields["link"]
         self.labels = fields["labels"]
         self.is_multilabel = fields["is_multilabel"]
+
         self.n_features = fields["feature_count"]
         self.features = fields["features"].astype(np.int64)
         n_outputs = len(self.labels) if self.is_multilabel or len(self.labels) > 2 else 1
         self.weights = fields["weights"].astype(np.float64, copy=False).reshape(-1, n_outputs)
         self.intercept = fields["intercepts"] if len(fields["intercepts"]) else None
+
         self.threshold = fields["threshold"] and float(fields["threshold"])
         self.recipe = fields["recipe"] and Recipe(fields["recipe"])
         self.settings = fields["objective"] and Settings.from_fields(fields["objective"])
         self.class_names = tuple(map(unquote, fields["class_names"]))
         self.array_columns = fields["array_columns"]
-        expansion = self.recipe and fields["state"] and fields["state"]["expansion"]
-        self.has_term_penalties = bool(expansion) and (
-            expansion["head_size"] == len(expansion["spreads"]) or len(expansion["penalty_scales"]) > 0
-        )
+        self.has_term_penalties = _has_term_penalties(fields)
 
     def __reduce__(self):
         return Model, (self.content,)
@@ -123,6 +122,7 @@ class Model:
             return self
         if self.recipe is None:
             return self.with_fields(class_names=list(map(escape, names)))
+
         # The program reads the class weights of a table model by name.
         numbers = [str(number + 1) for number in range(len(names or self.label_names))]
         renamed = dict(zip(self.label_names or numbers, names or numbers))
@@ -150,30 +150,52 @@ class Model:
             features = self.list_coefficient_features(n_columns)
             coef = np.zeros((self.weights.shape[1], len(features)))
             coef[:, np.searchsorted(features, self.features)] = self.weights.T
+
+        # Undo the standardization: w·(x − mean)/deviation = coef·x − coef·mean, where coef = w/deviation.
         means, deviations = self._get_scales()
         coef[:, : len(means)] /= deviations
-        return coef, (0.0 if self.intercept is None else self.intercept) - coef[:, : len(means)] @ means
+        intercept = 0.0 if self.intercept is None else self.intercept
+        return coef, intercept - coef[:, : len(means)] @ means
 
     def with_coefficients(self, coef: np.ndarray, intercept: np.ndarray) -> "Model":
         """Return the model for which `to_coefficients` gives `coef` and `intercept`."""
-        features = self.list_coefficient_features(coef.shape[1])
+        # Standardize the numbers: coef·x = w·(x − mean)/deviation + coef·mean, where w = coef·deviation.
         means, deviations = self._get_scales()
         weights = coef.T.astype(np.float64)
         intercept = intercept + means @ weights[: len(means)]
         weights[: len(means)] *= deviations[:, np.newaxis]
+
+        # The file lists only the features that have a nonzero weight.
         is_used = weights.any(axis=1)
-        has_trained_weights = np.array_equal(coef, self.to_coefficients(coef.shape[1])[0])
-        return self.with_fields(
-            feature_count=max(self.n_features, int(features[is_used].max(initial=-1)) + 1),
-            features=features[is_used].astype("<u4"),
-            weights=weights[is_used].astype("<f8"),
-            intercepts=np.asarray(intercept if self.intercept is not None or intercept.any() else [], "<f8"),
-            **({} if has_trained_weights else {"term_means": None, "column_shares": None}),
-        )
+        features = self.list_coefficient_features(coef.shape[1])[is_used]
+        has_intercept = self.intercept is not None or intercept.any()
+        fields = {
+            "feature_count": max(self.n_features, int(features.max(initial=-1)) + 1),
+            "features": features.astype("<u4"),
+            "weights": weights[is_used].astype("<f8"),
+            "intercepts": np.asarray(intercept if has_intercept else [], "<f8"),
+        }
+
+        # The statistics of the terms hold only for the trained weights.
+        trained_coef, _ = self.to_coefficients(coef.shape[1])
+        if not np.array_equal(coef, trained_coef):
+            fields |= {"term_means": None, "column_shares": None}
+        return self.with_fields(**fields)
 
     def _get_scales(self) -> tuple[np.ndarray, np.ndarray]:
         """Return the means and the deviations that the recipe standardizes the first features with."""
         return self.recipe.scales if self.recipe else (np.zeros(0), np.ones(0))
+
+
+def _has_term_penalties(fields: dict[str, Any]) -> bool:
+    """Return `Model.has_term_penalties` for the `fields` of a model file."""
+    # The state for updates has a second-order expansion of the loss. Its head covers all parameters of a small model.
+    expansion = fields["recipe"] and fields["state"] and fields["state"]["expansion"]
+    if not expansion:
+        return False
+
+    is_small_model = expansion["head_size"] == len(expansion["spreads"])
+    return is_small_model or len(expansion["penalty_scales"]) > 0
 
 
 def _rename_classes(class_weights: str, renamed: Mapping[str, str]) -> str:

@@ -34,7 +34,11 @@ def write_npy(file: BinaryIO, arrays: Sequence[np.ndarray], dtype: str = "<f4") 
 @contextmanager
 def stream_npy(arrays: Sequence[np.ndarray]) -> Iterator[BinaryIO]:
     """Yield a pipe from which one subprocess can read the result of write_npy(), while a thread writes it."""
-    errors: list[Exception] = []
+    read_end, write_end = os.pipe()
+    with suppress(OSError):  # a smaller pipe is only slower
+        fcntl.fcntl(write_end, fcntl.F_SETPIPE_SZ, _BLOCK_BYTES)
+
+    errors: list[Exception] = []  # carries an exception of the writer to the calling thread
 
     def write() -> None:
         try:
@@ -43,15 +47,13 @@ def stream_npy(arrays: Sequence[np.ndarray]) -> Iterator[BinaryIO]:
         except Exception as error:
             errors.append(error)
 
-    read_end, write_end = os.pipe()
-    with suppress(OSError):  # a smaller pipe is only slower
-        fcntl.fcntl(write_end, fcntl.F_SETPIPE_SZ, _BLOCK_BYTES)
     writer = threading.Thread(target=write, name="hogwild-rows", daemon=True)
     writer.start()
     try:
         with open(read_end, "rb") as pipe:
             yield pipe
     finally:
+        # The read end is closed by now, which ends a writer that still waits for a reader.
         writer.join()
         if errors:
             raise errors[0]

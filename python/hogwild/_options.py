@@ -121,14 +121,17 @@ def _resolve_l1_ratio(estimator: Any) -> float:
 
 
 def resolve_alpha(estimator: Any, initial_model: Model | None = None) -> float | None:
-    """Return the alpha to train with, or None if the program chooses it. `initial_model` settles an automatic one."""
+    """Return the alpha to train with, or None if the program chooses it.
+
+    With ``alpha="auto"``, the alpha of `initial_model` is kept if it has a single one.
+    """
     if estimator.penalty is None:
         return 0
     if estimator.alpha != "auto":
         return estimator.alpha
     if _resolve_l1_ratio(estimator) > 0:
         return _DEFAULT_L1_ALPHA
-    if initial_model is None or initial_model.has_term_penalties:  # one alpha would replace them
+    if initial_model is None or initial_model.has_term_penalties:  # one alpha would replace the terms' own penalties
         return None
     return initial_model.alpha or None
 
@@ -143,11 +146,13 @@ def make_learning_options(
     """
     l1_ratio = _resolve_l1_ratio(estimator)
     l2 = "auto" if alpha is None else repr(float(alpha * (1 - l1_ratio)))
+    l1 = 0.0 if alpha is None else float(alpha * l1_ratio)
+
     options = [
         f"--loss={estimator._losses[estimator.loss]}",
         f"--solver={solver or estimator.solver}",
         f"--lambda={l2}",
-        f"--l1={0.0 if alpha is None else float(alpha * l1_ratio)!r}",
+        f"--l1={l1!r}",
         f"--bias={'true' if estimator.fit_intercept else 'false'}",
         f"--min-count={int(min_count or estimator.min_count)}",
         f"--seed={check_random_state(estimator.random_state).randint(2**31)}",
@@ -204,11 +209,15 @@ def make_class_options(
         if len(encoding.classes) != 2 or estimator.loss != "log_loss":
             raise ValueError(f'threshold={estimator.threshold!r} needs two classes and loss="log_loss"')
         options.append(f"--threshold={encoding.convert_threshold(estimator.threshold, initial_model)}")
+
     # The program keeps the class weights of an initial model, unless flags replace them.
     had_class_weights = initial_model and initial_model.settings and initial_model.settings.class_weights
     if estimator.class_weight is not None or had_class_weights:
-        weights = _compute_class_weights(estimator.class_weight, encoding.classes.tolist(), totals)
-        options += [f"--class-weight={label}={w or _MIN_CLASS_WEIGHT}" for label, w in zip(encoding.labels, weights)]
+        class_weights = _compute_class_weights(estimator.class_weight, encoding.classes.tolist(), totals)
+        for label, class_weight in zip(encoding.labels, class_weights):
+            options.append(f"--class-weight={label}={class_weight or _MIN_CLASS_WEIGHT}")
+
+    # The program cannot find a class that has no rows, and an initial model already knows all classes.
     if initial_model is None and not totals.all():
         options.append(make_labels_option(encoding))
     return options
@@ -220,10 +229,14 @@ def make_labels_option(encoding: ClassEncoding) -> str:
 
 
 def _compute_class_weights(class_weight: Mapping | str | None, classes: list, totals: np.ndarray) -> list[float]:
+    """Return the class weight of each of `classes`, whose total sample weights are `totals`."""
     if class_weight == "balanced":
+        # As in scikit-learn: the total of all classes / (the number of classes with rows × the total of this class).
         return [float(totals.sum() / (np.count_nonzero(totals) * total)) if total else 1.0 for total in totals]
-    weights = class_weight if isinstance(class_weight, Mapping) else {}
-    unknown = [key for key in weights if key not in classes]
-    if unknown and not all(value in weights for value in classes):  # a fold may lack a class that has a weight
+
+    # An unknown key is a mistake, unless all classes have a key too: a fold of a cross-validation may lack a class.
+    given = class_weight if isinstance(class_weight, Mapping) else {}
+    unknown = [key for key in given if key not in classes]
+    if unknown and not all(value in given for value in classes):
         raise ValueError(f"class_weight names {unknown[0]!r}, which is not among the classes {classes}")
-    return [float(weights.get(value, 1)) for value in classes]
+    return [float(given.get(value, 1)) for value in classes]

@@ -21,7 +21,6 @@ import re
 import socket
 import struct
 import threading
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
@@ -35,6 +34,7 @@ from pyarrow import fs
 
 from ._arrow import Field, WriterType, encode_batch, find_writer_type
 
+# The types of the frames of a response. The last three report errors; see _classify().
 _DATA, _END, _INVALID, _UNREADABLE, _INACCESSIBLE = range(5)
 
 _MIB = 1 << 20
@@ -72,6 +72,7 @@ class FileError(Exception):
 
 @contextmanager
 def _blame(name: str) -> Iterator[None]:
+    """Wrap any exception of the block in a FileError for the file `name`."""
     try:
         yield
     except Exception as error:
@@ -102,6 +103,7 @@ class _ObservedFile:
 
 
 def _join(*fields: object) -> bytes:
+    """Return the content of a frame: `fields` as text, separated by zero bytes."""
     return os.fsencode("\0".join(map(str, fields)))
 
 
@@ -109,11 +111,14 @@ def _convert_periods(ordinals: pa.Array, frequency: str) -> pa.Array:
     """Return the starts of pandas' periods, as for a DataFrame."""
 
     def find_start(ordinal: int) -> int:
+        """Return the start of the period with this number, in seconds since 1970."""
         if frequency in _PERIOD_SECONDS:
-            return ordinal * _PERIOD_SECONDS[frequency][0] + _PERIOD_SECONDS[frequency][1]
+            length, origin = _PERIOD_SECONDS[frequency]
+            return ordinal * length + origin
         years, month = divmod(ordinal * _PERIOD_MONTHS[frequency], 12)
         return (datetime.date(1970 + years, month + 1, 1) - datetime.date(1970, 1, 1)).days * 86_400
 
+    # Python is slow, so convert each distinct period only once.
     codes = ordinals.dictionary_encode()
     return pa.array(map(find_start, codes.dictionary.to_pylist()), pa.timestamp("s")).take(codes.indices)
 
@@ -123,37 +128,53 @@ class Column(NamedTuple):
 
     type_name: str
     field: Field | None  # None if the program cannot read it
-    restore: Callable[[pa.Array], pa.Array] = lambda array: array  # gives an array of pyarrow the type of `field`
+    restore: Callable[[pa.Array], pa.Array] = lambda array: array  # converts a decoded array to the type of `field`
+
+
+def _find_pandas_categories(metadata: dict[bytes, bytes]) -> set[str]:
+    """Return the names of the columns that pandas has marked as categorical in the `metadata` of a file."""
+    try:
+        columns = json.loads(metadata[b"pandas"])["columns"]
+        return {column["field_name"] for column in columns if column["pandas_type"] == "categorical"}
+    except (ValueError, KeyError, TypeError):  # these metadata are optional, and any program may write them
+        return set()
+
+
+def _describe_period_column(field: pa.Field) -> Column:
+    """Describe a column of pandas' periods, which the program reads as the times at which they start."""
+    frequency = json.loads(field.metadata[b"ARROW:extension:metadata"])["freq"]
+    if frequency not in _PERIOD_MONTHS | _PERIOD_SECONDS:
+        return Column(f"period[{frequency}]", field=None)
+
+    starts = Field.create(field.name, pa.timestamp("s"), WriterType.TIME)
+    return Column("period", starts, restore=lambda array: _convert_periods(array, frequency))
 
 
 def _describe_columns(parquet: pq.ParquetFile) -> dict[str, Column]:
-    """Return the columns of a file. pyarrow drops some of their meaning, which the metadata still have."""
+    """Return the columns of a file by name. The metadata supply the meaning that pyarrow's types have lost."""
     stored = {column.path: column for column in parquet.schema}
-    keys = parquet.metadata.metadata or {}
-    categories = set()
-    with suppress(ValueError, KeyError, TypeError):  # these metadata are optional, and any program may write them
-        described = json.loads(keys[b"pandas"])["columns"]
-        categories = {column["field_name"] for column in described if column["pandas_type"] == "categorical"}
+    metadata = parquet.metadata.metadata or {}
+    categories = _find_pandas_categories(metadata)
 
     def describe(field: pa.Field) -> Column:
-        name, type_, extension = field.name, field.type, field.metadata or {}
-        writer_type = find_writer_type(type_, may_be_id=True)
+        name, type_ = field.name, field.type
         if name in stored and stored[name].converted_type == "INTERVAL":
-            return Column("interval", None)
+            return Column("interval", field=None)
+
+        writer_type = find_writer_type(type_, may_be_id=True)
         if writer_type is None:
-            return Column(str(type_), None)
+            return Column(str(type_), field=None)
         if name in categories:
             writer_type = WriterType.CATEGORY
-        # Spark, Hive and Impala store instants like this. Only Arrow's own schema can say that they are local times.
-        if name in stored and stored[name].physical_type == "INT96" and b"ARROW:schema" not in keys:
+
+        # Spark, Hive and Impala store instants in UTC as INT96. Only Arrow's own schema can declare local times.
+        is_int96 = name in stored and stored[name].physical_type == "INT96"
+        if is_int96 and b"ARROW:schema" not in metadata:
             utc = pa.timestamp(type_.unit, "UTC")
-            return Column(str(utc), Field.create(name, utc, writer_type), lambda array: array.cast(utc))
-        if extension.get(b"ARROW:extension:name") == b"pandas.period":
-            frequency = json.loads(extension[b"ARROW:extension:metadata"])["freq"]
-            if frequency not in _PERIOD_MONTHS | _PERIOD_SECONDS:
-                return Column(f"period[{frequency}]", None)
-            starts = Field.create(name, pa.timestamp("s"), WriterType.TIME)
-            return Column("period", starts, lambda array: _convert_periods(array, frequency))
+            return Column(str(utc), Field.create(name, utc, writer_type), restore=lambda array: array.cast(utc))
+
+        if (field.metadata or {}).get(b"ARROW:extension:name") == b"pandas.period":
+            return _describe_period_column(field)
         return Column(str(type_), Field.create(name, type_, writer_type))
 
     return {field.name: describe(field) for field in parquet.schema_arrow}
@@ -168,9 +189,10 @@ class File:
             self.size, self.changed_ns = self._stat()
             with self._open(pq.ParquetFile) as source:
                 parquet = pq.ParquetFile(source, coerce_int96_timestamp_unit=_INT96_UNIT)
-                # The footer has the sizes and the ranges of the columns.
+                # Hashing the end of the file suffices, because the footer has the sizes and the ranges of the columns.
                 source.seek(max(0, source.size() - _HASHED_BYTES))
                 self.digest = hashlib.sha256(source.read()).digest()
+
             self.metadata = parquet.metadata
             self.columns = _describe_columns(parquet)
             self.rows = sum(self.metadata.row_group(i).num_rows for i in range(self.metadata.num_row_groups))
@@ -183,9 +205,10 @@ class File:
 
     @contextmanager
     def _open(self, decode: Callable[[pa.NativeFile], object]) -> Iterator[pa.NativeFile]:
-        """Open the file. pyarrow raises OSError for damaged content too, which this turns into ValueError.
+        """Open the file for a block that decodes it. Raise OSError if reading fails, and ValueError if it is damaged.
 
-        To tell the two apart, `decode` repeats the work on an observed file, which is too slow for every read.
+        pyarrow raises OSError in both cases. To tell them apart after a failure, `decode` repeats the work of the
+        block through a wrapper that records failed reads. That wrapper is too slow to use all the time.
         """
         with self._filesystem.open_input_file(self._path) as source:
             try:
@@ -220,7 +243,11 @@ class File:
             )
             yield from parquet.iter_batches(batch_rows, [group], columns, use_threads=False)
 
-        with _blame(self.name), self._open(lambda again: deque(decode(again), maxlen=0)) as source:
+        def decode_and_discard(source: pa.NativeFile) -> None:
+            for _ in decode(source):
+                pass
+
+        with _blame(self.name), self._open(decode_and_discard) as source:
             missing_rows = self.metadata.row_group(group).num_rows
             for batch in decode(source, pre_buffer=is_whole):
                 missing_rows -= len(batch)
@@ -270,6 +297,7 @@ class RowGroup(NamedTuple):
         for batch in self.file.read(self.number, needed, batch_rows, is_whole=share == 1):
             yield Chunk(self.file, self.first_row + done, batch)
             done += len(batch)
+            # After the last row, let File.read() finish, so that it checks the number of rows.
             if share * self.rows <= done < self.rows:
                 break
 
@@ -286,16 +314,20 @@ def _list_bucket(url: str) -> tuple[fs.FileSystem, list[str]]:
     """Expand the URL of a file, a directory or a pattern by the rules of list_files() in the program."""
     scheme, pattern = url.rstrip("/").split("://", 1)
     filesystem, _ = fs.FileSystem.from_uri(f"{scheme}://{pattern.split('/')[0]}")
-    root = re.sub(r"/[^/]*[*?[].*", "", pattern)
+    root = re.sub(r"/[^/]*[*?[].*", "", pattern)  # the directories before the first wildcard
     if root == pattern and filesystem.get_file_info(root).is_file:
         return filesystem, [url]
 
+    def matches(name: str, glob: str) -> bool:
+        """Match one component of a path. A hidden name, such as _SUCCESS, needs a glob that is hidden too."""
+        hidden = (".", "_")
+        return fnmatchcase(name, glob) and name.startswith(hidden) == glob.startswith(hidden)
+
     def is_selected(path: str) -> bool:
-        names, wanted = path.split("/"), pattern.split("/")
-        return len(names) >= len(wanted) and all(
-            fnmatchcase(name, glob) and name.startswith((".", "_")) == glob.startswith((".", "_"))
-            for name, glob in zip(names, wanted + ["*"] * len(names))
-        )
+        """Return True if the pattern matches `path`, or a directory above it."""
+        names, globs = path.split("/"), pattern.split("/")
+        extra_depth = len(names) - len(globs)
+        return extra_depth >= 0 and all(map(matches, names, globs + ["*"] * extra_depth))
 
     entries = filesystem.get_file_info(fs.FileSelector(root, allow_not_found=True, recursive=True))
     names = sorted(f"{scheme}://{entry.path}" for entry in entries if entry.is_file and is_selected(entry.path))
@@ -307,6 +339,7 @@ def _list_bucket(url: str) -> tuple[fs.FileSystem, list[str]]:
 def _reject_versioned_table(filesystem: fs.FileSystem, file: str) -> None:
     """Raise ValueError if the file is in a table that also keeps the files of its earlier versions."""
     path = PurePosixPath(file.split("://", 1)[1] if "://" in file else os.path.abspath(file))
+    # The table's directory is above those of its partitions, which have names such as year=2024.
     root = next(parent for parent in path.parents if "=" not in parent.name)
 
     def list_names(directory: PurePosixPath) -> list[str]:
@@ -315,7 +348,7 @@ def _reject_versioned_table(filesystem: fs.FileSystem, file: str) -> None:
         except OSError as error:
             if _classify(error) == _UNREADABLE:
                 raise
-            return []  # it may not exist, or the permissions may cover only the data
+            return []  # the directory may not exist, or the permissions may cover only the data
 
     formats = [_TABLE_LOGS[name] for name in list_names(root) if name in _TABLE_LOGS]
     if root.name == "data" and any(".metadata.json" in name for name in list_names(root.parent / "metadata")):
@@ -325,7 +358,10 @@ def _reject_versioned_table(filesystem: fs.FileSystem, file: str) -> None:
 
 
 def _take_ends(chunk: Chunk, share: float) -> list[Chunk]:
-    """Return a `share` of the rows of `chunk`, from its start and its end. The copies let its memory go."""
+    """Return a `share` of the rows of `chunk`, from its start and its end.
+
+    The rows are copied, because slices would keep the whole chunk in memory.
+    """
     count = math.ceil(share * len(chunk.batch) / 2)
     if 2 * count >= len(chunk.batch) or not chunk.batch.num_columns:
         return [chunk]
@@ -338,7 +374,10 @@ def _take_ends(chunk: Chunk, share: float) -> list[Chunk]:
 
 
 def _choose_sampled_groups(groups: list[RowGroup]) -> list[RowGroup]:
-    """Return evenly spaced `groups`, including the first and the last, and those of files with further types."""
+    """Return the row groups to sample: evenly spaced ones, including the first and the last.
+
+    If a file has a column or a type of a column that these groups lack, its first group is added.
+    """
     if len(groups) <= _SAMPLE_PLACES:
         return groups
     chosen = {(len(groups) - 1) * place // (_SAMPLE_PLACES - 1) for place in range(_SAMPLE_PLACES)}
@@ -348,49 +387,68 @@ def _choose_sampled_groups(groups: list[RowGroup]) -> list[RowGroup]:
 
     seen = set().union(*map(list_types, chosen))
     for index, group in enumerate(groups):
-        if group.first_row == 1 and len(chosen) < 2 * _SAMPLE_PLACES and not list_types(index) <= seen:
+        starts_file = group.first_row == 1
+        has_room = len(chosen) < 2 * _SAMPLE_PLACES
+        if starts_file and has_room and not list_types(index) <= seen:
             chosen.add(index)
             seen |= list_types(index)
     return [groups[index] for index in sorted(chosen)]
+
+
+def _open_files(paths: tuple[str, ...]) -> list[File]:
+    """Read the footers of local files, or of files in a bucket. A single URL may name a directory or a pattern."""
+    filesystem, names = _list_bucket(paths[0]) if "://" in paths[0] else (fs.LocalFileSystem(), paths)
+    if len(paths) > 1:  # an earlier reader has already listed the files
+        names = paths
+    _reject_versioned_table(filesystem, names[0])
+
+    with ThreadPoolExecutor(_CONCURRENT_FILES) as pool:
+        return list(pool.map(lambda name: File(filesystem, name), names))
+
+
+def _describe_column_problem(name: str, files: list[File]) -> str | None:
+    """Return a warning if the column `name` is unreadable or missing in some of the `files`."""
+    for file in files:
+        if name in file.columns and not file.columns[name].field:
+            return f'column "{name}" is not read, because it has the type {file.columns[name].type_name}'
+
+    lacking = [file.name for file in files if name not in file.columns and file.rows]
+    if not lacking:
+        return None
+    return (
+        f'column "{name}" is not in {len(lacking)} of {len(files)} files, such as {lacking[0]}; '
+        "its values count as missing there"
+    )
 
 
 class Table:
     """The files of one input. Each public method answers a request, and open() comes first."""
 
     def open(self, *paths: str) -> Frames:
-        """Read the footers. The table has the columns of all files, except the unnamed index that pandas stores."""
-        filesystem, names = _list_bucket(paths[0]) if "://" in paths[0] else (fs.LocalFileSystem(), paths)
-        if len(paths) > 1:  # the files that an earlier reader has listed
-            names = paths
-        _reject_versioned_table(filesystem, names[0])
-        with ThreadPoolExecutor(_CONCURRENT_FILES) as pool:
-            files = self._files = list(pool.map(lambda name: File(filesystem, name), names))
-        columns = {name: column for file in files for name, column in file.columns.items()}
-        self._absent = {
+        """Read the footers, and yield the columns, the files, the version with the segments, and any warnings."""
+        self._files = _open_files(paths)
+
+        # The table has the columns of all files, except the unnamed index that pandas stores. A column's null field
+        # stands in for it in a batch that lacks its values.
+        names = dict.fromkeys(name for file in self._files for name in file.columns)
+        self._null_fields = {
             name: Field.create(name, pa.null(), WriterType.UNKNOWN)
-            for name in columns
+            for name in names
             if not name.startswith("__index_level_")
         }
-        self._groups = [group for file in files for group in _list_row_groups(file)]
+
+        # A segment is one row group, or several if there are too many. A table without rows has one empty segment.
+        self._groups = [group for file in self._files for group in _list_row_groups(file)]
         step = len(self._groups) // _MAX_SEGMENTS + 1
         self._segments = [self._groups[first : first + step] for first in range(0, len(self._groups), step)] or [[]]
+        segment_bytes = [sum(group.stored_bytes for group in segment) for segment in self._segments]
 
-        yield self._encode(0, {}, {})
-        yield _join(*names)
-        yield _join(
-            *_compute_version(files),
-            *(sum(group.stored_bytes for group in segment) for segment in self._segments),
-        )
-        for name in self._absent:
-            if unread := [
-                file.columns[name] for file in files if name in file.columns and not file.columns[name].field
-            ]:
-                yield _join(f'column "{name}" is not read, because it has the type {unread[0].type_name}')
-            elif lacking := [file.name for file in files if name not in file.columns and file.rows]:
-                yield _join(
-                    f'column "{name}" is not in {len(lacking)} of {len(files)} files, such as {lacking[0]}; '
-                    "its values count as missing there"
-                )
+        yield self._encode(n_rows=0, columns={}, arrays={})
+        yield _join(*(file.name for file in self._files))
+        yield _join(*_compute_version(self._files), *segment_bytes)
+        for name in self._null_fields:
+            if warning := _describe_column_problem(name, self._files):
+                yield _join(warning)
 
     def version(self) -> Frames:
         """Look at the files again, so that the program can tell whether they have changed."""
@@ -402,12 +460,14 @@ class Table:
         needed = self._select(flags)
         is_complete = sum(group.text_bytes for group in self._groups) <= _MAX_COMPLETE_BYTES
         groups = self._groups if is_complete else _choose_sampled_groups(self._groups)
+
+        # Decode a share of each group, and keep a share of the decoded rows.
         total_bytes = max(1, sum(group.text_bytes for group in groups))
-        scanned = min(1.0, _MAX_SCANNED_BYTES / total_bytes)
-        kept = 1.0 if is_complete else _SAMPLE_BYTES / (scanned * total_bytes)
+        scanned_share = min(1.0, _MAX_SCANNED_BYTES / total_bytes)
+        kept_share = 1.0 if is_complete else _SAMPLE_BYTES / (scanned_share * total_bytes)
 
         def sample_group(group: RowGroup) -> list[Chunk]:
-            return [end for chunk in group.read(needed, scanned) for end in _take_ends(chunk, kept)]
+            return [end for chunk in group.read(needed, scanned_share) for end in _take_ends(chunk, kept_share)]
 
         yield _join(int(is_complete))
         with ThreadPoolExecutor(_CONCURRENT_FILES) as pool:
@@ -419,24 +479,31 @@ class Table:
         return self._encode_chunks(chunk for group in self._segments[int(segment)] for chunk in group.read(needed))
 
     def _select(self, flags: str) -> set[str]:
-        return {name for name, flag in zip(self._absent, flags, strict=True) if flag == "1"}
+        """Return the names of the needed columns. `flags` has a 1 or a 0 for each column of the table."""
+        return {name for name, flag in zip(self._null_fields, flags, strict=True) if flag == "1"}
 
     def _encode(self, n_rows: int, columns: dict[str, Column], arrays: dict[str, pa.Array]) -> bytes:
-        fields = [columns[name].field if name in arrays else absent for name, absent in self._absent.items()]
-        restored = (columns[name].restore(arrays[name]) if name in arrays else None for name in self._absent)
+        """Return a batch with all columns of the table, from the `columns` of one file and their decoded `arrays`."""
+        fields = [columns[name].field if name in arrays else null for name, null in self._null_fields.items()]
+        restored = (columns[name].restore(arrays[name]) if name in arrays else None for name in self._null_fields)
         return b"".join(encode_batch(n_rows, fields, restored))
 
     def _encode_chunks(self, chunks: Iterable[Chunk]) -> Frames:
         """Yield the frames of `chunks`. A table without rows still has a chunk, which shows its columns."""
         if not self._groups:
-            yield from (_join(self._files[0].name, 1, 0), self._encode(0, {}, {}))
+            yield _join(self._files[0].name, 1, 0)
+            yield self._encode(n_rows=0, columns={}, arrays={})
+
         for file, first_row, batch in chunks:
             with _blame(file.name):
                 encoded = self._encode(len(batch), file.columns, dict(zip(batch.schema.names, batch.columns)))
-            yield from (_join(file.name, first_row, len(batch)), encoded)
+            yield _join(file.name, first_row, len(batch))
+            yield encoded
 
 
 def _answer(table: Table, connection: socket.socket) -> None:
+    """Read one request from `connection`, call the method of `table` that it names, and send the frames or an error."""
+
     def send(frame_type: int, content: bytes) -> None:
         connection.sendall(struct.pack("QQ", frame_type, len(content)))
         connection.sendall(content)
@@ -456,7 +523,13 @@ def _answer(table: Table, connection: socket.socket) -> None:
 
 def serve() -> None:
     """Answer requests, each in its own thread, until the program ends."""
-    control, table = socket.socket(fileno=1), Table()
-    while descriptors := socket.recv_fds(control, 1, 1)[1]:
-        threading.Thread(target=_answer, args=(table, socket.socket(fileno=descriptors[0])), daemon=True).start()
-    os._exit(0)
+    # Standard output is a socket, on which the program passes the descriptor of a new connection for each request.
+    control = socket.socket(fileno=1)
+    table = Table()
+    while True:
+        _, descriptors, _, _ = socket.recv_fds(control, bufsize=1, maxfds=1)
+        if not descriptors:
+            os._exit(0)  # does not wait for threads that are still reading
+
+        connection = socket.socket(fileno=descriptors[0])
+        threading.Thread(target=_answer, args=(table, connection), daemon=True).start()

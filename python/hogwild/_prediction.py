@@ -23,6 +23,7 @@ def score_matrix(X: Any, coef: np.ndarray) -> np.ndarray:
     """
     if sparse.issparse(X):
         return X @ coef.T
+
     scores = [np.empty((0, len(coef)))]
     for block in iterate_blocks(X):
         with np.errstate(over="ignore"):
@@ -37,7 +38,7 @@ def score_matrix(X: Any, coef: np.ndarray) -> np.ndarray:
 def score_table(model: Model, table: Any, threads: int = 1) -> np.ndarray:
     """Return the scores of the rows of a ``pyarrow.Table``, with shape (n_samples, n_outputs).
 
-    `model` has a recipe, and no names for its labels. The program's warnings, as of unknown categories, are issued.
+    `model` must have a recipe, and no names for its labels. The program may warn, for example of unknown categories.
     """
     if len(table) == 0:
         return np.zeros((0, model.weights.shape[1]))
@@ -50,6 +51,8 @@ def split_table_scores(model: Model, table: Any, threads: int = 1) -> dict[str, 
         options = ["--contributions", f"--report={get_path(report)}"]
         numbers = _run_predict(model, table, threads, options, [report.fileno()])
         names = json.loads(Path(get_path(report)).read_bytes())["contributions"]
+
+    # Each row has the scores of all outputs, followed by the contributions to each output.
     n_outputs = model.weights.shape[1]
     rows = _reshape_rows(numbers, len(table), n_outputs * (1 + len(names)))
     contributions = rows[:, n_outputs:].reshape(len(table), n_outputs, len(names))

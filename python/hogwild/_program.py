@@ -73,7 +73,7 @@ class ProgramLog:
     """
 
     def __init__(self, columns: Sequence[str] = (), on_progress: Callable[[str], None] | None = None) -> None:
-        self.advice: str | None = None  # on how the final model could be better
+        self.advice: str | None = None  # the program's hint on how to get a better model
         self._columns, self._on_progress = columns, on_progress
         self._problems: list[str] = []
         self._has_failed = False
@@ -87,14 +87,18 @@ class ProgramLog:
                 self._problems.append(line.strip())
             else:
                 self.on_event(event, describe_event(event, self._columns))
+
         if code := process.wait():
             ending = f"was ended by signal {-code}" if code < 0 else f"exited with code {code}"
             message = "\n".join(dict.fromkeys(self._problems)) or f"hogwild {ending}"
-            raise (ValueError if code in _INVALID_INPUT_CODES else RuntimeError)(message)
+            error_type = ValueError if code in _INVALID_INPUT_CODES else RuntimeError
+            raise error_type(message)
 
     def on_event(self, event: dict, message: str) -> None:
         """Handle any event. `message` is empty unless it has a reason or a hint."""
         name = event["event"]
+
+        # The events of level 0 are those that the program shows at every log level: results and problems.
         if name == "evaluation" and self._on_progress and not event["exact_passes"]:
             self._on_progress(f"epoch {event['epoch']:.2f}, training loss {event.get('train_loss')}")
         elif name in _WARNING_EVENTS:

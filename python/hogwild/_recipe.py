@@ -15,7 +15,7 @@ from ._archive import escape
 
 NUMBER_KINDS = ("numeric", "date")
 _FEATURE_KINDS = (*NUMBER_KINDS, "categorical", "text")
-_CALENDAR_FEATURES = 24 + 7 + 12
+_CALENDAR_FEATURES = 24 + 7 + 12  # a date column has a feature for each hour, weekday and month
 
 
 class Column(NamedTuple):
@@ -25,7 +25,7 @@ class Column(NamedTuple):
     kind: str
     mean: float = 0.0
     deviation: float = 0.0
-    is_undecided: bool = False  # it is ignored only until an update brings the evidence
+    is_undecided: bool = False  # the column is ignored only until an update has enough values to decide its kind
 
 
 class Term(NamedTuple):
@@ -117,6 +117,8 @@ class Recipe:
             for index, column in enumerate(self.columns)
             if column.kind in _FEATURE_KINDS
         }
+
+        # A cross within one column, such as its bins, is not a term of its own.
         for index, (cross, factors) in enumerate(zip(self.fields["crosses"], self.crosses), len(self.columns)):
             columns = tuple(self.columns[factor["column"]].name for factor in cross["factors"])
             if columns[0] != columns[-1]:
@@ -125,17 +127,23 @@ class Recipe:
 
     def name_number_features(self) -> dict[int, str]:
         """Return the names of the numbers and of the parts of their curves, by zero-based feature."""
-        values = {column.name: feature for feature, column in enumerate(self.number_columns)}
-        names = {feature: name for name, feature in values.items()}
+        # The first features are the values of the numbers and dates.
+        value_features = {column.name: feature for feature, column in enumerate(self.number_columns)}
+        names = {feature: name for name, feature in value_features.items()}
 
-        first = 2 * len(values) + _CALENDAR_FEATURES * sum(column.kind == "date" for column in self.columns)
+        # Skip the values, their indicators of missing values, and the calendar features.
+        date_count = sum(column.kind == "date" for column in self.columns)
+        next_feature = 2 * len(value_features) + _CALENDAR_FEATURES * date_count
+
+        # The listed categories and the parts of the curves follow, column by column.
         for column, fields in zip(self.columns, self.fields["columns"]):
-            first += len(fields.get("categories", ()))
-            if len(knots := fields.get("knots", ())):
+            next_feature += len(fields.get("categories", ()))
+            knots = fields.get("knots", ())
+            if len(knots) > 0:
                 parts = ["ramp", *(f"peak at {knot:.12g}" for knot in knots[1:-1])]
-                names[values[column.name]] += "~line"
-                names |= {feature: f"{column.name}~{part}" for feature, part in enumerate(parts, first)}
-                first += len(parts)
+                names[value_features[column.name]] += "~line"
+                names |= {feature: f"{column.name}~{part}" for feature, part in enumerate(parts, next_feature)}
+                next_feature += len(parts)
         return names
 
     def _format_factor(self, factor: dict[str, Any]) -> str:

@@ -164,6 +164,7 @@ class HogwildRegressor(RegressorMixin, LinearModel):
         if is_dask(X):
             reject_distributed_groups(groups)
             return import_dask_engine().fit(self, X, y, sample_weight)
+
         rows, y = self._validate_rows(X, y, sample_weight, groups, reset=True)
         warn_if_unconverged(self._train(replace(rows, labels=y), self._make_fit_options()))
         return self

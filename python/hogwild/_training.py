@@ -80,27 +80,37 @@ def train(
         fds = [*data.fds]
 
         def share_file(content: bytes = b"") -> str:
+            """Create a file in memory that the program inherits, and return its path."""
             file = files.enter_context(create_memory_file(content))
             fds.append(file.fileno())
             return get_path(file)
 
         if join is None:
             command = ["train", f"--log-level={int(verbose)}"]
-            weights = {"weights-csv": "weights.csv"} if data.is_table else {}
-            for option, name in {"model": "model.bin", "report": "report.json", **weights}.items():
-                # The program would wait until a regular file is on the disk, which takes longer than a small fit.
+            outputs = {"model": "model.bin", "report": "report.json"}
+            if data.is_table:
+                outputs["weights-csv"] = "weights.csv"
+            for option, name in outputs.items():
+                # Link to a file in memory. The program would sync a regular file, which takes longer than a small fit.
                 os.symlink(share_file(), f"{directory}/{name}")
                 command.append(f"--{option}={directory}/{name}")
         else:
-            command = ["node", f"--join={join}", "--expect=1", f"--join-timeout={JOIN_TIMEOUT_S}s"]
-            command += [f"--out={directory}", "--http=127.0.0.1:0", "--log-level=2"]
-            command += [f"--key-file={key_file}", "--gossip=0.0.0.0:0"] if key_file else ["--gossip=127.0.0.1:0"]
-            if data.is_table:
-                command.append(f"--weights-csv={directory}/weights.csv")
+            command = _make_node_command(join, key_file, directory, data.is_table)
         if initial_model is not None:
             command.append(f"--init={share_file(initial_model.content)}")
+
         run_program([*command, *options, f"--train={data.path}", *data.options, "--exit-with-parent"], fds, log)
         return TrainingResult.read(directory, log.advice)
+
+
+def _make_node_command(join: str, key_file: str | os.PathLike | None, directory: str, is_table: bool) -> list[str]:
+    """Return the arguments for a node that brings a job to the cluster at `join`, and writes to `directory`."""
+    command = ["node", f"--join={join}", "--expect=1", f"--join-timeout={JOIN_TIMEOUT_S}s"]
+    command += [f"--out={directory}", "--http=127.0.0.1:0", "--log-level=2"]
+    command += [f"--key-file={key_file}", "--gossip=0.0.0.0:0"] if key_file else ["--gossip=127.0.0.1:0"]
+    if is_table:
+        command.append(f"--weights-csv={directory}/weights.csv")
+    return command
 
 
 def find_hashed_names(parts: Iterable[Rows], model: Model) -> dict[int, str]:
@@ -118,7 +128,7 @@ def find_hashed_names(parts: Iterable[Rows], model: Model) -> dict[int, str]:
 
 
 class _TrainingLog(ProgramLog):
-    """Also explains why a node cannot join its cluster, and warns of long waits."""
+    """A `ProgramLog` that also explains why a node cannot join its cluster, and warns of long waits."""
 
     _awaited: str | None = None
 

@@ -41,10 +41,14 @@ def record_columns(estimator: Any, labels: Sequence) -> None:
 def validate_rows(
     estimator: Any, X: Features, y: ArrayLike, sample_weight: ArrayLike | None, groups: ArrayLike | None, reset: bool
 ) -> tuple[Rows, np.ndarray]:
-    """Return the rows whose weight is not 0, without labels, and their y. With `reset`, record the columns of X."""
+    """Validate training data. Return the rows whose sample weight is not 0, without labels, and their y.
+
+    With `reset`, the columns of X are recorded for a new model. Otherwise X must fit the estimator's model.
+    """
     if y is None:
         raise ValueError(f"{type(estimator).__name__} requires y to be passed, but the target y is None")
     targets, label_name = validate_targets(y, is_regressor(estimator)), get_label_name(y)
+
     if not reset:
         X = validate_features(estimator, X, is_update=True)
         if isinstance(X, np.ndarray):
@@ -53,21 +57,25 @@ def validate_rows(
         X = _validate_new_table(estimator, _frames.as_frame(X))
     else:
         X = _validate_new_matrix(estimator, X)
+
     if X.shape[0] != len(targets):
         raise ValueError(f"X and y have inconsistent numbers of samples: {X.shape[0]} and {len(targets)}")
     if len(targets) == 0:
         raise ValueError("X has no rows")
-    weights = validate_weights(sample_weight, len(targets))
-    if weights is not None and not weights.any():
+
+    sample_weights = validate_sample_weights(sample_weight, len(targets))
+    if sample_weights is not None and not sample_weights.any():
         raise ValueError("sample_weight must have at least one weight that is not zero")
-    rows, targets = make_rows(X, targets, weights, label_name)
+    rows, targets = make_rows(X, targets, sample_weights, label_name)
     if groups is None:
         return rows, targets
+
     groups = np.asarray(groups)
     if groups.shape != (X.shape[0],):
         raise ValueError(f"groups has the shape {groups.shape}; expected ({X.shape[0]},)")
     recipe = None if reset else estimator._model.recipe
-    return _add_groups(rows, groups if weights is None else groups[weights != 0], recipe), targets
+    kept_groups = groups if sample_weights is None else groups[sample_weights != 0]
+    return _add_groups(rows, kept_groups, recipe), targets
 
 
 def _is_missing(value: Any) -> bool:
@@ -84,6 +92,8 @@ def _add_groups(rows: Rows, groups: np.ndarray, recipe: Recipe | None) -> Rows:
     numbers = np.unique(groups, return_inverse=True)[1]
     if not rows.is_table:
         return replace(rows, groups=numbers)
+
+    # A table carries the groups in a further column, which an update must name as the first fit did.
     if recipe is None:
         name = _frames.make_unique_name("group", rows.X.column_names)
     else:
@@ -96,7 +106,7 @@ def _add_groups(rows: Rows, groups: np.ndarray, recipe: Recipe | None) -> Rows:
 def _validate_matrix(estimator: Any, X: Features, reset: bool) -> Any:
     """Return X as a float32 CSR matrix, or as an array of numbers.
 
-    A NumPy array is not copied. Nor is it checked for infinity, which its reader can do without a pass of its own.
+    A NumPy array is neither copied nor checked for infinity. The code that reads it later checks it in the same pass.
     """
     if np.ma.is_masked(X):
         X = X.astype(np.float64).filled(np.nan)
@@ -108,21 +118,23 @@ def _validate_matrix(estimator: Any, X: Features, reset: bool) -> Any:
     return X
 
 
-def make_rows(X: Any, y: np.ndarray, weights: np.ndarray | None, label_name: str) -> tuple[Rows, np.ndarray]:
+def make_rows(X: Any, y: np.ndarray, sample_weights: np.ndarray | None, label_name: str) -> tuple[Rows, np.ndarray]:
     """Return the rows of a validated X whose weight is not 0, without labels, and their y."""
     if sparse.issparse(X) and not X.has_canonical_format:
         X = X.copy()
         X.sum_duplicates()
-    if weights is not None and not weights.all():
-        kept = np.flatnonzero(weights)
-        X, y, weights = X.take(kept) if _frames.is_table(X) else X[kept], y[kept], weights[kept]
-    return Rows(X, None, weights, label_name), y
+    if sample_weights is not None and not sample_weights.all():
+        kept = np.flatnonzero(sample_weights)
+        X = X.take(kept) if _frames.is_table(X) else X[kept]
+        y, sample_weights = y[kept], sample_weights[kept]
+    return Rows(X, None, sample_weights, label_name), y
 
 
 def validate_targets(y: ArrayLike, are_numbers: bool) -> np.ndarray:
     """Return y as a vector without NaN. If `are_numbers`, its dtype is float64."""
     if isinstance(y, str):
         raise ValueError(f"y={y!r}; expected the values of the target, such as X[{y!r}], and an X without that column")
+
     # scikit-learn would convert pandas' nullable integers and booleans to floats.
     targets = column_or_1d(y if sparse.issparse(y) else np.asarray(y), warn=True)
     if are_numbers:
@@ -142,21 +154,24 @@ def get_label_name(y: ArrayLike) -> str:
     return _frames.to_name(name) if isinstance(name, str) and any(map(str.isalpha, name)) else "label"
 
 
-def validate_weights(sample_weight: ArrayLike | None, n_samples: int) -> np.ndarray | None:
+def validate_sample_weights(sample_weight: ArrayLike | None, n_samples: int) -> np.ndarray | None:
     """Return the sample weights as a float32 vector, or None if there are none."""
     if sample_weight is None:
         return None
-    weights = np.full(n_samples, sample_weight) if np.isscalar(sample_weight) else sample_weight
-    weights = check_array(weights, ensure_2d=False, dtype=np.float32, input_name="sample_weight", ensure_min_samples=0)
-    if weights.shape != (n_samples,):
-        raise ValueError(f"sample_weight has the shape {weights.shape}; expected ({n_samples},)")
-    if np.any(weights < 0):
-        raise ValueError(f"sample_weight has negative values, such as {weights.min()}")
-    return weights
+    sample_weights = np.full(n_samples, sample_weight) if np.isscalar(sample_weight) else sample_weight
+    sample_weights = check_array(
+        sample_weights, ensure_2d=False, dtype=np.float32, input_name="sample_weight", ensure_min_samples=0
+    )
+    if sample_weights.shape != (n_samples,):
+        raise ValueError(f"sample_weight has the shape {sample_weights.shape}; expected ({n_samples},)")
+    if np.any(sample_weights < 0):
+        raise ValueError(f"sample_weight has negative values, such as {sample_weights.min()}")
+    return sample_weights
 
 
 def validate_column_parameters(estimator: Any, names: Sequence[str]) -> None:
     """Raise ValueError if `column_kinds` or `crosses` has a column that is not among `names`."""
+    # A factor such as "age@8" is valid if the part before the @ is a column, or else if its whole name is one.
     factors = [label for cross in estimator.crosses or () for label in cross]
     crossed = [label for label in factors if _frames.to_name(label).rsplit("@", 1)[0] not in names]
     for parameter, labels in ("column_kinds", estimator.column_kinds or ()), ("crosses", crossed):
@@ -168,14 +183,18 @@ def _validate_new_matrix(estimator: Any, X: Features) -> Any:
     """Record the columns of X, and return it as an array, a CSR matrix or a ``pyarrow.Table``."""
     if estimator.column_kinds or estimator.crosses:
         raise ValueError("column_kinds and crosses need a table as X, such as a pandas DataFrame")
-    if hasattr(X, "collect"):
+    if hasattr(X, "collect"):  # a lazy table, such as a LazyFrame of Polars
         raise TypeError(f"X is a {type(X).__name__}, whose rows are not in memory; expected a DataFrame or a matrix")
+
     try:
         X = _validate_matrix(estimator, X, reset=True)
     except ValueError as error:
-        if getattr(getattr(X, "dtype", None), "kind", "f") not in "OUS":
+        may_have_strings = getattr(getattr(X, "dtype", None), "kind", "f") in "OUS"
+        if not may_have_strings:
             raise
         raise ValueError(f"{error}; for categories or text, pass X as a DataFrame") from None
+
+    # Curves and missing values need a recipe, which only a table has.
     if has_curves(estimator) or _frames.has_missing_values(X):
         return _frames.array_to_arrow(X, _frames.name_positions(X.shape[1]))
     return X
@@ -188,6 +207,7 @@ def _validate_new_table(estimator: Any, frame: _frames.Frame) -> Any:
         raise ValueError(f"X has the shape {frame.shape}; expected at least one row and one column")
     validate_column_parameters(estimator, names)
     record_columns(estimator, _frames.get_labels(frame))
+
     if _frames.is_sparse_frame(frame) and not changes_columns(estimator):
         matrix = _validate_matrix(estimator, frame, reset=True)
         if not _frames.has_missing_values(matrix):
@@ -198,12 +218,16 @@ def _validate_new_table(estimator: Any, frame: _frames.Frame) -> Any:
 def validate_features(estimator: Any, X: Features, is_update: bool = False) -> Any:
     """Check X against the columns of a fitted estimator, and return it as a matrix or as a ``pyarrow.Table``."""
     model = estimator._model
+
+    # A model of a table selects the columns of a table by name.
     if _frames.is_table(X) and (names := estimator._list_used_columns()) is not None:
         frame = _frames.as_frame(X)
         if is_update:
             present = _frames.get_names(frame)
             names += [column.name for column in model.recipe.update_columns if column.name in present]
         return _frames.to_arrow(_frames.select_columns(frame, names))
+
+    # In all other cases, the columns count by position.
     if model.recipe:
         return _to_table(estimator, X, model.recipe)
     X = _validate_matrix(estimator, X, reset=False)

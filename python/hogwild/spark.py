@@ -191,23 +191,33 @@ class _HogwildModel(Model, _HogwildParams, MLReadable, MLWritable):
         """Return the columns that `transform` can add, by the name of the estimator's method."""
         raise NotImplementedError
 
+    def _find_used_features(self) -> FeatureColumns:
+        """Return the columns that prediction reads, which leaves out the ignored columns of a table."""
+        if not self._features.is_table:
+            return FeatureColumns((self.getFeaturesCol(),), is_table=False)
+        used = set(self._estimator._list_used_columns())
+        return FeatureColumns(tuple(name for name in self._features.names if to_name(name) in used), is_table=True)
+
     def _transform(self, dataset: DataFrame) -> DataFrame:
+        """Return `dataset` with a further column for each output whose name is not empty."""
         outputs = {method: field for method, field in self._list_outputs().items() if field.name}
         for field in outputs.values():
             if field.name in dataset.columns:
                 raise ValueError(f"the DataFrame already has a column {field.name!r}; drop or rename it")
         if "predict_proba" in outputs:
             self._estimator._warn_of_shifted_probabilities()
-        features = FeatureColumns((self.getFeaturesCol(),), is_table=False)
-        if self._features.is_table:
-            used = set(self._estimator._list_used_columns())
-            features = FeatureColumns(tuple(name for name in self._features.names if to_name(name) in used), True)
+
+        # The executors compute all outputs together, as one struct.
         compute = partial(_compute_outputs, self._estimator, list(outputs))
-        prediction = spark_engine.make_prediction(dataset, features, list(outputs.values()), compute)
+        prediction = spark_engine.make_prediction(dataset, self._find_used_features(), list(outputs.values()), compute)
+
+        # Unpack the struct. MLlib expects scores and probabilities as vectors.
         columns = []
         for field in outputs.values():
             column = prediction[field.name]
-            columns.append((array_to_vector(column) if field.dataType == _SCORES_TYPE else column).alias(field.name))
+            if field.dataType == _SCORES_TYPE:
+                column = array_to_vector(column)
+            columns.append(column.alias(field.name))
         return dataset.select("*", *columns)
 
 
@@ -215,10 +225,12 @@ def _compute_outputs(estimator: Any, methods: list[str], X: Any) -> list[pa.Arra
     """Return the result of each method as an Arrow array. The scores are computed only once."""
     if isinstance(estimator, HogwildRegressor):
         return [pa.array(estimator.predict(X)) for _ in methods]
+
     scores = estimator.decision_function(X)
     classes = estimator._choose_classes(scores[:, np.newaxis] if scores.ndim == 1 else scores)
     if scores.ndim == 1:  # Spark has a score for each of two classes
         scores = np.column_stack([-scores, scores])
+
     outputs = {
         "decision_function": _to_lists(scores),
         "predict_proba": _to_lists(expit(scores) if scores.shape[1] == 2 else softmax(scores, axis=1)),
@@ -228,6 +240,7 @@ def _compute_outputs(estimator: Any, methods: list[str], X: Any) -> list[pa.Arra
 
 
 def _to_lists(matrix: np.ndarray) -> pa.Array:
+    """Convert `matrix` to an Arrow array with one list per row."""
     return pa.ListArray.from_arrays(np.arange(0, matrix.size + 1, matrix.shape[1], dtype=np.int32), matrix.ravel())
 
 
@@ -268,6 +281,7 @@ class _ModelWriter(MLWriter):
 
     def saveImpl(self, path: str) -> None:
         DefaultParamsWriter.saveMetadata(self._model, path, self.sc)
+
         estimator, features = self._model._estimator, self._model._features
         state = {
             "columns": features.names,
@@ -277,6 +291,7 @@ class _ModelWriter(MLWriter):
             "epochs": estimator.n_iter_,
             "feature_names": list(estimator._feature_names.items()),
         }
+
         row = (bytearray(estimator._get_model().content), json.dumps(state))
         frame = self.sparkSession.createDataFrame([row], "model binary, state string")
         frame.coalesce(1).write.parquet(os.path.join(path, "data"))
@@ -290,18 +305,23 @@ class _ModelReader(MLReader):
         self._model_class = model_class
 
     def load(self, path: str) -> _HogwildModel:
+        """Restore the parameters of the model in `path`, and then its fitted scikit-learn estimator."""
         model = self._model_class()
         metadata = DefaultParamsReader.loadMetadata(path, self.sc, f"{__name__}.{self._model_class.__name__}")
         model._resetUid(metadata["uid"])
         DefaultParamsReader.getAndSetParams(model, metadata)
+
         row = self.sparkSession.read.parquet(os.path.join(path, "data")).first()
         state = json.loads(row.state)
         result = TrainingResult(
-            ModelFile(bytes(row.model)), {"result": {"epochs": state["epochs"]}}, dict(state["feature_names"])
+            model=ModelFile(bytes(row.model)),
+            report={"result": {"epochs": state["epochs"]}},
+            feature_names=dict(state["feature_names"]),
         )
         encoding = None
         if classes := state["classes"]:
             encoding = ClassEncoding.from_classes(np.array(classes, object if isinstance(classes[0], str) else None))
+
         model._estimator = model._make_sklearn_estimator()
         model._features = FeatureColumns(tuple(state["columns"]), state["is_table"])
         columns = state["columns" if state["is_table"] else "n_features"]
@@ -322,8 +342,10 @@ class _HogwildEstimator(Estimator, _HogwildParams, DefaultParamsReadable, Defaul
         self.setParams(**params)
 
     def _find_features(self, dataset: DataFrame, targets: list[str | None]) -> FeatureColumns:
+        """Return the columns of X. `targets` names the label and the sample weights, which an error must not suggest."""
         if self.isSet(self.featuresCols) and self.isSet(self.featuresCol):
             raise ValueError("set either featuresCol, for a column of vectors, or featuresCols, but not both")
+
         if self.isSet(self.featuresCols):
             names = self.getOrDefault(self.featuresCols)
         elif self.isSet(self.featuresCol) or self.getFeaturesCol() in dataset.columns:
@@ -333,6 +355,7 @@ class _HogwildEstimator(Estimator, _HogwildParams, DefaultParamsReadable, Defaul
                 "the DataFrame has no column 'features', so name the features, without any that the label was made "
                 f"from: featuresCols={[name for name in dataset.columns if name not in targets]}"
             )
+
         if not names or self.getLabelCol() in names:
             raise ValueError(f"the features are {names}; expected at least one column, and not the label")
         return FeatureColumns(tuple(names), is_table=True)
@@ -344,9 +367,13 @@ class _HogwildEstimator(Estimator, _HogwildParams, DefaultParamsReadable, Defaul
         label_type = spark_engine.get_type(dataset, label)
         if not isinstance(label_type, types.NumericType | types.StringType | types.BooleanType):
             raise TypeError(f"labelCol={label!r} has the type {label_type.simpleString()}; expected numbers or strings")
-        weight = (self.isSet(self.weightCol) and self.getWeightCol()) or None
-        estimator, features = self._make_sklearn_estimator(), self._find_features(dataset, [label, weight])
-        driver.fit(estimator, partial(spark_engine.run_tasks, estimator, dataset, features, label, weight, num_workers))
+
+        weight_column = (self.isSet(self.weightCol) and self.getWeightCol()) or None
+        estimator = self._make_sklearn_estimator()
+        features = self._find_features(dataset, [label, weight_column])
+        run_tasks = partial(spark_engine.run_tasks, estimator, dataset, features, label, weight_column, num_workers)
+        driver.fit(estimator, run_tasks)
+
         model = self._model_class(estimator, features)
         model._resetUid(self.uid)  # as in MLlib, so that a parameter map for the estimator applies to the model too
         return self._copyValues(model)

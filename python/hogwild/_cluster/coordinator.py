@@ -89,16 +89,19 @@ class Coordinator:
         self.plan: Plan | None = None
         self.summaries: list[ShardSummary] = []
         self.model: messages.Model | None = None
+
         self._shard_count = shard_count
         self._make_plan = make_plan
         self._send = send
         self._timeout = timeout
-        self._tasks: dict[int, _Task] = {}
+
+        self._tasks: dict[int, _Task] = {}  # by shard
         self._empty_shards: set[int] = set()
         self._dismissed_ids: set[str] = set()
         self._first_report_at: float | None = None
         self._has_reported_slots = False
-        self._run = 0
+
+        self._run = 0  # the number of the latest run, from 1
         self._failed_runs = 0
         self._has_run_begun = False
         self._has_run_lost_task = False
@@ -116,12 +119,14 @@ class Coordinator:
         if report.shard in self._empty_shards:
             self._dismiss(report.task)
             return
+
         if self._first_report_at is None:
             self._first_report_at = now
         task = self._tasks.get(report.shard)
         if task is None or task.id != report.task:
             task = self._add_task(report, now)
         task.last_seen, task.is_reported_missing = now, False
+
         self._handle_event(task, report.event)
         self._advance()
 
@@ -129,6 +134,12 @@ class Coordinator:
         """Raise a TimeoutError if a shard has been without a task for too long. Log a warning before that."""
         if self._first_report_at is None:
             return
+        self._check_silent_tasks(now)
+        if not self._have_all_started():
+            self._check_unstarted_tasks(waited_s=now - self._first_report_at)
+
+    def _check_silent_tasks(self, now: float) -> None:
+        """Warn once of each task that has fallen silent, and raise a TimeoutError if it stays silent."""
         for shard, task in self._tasks.items():
             if now - task.last_seen > self._timeout:
                 raise TimeoutError(
@@ -138,15 +149,16 @@ class Coordinator:
             if now - task.last_seen > _NOTICE_AFTER_S and not task.is_reported_missing:
                 task.is_reported_missing = True
                 logger.warning("shard %d is missing; waiting up to %g s for it", shard + 1, self._timeout)
-        if self._have_all_started():
-            return
+
+    def _check_unstarted_tasks(self, waited_s: float) -> None:
+        """Warn once that some tasks have not started, and raise a TimeoutError after the timeout."""
         started = f"only {len(self._tasks)} of {self._shard_count} training tasks have started"
-        if now - self._first_report_at > self._timeout:
+        if waited_s > self._timeout:
             raise TimeoutError(
                 f"{started} within {self._timeout:g} s, but all must run at the same time; the cluster has too few "
                 "free slots, so use fewer workers for the fit, or increase timeout"
             )
-        if now - self._first_report_at > _NOTICE_AFTER_S and not self._has_reported_slots:
+        if waited_s > _NOTICE_AFTER_S and not self._has_reported_slots:
             self._has_reported_slots = True
             logger.warning("%s; waiting up to %g s for free slots", started, self._timeout)
 
@@ -154,6 +166,7 @@ class Coordinator:
         return len(self._tasks) + len(self._empty_shards) == self._shard_count
 
     def _dismiss(self, task_id: str, is_replaced: bool = False) -> None:
+        """Tell a task to end, and ignore its further reports."""
         self._dismissed_ids.add(task_id)
         self._send(task_id, messages.Close(is_replaced))
 
@@ -175,6 +188,7 @@ class Coordinator:
         return any(node.has_model or node.has_entered_run for node in self._list_nodes())
 
     def _handle_event(self, task: _Task, event: messages.Event) -> None:
+        """Record what `event` says about `task` or its node. Raise the error of an event that ends the fit."""
         match event:
             case messages.Failed(error):
                 raise task.locate(error)
@@ -186,6 +200,8 @@ class Coordinator:
                 task.is_ready = True
             case messages.Heartbeat() | messages.Progress() | messages.Notice() | messages.Closed():
                 pass
+
+            # The remaining events come from a node, and carry the number of its run.
             case _ if task.node is None or event.run != self._run:
                 pass  # from an abandoned run
             case messages.Listening(address=address):
@@ -195,6 +211,7 @@ class Coordinator:
             case messages.Exited(error=None):
                 task.node.has_model = True
             case messages.Exited() if not any(node.has_model for node in self._list_nodes()):
+                # The failure of a node matters only as long as no other node has finished.
                 self._fail_run(task.locate(event.error), event.was_killed)
             case messages.Model():
                 self.model = event
@@ -203,9 +220,14 @@ class Coordinator:
         return [task.node for task in self._tasks.values() if task.node is not None]
 
     def _fail_run(self, error: Exception, was_killed: bool) -> None:
-        """Raise a node's `error`, unless a lost process may be its cause: a repeated task can bring other rows."""
+        """Abandon the run after a node's `error`, or raise the error if another run would fail in the same way.
+
+        Another run may succeed if the node was killed, or if a task was lost: the repeated task may have brought
+        different rows, which the old run refuses.
+        """
         if not (was_killed or self._has_run_lost_task):
             raise error
+
         reason = f"a node was killed, possibly for lack of memory: {error}" if was_killed else str(error)
         self._failed_runs += 1
         if self._failed_runs == MAX_FAILED_RUNS:
@@ -213,6 +235,7 @@ class Coordinator:
         self._abandon_run(reason)
 
     def _abandon_run(self, reason: str) -> None:
+        """Stop all nodes. Their tasks keep their rows, so that _advance() can begin another run."""
         logger.warning("%s; training starts again when all shards are ready", reason)
         self._has_run_begun = False
         for task in self._tasks.values():
@@ -225,17 +248,30 @@ class Coordinator:
         if not self._have_all_started():
             return
         tasks = [task for _, task in sorted(self._tasks.items())]
+
+        # The plan needs the summaries of all shards.
         if self.plan is None:
             if all(task.summary is not None for task in tasks):
                 self._prepare_tasks()
-        elif not self._has_run_begun:
+            return
+
+        # When all tasks have written their rows, a run begins with a single node.
+        if not self._has_run_begun:
             if all(task.is_ready for task in tasks):
                 self._run += 1
-                self._has_run_begun, self._has_run_lost_task = True, False
+                self._has_run_begun = True
+                self._has_run_lost_task = False
                 self._start_node(tasks[0], seeds=())
-        elif finished := [task for task in tasks if task.node is not None and task.node.has_model]:
+            return
+
+        finished = [task for task in tasks if task.node is not None and task.node.has_model]
+        if finished:
             self._request_model(finished)
-        elif seeds := tuple(node.address for node in self._list_nodes() if node.address is not None):
+            return
+
+        # The other nodes, including those of repeated tasks, start as soon as there is an address to join.
+        seeds = tuple(node.address for node in self._list_nodes() if node.address is not None)
+        if seeds:
             for task in tasks:
                 if task.is_ready and task.node is None:
                     self._start_node(task, seeds)
@@ -245,6 +281,7 @@ class Coordinator:
         self._empty_shards = {shard for shard, task in self._tasks.items() if task.summary.n_rows == 0}
         for shard in self._empty_shards:
             self._dismiss(self._tasks.pop(shard).id)
+
         self.summaries = [task.summary for _, task in sorted(self._tasks.items())]
         self.plan = self._make_plan(self.summaries)
         for task in self._tasks.values():
@@ -255,7 +292,9 @@ class Coordinator:
         self._send(task.id, messages.Start(self._run, seeds))
 
     def _request_model(self, finished: list[_Task]) -> None:
+        """Ask `finished` tasks for the model, until `_MODEL_SENDERS` of them are sending it."""
         idle = [task for task in finished if not task.node.is_sending_model]
-        for task in idle[: _MODEL_SENDERS - (len(finished) - len(idle))]:
+        sender_count = len(finished) - len(idle)
+        for task in idle[: _MODEL_SENDERS - sender_count]:
             task.node.is_sending_model = True
             self._send(task.id, messages.SendModel())

@@ -49,25 +49,32 @@ def _validate_features(X: Any, names: Collection[str] | None) -> Any:
 
 
 def _list_blocks(collection: Any) -> list:
+    """Return a delayed object for each partition of a Dask collection."""
     # Optimized one by one, X and y would no longer share their tasks. Their rows could then come in different orders.
     blocks = collection.to_delayed(optimize_graph=False)
     return blocks if isinstance(blocks, list) else blocks.ravel().tolist()
 
 
 def _align_column(X: Any, column: Any, name: str) -> Any:
-    """Return `column` with one block for each partition of X."""
+    """Return `column`, which is the argument `name`, as a Dask collection with one block for each partition of X."""
+    # Only an array can know the sizes of its blocks. Dask gives an unknown size as NaN.
     sizes = X.chunks[0] if isinstance(X, da.Array) and not np.isnan(X.shape[0]) else None
     if not dask.is_dask_collection(column):
         if sizes is None:
             raise TypeError(f"{name} must be a Dask Series or array with the partitions of X, such as a column of X")
         column = da.from_array(np.asarray(column), chunks=-1)
+
+    # Arrays are aligned by position.
     if sizes is not None and isinstance(column, da.Array) and not np.isnan(column.shape[0]):
         if column.shape[0] != X.shape[0]:
             raise ValueError(f"X has {X.shape[0]} rows, but {name} has {column.shape[0]}")
         column = column.rechunk({0: sizes})
+
+    # DataFrames are aligned by their divisions, which are the index values at the bounds of the partitions.
     if getattr(X, "known_divisions", False) and getattr(column, "known_divisions", False):
         if column.divisions != X.divisions:
             column = column.loc[X.divisions[0] : X.divisions[-1]].repartition(divisions=X.divisions, force=True)
+
     if column.npartitions != X.npartitions:
         raise ValueError(
             f"X has {X.npartitions} partitions, but {name} has {column.npartitions}; partition them in the same way"
@@ -77,10 +84,10 @@ def _align_column(X: Any, column: Any, name: str) -> Any:
 
 def _align_rows(X: Any, column: Any, name: str) -> Any:
     """Return a block of a column in the order of the rows of X. Unless both have an index, positions count."""
-    if not (isinstance(X, pd.DataFrame) and isinstance(column, pd.Series | pd.DataFrame)) or X.index.equals(
-        column.index
-    ):
+    both_have_index = isinstance(X, pd.DataFrame) and isinstance(column, pd.Series | pd.DataFrame)
+    if not both_have_index or X.index.equals(column.index):
         return column
+
     if not (X.index.is_unique and column.index.is_unique and X.index.isin(column.index).all()):
         raise ValueError(
             f"a partition of X has {len(X)} rows, but that of {name} has {len(column)} whose index does not match; "
@@ -94,18 +101,24 @@ def _to_scipy(block: Any) -> Any:
     return block.tocsr() if hasattr(block, "to_scipy_sparse") else block
 
 
-def _make_partition(X: Any, y: Any, weights: Any = None, *, labels: pd.Index | None) -> Partition:
+def _make_partition(X: Any, y: Any, sample_weights: Any = None, *, labels: pd.Index | None) -> Partition:
     X = _to_scipy(X) if labels is None else X.reindex(columns=labels)
-    return Partition(X, _align_rows(X, y, "y"), _align_rows(X, weights, "sample_weight"))
+    return Partition(X, _align_rows(X, y, "y"), _align_rows(X, sample_weights, "sample_weight"))
 
 
 def _list_partitions(X: Any, y: Any, sample_weight: Any, labels: pd.Index | None = None) -> list:
-    """Return a delayed `Partition` for each partition of X. It has the columns `labels`, empty if X lacks them."""
+    """Return a delayed `Partition` for each partition of X.
+
+    If column `labels` are given, each partition has these columns, and those that X lacks have no values.
+    """
     if y is None or isinstance(y, str):
         raise ValueError(f"y={y!r}; expected the values of the target, such as a column of the DataFrame")
-    columns, make = [X, _align_column(X, y, "y")], partial(_make_partition, labels=labels)
+
+    columns = [X, _align_column(X, y, "y")]
     if sample_weight is not None:
         columns.append(_align_column(X, sample_weight, "sample_weight"))
+
+    make = partial(_make_partition, labels=labels)
     if any(isinstance(column, da.Array) for column in columns):
         return [dask.delayed(make)(*blocks) for blocks in zip(*map(_list_blocks, columns))]
     # Optimized as one expression, X and y share their tasks, and Dask drops the columns that neither uses.
@@ -184,9 +197,12 @@ def _poll(queue: distributed.Queue) -> list:
 
 
 def _train_shard(partitions: list[Partition], shard: int, settings: TaskSettings, link_name: str) -> None:
+    """Run the task of `shard` on a Dask worker. Ask Dask to repeat the task if it loses contact with the driver."""
     worker = distributed.get_worker()
-    # This task mostly waits. Its thread must be free to recompute the partitions of a lost worker, and to run its task.
+    # This task mostly waits, so it leaves the worker's thread pool. The worker may need the slot to recompute the
+    # partitions of a lost worker, and to run the task of their shard.
     distributed.secede()
+
     with closing(_TaskLink(link_name)) as link:
         place = Worker(worker.address, worker.ip, worker.state.nthreads, worker.local_directory)
         ShardTask(shard, settings, place, link).run(lambda: partitions)
@@ -209,7 +225,7 @@ def _get_client() -> distributed.Client:
 def _raise_if_failed(futures: list[distributed.Future]) -> None:
     for future in futures:
         if future.status == "error":
-            future.result()
+            future.result()  # raises the error of the task
         if future.status == "cancelled":
             raise RuntimeError("Dask has cancelled the fit; it may have lost data that it cannot compute again")
 
@@ -230,11 +246,18 @@ def fit(estimator: Any, X: Any, y: Any, sample_weight: Any) -> Any:
 
 
 def _run_tasks(estimator: Any, X: Any, y: Any, sample_weight: Any, has_missing_values: bool) -> None:
-    labels, used, kinds = None, None, _options.resolve_column_kinds(estimator)
+    """Compute the partitions, submit a task to each worker that holds some, and coordinate the tasks to the end."""
+    # Dask need not compute the ignored columns of a DataFrame.
+    labels, used_names = None, None
     if isinstance(X, dd.DataFrame):
-        labels, used = X.columns, [name for name in _frames.get_names(X._meta) if kinds.get(name) != "ignored"]
-    X, client = _validate_features(X, used), _get_client()
-    partitions, tasks = client.compute(_list_partitions(X, y, sample_weight, labels)), []
+        kinds = _options.resolve_column_kinds(estimator)
+        labels = X.columns
+        used_names = [name for name in _frames.get_names(X._meta) if kinds.get(name) != "ignored"]
+    X = _validate_features(X, used_names)
+
+    client = _get_client()
+    partitions = client.compute(_list_partitions(X, y, sample_weight, labels))
+    tasks = []
     try:
         shards = _group_by_worker(client, partitions)
         settings = driver.make_task_settings(estimator, len(shards), has_missing_values)
@@ -243,10 +266,11 @@ def _run_tasks(estimator: Any, X: Any, y: Any, sample_weight: Any, has_missing_v
                 placement = {"workers": [worker], "allow_other_workers": True} if worker else {}
                 key = f"hogwild-shard-{uuid.uuid4().hex}"
                 tasks.append(client.submit(_train_shard, futures, shard, settings, link.name, key=key, **placement))
+
             label_name = _validation.get_label_name(y if isinstance(y, dd.Series) else None)
             driver.fit_shards(estimator, len(shards), labels, label_name, link, lambda: _raise_if_failed(tasks))
     finally:
-        for future in [*tasks, *partitions]:  # a traceback would keep them alive
+        for future in [*tasks, *partitions]:  # a traceback would keep the futures, and thus their data, alive
             future.release()
 
 
@@ -305,18 +329,22 @@ def _repair_graph(array: da.Array, futures: dict[Any, distributed.Future]) -> da
     the optimizer for arrays fails. The graph also has only the keys of `futures`, so their data would be released
     together with the DataFrame. Both faults occur in Dask 2026.11.
     """
-    graph, repaired = array.__dask_graph__(), {}
+    graph = array.__dask_graph__()
     if not isinstance(graph, HighLevelGraph):  # with the option array.query-planning
         return array
+
+    repaired = {}
     for name, layer in graph.layers.items():
         nodes = layer.items() if layer.is_materialized() else ()
         aliases = {key: node for key, node in nodes if isinstance(node, Alias)}
+        # Give each alias its own key, and add the futures that aliases refer to.
         repairs = {key: Alias(key, alias.target) for key, alias in aliases.items() if alias.key != key}
         repairs |= {alias.target: futures[alias.target] for alias in aliases.values() if alias.target in futures}
         if repairs:
             repaired[name] = MaterializedLayer({**layer, **repairs}, layer.annotations)
     if not repaired:
         return array
+
     graph = HighLevelGraph({**graph.layers, **repaired}, graph.dependencies)
     return da.Array(graph, array.name, array.chunks, meta=array._meta)
 
@@ -326,41 +354,58 @@ def predict(estimator: Any, method: str, X: Any) -> Any:
 
     One value per row of a DataFrame gives a Series with its index. All other results are arrays.
     """
-    frozen, X = _freeze(estimator), _validate_features(X, estimator._list_used_columns())
+    frozen = _freeze(estimator)
+    X = _validate_features(X, estimator._list_used_columns())
     empty = _make_empty_output(estimator, method)
+
     if isinstance(X, dd.DataFrame):
         meta = _predict_frame(X._meta, estimator, method)
         output = X.map_partitions(_predict_frame, frozen, method, meta=meta)
         return output if empty.ndim == 1 else _repair_graph(output.to_dask_array(), _find_futures(X))
+
     shape = {"drop_axis": 1} if empty.ndim == 1 else {"chunks": (X.chunks[0], empty.shape[1])}
     return _repair_graph(X, {}).map_blocks(_predict_block, frozen, method, meta=empty, dtype=empty.dtype, **shape)
 
 
 @_forward_warnings()
 def _measure_partition(partition: Partition, estimator: Any) -> tuple[float, float, float, float]:
-    """Return the total weight and the weighted error, and for regression the mean and the variance of y."""
-    X, y, weights = partition
+    """Return the total sample weight, the weighted sum of the errors, and the mean and the variance of y.
+
+    For a classifier, each wrong class is an error of 1, and the last two values are 0. Other errors are squared.
+    """
+    X, y, sample_weights = partition
     if X.shape[0] != len(y):
         raise ValueError(f"a partition of X has {X.shape[0]} rows, but that of y has {len(y)}")
-    weights = np.ones(len(y)) if weights is None else np.asarray(weights, float)
-    if not weights.any():
+    sample_weights = np.ones(len(y)) if sample_weights is None else np.asarray(sample_weights, float)
+    if not sample_weights.any():
         return 0.0, 0.0, 0.0, 0.0
+
     if is_classifier(estimator):
-        return weights.sum(), weights.sum() * (1 - estimator.score(X, y, weights)), 0.0, 0.0
+        return sample_weights.sum(), sample_weights.sum() * (1 - estimator.score(X, y, sample_weights)), 0.0, 0.0
+
     y = _validation.validate_targets(y, are_numbers=True)
-    mean = np.average(y, weights=weights)
-    return weights.sum(), weights @ (y - estimator.predict(X)) ** 2, mean, np.average((y - mean) ** 2, weights=weights)
+    mean = np.average(y, weights=sample_weights)
+    variance = np.average((y - mean) ** 2, weights=sample_weights)
+    squared_error = sample_weights @ (y - estimator.predict(X)) ** 2
+    return sample_weights.sum(), squared_error, mean, variance
 
 
 def score(estimator: Any, X: Any, y: Any, sample_weight: Any) -> float:
     """Return the accuracy or R². Only sums leave the workers."""
-    frozen, X = _freeze(estimator), _validate_features(X, estimator._list_used_columns())
+    frozen = _freeze(estimator)
+    X = _validate_features(X, estimator._list_used_columns())
     partitions = _list_partitions(X, y, sample_weight)
     measures = dask.compute(*(dask.delayed(_measure_partition)(partition, frozen) for partition in partitions))
-    weights, errors, means, variances = np.array(measures).T
-    if not weights.any():
+
+    sample_weights, errors, means, variances = np.array(measures).T
+    if not sample_weights.any():
         raise ValueError("X has no rows, or all have the weight 0")
     if is_classifier(estimator):
-        return float(1 - errors.sum() / weights.sum())
-    spread = weights @ (variances + (means - np.average(means, weights=weights)) ** 2)
-    return float(1 - errors.sum() / spread) if spread else float(not errors.any())
+        return float(1 - errors.sum() / sample_weights.sum())
+
+    # R² = 1 − squared error / total sum of squares. That total adds the variance within and between the partitions.
+    overall_mean = np.average(means, weights=sample_weights)
+    total_squares = sample_weights @ (variances + (means - overall_mean) ** 2)
+    if total_squares == 0:  # y is constant; the result follows scikit-learn's r2_score()
+        return 0.0 if errors.any() else 1.0
+    return float(1 - errors.sum() / total_squares)

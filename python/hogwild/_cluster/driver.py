@@ -30,6 +30,7 @@ def fit(estimator: Any, run_tasks: Callable[..., None]) -> Any:
         raise ValueError("join does not work with distributed data, whose workers are the cluster; use join=None")
     if getattr(estimator, "warm_start", False) and estimator.__sklearn_is_fitted__():
         raise ValueError("warm_start cannot continue a model on distributed data; use warm_start=False")
+
     vars(estimator).pop("_model", None)
     try:
         run_tasks(has_missing_values=False)
@@ -78,30 +79,28 @@ def fit_shards(
         Raises an exception if the engine has given up on a task.
     """
     coordinator = Coordinator(shard_count, partial(make_plan, estimator, label_name), link.send, estimator.timeout)
-    last_seen: dict[str, float] = {}  # of the tasks that have not closed
+    last_seen: dict[str, float] = {}  # the time of the last report of each task that has not closed
     workers_by_warning: dict[str, set[str]] = {}
     try:
         while coordinator.model is None:
             check_engine()
-            # Making the plan takes a while. Reports that arrive meanwhile must be read before silence counts.
+
+            # Handling a report can take long, if it leads to the plan. The timeout uses the time before that, so that
+            # tasks whose reports are still unread do not count as silent.
             checked_at = time.monotonic()
             for report in _receive(link, last_seen):
-                match report.event:
-                    case messages.Progress(line):
-                        print(line, flush=True)
-                    case messages.Notice(message, is_about_data=True):
-                        workers_by_warning.setdefault(message, set()).add(report.worker)
-                    case messages.Notice(message):
-                        logger.warning("%s (on the worker %s)", message, report.worker)
+                _relay_to_user(report, workers_by_warning)
                 if coordinator.model is None:
                     coordinator.handle(report, time.monotonic())
             if coordinator.model is None:
                 coordinator.check_timeout(checked_at)
     finally:
         _close_tasks(link, last_seen)
+
     plan, result = coordinator.plan, coordinator.model.result
     result = result._replace(feature_names=name_features(result.model, plan, coordinator.summaries))
     set_fitted_state(estimator, result, plan.encoding, plan.n_features if columns is None else columns)
+
     for message, workers in workers_by_warning.items():
         warn(f"{message} (on the worker {' and '.join(sorted(workers))})")
     warn_if_unconverged(result)
@@ -115,6 +114,17 @@ def set_fitted_state(
     if encoding is not None:
         estimator._set_classes(encoding)
     estimator._set_result(result)
+
+
+def _relay_to_user(report: messages.Report, workers_by_warning: dict[str, set[str]]) -> None:
+    """Show progress and problems of the cluster at once. Collect warnings about the data, which many workers repeat."""
+    match report.event:
+        case messages.Progress(line):
+            print(line, flush=True)
+        case messages.Notice(message, is_about_data=True):
+            workers_by_warning.setdefault(message, set()).add(report.worker)
+        case messages.Notice(message):
+            logger.warning("%s (on the worker %s)", message, report.worker)
 
 
 def _receive(link: messages.DriverLink, last_seen: dict[str, float]) -> list[messages.Report]:
@@ -135,6 +145,7 @@ def _close_tasks(link: messages.DriverLink, last_seen: dict[str, float]) -> None
         for task in last_seen.keys() - told:
             link.send(task, messages.Close())
             told.add(task)
+
         _receive(link, last_seen)
         now = time.monotonic()
         if now > deadline or all(now - seen > _MAX_SILENCE_S for seen in last_seen.values()):

@@ -13,7 +13,7 @@ from .._training import TrainingResult
 from . import messages
 from .plan import Plan
 
-_SIGNAL_EXIT_CODES = (130, 143)
+_SIGNAL_EXIT_CODES = (130, 143)  # 128 + SIGINT, 128 + SIGTERM
 _REFUSED_EXIT_CODE = 4
 
 
@@ -51,6 +51,8 @@ class Node(ProgramLog):
         super().__init__(on_progress=(lambda line: emit(messages.Progress(line))) if is_verbose else None)
         self._run, self._emit = start.run, emit
         self._is_closing = False
+
+        # The stack cleans up if the start fails. After a success, pop_all() leaves that to close().
         with ExitStack() as stack:
             self._directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="hogwild-", dir=directory)))
             arguments = ["node", "--shard", f"--train={data.path}", *data.options, *plan.options, *options]
@@ -65,6 +67,7 @@ class Node(ProgramLog):
                 "--log-level=2",
                 "--exit-with-parent",
             ]
+
             self._process = stack.enter_context(start_program(arguments, data.fds))
             self._reader = threading.Thread(target=self._follow_log, daemon=True)
             self._reader.start()
@@ -87,11 +90,13 @@ class Node(ProgramLog):
         return path
 
     def _follow_log(self) -> None:
+        """Emit the events of the node until it ends, and then `Exited`. This runs on the reader thread."""
         error = None
         try:
             self.follow(self._process)
         except (ValueError, RuntimeError) as failure:
             error = failure
+
         code = self._process.wait()
         if code == _REFUSED_EXIT_CODE:
             error = RuntimeError(f"the workers must reach each other on all TCP and UDP ports: {error}")

@@ -17,7 +17,7 @@ from .._model import Model
 from .._training import find_hashed_names, train
 from .summary import ShardSummary, pool_samples
 
-# The driver reports a missing shard first, because it knows the reason.
+# Nodes wait this much longer than the driver, which knows why a shard is missing and should report it first.
 _NODE_TIMEOUT_MARGIN_S = 5
 
 
@@ -57,6 +57,16 @@ def _choose_features(estimator: Any, sample: Rows, options: list[str]) -> list[s
         return _options.repeat_automatic_features(train(data, options).model.recipe)
 
 
+def _plan_classes(estimator: Any, summaries: list[ShardSummary]) -> tuple[ClassEncoding, list[str]]:
+    """Return the encoding of the classes of all shards, and the flags for these classes and their class weights."""
+    all_classes = np.concatenate([classes for summary in summaries for classes in summary.classes])
+    encoding = ClassEncoding.from_classes(find_classes(all_classes))
+
+    totals = np.array([[summary.class_totals[name] for name in encoding.classes.tolist()] for summary in summaries])
+    options = _options.make_class_options(estimator, encoding, totals.sum(axis=0))
+    return encoding, [*options, _options.make_labels_option(encoding)]
+
+
 def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) -> Plan:
     """Plan the fit of `estimator` on shards that all have rows. Raise ValueError if they cannot be trained on."""
     if not summaries:
@@ -68,21 +78,18 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
     if is_regressor(estimator):
         encoding, label_options = None, []
     else:
-        classes = np.concatenate([classes for summary in summaries for classes in summary.classes])
-        encoding = ClassEncoding.from_classes(find_classes(classes))
-        totals = np.array([[summary.class_totals[name] for name in encoding.classes.tolist()] for summary in summaries])
-        label_options = _options.make_class_options(estimator, encoding, totals.sum(axis=0))
-        label_options.append(_options.make_labels_option(encoding))
+        encoding, label_options = _plan_classes(estimator, summaries)
 
     epochs = _options.resolve_epochs(estimator)
     options = [*_options.make_learning_options(estimator, _options.resolve_alpha(estimator), epochs), *label_options]
-    kinds = _options.resolve_column_kinds(estimator)
-    if summaries[0].sample is not None:
+
+    is_table = summaries[0].sample is not None
+    if is_table:
         _validation.validate_column_parameters(estimator, summaries[0].sample.table.column_names)
         recipe_options = _options.make_recipe_options(estimator)
         if estimator.auto_features:
-            table, y, weights = pool_samples(summaries)
-            rows = Rows(table, encoding.encode(y) if encoding else y, weights, label_name)
+            table, y, sample_weights = pool_samples(summaries)
+            rows = Rows(table, encoding.encode(y) if encoding else y, sample_weights, label_name)
             recipe_options = _choose_features(estimator, rows, [*label_options, *recipe_options])
         options += recipe_options
     elif estimator.column_kinds or estimator.crosses:
@@ -93,7 +100,7 @@ def make_plan(estimator: Any, label_name: str, summaries: list[ShardSummary]) ->
         f"--join-timeout={math.ceil(estimator.timeout) + _NODE_TIMEOUT_MARGIN_S}s",
     ]
     key = base64.b64encode(secrets.token_bytes(32)) + b"\n"
-    return Plan(options, key, encoding, label_name, kinds, widths[0])
+    return Plan(options, key, encoding, label_name, _options.resolve_column_kinds(estimator), n_features=widths[0])
 
 
 def name_features(model: Model, plan: Plan, summaries: list[ShardSummary]) -> dict[int, str]:

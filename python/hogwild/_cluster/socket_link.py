@@ -167,17 +167,20 @@ class SocketDriverLink:
                 threading.Thread(target=self._read_reports, args=[connection], daemon=True).start()
 
     def _read_reports(self, connection: _Connection) -> None:
+        """Register the task behind a new connection, and queue its reports until the connection ends."""
         report = connection.receive(_MAX_FIRST_FRAME_BYTES)
         if not isinstance(report, Report) or report.task in self._outboxes:  # a stranger, or a replayed frame
             connection.close()
             return
+
         # A frozen worker blocks its socket, so each task gets a thread that writes to it.
         self._outboxes[report.task] = outbox = queue.SimpleQueue()
         threading.Thread(target=self._write_commands, args=[connection, outbox], daemon=True).start()
+
         while isinstance(report, Report):
             self._reports.put(report)
             report = connection.receive()
-        outbox.put(None)
+        outbox.put(None)  # ends the writer thread
 
     @staticmethod
     def _write_commands(connection: _Connection, outbox: queue.SimpleQueue) -> None:

@@ -59,7 +59,7 @@ class FeatureColumns:
 
     names: tuple[str, ...]
     is_table: bool
-    zone: str | None = None  # in which Spark shows timestamps
+    zone: str | None = None  # the time zone in which Spark shows timestamps
 
     def select(self, frame: DataFrame) -> list[Column]:
         """Return the expressions whose values `convert` expects. Raise an error if `frame` does not fit."""
@@ -71,6 +71,7 @@ class FeatureColumns:
                         "numbers, booleans, strings and dates, and featuresCol takes one column of vectors"
                     )
             return [get_column(name) for name in self.names]
+
         (name,) = self.names
         type_ = get_type(frame, name)
         if isinstance(type_, VectorUDT):
@@ -92,30 +93,41 @@ def _set_zone(column: pa.ChunkedArray, zone: str | None) -> pa.ChunkedArray:
 
 
 def _to_matrix(column: pa.ChunkedArray, name: str) -> np.ndarray | sparse.csr_matrix:
-    """Convert arrays, or vectors in Spark's layout of type, size, indices and values, to a matrix."""
+    """Convert a column of arrays or of Spark's vectors to a matrix, which is sparse if any row is sparse.
+
+    A vector is a struct. Its `type` is 0 if it is sparse, and it then has a `size` and `indices` beside its `values`.
+    """
     if column.null_count:
         raise ValueError(f"column {name!r} has rows that are null")
+
     is_vector = pa.types.is_struct(column.type)
     lists = pc.struct_field(column, "values") if is_vector else column
     lengths = pc.list_value_length(lists).to_numpy().astype(np.int64)
     values = pc.list_flatten(lists).to_numpy()
-    is_sparse = pc.struct_field(column, "type").to_numpy() == 0 if is_vector else np.zeros(len(lengths), bool)
-    sizes = (
-        np.where(is_sparse, pc.struct_field(column, "size").fill_null(0).to_numpy(), lengths) if is_vector else lengths
-    )
+
+    # Find the number of features of each row. A dense row stores a value for each feature.
+    if is_vector:
+        is_sparse = pc.struct_field(column, "type").to_numpy() == 0
+        sizes = np.where(is_sparse, pc.struct_field(column, "size").fill_null(0).to_numpy(), lengths)
+    else:
+        is_sparse = np.zeros(len(lengths), bool)
+        sizes = lengths
     if sizes.min() != sizes.max():
         raise ValueError(f"the rows of X have different numbers of features, such as {sizes.min()} and {sizes.max()}")
+
     if not is_sparse.any():
         return values.reshape(len(sizes), sizes[0])
+
+    # Number the values of every row 0, 1, 2, … as if it were dense, and then fill in the indices of the sparse rows.
     starts = np.append(0, lengths.cumsum())
-    indices = np.arange(len(values)) - np.repeat(starts[:-1], lengths)  # right for the dense rows
+    indices = np.arange(len(values)) - np.repeat(starts[:-1], lengths)
     sparse_indices = pc.struct_field(column, "indices").filter(pa.array(is_sparse))
     indices[np.repeat(is_sparse, lengths)] = pc.list_flatten(sparse_indices).to_numpy()
     return sparse.csr_matrix((values, indices, starts), shape=(len(sizes), sizes[0]))
 
 
 def _join_batches(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.Table]:
-    """Yield tables that have at least one row."""
+    """Join consecutive `batches` to tables of about `_TABLE_BYTES`. Each table has at least one row."""
     group, size = [], 0
     for batch in batches:
         if batch.num_rows > 0:
@@ -157,20 +169,24 @@ class _Spool:
         self._file.seek(0)
         count = len(self._features.names)
         for table in _join_batches(pa.ipc.open_stream(self._file)):
-            columns = table.columns
-            yield Partition(self._features.convert(columns[:count]), *(column.to_numpy() for column in columns[count:]))
+            X = self._features.convert(table.columns[:count])
+            y_and_sample_weights = [column.to_numpy() for column in table.columns[count:]]
+            yield Partition(X, *y_and_sample_weights)
 
 
 def _train_shard(
     batches: Iterator[pa.RecordBatch], features: FeatureColumns, settings: TaskSettings, endpoint: Endpoint
 ) -> Iterator[pa.RecordBatch]:
+    """Run the task of one shard on an executor. It yields no rows, but mapInArrow() needs a generator."""
     context = TaskContext.get()
     directory = os.environ.get("SPARK_LOCAL_DIRS", "").split(",")[0] or None
     with closing(SocketTaskLink(endpoint)) as link, tempfile.TemporaryFile(dir=directory) as file:
         worker = Worker(socket.gethostname(), link.host, context.cpus(), directory)
         task = ShardTask(context.partitionId(), settings, worker, link)
         task.run(partial(_Spool(file, features).fill, iter(batches)))
-    if task.is_replaced:  # after a success, Spark would not repeat this partition if its new task is lost too
+
+    # A replaced task must fail. If it succeeded, Spark would not repeat the partition when the new task is lost too.
+    if task.is_replaced:
         raise RuntimeError("a later attempt of this task has taken over its shard")
     yield from ()
 
@@ -219,7 +235,9 @@ def _count_slots(context: SparkContext) -> int:
 
 
 def _choose_worker_count(context: SparkContext) -> int:
-    if _count_slots(context) == 0:  # a new application has no executors yet, and a job waits for the first one
+    """Return the default number of training tasks: one per slot, up to `MAX_DEFAULT_WORKERS`."""
+    if _count_slots(context) == 0:
+        # A new application has no executors yet. Running an empty job waits for the first executor.
         context._jsc.emptyRDD().repartition(1).count()
     return max(1, min(_count_slots(context), MAX_DEFAULT_WORKERS))
 
@@ -271,14 +289,17 @@ def run_tasks(
     frame: DataFrame,
     features: FeatureColumns,
     label: str,
-    weight: str | None,
+    weight_column: str | None,
     num_workers: int | None,
     has_missing_values: bool,
 ) -> None:
     """Run up to `num_workers` tasks for driver.fit(), each on some partitions of `frame`."""
-    context, features = _get_context(frame), replace(features, zone=_get_time_zone(frame))
+    context = _get_context(frame)
+    features = replace(features, zone=_get_time_zone(frame))
+
+    # The tasks expect the columns of X, then the label, and then any sample weights.
     columns = features.select(frame)
-    for name in [label] if weight is None else [label, weight]:
+    for name in [label] if weight_column is None else [label, weight_column]:
         is_number = isinstance(get_type(frame, name), types.NumericType)
         columns.append(get_column(name).cast("double") if is_number else get_column(name))
     num_workers = num_workers or _choose_worker_count(context)
@@ -293,6 +314,8 @@ def run_tasks(
         if shard_count == 0:
             raise ValueError("X has no rows")
         _check_local_slots(context, shard_count)
+
+        # The Spark job runs in the background, while this thread coordinates its tasks.
         with _slots.reserve(context, shard_count), closing(_Job(context, tasks.collect)) as job:
             names = features.names if features.is_table else None
             label_name = _validation.get_label_name(SimpleNamespace(name=label))
@@ -327,7 +350,7 @@ def _call_through_pandas(
     columns: list[Column],
     output_type: types.StructType,
 ) -> Column:
-    """Return the expression of an ``arrow_udf`` that applies `function` to a struct of `columns`."""
+    """Emulate ``arrow_udf`` by ``pandas_udf``: return an expression that applies `function` to a struct of `columns`."""
     column_types = [field.dataType for field in frame.select(columns).schema]
 
     def restore(part: pd.DataFrame) -> pa.Array:

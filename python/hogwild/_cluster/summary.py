@@ -23,7 +23,7 @@ class Partition(NamedTuple):
 
     X: Any
     y: Any
-    weights: Any = None
+    sample_weights: Any = None
 
 
 class MissingValuesError(ValueError):
@@ -45,16 +45,19 @@ def validate_partitions(
     partitions: Iterable[Partition], is_regression: bool, as_table: bool
 ) -> Iterator[tuple[Rows, np.ndarray]]:
     """Yield the rows whose weight is not 0, without labels, and their y. Partitions without such rows are skipped."""
-    for X, y, weights in partitions:
+    for X, y, sample_weights in partitions:
         if X.shape[0] != len(y):
             raise ValueError(
                 f"a partition of X has {X.shape[0]} rows, but that of y has {len(y)}; partition them in the same way"
             )
         if len(y) == 0:
             continue
+
         X = _frames.to_arrow(X) if _frames.is_table(X) else _validate_matrix(X, as_table)
         targets = _validation.validate_targets(y, is_regression)
-        rows, targets = _validation.make_rows(X, targets, _validation.validate_weights(weights, len(y)), "label")
+        rows, targets = _validation.make_rows(
+            X, targets, _validation.validate_sample_weights(sample_weights, len(y)), "label"
+        )
         if len(targets) > 0:
             yield rows, targets
 
@@ -64,14 +67,14 @@ class Sample(NamedTuple):
 
     table: Any
     y: np.ndarray
-    weights: np.ndarray
+    sample_weights: np.ndarray
 
     def take(self, indices: np.ndarray) -> "Sample":
         """Return a copy of the rows at `indices`, which shares no memory with the table."""
         table = self.table.take(indices)
         columns = [_simplify_column(column) for column in table.columns]
         return Sample(
-            _frames.import_pyarrow().table(columns, table.column_names), self.y[indices], self.weights[indices]
+            _frames.import_pyarrow().table(columns, table.column_names), self.y[indices], self.sample_weights[indices]
         )
 
 
@@ -95,8 +98,8 @@ def _concatenate_tables(tables: Iterable[Any]) -> Any:
 
 def _concatenate_samples(samples: list[Sample]) -> Sample:
     """Return the rows of all `samples`. Raise TypeError if the types of their columns contradict each other."""
-    tables, targets, weights = zip(*samples)
-    return Sample(_concatenate_tables(tables), np.concatenate(targets), np.concatenate(weights))
+    tables, targets, sample_weights = zip(*samples)
+    return Sample(_concatenate_tables(tables), np.concatenate(targets), np.concatenate(sample_weights))
 
 
 class _Sampler:
@@ -109,16 +112,22 @@ class _Sampler:
         self.sample: Sample | None = None  # in random order
 
     def add(self, rows: Sample) -> None:
-        keys = self._random.random(len(rows.y))
-        all_keys = np.concatenate([self._keys, keys])
+        """Draw a key for each of `rows`, and merge the rows with small enough keys into the sample."""
+        new_keys = self._random.random(len(rows.y))
+
+        # Copy only the new rows whose keys are among the `max_rows` smallest so far.
+        all_keys = np.concatenate([self._keys, new_keys])
         last_rank = min(self._max_rows, len(all_keys)) - 1
-        chosen = np.flatnonzero(keys <= np.partition(all_keys, last_rank)[last_rank])
+        largest_kept_key = np.partition(all_keys, last_rank)[last_rank]
+        chosen = np.flatnonzero(new_keys <= largest_kept_key)
         if len(chosen) == 0:
             return
-        merged = _concatenate_samples([*([self.sample] if self.sample else []), rows.take(chosen)])
-        keys = np.concatenate([self._keys, keys[chosen]])
-        order = keys.argsort()[: self._max_rows]
-        self._keys, self.sample = keys[order], merged.take(order)
+
+        previous = [self.sample] if self.sample else []
+        merged = _concatenate_samples([*previous, rows.take(chosen)])
+        merged_keys = np.concatenate([self._keys, new_keys[chosen]])
+        kept = merged_keys.argsort()[: self._max_rows]
+        self._keys, self.sample = merged_keys[kept], merged.take(kept)
 
 
 @dataclass
@@ -148,6 +157,7 @@ class ShardSummary:
 
 def pool_samples(summaries: list[ShardSummary]) -> Sample:
     """Return a uniform sample of the rows of all shards, each of which has a sample."""
+    # Every shard must contribute the same share of its rows, so the shard with the smallest share sets it.
     share = min(len(summary.sample.y) / summary.n_rows for summary in summaries)
     parts = [summary.sample.take(np.arange(max(1, round(share * summary.n_rows)))) for summary in summaries]
     return _concatenate_samples(parts)
@@ -166,10 +176,13 @@ def summarize_shard(
             classes = find_classes(y)
             indices = ClassEncoding(classes, np.arange(len(classes))).find_indices(y)
             summary.classes.append(classes)
-            summary.class_totals.update(dict(zip(classes.tolist(), np.bincount(indices, rows.weights).tolist())))
+            summary.class_totals.update(dict(zip(classes.tolist(), np.bincount(indices, rows.sample_weights).tolist())))
         if rows.is_table:
-            sampler.add(Sample(rows.X, y, np.ones(len(y)) if rows.weights is None else rows.weights))
+            sampler.add(Sample(rows.X, y, np.ones(len(y)) if rows.sample_weights is None else rows.sample_weights))
+
+    # Cut the sample to this shard's part of the byte limit. Its order is random, so its first rows are a sample too.
     if sample := sampler.sample:
         fitting_rows = len(sample.y) * _SAMPLE_BYTES // (shard_count * max(1, sample.table.nbytes))
-        summary.sample = sample.take(np.arange(min(len(sample.y), max(_MIN_SHARD_SAMPLE_ROWS, fitting_rows))))
+        kept_rows = min(len(sample.y), max(_MIN_SHARD_SAMPLE_ROWS, fitting_rows))
+        summary.sample = sample.take(np.arange(kept_rows))
     return summary

@@ -70,6 +70,7 @@ class ShardTask:
         self._emit(messages.Heartbeat())
         listener = threading.Thread(target=self._listen, daemon=True)
         listener.start()
+
         try:
             partitions = load()
             try:
@@ -87,6 +88,7 @@ class ShardTask:
         self._link.send(messages.Report(self._id, self._shard, event, self._worker.name))
 
     def _listen(self) -> None:
+        """Queue the driver's commands and send heartbeats, until the task is closed. This runs on the second thread."""
         next_heartbeat = time.monotonic() + messages.HEARTBEAT_INTERVAL_S
         try:
             while not self._is_closed.is_set():
@@ -95,20 +97,24 @@ class ShardTask:
                         self.is_replaced = command.is_replaced
                         return
                     self._commands.put(command)
+
                 if time.monotonic() >= next_heartbeat:
                     self._emit(messages.Heartbeat())
                     next_heartbeat = time.monotonic() + messages.HEARTBEAT_INTERVAL_S
         finally:
             self._is_closed.set()
-            self._commands.put(messages.Close())
+            self._commands.put(messages.Close())  # wakes the main thread if it waits for a command
 
     def _serve(self, partitions: Iterable[Partition]) -> None:
+        """Summarize the partitions, wait for the plan, write the rows to a file, and run nodes on that file."""
         settings = self._settings
         summary = summarize_shard(self._read(partitions), settings.is_regression, self._shard, settings.shard_count)
         self._emit(messages.Summary(summary))
+
         prepare = self._commands.get()
         if not isinstance(prepare, messages.Prepare):
             return
+
         with ExitStack() as stack:
             rows = self._label_rows(partitions, prepare.plan)
             create_file = partial(tempfile.TemporaryFile, dir=self._worker.directory)
@@ -148,7 +154,7 @@ class ShardTask:
             f"--advertise={host}",
             f"--threads={self._threads}",
         ]
-        is_verbose = self._settings.is_verbose and not start.seeds
+        is_verbose = self._settings.is_verbose and not start.seeds  # only the first node of a run reports progress
         self._node = Node(start, plan, data, options, self._worker.directory, is_verbose, self._emit)
 
     def _close_node(self) -> None:
