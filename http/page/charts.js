@@ -17,23 +17,29 @@ const chartDescriptions = new Map();
 /// Draws a vertical line for each marker. The labels are above the plot, so that they hide no data.
 /// A label for which no row has room is left out; the list of events has it.
 function drawMarkers({ ctx, chartArea, scales, width }, markers) {
+  const kLabelMarginPixels = 6;
+  const kLabelGapPixels = 10;
   const freeFrom = Array(kMarkerRows).fill(0); // The x position from which each row is free.
   ctx.save();
   ctx.font = `600 12px ${Chart.defaults.font.family}`;
   ctx.setLineDash([3, 3]);
+
   for (const { x: value, label, colour } of markers) {
+    // A thin line is sharp only if it runs through the centres of the pixels.
     const x = Math.round(Math.min(scales.x.getPixelForValue(value), chartArea.right)) - 0.5;
-    const labelWidth = ctx.measureText(label).width;
-    const left = Math.max(0, Math.min(x - labelWidth / 2, width - labelWidth));
-    const row = label ? freeFrom.findIndex((free) => left >= free) : -1;
     ctx.strokeStyle = ctx.fillStyle = getColour(colour);
     ctx.beginPath();
     ctx.moveTo(x, chartArea.top);
     ctx.lineTo(x, chartArea.bottom);
     ctx.stroke();
-    if (row < 0) continue;
-    ctx.fillText(label, left, chartArea.top - 6 - kMarkerRowPixels * row);
-    freeFrom[row] = left + labelWidth + 10;
+
+    // Centre the label on the line as far as the canvas allows, in the lowest row that has room.
+    const labelWidth = ctx.measureText(label).width;
+    const left = Math.max(0, Math.min(x - labelWidth / 2, width - labelWidth));
+    const row = freeFrom.findIndex((free) => left >= free);
+    if (!label || row < 0) continue;
+    ctx.fillText(label, left, chartArea.top - kLabelMarginPixels - kMarkerRowPixels * row);
+    freeFrom[row] = left + labelWidth + kLabelGapPixels;
   }
   ctx.restore();
 }
@@ -68,6 +74,7 @@ function makeTimeAxis(endSeconds) {
   };
 }
 
+/// Converts the `xAxis` of drawChart() to the options of Chart.js.
 function makeNumberAxis({ name, formatTick = formatAxisNumber, maxTicks = 7, ...options }) {
   return {
     ...options,
@@ -82,7 +89,23 @@ function makeNumberAxis({ name, formatTick = formatAxisNumber, maxTicks = 7, ...
   };
 }
 
-function makeChartOptions({ endSeconds, xAxis, yAxis, isScatter, formatTick, formatValue, formatFooter }) {
+/// Returns the options of the tooltip for a description of drawChart(). In Chart.js, `raw` is a point of a series.
+function makeTooltipOptions({ xAxis, formatValue, formatFooter }) {
+  const formatX = xAxis ? formatNumber : formatDuration;
+  return {
+    filter: ({ dataset, raw }) => dataset.label && isKnown(raw.y),
+    itemSort: (a, b) => b.datasetIndex - a.datasetIndex,
+    callbacks: {
+      title: ([first]) => first && joinFacts([first.raw.name ?? formatX(first.raw.x), first.raw.note]),
+      label: ({ dataset, raw }) => `${dataset.label}: ${formatValue(raw.y)}`,
+      footer: (items) => formatFooter?.(items.map(({ raw }) => raw.y)),
+    },
+  };
+}
+
+/// Converts a description of drawChart() to the options of Chart.js.
+function makeChartOptions(description) {
+  const { endSeconds, xAxis, yAxis, isScatter, formatTick } = description;
   return {
     animation: false,
     maintainAspectRatio: false,
@@ -106,23 +129,11 @@ function makeChartOptions({ endSeconds, xAxis, yAxis, isScatter, formatTick, for
         grid: { color: getColour("line"), drawBorder: false, drawTicks: false },
       },
     },
-    plugins: {
-      legend: { display: false },
-      tooltip: {
-        filter: ({ dataset, raw }) => dataset.label && isKnown(raw.y),
-        itemSort: (a, b) => b.datasetIndex - a.datasetIndex,
-        callbacks: {
-          title: ([first]) =>
-            first &&
-            joinFacts([first.raw.name ?? (xAxis ? formatNumber : formatDuration)(first.raw.x), first.raw.note]),
-          label: ({ dataset, raw }) => `${dataset.label}: ${formatValue(raw.y)}`,
-          footer: (items) => formatFooter?.(items.map(({ raw }) => raw.y)),
-        },
-      },
-    },
+    plugins: { legend: { display: false }, tooltip: makeTooltipOptions(description) },
   };
 }
 
+/// Gives the empty `figure` a heading, a canvas and a legend, and returns a new chart on that canvas.
 function createChart(figure, options) {
   const canvas = element("canvas", { role: "img" });
   figure.append(element("h2"), element("div", { class: "plot" }, canvas), element("ul", { class: "legend" }));
@@ -162,16 +173,19 @@ function removeCharts(parent) {
   parent.replaceChildren();
 }
 
+/// Draws a description of drawChart() in the current colour scheme. Creates the chart if `figure` is empty.
 function paintChart(figure, description) {
   const { title, series } = description;
   const options = makeChartOptions(description);
   const chart = figure.hasChildNodes() ? Chart.getChart(figure.querySelector("canvas")) : createChart(figure, options);
+
   setContent(figure.querySelector("h2"), title);
   setContent(
     figure.querySelector(".legend"),
     series.filter(({ label }) => label).map(({ label, colour }) => element("li", {}, createSwatch(colour), label)),
   );
   chart.canvas.setAttribute("aria-label", description.xAxis ? title : `${title} over time`);
+
   chart.options = options;
   // Reusing the dataset objects keeps an open tooltip in place.
   chart.data.datasets = series.map(({ label, colour, opacity = "", points, ...style }, index) => {

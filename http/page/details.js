@@ -7,6 +7,7 @@ function formatCell(value) {
   if (typeof value === "boolean") return value ? "yes" : "no";
   if (typeof value === "number") return Number.isInteger(value) ? formatCount(value) : formatNumber(value);
   if (typeof value === "string") return value;
+
   const parts = Array.isArray(value)
     ? value.map(formatCell)
     : Object.entries(value).map(([key, each]) => `${key} ${formatCell(each)}`);
@@ -15,25 +16,26 @@ function formatCell(value) {
 
 const formatKey = (key) => key.replaceAll("_", " ");
 
+/// Lists the values in nested objects as {name, value}. `path` has the keys that lead to `value`.
+function flattenFields(value, path = []) {
+  if (value?.constructor !== Object) return [{ name: path.join(" › "), value }];
+  return Object.entries(value).flatMap(([key, each]) => flattenFields(each, [...path, formatKey(key)]));
+}
+
 /// Creates a table with one row per field of `object`. Nested objects add their fields.
 function createFieldTable(object) {
-  const flatten = (
-    value,
-    path,
-  ) => (value?.constructor === Object
-    ? Object.entries(value).flatMap(([key, each]) => flatten(each, [...path, formatKey(key)]))
-    : [{ name: path.join(" › "), value }]);
-  return createTable([{ title: "Name", cell: ({ name }) => name }, {
-    title: "Value",
-    cell: ({ value }) => formatCell(value),
-    style: "wrap",
-  }], flatten(object ?? {}, []));
+  const columns = [
+    { title: "Name", cell: ({ name }) => name },
+    { title: "Value", cell: ({ value }) => formatCell(value), style: "wrap" },
+  ];
+  return createTable(columns, flattenFields(object ?? {}));
 }
 
 /// Creates a table of the last objects in `rows`, with one column per field that any of them has.
 function createRowTable(rows) {
   const kMaxRows = 200;
   if (rows.length === 0) return element("p", { class: "soft" }, "None.");
+
   const shown = rows.slice(-kMaxRows);
   const keys = Object.keys(shown[0]).filter((key) => key !== "id" && shown.some((row) => isKnown(row[key])));
   const columns = keys.map((key) => ({
@@ -49,23 +51,17 @@ function createRowTable(rows) {
 
 /// Creates a list of links to the files of a run. Each is {name, url, uploadedUrl}.
 function createFileLinks(files) {
-  const isWebUrl = (url) => /^https?:\/\//i.test(url ?? ""); // The upload server chose it, and could have sent a script.
-  return element(
-    "ul",
-    { class: "links" },
-    files.map(({ name, url, uploadedUrl }) =>
-      element(
-        "li",
-        {},
-        element("a", { href: url }, name),
-        isWebUrl(uploadedUrl) && [" (", element("a", { href: uploadedUrl }, "uploaded copy"), ")"],
-      )
-    ),
-  );
+  const items = files.map(({ name, url, uploadedUrl }) => {
+    // The upload server chose this URL, and could have sent one that runs a script.
+    const isWebUrl = /^https?:\/\//i.test(uploadedUrl ?? "");
+    const uploadedLink = isWebUrl && [" (", element("a", { href: uploadedUrl }, "uploaded copy"), ")"];
+    return element("li", {}, element("a", { href: url }, name), uploadedLink);
+  });
+  return element("ul", { class: "links" }, items);
 }
 
-/// Adds a closed section to "Details". Returns a function that fills it with the result of
-/// `createContent`, which may be asynchronous, if it is open. Opening the section calls that too.
+/// Adds a closed section to "Details". When the user opens it, it shows the result of `createContent`, which may be
+/// asynchronous. Returns a function that refreshes the section if it is open.
 function addDetails(id, title, createContent) {
   const box = createScrollBox(title);
   const section = element("details", { id }, element("summary", {}, title), box);

@@ -27,12 +27,16 @@ function element(tag, attributes = {}, ...children) {
 /// the selection and the scroll position, and screen readers do not repeat them.
 function patchChildren(parent, children) {
   while (parent.childNodes.length > children.length) parent.lastChild.remove();
+
   children.forEach((child, index) => {
     const old = parent.childNodes[index];
-    if (old === undefined) parent.append(child);
-    else if (old.isEqualNode(child)) return;
-    else if (old.cloneNode().isEqualNode(child.cloneNode())) patchChildren(old, [...child.childNodes]);
-    else old.replaceWith(child);
+    if (old === undefined) {
+      parent.append(child);
+    } else if (!old.isEqualNode(child)) {
+      const differsOnlyInChildren = old.cloneNode().isEqualNode(child.cloneNode()); // The clones are shallow.
+      if (differsOnlyInChildren) patchChildren(old, [...child.childNodes]);
+      else old.replaceWith(child);
+    }
   });
 }
 
@@ -47,21 +51,14 @@ function setContent(target, ...children) {
 /// is an optional CSS class. The first column holds the headings of the rows.
 function createTable(columns, items) {
   const headings = columns.map(({ title, style = "" }) => element("th", { scope: "col", class: style }, title));
-  const createRow = (item) =>
-    element(
-      "tr",
-      {},
-      columns.map(({ cell, style = "" }, index) => (index === 0
-        ? element("th", { scope: "row", class: style }, cell(item))
-        : element("td", { class: style }, cell(item)))
-      ),
-    );
-  return element(
-    "table",
-    {},
-    element("thead", {}, element("tr", {}, headings)),
-    element("tbody", {}, items.map(createRow)),
-  );
+  const rows = items.map((item) => {
+    const cells = columns.map(({ cell, style = "" }, index) => {
+      if (index === 0) return element("th", { scope: "row", class: style }, cell(item));
+      return element("td", { class: style }, cell(item));
+    });
+    return element("tr", {}, cells);
+  });
+  return element("table", {}, element("thead", {}, element("tr", {}, headings)), element("tbody", {}, rows));
 }
 
 /// Creates a box whose content can be scrolled, also with the keyboard.

@@ -18,9 +18,11 @@ function groupEvents(events) {
   const groups = [];
   for (const { t_seconds: seconds, change, name, detail } of events) {
     if (!Object.hasOwn(kEventKinds, change)) continue; // A newer node may know more kinds.
+
     const kind = kEventKinds[change];
     const group = groups.findLast((each) => each.kind === kind);
-    if (kind.isMarked && group && seconds - group.seconds < kMaxSpreadSeconds && !group.names.includes(name)) {
+    const isGroupRecent = group && seconds - group.seconds < kMaxSpreadSeconds;
+    if (kind.isMarked && isGroupRecent && !group.names.includes(name)) {
       group.names.push(name);
       group.summary = `${group.names.length} nodes ${kind.verb}`;
       group.detail = formatNames(group.names);
@@ -37,22 +39,17 @@ function toMarkers(events) {
     .map(({ seconds, summary, kind }) => ({ x: seconds, label: summary, colour: kind.colour }));
 }
 
+/// Creates the list item for a group of groupEvents().
+function createEventItem({ seconds, kind, summary, detail }) {
+  const time = element("span", { class: "soft" }, formatDuration(seconds));
+  const headline = element("b", { class: kind.colour ?? "" }, summary);
+  const note = detail && element("span", { class: "soft" }, `· ${detail}`);
+  return element("li", {}, time, element("span", {}, headline, " ", note));
+}
+
 /// Lists the events, newest first.
 function renderEvents(events) {
   const start = { seconds: 0, kind: {}, summary: "The run began" };
-  const items = [start, ...groupEvents(events)].reverse().map(({ seconds, kind, summary, detail }) =>
-    element(
-      "li",
-      {},
-      element("span", { class: "soft" }, formatDuration(seconds)),
-      element(
-        "span",
-        {},
-        element("b", { class: kind.colour ?? "" }, summary),
-        " ",
-        detail && element("span", { class: "soft" }, `· ${detail}`),
-      ),
-    )
-  );
+  const items = [start, ...groupEvents(events)].reverse().map(createEventItem);
   setContent($("events"), element("ol", { class: "events" }, items));
 }

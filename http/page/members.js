@@ -8,21 +8,27 @@ const kMemberStates = { dead: "bad", suspect: "warning", alive: "", left: "soft"
 /// which could point anywhere.
 function getHttpAddress({ http, gossip }) {
   const [, host, port] = /^([\d.]+|\[[\da-f:]+\]):(\d+)$/.exec(http) ?? [];
-  return port && `${["0.0.0.0", "[::]"].includes(host) ? gossip.replace(/:\d+$/, "") : host}:${port}`;
+  if (!port) return undefined;
+
+  const listensEverywhere = host === "0.0.0.0" || host === "[::]";
+  const ip = listensEverywhere ? gossip.replace(/:\d+$/, "") : host;
+  return `${ip}:${port}`;
 }
 
 /// Returns the URLs of the pages of the other live members, by member id. There are none if the
 /// browser reaches this node through a proxy, because their addresses are then probably unreachable.
 function findOtherPages(members) {
-  const isDirect = members.some((each) =>
-    each.self && getHttpAddress(each) === location.host.replace("localhost", "127.0.0.1")
-  );
-  const others = members.filter((each) => isDirect && !each.self && each.state === "alive" && getHttpAddress(each));
+  const pageAddress = location.host.replace("localhost", "127.0.0.1");
+  const isDirect = members.some((each) => each.self && getHttpAddress(each) === pageAddress);
+  if (!isDirect) return new Map();
+
+  const others = members.filter((each) => !each.self && each.state === "alive" && getHttpAddress(each));
   return new Map(others.map((each) => [each.id, `${location.protocol}//${getHttpAddress(each)}/`]));
 }
 
 function describeMember({ state, since, self, roles, updates_per_second: rate }) {
-  const activity = state !== "alive" ? `${state} since ${formatTime(since)}` : rate ? "training" : "alive";
+  let activity = rate ? "training" : "alive";
+  if (state !== "alive") activity = `${state} since ${formatTime(since)}`;
   return [activity, self && "this node", ...roles].filter(Boolean).join(", ");
 }
 
@@ -30,23 +36,21 @@ function describeMember({ state, since, self, roles, updates_per_second: rate })
 function renderMembers(members, timeline) {
   const pages = findOtherPages(members);
   const colours = findNodeColours(timeline);
-  const rank = ({ state }) => Object.keys(kMemberStates).indexOf(state);
+
+  const createName = ({ id, name }) => [
+    createSwatch(colours.get(name)),
+    pages.has(id) ? element("a", { href: pages.get(id) }, name) : name,
+  ];
+  const createStatus = (member) =>
+    element("span", { class: kMemberStates[member.state], title: member.evidence ?? "" }, describeMember(member));
   const ifAlive = (getText) => (member) => (member.state === "alive" ? getText(member) : "–");
   const columns = [
-    {
-      title: "Node",
-      cell: (
-        { id, name },
-      ) => [createSwatch(colours.get(name)), pages.has(id) ? element("a", { href: pages.get(id) }, name) : name],
-    },
-    {
-      title: "Status",
-      style: "wrap",
-      cell: (member) =>
-        element("span", { class: kMemberStates[member.state], title: member.evidence ?? "" }, describeMember(member)),
-    },
+    { title: "Node", cell: createName },
+    { title: "Status", style: "wrap", cell: createStatus },
     { title: "Rows/s", style: "number", cell: ifAlive((member) => formatCompact(member.updates_per_second)) },
     { title: "Round trip", style: "number optional", cell: ifAlive((member) => formatDuration(member.rtt_seconds)) },
   ];
+
+  const rank = ({ state }) => Object.keys(kMemberStates).indexOf(state);
   setContent($("members"), createTable(columns, [...members].sort((a, b) => rank(a) - rank(b))));
 }

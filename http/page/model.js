@@ -9,40 +9,29 @@ function describeEffectGroup(label, isRegression) {
 
 /// Shows the most important columns and words. `data` is that of report.json, if there is one.
 function renderEffects(data, isRegression) {
+  // The label of a word says what it predicts. A column has an empty label, and its effect is a share from 0 to 1.
+  const columns = (data?.effects ?? []).filter(({ label }) => label === "");
   const words = data?.words ?? [];
-  const effects = [...(data?.effects ?? []).filter(({ label }) => label === ""), ...words];
-  const largestWeight = Math.max(...words.map(({ effect }) => effect));
-  const toBar = (
-    { name, label, effect },
-  ) => (label === ""
-    ? { name, value: formatPercent(effect, 0), share: effect }
-    : { name, value: formatNumber(effect, 3), share: effect / largestWeight });
+  const effects = [...columns, ...words];
+
+  const largestWordEffect = Math.max(...words.map(({ effect }) => effect));
+  const toBar = ({ name, label, effect }) => {
+    if (label === "") return { name, value: formatPercent(effect, 0), share: effect };
+    return { name, value: formatNumber(effect, 3), share: effect / largestWordEffect };
+  };
+
+  // Each label gets a group of bars in its own colour.
   const labels = [...new Set(effects.map(({ label }) => label))];
-  const groups = labels.map((label, index) =>
-    element(
-      "div",
-      {},
-      element("h3", {}, describeEffectGroup(label, isRegression)),
-      createBars(effects.filter((each) => each.label === label).map(toBar), `node-${index % kNodeColours}`),
-    )
-  );
-  setContent(
-    $("effects"),
-    groups.length > 0 && [
-      element(
-        "h2",
-        {},
-        "What matters most ",
-        words.length > 0 &&
-          element(
-            "span",
-            { class: "soft" },
-            "a word's effect is its weight times the spread of its values, and holds with the other columns and words fixed",
-          ),
-      ),
-      element("div", { class: "groups" }, groups),
-    ],
-  );
+  const groups = labels.map((label, index) => {
+    const title = element("h3", {}, describeEffectGroup(label, isRegression));
+    const bars = effects.filter((each) => each.label === label).map(toBar);
+    return element("div", {}, title, createBars(bars, `node-${index % kNodeColours}`));
+  });
+
+  const note =
+    "a word's effect is its weight times the spread of its values, and holds with the other columns and words fixed";
+  const heading = element("h2", {}, "What matters most ", words.length > 0 && element("span", { class: "soft" }, note));
+  setContent($("effects"), groups.length > 0 && [heading, element("div", { class: "groups" }, groups)]);
 }
 
 /// Creates the confusion matrix. Each cell is shaded by its share of the rows of its true class.
@@ -57,6 +46,7 @@ function createConfusionMatrix(confusion, names) {
     );
     return element("tr", {}, element("th", { scope: "row", title: names[actual] }, names[actual]), cells);
   };
+
   const headings = ["true class", ...names].map((name) => element("th", { scope: "col", title: name }, name));
   return element(
     "table",
@@ -67,22 +57,21 @@ function createConfusionMatrix(confusion, names) {
 }
 
 /// Returns the name of `label`. `classNames` are those of the labels 1, 2, …, if they have names.
-const getClassName = (
-  label,
-  classNames,
-) => (classNames.length > 0 ? classNames[label - 1] ?? "(unknown)" : `${Number(label?.toPrecision(7))}`);
+function getClassName(label, classNames) {
+  if (classNames.length > 0) return classNames[label - 1] ?? "(unknown)";
+  return `${Number(label?.toPrecision(7))}`; // A label is a 32-bit float, which has about 7 digits.
+}
+
+function createTableCard(title, note, table) {
+  const heading = element("h2", {}, title, " ", element("span", { class: "soft" }, note));
+  return element("section", { class: "card" }, heading, createScrollBox(title, table));
+}
 
 /// Shows the test results by class. `measures` is as in report.json.
 function renderClasses({ labels = [], confusion }, classNames) {
   const kMaxMatrixClasses = 40;
   const getName = ({ label }) => getClassName(label, classNames);
-  const createCard = (title, note, table) =>
-    element(
-      "section",
-      { class: "card" },
-      element("h2", {}, title, " ", element("span", { class: "soft" }, note)),
-      createScrollBox(title, table),
-    );
+
   const columns = [
     { title: "Class", cell: getName },
     { title: "Rows", cell: ({ rows }) => formatCount(rows), style: "number" },
@@ -90,17 +79,11 @@ function renderClasses({ labels = [], confusion }, classNames) {
     { title: "Recall", cell: ({ recall }) => formatPercent(recall, 1), style: "number" },
     { title: "F1", cell: ({ f1 }) => formatPercent(f1, 1), style: "number optional" },
   ];
+  const resultsCard = createTableCard("Results by class", "on the test rows", createTable(columns, labels));
+
   const showsMatrix = confusion?.length === labels.length && labels.length <= kMaxMatrixClasses;
-  setContent(
-    $("classes"),
-    labels.length > 0 && [
-      showsMatrix &&
-      createCard(
-        "Confusion matrix",
-        "one column per predicted class",
-        createConfusionMatrix(confusion, labels.map(getName)),
-      ),
-      createCard("Results by class", "on the test rows", createTable(columns, labels)),
-    ],
-  );
+  const matrix = showsMatrix && createConfusionMatrix(confusion, labels.map(getName));
+  const matrixCard = matrix && createTableCard("Confusion matrix", "one column per predicted class", matrix);
+
+  setContent($("classes"), labels.length > 0 && [matrixCard, resultsCard]);
 }

@@ -24,7 +24,8 @@ const makeDiagonal = (from, to) => ({
   points: [{ x: from, y: from }, { x: to, y: to }],
 });
 
-/// Draws precision and recall by threshold.
+/// Draws precision and recall by threshold, and marks the model's own `threshold`. The thresholds are probabilities if
+/// the measures have a `calibration`, and otherwise scores.
 function drawThresholdChart({ thresholds, calibration, positive }, quoteClass, threshold) {
   const name = quoteClass(positive);
   const makeSeries = (label, colour) => ({
@@ -34,6 +35,7 @@ function drawThresholdChart({ thresholds, calibration, positive }, quoteClass, t
     clip: 2,
     points: thresholds.map((row) => ({ x: row.threshold, y: row[label] })),
   });
+
   addChart($("quality"), { id: "thresholds", class: "card" }, {
     title: `Precision and recall of ${name}`,
     series: [makeSeries("precision", "accent"), makeSeries("recall", "train")],
@@ -47,13 +49,16 @@ function drawThresholdChart({ thresholds, calibration, positive }, quoteClass, t
   });
 }
 
+/// Draws how often the class named `positive` occurs, against its predicted probability. Each point is a bin of rows.
 function drawCalibrationChart({ calibration, weight: total }, positive) {
+  // The area of a point grows with its share of the rows. The radii range from 2 to 10 pixels.
   const radii = calibration.map(({ rows }) => 2 + 8 * Math.sqrt(rows / total));
   const points = calibration.map(({ probability, observed, rows }) => ({
     x: probability,
     y: observed,
     note: formatCountOf(rows, "row"),
   }));
+
   addChart($("quality"), { id: "calibration", class: "card" }, {
     title: "Calibration",
     series: [{
@@ -76,10 +81,10 @@ function drawCalibrationChart({ calibration, weight: total }, positive) {
 /// Draws a sample of the test rows of a regression, of which there are `rows` in all.
 function drawPredictionChart(points, label, rows) {
   const values = points.map(({ x }) => x);
+  const sampleNote = points.length < rows ? `, for ${formatCount(points.length)} of the rows` : "";
+
   addChart($("quality"), { id: "predictions", class: "card" }, {
-    title: `Predicted against true values${
-      points.length < rows ? `, for ${formatCount(points.length)} of the rows` : ""
-    }`,
+    title: `Predicted against true values${sampleNote}`,
     series: [{
       label: `predicted ${label}`,
       colour: "accent",

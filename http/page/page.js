@@ -56,16 +56,20 @@ async function request(path) {
 }
 const fetchJson = async (path) => (await request(path)).json();
 
+/// Returns true if the page belongs to `hogwild serve` instead of a node.
 const isServer = () => isKnown(latest.model?.file);
 
 /// Updates `latest`. The model's description and the files change only with the stage of the run,
 /// and the history only grows within a stage.
 async function fetchLatest() {
+  // A server can reload its model at any time. After a failed poll, another process may have taken over the port.
   if (latest.model === null || isServer() || failedPolls > 0) latest.model = await fetchJson("v1/model");
   if (isServer()) return;
+
   const [status, members, timeline] = await Promise.all(
     ["v1/status", "v1/members", "v1/training/timeline"].map(fetchJson),
   );
+
   const stage = `${status.node.id} ${status.run.id} ${status.node.state}`;
   const known = stage === loadedStage ? latest.history : [];
   if (stage !== loadedStage) {
@@ -74,7 +78,9 @@ async function fetchLatest() {
       latest.report.files.some(({ name }) => name === "report.json");
     latest.finalReport = hasReport ? await fetchJson("v1/report/report.json") : null;
   }
-  const { points } = await fetchJson(`v1/training/history${known.length > 0 ? `?since=${known.at(-1).updates}` : ""}`);
+
+  const query = known.length > 0 ? `?since=${known.at(-1).updates}` : "";
+  const { points } = await fetchJson(`v1/training/history${query}`);
   Object.assign(latest, { status, members, timeline, history: known.concat(points) });
   loadedStage = stage;
 }
@@ -104,10 +110,12 @@ const detailRefreshers = [
 /// Redirects to the page of the first other node that responds. It has the same timeline.
 async function failOver() {
   for (const page of findOtherPages(latest.members?.members ?? []).values()) {
-    const response = await fetch(`${page}livez`, { mode: "no-cors", signal: AbortSignal.timeout(1000) }).catch(() =>
-      null
-    );
-    if (response) return location.replace(page);
+    const options = { mode: "no-cors", signal: AbortSignal.timeout(1000) };
+    const response = await fetch(`${page}livez`, options).catch(() => null);
+    if (response) {
+      location.replace(page);
+      return;
+    }
   }
 }
 
@@ -121,21 +129,29 @@ function showNoResponse() {
   ]);
 }
 
+/// Polls the API once, and shows either the responses or that there were none.
 async function refresh() {
   const isFresh = await fetchLatest().then(() => true, () => false);
   const hasEnded = !isServer() && latest.status?.node.state === "finished";
   document.body.classList.toggle("stale", !isFresh && !hasEnded);
   document.body.classList.toggle("exited", !isFresh && hasEnded);
+
   if (!isFresh) {
     if (!hasEnded) showNoResponse();
-    if (++failedPolls > 1) await failOver(); // Wait once, because all nodes exit together after a run.
+    // Do not fail over at once. After a run, all nodes exit together, and another node may still respond for a moment.
+    failedPolls++;
+    if (failedPolls > 1) await failOver();
     return;
   }
+
   lastResponseMs = Date.now();
   failedPolls = 0;
-  if (isServer()) return renderServer(latest.model);
-  renderNode(latest);
-  await Promise.allSettled(detailRefreshers.map((refreshDetails) => refreshDetails()));
+  if (isServer()) {
+    renderServer(latest.model);
+  } else {
+    renderNode(latest);
+    await Promise.allSettled(detailRefreshers.map((refreshDetails) => refreshDetails()));
+  }
 }
 
 async function poll() {
@@ -146,8 +162,8 @@ async function poll() {
   }
 }
 
-$("details").addEventListener(
-  "toggle",
-  () => latest.status && !document.body.classList.contains("stale") && renderNode(latest),
-);
+// The accuracy chart is drawn only while "Details" is open.
+$("details").addEventListener("toggle", () => {
+  if (latest.status && !document.body.classList.contains("stale")) renderNode(latest);
+});
 poll();

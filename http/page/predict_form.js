@@ -20,15 +20,18 @@ function createCategoryInput(categories, id) {
   const kMaxMenuItems = 300;
   const options = categories.map((value) => element("option", { value }, value || "(missing)"));
   if (options.length <= kMaxMenuItems) return element("select", {}, options);
+
   const suggestions = element("datalist", { id });
   for (const option of options) suggestions.append(option); // There may be too many for one call.
   return [element("input", { list: id, placeholder: "category", autocapitalize: "off" }), suggestions];
 }
 
+/// Creates the labelled control for the column of the model at `index`.
 function createField({ name, kind, mean, categories }, index) {
   if (categories?.length > 0) {
     return element("label", { class: "soft" }, name, createCategoryInput(categories, `categories-${index}`));
   }
+
   const placeholders = {
     numeric: isKnown(mean) ? `mean ${Number(mean.toPrecision(4))}` : "number",
     date: "YYYY-MM-DD",
@@ -67,12 +70,15 @@ function parseSvmlightRow(line) {
 function readRow() {
   const texts = [...$("predict-fields").querySelectorAll("input, select, textarea")].map(({ value }) => value.trim());
   if (formModel.input_format === "svmlight") return parseSvmlightRow(texts[0]);
+
   return Object.fromEntries(formModel.columns.map(({ name, kind }, index) => {
     const text = texts[index];
-    return [
-      name,
-      text === "" ? null : (["numeric", "exposure"].includes(kind) ? parseNumber(text) : undefined) ?? text,
-    ];
+    if (text === "") return [name, null];
+
+    // The server interprets any text that is not a plain number.
+    const expectsNumber = kind === "numeric" || kind === "exposure";
+    const number = expectsNumber ? parseNumber(text) : undefined;
+    return [name, number ?? text];
   }));
 }
 
@@ -86,6 +92,7 @@ async function requestPrediction(row) {
   };
   const response = await fetch("v1/predict", options).catch(() => null);
   if (response === null) throw new Error("No response");
+
   const answer = await response.json().catch(() => null);
   if (!response.ok || answer === null) throw new Error(answer?.detail ?? `HTTP status ${response.status}`);
   return answer;
@@ -101,42 +108,49 @@ function createClassBars({ probabilities, scores }) {
   const kMaxBars = 5;
   const ranked = Object.entries(probabilities ?? scores).sort(([, a], [, b]) => b - a);
   const [highest, lowest] = [ranked[0][1], ranked.at(-1)[1]];
-  return createBars(
-    ranked.slice(0, kMaxBars).map((
-      [name, value],
-    ) => (probabilities
-      ? { name, value: formatPercent(value, 1), share: value }
-      : { name, value: `score ${formatNumber(value, 3)}`, share: (value - lowest) / (highest - lowest || 1) })
-    ),
-    "node-0",
-  );
+
+  const bars = ranked.slice(0, kMaxBars).map(([name, value]) => {
+    if (probabilities) return { name, value: formatPercent(value, 1), share: value };
+    return { name, value: `score ${formatNumber(value, 3)}`, share: (value - lowest) / (highest - lowest || 1) };
+  });
+  return createBars(bars, "node-0");
 }
 
+/// Creates the elements that show a response of POST /v1/predict for one row.
 function createPrediction({ predictions: [prediction], warnings = [] }) {
   const { label, score, scores, probabilities } = prediction;
   const { task, label_column: column, positive_class: positive, threshold } = formModel;
-  const scoreNote = joinFacts([`score ${formatNumber(score, 3)}`, isKnown(positive) && `above 0 means “${positive}”`]);
+
+  let confidence = null;
+  if (probabilities || scores) {
+    confidence = createClassBars(prediction);
+  } else if (task !== "regression") {
+    const note = joinFacts([`score ${formatNumber(score, 3)}`, isKnown(positive) && `above 0 means “${positive}”`]);
+    confidence = element("p", { class: "soft" }, note);
+  }
+
   return [
     element("h3", {}, column ? `Predicted ${column}` : "Prediction"),
     element("b", { class: "figure" }, formatLabel(label)),
-    probabilities || scores
-      ? createClassBars(prediction)
-      : task !== "regression" && element("p", { class: "soft" }, scoreNote),
+    confidence,
     isKnown(threshold) &&
     element("p", { class: "soft" }, `“${positive}” is predicted above ${formatNumber(100 * threshold)} %.`),
     ...warnings.map((warning) => element("p", { class: "warning" }, warning)),
   ];
 }
 
+/// Handles the submission of the form: shows the prediction or the error, unless a newer request has been sent.
 async function predict(event) {
   event.preventDefault();
   const number = ++predictionNumber;
+
   let content;
   try {
     content = createPrediction(await requestPrediction(readRow()));
   } catch (error) {
     content = [element("p", { class: "bad" }, error.message)];
   }
+
   if (number === predictionNumber) patchChildren($("prediction"), toNodes(content));
 }
 
@@ -149,6 +163,7 @@ function renderPredictForm(model) {
     $("predict-fields").replaceChildren(...createFields(model));
     setContent($("predict-hint"), kFormHints[model.input_format]);
   }
+
   if (model.digest !== formModel?.digest) $("prediction").replaceChildren(); // The server has loaded another model.
   formModel = model;
 }

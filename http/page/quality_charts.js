@@ -12,13 +12,18 @@ function smoothTrainLoss(history) {
     const rows = isKnown(row.train_loss) ? Math.max(0, row.updates - (history[index - 1]?.updates ?? 0)) : 0;
     sums.push({ rows: sums[index].rows + rows, loss: sums[index].loss + rows * row.train_loss });
   });
+
+  // The window covers the evaluations from `begin` to before `end`. It reaches to either side by 30 % of the updates
+  // so far, but by at most 10 % of the whole run.
   let [begin, end] = [0, 0];
   return history.map(({ updates, train_loss: loss, exact_passes: passes }) => {
     const radius = Math.min(0.3 * updates, 0.1 * history.at(-1).updates);
     while (history[begin].updates < updates - radius) begin++;
     while (end < history.length && history[end].updates <= updates + radius) end++;
+
     const rows = sums[end].rows - sums[begin].rows;
-    return isKnown(loss) && rows > 0 && !passes ? (sums[end].loss - sums[begin].loss) / rows : loss;
+    if (!isKnown(loss) || rows === 0 || passes) return loss; // The loss after exact passes has no noise.
+    return (sums[end].loss - sums[begin].loss) / rows;
   });
 }
 
@@ -30,6 +35,7 @@ function makeSeriesBuilder(history, marked) {
   const indices = [...history.keys()].filter((index) =>
     index % stride === 0 || index === history.length - 1 || history[index] === marked
   );
+
   return (options, getValue) => ({
     borderWidth: 2,
     spanGaps: true,
@@ -45,11 +51,18 @@ const hasValues = ({ points }) => points.some(({ y }) => isKnown(y));
 /// change would flatten the rest. It spans at least 5 % of the values, so that noise does not look
 /// like a trend.
 function fitYAxis(series, endSeconds) {
-  const values = series.flatMap(({ points }) => points).filter(({ x, y }) => isKnown(y) && x >= 0.04 * endSeconds).map((
-    { y },
-  ) => y);
+  const kSkippedShare = 0.04;
+  const kMinRelativeSpan = 0.05;
+  const kMinMarginShare = 0.08;
+
+  const values = series
+    .flatMap(({ points }) => points)
+    .filter(({ x, y }) => isKnown(y) && x >= kSkippedShare * endSeconds)
+    .map(({ y }) => y);
   const [low, high] = [Math.min(...values), Math.max(...values)];
-  const margin = Math.max(0.08 * (high - low), (0.05 * Math.abs(high) - (high - low)) / 2);
+
+  const span = high - low;
+  const margin = Math.max(kMinMarginShare * span, (kMinRelativeSpan * Math.abs(high) - span) / 2);
   if (values.length === 0 || margin === 0) return {};
   return { min: low >= 0 ? Math.max(0, low - margin) : low - margin, max: high + margin };
 }
@@ -60,18 +73,16 @@ function drawLossChart(figure, { history, marked, isFinished, link, lossName, en
   const getTest = (row) => (showsRmse ? row.test_rmse : row.test_loss);
   const scaleTrain = (loss) => {
     if (!showsRmse) return loss;
-    return lossName === "squared" && isKnown(loss) ? Math.sqrt(2 * loss) : null; // That loss is half the squared error.
+    // The squared loss is half the squared error, so RMSE = √(2·loss). No other loss can be converted.
+    return lossName === "squared" && isKnown(loss) ? Math.sqrt(2 * loss) : null;
   };
+
   const smoothed = smoothTrainLoss(history);
   const makeSeries = makeSeriesBuilder(history, marked);
+  const markedLabel = isFinished ? "saved model" : "lowest so far";
+  const markedStyle = { label: markedLabel, colour: "good", pointRadius: 4, pointHoverRadius: 5, clip: 6 };
   const curves = [
-    makeSeries({
-      label: isFinished ? "saved model" : "lowest so far",
-      colour: "good",
-      pointRadius: 4,
-      pointHoverRadius: 5,
-      clip: 6,
-    }, (row) => (row === marked ? getTest(row) : null)),
+    makeSeries(markedStyle, (row) => (row === marked ? getTest(row) : null)),
     makeSeries({ label: "test", colour: "accent" }, getTest),
     makeSeries({ label: "training, smoothed", colour: "train" }, (_, index) => scaleTrain(smoothed[index])),
   ].filter(hasValues);
@@ -79,6 +90,7 @@ function drawLossChart(figure, { history, marked, isFinished, link, lossName, en
     { colour: "train", opacity: "40", borderWidth: 1, pointHoverRadius: 0 },
     (row) => scaleTrain(row.train_loss),
   );
+
   drawChart(figure, {
     title: showsRmse ? "RMSE" : "Loss",
     series: [...curves, unsmoothed],
@@ -99,6 +111,7 @@ function drawAccuracyChart(figure, { history, endSeconds, markers }) {
   );
   figure.hidden = !hasValues(series);
   if (figure.hidden) return;
+
   drawChart(figure, {
     title: isRegression ? "Explained variance" : "Accuracy",
     series: [series],

@@ -2,17 +2,20 @@
 // scripts above are those of the web page; see page.js.
 "use strict";
 
-/// Returns the run of summary.js. A node that left early has no result, so its last evaluation is used.
+/// Converts `report` to the run object that summary.js describes. A node that left early has no result, so its last
+/// evaluation is used instead.
 function toReportedRun(report) {
   const { result, settings, history, timeline } = report;
   const isFinished = isKnown(result.elapsed_seconds);
   const measures = result.measures ?? {};
   const last = history.at(-1) ?? {};
+
   const seconds = isFinished ? result.sgd_seconds : last.t_seconds;
   const updates = isFinished ? result.updates : last.updates;
   const nodes = result.nodes > 0
     ? describeFinalNodes(result)
     : { value: `${report.nodes.length}`, note: "this node left before the end" };
+
   return {
     isFinished,
     task: report.task,
@@ -43,95 +46,95 @@ function toReportedRun(report) {
 function describeSources({ run, result: { measures, shards } }, { train, test, model }) {
   const describeRows = (rows, source) =>
     formatCountOf(rows, "row") + (source ? ` of ${source === "-" ? "standard input" : source}` : "");
-  const tested = measures &&
-    (test?.endsWith("%")
-      ? `${formatCount(measures.rows)} others that were held out`
-      : describeRows(measures.rows, test));
+  const isHoldout = test?.endsWith("%"); // as in --test 10%
+  const describeTestRows = (rows) =>
+    isHoldout ? `${formatCount(rows)} others that were held out` : describeRows(rows, test);
+
+  const tested = measures && describeTestRows(measures.rows);
   if (model) return `The model ${model}, tested on ${tested}.`;
+
   const source = shards.length > 1 ? `${shards.length} shards` : train;
   return run && `Trained on ${describeRows(run.rows, source)}${tested ? `, and tested on ${tested}` : ""}.`;
 }
 
 /// Returns the key figures of the final model, each beside that of a constant prediction.
-function makeResultTiles({ measures, test_accuracy: accuracy }, quoteClass) {
-  if (isKnown(measures.deviance)) {
-    const { deviance, null_deviance: baseline } = measures;
-    return [
-      {
-        id: "deviance",
-        title: "Deviance",
-        value: formatNumber(deviance, 4),
-        note: `always predicting the mean: ${formatNumber(baseline, 4)}`,
-      },
-      { id: "d2", title: "Explained deviance", value: formatPercent(baseline > 0 ? 1 - deviance / baseline : 0, 1) },
-    ];
-  }
-  if (isKnown(measures.rmse)) {
-    return [
-      {
-        id: "rmse",
-        title: "RMSE",
-        value: formatNumber(measures.rmse, 4),
-        note: `always predicting the mean: ${formatNumber(measures.mean_rmse, 4)}`,
-      },
-      {
-        id: "r2",
-        title: "Explained variance",
-        value: formatPercent(measures.r2, 1),
-        note: "always predicting the mean: 0 %",
-      },
-      { id: "mae", title: "Mean absolute error", value: formatNumber(measures.mae, 4) },
-    ];
-  }
-  const { labels = [], majority_accuracy: majority } = measures;
-  if (!isKnown(majority)) {
-    return [
-      { id: "accuracy", title: "Rows with all labels right", value: formatPercent(accuracy) },
-      {
-        id: "f1",
-        title: "Micro-F1",
-        value: formatPercent(measures.micro_f1, 1),
-        note: `macro-F1: ${formatPercent(measures.macro_f1, 1)}`,
-      },
-    ];
-  }
-  const first = {
-    id: "accuracy",
-    title: "Accuracy",
-    value: formatPercent(accuracy),
-    note: `always predicting ${quoteClass(measures.majority)}: ${formatPercent(majority)}`,
-  };
-  if (!isKnown(measures.positive)) {
-    return [first, {
-      id: "balanced",
-      title: "Balanced accuracy",
-      value: formatPercent(measures.balanced_accuracy),
-      note: "the mean recall of the classes",
-    }];
-  }
-  const { label, rows, predicted, precision, recall } = labels.find((each) => each.label === measures.positive);
-  const found = formatCount(recall * rows);
+function makeDevianceTiles({ deviance, null_deviance: baseline }) {
+  const note = `always predicting the mean: ${formatNumber(baseline, 4)}`;
+  const explained = baseline > 0 ? 1 - deviance / baseline : 0;
   return [
-    first,
+    { id: "deviance", title: "Deviance", value: formatNumber(deviance, 4), note },
+    { id: "d2", title: "Explained deviance", value: formatPercent(explained, 1) },
+  ];
+}
+
+function makeRegressionTiles({ rmse, mean_rmse: baseline, r2, mae }) {
+  const note = `always predicting the mean: ${formatNumber(baseline, 4)}`;
+  return [
+    { id: "rmse", title: "RMSE", value: formatNumber(rmse, 4), note },
+    { id: "r2", title: "Explained variance", value: formatPercent(r2, 1), note: "always predicting the mean: 0 %" },
+    { id: "mae", title: "Mean absolute error", value: formatNumber(mae, 4) },
+  ];
+}
+
+function makeMultilabelTiles({ micro_f1: microF1, macro_f1: macroF1 }, accuracy) {
+  return [
+    { id: "accuracy", title: "Rows with all labels right", value: formatPercent(accuracy) },
+    { id: "f1", title: "Micro-F1", value: formatPercent(microF1, 1), note: `macro-F1: ${formatPercent(macroF1, 1)}` },
+  ];
+}
+
+/// Returns the key figures on how well a model of two classes finds the positive class.
+function makePositiveClassTiles(measures, quoteClass) {
+  const { label, rows, predicted, precision, recall } = measures.labels.find((each) =>
+    each.label === measures.positive
+  );
+  const truePositives = formatCount(recall * rows);
+  const positiveShare = rows / measures.weight; // This is the average precision of a random ranking.
+
+  return [
     {
       id: "recall",
       title: `Recall of ${quoteClass(label)}`,
       value: formatPercent(recall, 1),
-      note: `finds ${found} of ${formatCountOf(rows, "row")}`,
+      note: `finds ${truePositives} of ${formatCountOf(rows, "row")}`,
     },
     {
       id: "precision",
       title: `Precision of ${quoteClass(label)}`,
       value: formatPercent(precision, 1),
-      note: `right in ${found} of ${formatCountOf(predicted, "prediction")}`,
+      note: `right in ${truePositives} of ${formatCountOf(predicted, "prediction")}`,
     },
     {
       id: "ranking",
       title: "Average precision",
       value: formatNumber(measures.average_precision, 3),
-      note: `guessing: ${formatNumber(rows / measures.weight, 3)}`,
+      note: `guessing: ${formatNumber(positiveShare, 3)}`,
     },
   ];
+}
+
+/// Returns the key figures of the final model, with those of a constant prediction for comparison. The kind of the
+/// model follows from which measures are known.
+function makeResultTiles({ measures, test_accuracy: accuracy }, quoteClass) {
+  if (isKnown(measures.deviance)) return makeDevianceTiles(measures);
+  if (isKnown(measures.rmse)) return makeRegressionTiles(measures);
+  if (!isKnown(measures.majority_accuracy)) return makeMultilabelTiles(measures, accuracy);
+
+  const accuracyTile = {
+    id: "accuracy",
+    title: "Accuracy",
+    value: formatPercent(accuracy),
+    note: `always predicting ${quoteClass(measures.majority)}: ${formatPercent(measures.majority_accuracy)}`,
+  };
+  if (isKnown(measures.positive)) return [accuracyTile, ...makePositiveClassTiles(measures, quoteClass)];
+
+  const balancedTile = {
+    id: "balanced",
+    title: "Balanced accuracy",
+    value: formatPercent(measures.balanced_accuracy),
+    note: "the mean recall of the classes",
+  };
+  return [accuracyTile, balancedTile];
 }
 
 /// Shows how well the final model predicts, and what it has learnt.
@@ -140,19 +143,24 @@ function renderModel(report, run) {
   const { classes = [], predictions = [], label } = data ?? {};
   const { measures } = result;
   const quoteClass = (value) => `“${getClassName(value, classes)}”`;
+
   if (measures) renderTiles($("results"), makeResultTiles(result, quoteClass));
   else if (!run.nodes) renderTiles($("results"), makeQualityTiles(run));
   renderClasses(measures ?? {}, classes);
   renderEffects(data, isRegressionRun(run));
   renderTermCharts(report);
+
   if (!canDrawCharts) return;
   if (measures?.thresholds) {
-    drawThresholdChart(measures, quoteClass, measures.calibration ? settings.threshold ?? 0.5 : 0);
+    // A model without probabilities decides at the score 0.
+    const threshold = measures.calibration ? settings.threshold ?? 0.5 : 0;
+    drawThresholdChart(measures, quoteClass, threshold);
   }
   if (measures?.calibration) drawCalibrationChart(measures, quoteClass(measures.positive));
   if (predictions.length > 0) drawPredictionChart(predictions, label || "value", measures.rows);
 }
 
+/// Shows the title and the lines on the run. `names` is the `data` of the report, and is empty in an uploaded copy.
 function renderReportHeader(report, names) {
   const { node, version, run, settings, result, nodes } = report;
   const isCluster = nodes.length > 0;
@@ -160,8 +168,10 @@ function renderReportHeader(report, names) {
     $("origin"),
     joinFacts([isCluster && run && `run ${run.id}`, isCluster && `seen from ${node.name}`, `version ${version}`]),
   );
+
   const isDone = node.state === "finished" && result.outcome !== "incomplete" && !result.diverged;
   if (isDone && names.label) setContent(document.querySelector("h1"), `Predicting “${names.label}”`);
+
   setContent($("sources"), describeSources(report, names));
   setContent(
     $("about"),
@@ -177,6 +187,7 @@ function renderReportHeader(report, names) {
   );
 }
 
+/// Shows the table of the nodes, with the dead nodes first.
 function renderReportedNodes({ nodes, timeline }) {
   const colours = findNodeColours(timeline);
   const isDead = ({ state }) => state === "dead";
@@ -196,9 +207,12 @@ function renderReportedFiles(names, links) {
   setContent($("files"), files.length > 0 && [element("h2", {}, "Files"), createFileLinks(files)]);
 }
 
+/// Adds a section to "Details" for each part of the report that has content.
 function addReportDetails({ run, result, settings, members, history }) {
+  // Separate the fields that have their own tables. renderClasses() shows `labels` and `confusion`.
   const { measures, shards, ...outcome } = result;
-  const { labels, confusion, thresholds, calibration, ...metrics } = measures ?? {}; // renderClasses() shows the first two.
+  const { labels, confusion, thresholds, calibration, ...metrics } = measures ?? {};
+
   $("details").hidden = false;
   if (run) addEvaluations(() => history);
   if (run) addDetails("result", "Result", () => createFieldTable(outcome));
@@ -220,11 +234,13 @@ function renderReport(report, files) {
     ...describeResultProblems(report.result, report.timeline.events),
     ...(names?.leak_warning ? [`Warning: ${names.leak_warning}.`] : []),
   ]);
+
   addReportDetails(report);
   if (!run.nodes) $("accuracy").before($("charts")); // On one machine, the course of training matters little.
   renderSummary(run);
   renderModel(report, run);
   renderReportedNodes(report);
+
   renderReportedFiles(files.map(({ name }) => name).filter((name) => name !== "report.html"), report.links);
   setContent(
     $("privacy"),

@@ -10,16 +10,35 @@ function setHeadline(headline, origin) {
 
 // ---- A node
 
+function formatOutcome(result) {
+  if (result?.diverged) return "Diverged";
+  return result?.outcome === "incomplete" ? "Incomplete" : "Finished";
+}
+
+/// Returns the headline of a finished run: its outcome, and its main test metric if there is one.
+function formatFinalHeadline({ test_rmse: rmse, test_accuracy: accuracy }, result) {
+  const outcome = formatOutcome(result);
+  if (isKnown(rmse)) return `${outcome}: RMSE ${formatNumber(rmse)}`;
+  if (isKnown(accuracy)) return `${outcome}: ${formatPercent(accuracy)} accuracy`;
+  return outcome;
+}
+
+/// Returns a line that says what the node is doing, from the response of GET /v1/status.
 function formatHeadline({ node, training, result }) {
   if (node.wait_reason === "join") return "Waiting to join a cluster"; // findProblems() gives the cause.
   if (node.waiting_for) return `Waiting for ${node.waiting_for}`;
+
   const epoch = formatEpoch(training.epoch);
-  const outcome = result?.diverged ? "Diverged" : result?.outcome === "incomplete" ? "Incomplete" : "Finished";
+  const timeLeft = isKnown(training.eta_seconds) ? `, ${formatDuration(training.eta_seconds)} left` : "";
   switch (node.state) {
+    case "starting":
+      return "Starting";
+    case "loading":
+      return "Loading data";
+    case "waiting":
+      return "Waiting";
     case "training":
-      return `Training: epoch ${epoch}${
-        isKnown(training.eta_seconds) ? `, ${formatDuration(training.eta_seconds)} left` : ""
-      }`;
+      return `Training: epoch ${epoch}${timeLeft}`;
     case "following":
       return `Following: the other nodes are in epoch ${epoch}`;
     case "finishing":
@@ -28,41 +47,42 @@ function formatHeadline({ node, training, result }) {
       }
       return "Finishing: the nodes are agreeing on the final model";
     case "finished":
-      if (isKnown(training.test_rmse)) return `${outcome}: RMSE ${formatNumber(training.test_rmse)}`;
-      return isKnown(training.test_accuracy)
-        ? `${outcome}: ${formatPercent(training.test_accuracy)} accuracy`
-        : outcome;
-    default:
-      return {
-        starting: "Starting",
-        loading: "Loading data",
-        waiting: "Waiting",
-        failed: "This node has failed",
-      }[node.state];
+      return formatFinalHeadline(training, result);
+    case "failed":
+      return "This node has failed";
   }
 }
 
 /// Returns the warnings about the node and its cluster, as sentences.
 function findProblems({ node, run, training, result }, { members, refused_by: refusals }, timeline) {
   const kMaxFailures = 3;
-  const alive = members.filter(({ state }) => state === "alive");
-  const gone = members.filter(({ name }) => !alive.some((each) => each.name === name)); // Leaves out those that were restarted.
-  const dead = gone.filter(({ state }) => state === "dead").sort((a, b) => b.since.localeCompare(a.since));
+  const kMaxWaitingRatio = 0.2;
   const problems = [];
+
+  // Members that died or failed. A member does not count as gone if it has been restarted under the same name.
+  const alive = members.filter(({ state }) => state === "alive");
+  const gone = members.filter(({ name }) => !alive.some((each) => each.name === name));
+  const dead = gone.filter(({ state }) => state === "dead").sort((a, b) => b.since.localeCompare(a.since));
   if (dead.length > 0 && !result) {
     const when = `${dead.length > 1 ? ", the last one" : ""} at ${formatTime(dead[0].since)}`;
     const outlook = alive.length > 1 ? "The other nodes continue." : "This node continues alone.";
     problems.push(`${formatNames(dead.map(({ name }) => name))} stopped responding${when}. ${outlook}`);
   }
   problems.push(...gone.filter(({ failure }) => failure).slice(0, kMaxFailures).map(describeFailure));
+
+  // Reasons why this node cannot join.
   if (node.join_error && refusals.length === 0) problems.push(`${node.join_error}.`);
   for (const { gossip, last, detail } of refusals) {
     problems.push(`${gossip} refused this node at ${formatTime(last)}: ${detail}.`);
   }
+
+  // Problems of the run.
   if (run.rows_missing) {
     problems.push(`${formatCount(run.rows_missing)} training rows are missing, because their nodes are gone.`);
   }
-  if (training.waiting_ratio > 0.2) problems.push("The workers are waiting for the network. More nodes will not help.");
+  if (training.waiting_ratio > kMaxWaitingRatio) {
+    problems.push("The workers are waiting for the network. More nodes will not help.");
+  }
   return result ? [...problems, ...describeResultProblems(result, timeline.events)] : problems;
 }
 
@@ -74,13 +94,14 @@ function describeLiveNodes({ alive, suspect, dead }) {
     : { value: `${alive}`, note: alive > 1 ? "all alive" : "alive" };
 }
 
-/// Returns the run of summary.js. `nowMs` is the node's clock, as Unix time.
+/// Converts the responses of a node to the run object that summary.js describes. `nowMs` is the node's Unix time.
 function toRun({ cluster, run, training, result }, history, timeline, nowMs) {
   const evaluated = history.filter((row) => isKnown(row.test_loss));
   const lastSeconds = history.at(-1)?.t_seconds ?? 0;
-  const seconds = result
-    ? result.sgd_seconds
-    : Math.max(lastSeconds, timeline.end_seconds, (nowMs - Date.parse(run.started_at)) / 1000);
+  const secondsSinceStart = (nowMs - Date.parse(run.started_at)) / 1000;
+  const seconds = result ? result.sgd_seconds : Math.max(lastSeconds, timeline.end_seconds, secondsSinceStart);
+  const meanRate = seconds > 0 ? training.updates_total / seconds : null;
+
   return {
     isFinished: Boolean(result),
     task: run.task,
@@ -103,54 +124,56 @@ function toRun({ cluster, run, training, result }, history, timeline, nowMs) {
     timeline,
     updates: training.updates_total,
     seconds,
-    rate: result ? (seconds > 0 ? training.updates_total / seconds : null) : training.updates_per_second,
+    rate: result ? meanRate : training.updates_per_second,
     nodes: result ? describeFinalNodes(result) : describeLiveNodes(cluster.members),
   };
 }
 
-/// Shows the page of a node. The argument is `latest` of page.js.
-function renderNode({ status, members, history, timeline, model, report, finalReport, nowMs }) {
-  const { node, cluster, run, training } = status;
-  const hasRun = run.id !== null;
-  const summary = toRun(status, history, timeline, nowMs);
-  setHeadline(formatHeadline(status), `${node.name} in cluster ${cluster.name}`);
-  setContent(
-    $("about"),
-    hasRun &&
-      describeRun({
-        ...run,
-        lossName: run.loss,
-        mode: cluster.mode,
-        stopReason: training.stop_reason,
-        result: status.result,
-      }),
-  );
-  const progress = isKnown(training.eta_seconds)
-    ? summary.seconds / (summary.seconds + training.eta_seconds)
-    : node.loaded_ratio;
+/// Shows the progress of a training that has taken `seconds` so far, or else the progress of loading.
+function renderProgress({ node, training }, seconds) {
+  const progress = isKnown(training.eta_seconds) ? seconds / (seconds + training.eta_seconds) : node.loaded_ratio;
   $("progress").hidden = !isKnown(progress);
   $("progress").value = progress || 0;
-  $("downloads").hidden = !report.files.some(({ name }) => name === "report.html") || !summary.isFinished;
-  setContent(
-    $("exit-note"),
-    `The run is over, and this node has exited.${
-      report.directory ? ` Its model and its report are in ${report.directory}.` : ""
-    }`,
-  );
+}
 
-  const isEncrypted = members.members.some(({ keys }) => keys.length > 0);
+/// Offers the downloads of a finished run, and prepares the note that appears once the node has exited.
+function renderResultFiles({ files, directory }, isFinished) {
+  const hasReport = files.some(({ name }) => name === "report.html");
+  $("downloads").hidden = !hasReport || !isFinished;
+
+  const whereabouts = directory ? ` Its model and its report are in ${directory}.` : "";
+  setContent($("exit-note"), `The run is over, and this node has exited.${whereabouts}`);
+}
+
+/// Shows the command that adds a node, while the run waits for more nodes.
+function renderJoinCommand(node, members) {
+  const isEncrypted = members.some(({ keys }) => keys.length > 0);
   $("join").hidden = node.wait_reason !== "more_nodes";
   setContent($("command"), `hogwild node --join ${node.gossip}${isEncrypted ? " --key-file FILE" : ""}`);
+}
 
+/// Shows the page of a node. The argument is `latest` of page.js.
+function renderNode({ status, members, history, timeline, model, report, finalReport, nowMs }) {
+  const { node, cluster, run, training, result } = status;
+  const hasRun = run.id !== null;
+  const summary = toRun(status, history, timeline, nowMs);
+
+  // The top of the page.
+  const facts = { ...run, lossName: run.loss, mode: cluster.mode, stopReason: training.stop_reason, result };
+  setHeadline(formatHeadline(status), `${node.name} in cluster ${cluster.name}`);
+  setContent($("about"), hasRun && describeRun(facts));
+  renderProgress(status, summary.seconds);
+  renderResultFiles(report, summary.isFinished);
+  renderJoinCommand(node, members.members);
+
+  // The run and the cluster.
   $("cluster").hidden = $("details").hidden = false;
-  $("tiles").hidden =
-    $("charts").hidden =
-    $("accuracy").hidden =
-    $("events-card").hidden =
-      !hasRun;
+  for (const id of ["tiles", "charts", "accuracy", "events-card"]) $(id).hidden = !hasRun;
   if (hasRun) renderSummary(summary);
   renderProblems(findProblems(status, members, timeline));
   renderMembers(members.members, timeline);
+
+  // The model.
   renderPredictForm(model);
   renderEffects(finalReport?.data, isRegressionRun(summary));
   renderTermCharts(finalReport);
@@ -181,6 +204,7 @@ function describeInput({ input_format: format, columns, features }) {
 function renderServer(model) {
   setHeadline(`Serving ${model.file}`, location.host);
   setContent($("about"), `Programs send rows to POST ${new URL("v1/predict", location)}`);
+
   renderTiles($("tiles"), [
     { id: "output", title: "Predicts", ...describeOutput(model) },
     { id: "input", title: "From", ...describeInput(model) },
@@ -197,6 +221,7 @@ function renderServer(model) {
       note: `${new Date(model.loaded_at).toLocaleDateString()} · ${model.digest}`,
     },
   ]);
+
   renderProblems(
     model.reload_error ? [`The last reload failed, so the previous model still answers: ${model.reload_error}`] : [],
   );

@@ -36,6 +36,7 @@ function renderTiles(parent, tiles) {
   );
 }
 
+/// Returns a note on the marked evaluation of a run. `formatMetric` formats the test metric of an evaluation.
 function describeMarked({ marked, isFinished }, formatMetric) {
   if (!marked) return "";
   if (marked.exact_passes > 0) return `the saved model, after ${formatPasses(marked.exact_passes)}`;
@@ -44,6 +45,7 @@ function describeMarked({ marked, isFinished }, formatMetric) {
     : `lowest: ${formatMetric(marked)} in epoch ${formatEpoch(marked.epoch)}`;
 }
 
+/// Returns two key figures on the quality of the model, which depend on the task and on whether there are test rows.
 function makeQualityTiles(run) {
   const { test, baseline } = run;
   if (!run.hasTestData) {
@@ -58,6 +60,8 @@ function makeQualityTiles(run) {
       { id: "loss", title: "Training loss", value: formatLoss(trainLoss), note: "smoothed" },
     ];
   }
+
+  // Under the log link, the loss is half the deviance.
   if (run.link === "log") {
     const formatDeviance = (loss) => formatNumber(isKnown(loss) ? 2 * loss : null);
     return [
@@ -70,6 +74,7 @@ function makeQualityTiles(run) {
       { id: "loss", title: "Test RMSE", value: formatNumber(test.rmse) },
     ];
   }
+
   if (isRegressionRun(run)) {
     return [
       {
@@ -87,6 +92,7 @@ function makeQualityTiles(run) {
       },
     ];
   }
+
   return [
     {
       id: "metric",
@@ -110,10 +116,13 @@ function markExactFinish(history) {
   return last?.exact_passes > 0 ? [{ x: before.t_seconds, label: "exact passes", colour: "soft" }] : [];
 }
 
+/// Draws the charts of `run` on a common time axis, or hides them if there is nothing to draw.
 function renderCharts(run) {
   const endSeconds = Math.max(run.timeline.end_seconds ?? 0, run.history.at(-1)?.t_seconds ?? 0);
   $("charts").hidden = $("accuracy").hidden = !canDrawCharts || endSeconds === 0;
   if ($("charts").hidden) return;
+
+  // The throughput chart of a cluster labels the markers, so the loss chart does not repeat the labels.
   const markers = [...toMarkers(run.timeline.events), ...markExactFinish(run.history)];
   const unlabelled = markers.map((marker) => ({ ...marker, label: "", colour: "line" }));
   $("throughput").hidden = !run.nodes;
@@ -170,14 +179,18 @@ function renderProblems(sentences) {
   setContent($("problems"), sentences.map((sentence) => element("p", { class: "card problem" }, sentence)));
 }
 
+function formatLambda(lambda) {
+  const isTiny = lambda > 0 && lambda < 1e-4;
+  return isTiny ? Number(lambda.toPrecision(3)).toExponential() : formatNumber(lambda, 3);
+}
+
 /// Returns the line below the headline, on the data and the settings of a run.
 function describeRun({ rows, features, lossName, lambda, mode, stopReason, result }) {
   return joinFacts([
     formatCountOf(rows, "row"),
     formatCountOf(features, "feature"),
     `${lossName} loss`,
-    isKnown(lambda) &&
-    `λ ${lambda > 0 && lambda < 1e-4 ? Number(lambda.toPrecision(3)).toExponential() : formatNumber(lambda, 3)}`,
+    isKnown(lambda) && `λ ${formatLambda(lambda)}`,
     mode,
     stopReason && `stop reason: ${stopReason.replaceAll("_", " ")}`,
     isKnown(result?.sgd_seconds) &&

@@ -21,18 +21,23 @@ function formatFactor(score) {
   return `×${factor > 5e-4 && factor < 5e4 ? formatNumber(factor, 3) : factor.toExponential(0)}`;
 }
 
+/// Returns the multiples of `step` between `from` and `to`, inclusive.
+function listMultiples(step, from, to) {
+  const [first, last] = [Math.ceil(from / step), Math.floor(to / step)];
+  return Array.from({ length: last - first + 1 }, (_, index) => (first + index) * step);
+}
+
 /// Returns the logarithms of a few round factors from e^min to e^max. REQUIRES: min ≤ 0 ≤ max.
 function listFactorTicks(min, max) {
   const kMaxSteps = 6;
-  const listMultiples = (step, from, to) =>
-    Array.from(
-      { length: Math.floor(to / step) - Math.ceil(from / step) + 1 },
-      (_, index) => (Math.ceil(from / step) + index) * step,
-    );
+
+  // A narrow range gets evenly spaced factors around 1, such as 0.8, 1, 1.2 and 1.4.
   if (max - min < Math.log(8)) {
     const [from, to] = [Math.exp(min), Math.exp(max)];
     return listMultiples(roundStepUp((to - from) / kMaxSteps), from - 1, to - 1).map(Math.log1p);
   }
+
+  // A wide range gets the powers of 2, of 5 or of a power of 10.
   const smallestStep = (max - min) / kMaxSteps;
   const step = [Math.LN2, Math.log(5)].find((each) => each >= smallestStep) ??
     Math.LN10 * Math.ceil(smallestStep / Math.LN10);
@@ -50,6 +55,8 @@ function chooseUnit({ task, link, run, data: { label, charts } }, className) {
       caption: `what each term adds to ${task === "regression" ? "" : "the score of "}${target}`,
     };
   }
+
+  // Under the log and logit links, adding a score multiplies the prediction or the odds by e^score.
   const isSoftmax = task === "classification" && (run?.labels ?? charts[0].series.length) > 2;
   const product = link === "log" ? target : `the odds of ${target}${isSoftmax ? " against the average class" : ""}`;
   return { ...kFactorUnit, caption: `the factor by which each term multiplies ${product}` };
@@ -65,6 +72,7 @@ const getTickName = ({ kind }, level) =>
 const countFittingNames = (names) => Math.floor(kCharactersAcross / Math.max(...names.map(({ length }) => length + 1)));
 const getAxisName = ({ name, unit }) => (unit ? `${name} (${unit})` : name);
 const isContinuous = ({ kind }) => kind !== "categories" && kind !== "steps";
+/// Returns the smallest range [min, max] that includes all `scores` and 0.
 const findRange = (scores) =>
   scores.reduce(([min, max], score) => [Math.min(min, score), Math.max(max, score)], [0, 0]);
 
@@ -72,6 +80,7 @@ const findRange = (scores) =>
 function makeTermAxis(axis, hasBars) {
   const levels = axis.levels.filter(({ position }) => isKnown(position));
   const name = getAxisName(axis);
+
   if (!isContinuous(axis)) {
     const names = levels.map((level) => getTickName(axis, level));
     const margin = hasBars ? 0.5 : 0;
@@ -85,8 +94,11 @@ function makeTermAxis(axis, hasBars) {
       formatTick: (index) => names[index],
     };
   }
+
   const [min, max] = [levels[0].position, levels.at(-1).position];
   if (axis.kind === "numbers") return { name, min, max };
+
+  // Dates and times are given in days. The time of day is shown if the axis spans less than two days.
   const formatTick = (days) => {
     const [date, time] = new Date(Math.round(days * kDayMs)).toISOString().split("T");
     return [axis.kind === "dates" && date, max - min < 2 && time.slice(0, 5)].filter(Boolean).join(" ");
@@ -105,9 +117,12 @@ function listSeenScores({ series, unseen_cells: unseenCells = [] }, output) {
 /// undefined unless the chart is a pair. The axis with the most ordered levels runs `across`.
 function arrangeCells({ axes: [first, second] }, scores) {
   if (!second) return { across: first, rows: [{ scores }] };
+
+  // An ordered axis outranks categories. Of two ordered axes the longer wins, and of two categorical axes the shorter.
   const rank = (axis) => (axis.kind === "categories" ? -axis.levels.length : axis.levels.length);
-  const getScore = (i, j) => scores[i * second.levels.length + j];
   const [across, down] = rank(first) >= rank(second) ? [first, second] : [second, first];
+
+  const getScore = (firstLevel, secondLevel) => scores[firstLevel * second.levels.length + secondLevel];
   const rows = down.levels.map((level, row) => ({
     name: getLevelName(level),
     scores: across.levels.map((_, column) => (across === first ? getScore(column, row) : getScore(row, column))),
@@ -123,107 +138,105 @@ const chooseColour = (score) => (score < 0 ? kLoweringColour : kRaisingColour);
 function createLevelBars({ across, rows: [{ scores }] }, { format, range: [min, max] }) {
   const bars = across.levels.map((level, index) => ({ name: getLevelName(level), score: scores[index] }));
   if (across.kind === "categories") bars.sort((a, b) => b.score - a.score);
+
   const toPercent = (length) => `${100 * length / (max - min || 1)}%`;
-  return element(
-    "ol",
-    { class: "levels", "--zero": toPercent(-min) },
-    bars.map(({ name, score }) =>
-      element(
-        "li",
-        {},
-        element("span", { title: name }, name),
-        element("span", {
-          "--start": toPercent(Math.min(score, 0) - min),
-          "--length": toPercent(Math.abs(score)),
-          "--colour": `var(--${chooseColour(score)})`,
-        }),
-        element("span", {}, format(score)),
-      )
-    ),
+  const items = bars.map(({ name, score }) => {
+    const bar = element("span", {
+      "--start": toPercent(Math.min(score, 0) - min),
+      "--length": toPercent(Math.abs(score)),
+      "--colour": `var(--${chooseColour(score)})`,
+    });
+    return element("li", {}, element("span", { title: name }, name), bar, element("span", {}, format(score)));
+  });
+  return element("ol", { class: "levels", "--zero": toPercent(-min) }, items);
+}
+
+/// A longer axis of a heat map names only every n-th level.
+const kMaxHeatMapNames = 16;
+
+/// Returns the CSS colour of `score` in a heat map. It fades into the background as the score approaches 0.
+function mixHeatColour(score, [min, max]) {
+  const percent = 100 * Math.abs(score) / (Math.max(-min, max) || 1);
+  return `color-mix(in srgb, var(--${chooseColour(score)}) ${percent}%, var(--page))`;
+}
+
+/// Creates the labels below the columns of a heat map. They stand upright if they do not fit side by side.
+function createColumnNames(axis) {
+  const ticks = axis.levels.map((level) => getTickName(axis, level));
+  const style = ticks.length > countFittingNames(ticks) ? "column-name upright" : "column-name";
+  const step = Math.ceil(ticks.length / kMaxHeatMapNames);
+  return axis.levels.map((level, column) =>
+    element("span", { class: style, title: getLevelName(level) }, column % step === 0 && ticks[column])
   );
 }
 
-/// Creates a heat map with its legend. Long axes name only some of their levels.
-function createHeatMap({ across, down, rows }, { format, range: [min, max] }) {
-  const kMaxNames = 16;
-  const paint = (score) =>
-    `color-mix(in srgb, var(--${chooseColour(score)}) ${
-      100 * Math.abs(score) / (Math.max(-min, max) || 1)
-    }%, var(--page))`;
-  const rowStep = Math.ceil(rows.length / kMaxNames);
-  const names = across.levels.map(getLevelName);
-  const ticks = across.levels.map((level) => getTickName(across, level));
-  const isCrowded = ticks.length > countFittingNames(ticks);
-  const columnStep = Math.ceil(names.length / kMaxNames);
-  const createRow = ({ name, scores }, row) => [
-    element("span", { class: "row-name", title: name }, row % rowStep === 0 && getTickName(down, down.levels[row])),
-    ...scores.map((score, column) =>
+/// Creates a legend with the colours of 0, of the extreme `scores`, and of any cells without training rows.
+function createHeatLegend(scores, { format, range }) {
+  const shown = [...new Set([...findRange(scores), 0])].sort((a, b) => a - b);
+  const items = shown.map((score) =>
+    element("li", {}, element("span", { class: "swatch", "--colour": mixHeatColour(score, range) }), format(score))
+  );
+  if (scores.includes(null)) items.push(element("li", {}, element("span", { class: "swatch unseen" }), format(null)));
+  return element("ul", { class: "legend" }, items);
+}
+
+/// Creates a heat map with the names of its axes and its legend. The map is a CSS grid, which is filled row by row.
+function createHeatMap({ across, down, rows }, { format, range }) {
+  const rowStep = Math.ceil(rows.length / kMaxHeatMapNames);
+  const gridRows = rows.map(({ name, scores }, row) => {
+    const tick = row % rowStep === 0 && getTickName(down, down.levels[row]);
+    const cells = scores.map((score, column) =>
       element("span", {
         class: isKnown(score) ? "" : "unseen",
-        "--colour": paint(score),
-        title: `${names[column]}, ${name}: ${format(score)}`,
+        "--colour": mixHeatColour(score, range),
+        title: `${getLevelName(across.levels[column])}, ${name}: ${format(score)}`,
       })
-    ),
-  ];
-  const cells = rows.map(createRow);
-  if (down.kind !== "categories") cells.reverse(); // Numbers grow upwards.
-  const hasUnseenCells = rows.some(({ scores }) => scores.includes(null));
-  const legend = [...new Set([...findRange(rows.flatMap(({ scores }) => scores)), 0])].sort((a, b) => a - b);
+    );
+    return [element("span", { class: "row-name", title: name }, tick), ...cells];
+  });
+  if (down.kind !== "categories") gridRows.reverse(); // Numbers grow upwards.
+
+  const attributes = {
+    class: "heat-map",
+    role: "img",
+    "aria-label": `Heat map of ${across.name} and ${down.name}`,
+    "--columns": across.levels.length,
+    "--rows": rows.length,
+    "--named-rows": rows.length / rowStep,
+  };
+  const emptyCorner = element("span");
+  const grid = element("div", attributes, gridRows.flat(), emptyCorner, createColumnNames(across));
+
   return [
     element("p", { class: "axis-name" }, getAxisName(down)),
-    element(
-      "div",
-      {
-        class: "heat-map",
-        role: "img",
-        "aria-label": `Heat map of ${across.name} and ${down.name}`,
-        "--columns": names.length,
-        "--rows": rows.length,
-        "--named-rows": rows.length / rowStep,
-      },
-      cells.flat(),
-      element("span"),
-      names.map((name, column) =>
-        element(
-          "span",
-          { class: `column-name${isCrowded ? " upright" : ""}`, title: name },
-          column % columnStep === 0 && ticks[column],
-        )
-      ),
-    ),
+    grid,
     element("p", { class: "axis-name across" }, getAxisName(across)),
-    element(
-      "ul",
-      { class: "legend" },
-      legend.map((score) =>
-        element("li", {}, element("span", { class: "swatch", "--colour": paint(score) }), format(score))
-      ),
-      hasUnseenCells && element("li", {}, element("span", { class: "swatch unseen" }), format(null)),
-    ),
+    createHeatLegend(rows.flatMap(({ scores }) => scores), { format, range }),
   ];
+}
+
+/// Returns a point for each level of `axis` that has both a position and one of the `scores`.
+function toLevelPoints(axis, scores) {
+  return axis.levels.flatMap(({ name, position }, index) => {
+    if (!isKnown(position) || !isKnown(scores[index])) return [];
+    return [{ x: isContinuous(axis) ? position : index, y: scores[index], name }];
+  });
 }
 
 /// Draws one line per row into `figure`, or upright bars for a single row of steps.
 function plotRows(figure, title, { across, down, rows }, { format, formatTick, listTicks, range: [min, max] }) {
   const hasBars = !down && !isContinuous(across);
-  const toPoints = (scores) =>
-    across.levels.flatMap((
-      { name, position },
-      index,
-    ) => (isKnown(position) && isKnown(scores[index])
-      ? [{ x: isContinuous(across) ? position : index, y: scores[index], name }]
-      : [])
-    );
   const style = hasBars
     ? { type: "bar", categoryPercentage: 1, backgroundColor: ({ raw }) => getColour(chooseColour(raw?.y)) }
     : { borderWidth: 2, pointRadius: isContinuous(across) ? 0 : 1.5, clip: 4 };
   const colours = [kRaisingColour, kLoweringColour, "node-4", "node-3", "node-2"];
+
   drawChart(figure, {
     title,
     series: rows.map(({ name, scores }, index) => ({
       label: down ? `${down.name}: ${name}` : title,
       colour: colours[index],
-      points: toPoints(scores),
+      points: toLevelPoints(across, scores),
       ...style,
     })),
     xAxis: makeTermAxis(across, hasBars),
@@ -233,6 +246,8 @@ function plotRows(figure, title, { across, down, rows }, { format, formatTick, l
     formatValue: format,
   });
   figure.querySelector(".legend").hidden = !down;
+
+  // A last level without a position stands for a missing value. It has no place on the axis, so a note shows it.
   if (isKnown(across.levels.at(-1).position)) return;
   const missing = rows.map(({ name, scores }) => `${format(scores.at(-1))}${down ? ` for ${name}` : ""}`);
   figure.append(element("p", { class: "soft" }, `If ${across.name} is missing: ${missing.join(", ")}`));
@@ -249,6 +264,8 @@ function drawTermChart(figure, chart, output, unit, minRange) {
   const format = (score) => (isKnown(score) ? unit.format(score) : "no rows");
   const scale = { ...unit, format, range: findRange([...minRange, ...scores]) };
   const title = chart.axes.map(({ name }) => name).join(":");
+
+  // Plot a curve, many steps, or a pair with few lines. Other pairs get a heat map, and other columns a list of bars.
   const points = across.levels.filter(({ position }) => isKnown(position)).length;
   const suitsPlot = down ? rows.length <= kMaxPairLines : isContinuous(across) || points > kMaxListedSteps;
   if (canDrawCharts && points > 1 && suitsPlot) {
@@ -256,6 +273,7 @@ function drawTermChart(figure, chart, output, unit, minRange) {
   } else {
     figure.append(element("h2", {}, title), ...(down ? createHeatMap(cells, scale) : [createLevelBars(cells, scale)]));
   }
+
   for (const { name, omitted } of chart.axes.filter((axis) => axis.omitted > 0)) {
     figure.append(createOmissionNote(`${formatCountOf(omitted, "more value")} of ${name}`));
   }
@@ -266,30 +284,38 @@ function drawTermChart(figure, chart, output, unit, minRange) {
 /// The report whose charts are shown.
 let chartedReport = null;
 
+/// Fills the element `figures` with the charts of all terms for one `output` of the model, and sets their `caption`.
+function drawOutputCharts(report, output, caption, figures) {
+  const { charts } = report.data;
+  const unit = chooseUnit(report, charts[0].series[output].label);
+  setContent(caption, `${unit.caption}, beside the average row. A pair A:B comes on top of A and B`);
+
+  // A weak term should look flat, so every scale reaches at least half as far from 0 as the scores of the first term.
+  // Only the shorter side of that term counts, because the tail of a skewed column would flatten all other terms.
+  const reach = Math.min(...findRange(listSeenScores(charts[0], output)).map(Math.abs)) / 2;
+
+  removeCharts(figures);
+  for (const chart of charts) {
+    const figure = figures.appendChild(element("figure"));
+    drawTermChart(figure, chart, output, unit, [-reach, reach]);
+  }
+}
+
 /// Shows the charts of `report`, which is the content of report.json or null, for one class at a time.
 function renderTermCharts(report) {
   if (report === chartedReport) return;
   chartedReport = report;
+
   const charts = report?.data?.charts ?? [];
   removeCharts($("terms"));
   $("terms").hidden = charts.length === 0;
   if (charts.length === 0) return;
+
   const classNames = charts[0].series.map(({ label }) => label);
   const caption = element("span", { class: "soft" });
   const choice = element("select", {}, classNames.map((name) => element("option", {}, name)));
   const figures = element("div", { class: "groups" });
-  const draw = () => {
-    const output = choice.selectedIndex;
-    const unit = chooseUnit(report, classNames[output]);
-    // A weak term should look flat beside the first. Only the shorter side of the first counts, because
-    // the tail of a skewed column would flatten all other terms.
-    const reach = Math.min(...findRange(listSeenScores(charts[0], output)).map(Math.abs)) / 2;
-    setContent(caption, `${unit.caption}, beside the average row. A pair A:B comes on top of A and B`);
-    removeCharts(figures);
-    for (const chart of charts) {
-      drawTermChart(figures.appendChild(element("figure")), chart, output, unit, [-reach, reach]);
-    }
-  };
+  const draw = () => drawOutputCharts(report, choice.selectedIndex, caption, figures);
   choice.addEventListener("change", draw);
   setContent(
     $("terms"),
@@ -297,6 +323,8 @@ function renderTermCharts(report) {
     classNames.length > 1 && element("label", {}, "Class", choice),
     figures,
   );
+
+  // A report may have charts for only some classes. With two classes, one chart covers both.
   const classCount = report.run?.labels ?? report.data.classes.length;
   if (classCount > Math.max(2, classNames.length)) {
     figures.after(createOmissionNote(`${classCount - classNames.length} of the ${classCount} classes`));

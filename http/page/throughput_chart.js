@@ -21,6 +21,8 @@ function groupIntoBands({ nodes, events }) {
   if (nodes.length <= kNodeColours) {
     return nodes.map((node, index) => ({ label: node.name, colour: `node-${index}`, nodes: [node] }));
   }
+
+  // There are too few colours, so nodes with the same last change share a band.
   const lastChanges = new Map(
     events.filter(({ change }) => kEventKinds[change]?.isMarked).map(({ name, change }) => [name, change]),
   );
@@ -47,8 +49,8 @@ function interpolateUpdates(history, seconds) {
   const index = history.findIndex((row) => row.t_seconds > seconds);
   if (index < 0) return history.at(-1)?.updates ?? 0;
   const [before, after] = [history[index - 1] ?? { t_seconds: 0, updates: 0 }, history[index]];
-  return before.updates +
-    (after.updates - before.updates) * (seconds - before.t_seconds) / (after.t_seconds - before.t_seconds);
+  const duration = after.t_seconds - before.t_seconds;
+  return before.updates + (after.updates - before.updates) * (seconds - before.t_seconds) / duration;
 }
 
 /// Returns the times that separate the steps of the chart, including its start and its end.
@@ -61,22 +63,26 @@ function findStepBounds(timeline, history) {
   return [...Array.from({ length: count }, (_, step) => step * length), end];
 }
 
-function drawThroughputChart(figure, { timeline, history, endSeconds, markers }) {
-  const bounds = findStepBounds(timeline, history);
-  // The last point repeats the last step, to draw it to its end.
-  const toPoints = (getRate) => bounds.map((x, index) => ({ x, y: getRate(Math.min(index, bounds.length - 2)) }));
-  const isObserved = (step) => isKnown(timeline.nodes[0]?.updates_per_second[step]);
-  const estimateTotal = (step) => {
-    const [begin, end] = bounds.slice(step);
-    return end > begin
-      ? Math.max(0, interpolateUpdates(history, end) - interpolateUpdates(history, begin)) / (end - begin)
-      : 0;
-  };
+/// Returns the cluster's rows per second between two times, as estimated from the evaluations.
+function estimateTotalRate(history, begin, end) {
+  const rows = Math.max(0, interpolateUpdates(history, end) - interpolateUpdates(history, begin));
+  return end > begin ? rows / (end - begin) : 0;
+}
 
-  const series = groupIntoBands(timeline).map(({ label, colour, nodes }) => (
-    { label, colour, points: toPoints((step) => nodes.reduce((sum, node) => sum + node.updates_per_second[step], 0)) }
-  ));
-  const totals = toPoints((step) => (isObserved(step) ? 0 : estimateTotal(step)));
+/// Returns a series of rows per second for each band of nodes, and one for any steps without recorded rates.
+function makeThroughputSeries(timeline, history) {
+  const bounds = findStepBounds(timeline, history);
+  const lastStep = bounds.length - 2;
+  // The last point repeats the last step, to draw that step to its end.
+  const toPoints = (getRate) => bounds.map((x, index) => ({ x, y: getRate(Math.min(index, lastStep)) }));
+
+  const series = groupIntoBands(timeline).map(({ label, colour, nodes }) => {
+    const sumRates = (step) => nodes.reduce((sum, node) => sum + node.updates_per_second[step], 0);
+    return { label, colour, points: toPoints(sumRates) };
+  });
+
+  const isObserved = (step) => isKnown(timeline.nodes[0]?.updates_per_second[step]);
+  const totals = toPoints((step) => isObserved(step) ? 0 : estimateTotalRate(history, bounds[step], bounds[step + 1]));
   if (totals.some(({ y }) => y > 0)) {
     series.push(
       series.length > 0
@@ -84,15 +90,22 @@ function drawThroughputChart(figure, { timeline, history, endSeconds, markers })
         : { label: "total", colour: "node-0", points: totals },
     );
   }
+  return series;
+}
+
+/// Draws the rows per second as stacked areas.
+function drawThroughputChart(figure, { timeline, history, endSeconds, markers }) {
+  const series = makeThroughputSeries(timeline, history).map((each, index) => ({
+    ...each,
+    stepped: true,
+    fill: index === 0 ? "origin" : "-1", // "-1" fills down to the previous series.
+    borderWidth: 0,
+    pointHoverRadius: 0,
+  }));
+
   drawChart(figure, {
     title: "Rows per second",
-    series: series.map((each, index) => ({
-      ...each,
-      stepped: true,
-      fill: index === 0 ? "origin" : "-1",
-      borderWidth: 0,
-      pointHoverRadius: 0,
-    })),
+    series,
     endSeconds,
     markers,
     yAxis: { stacked: true, min: 0 },
