@@ -72,6 +72,7 @@ check_kubectl() {
     die 1 "${KUBECTL%% *} is not installed; see https://kubernetes.io/docs/tasks/tools/, or unset TARGET to train on this machine"
   context=$(kube config current-context 2>/dev/null) ||
     die 1 'kubectl has no current context; set KUBECONFIG, or run: kubectl config use-context NAME'
+
   allowed=$(kube auth can-i create statefulsets.apps 2>"$scratch/kube-error") || :
   case $allowed in
     yes*) ;;
@@ -92,6 +93,20 @@ find_image_builder() {
   done
 }
 
+# build_image_archive BUILDER: builds $IMAGE with this tool, and saves it as $scratch/image.tar. Exits on failure.
+build_image_archive() {
+  build_command=build
+  if [ "$1" = buildah ]; then build_command=bud; fi
+  run_interruptibly "$1" "$build_command" -q -f "$repository/manifests/Containerfile" -t "$IMAGE" "$repository" >/dev/null ||
+    die 1 'the image could not be built'
+
+  if [ "$1" = buildah ]; then
+    run_interruptibly buildah push -q "$IMAGE" "docker-archive:$scratch/image.tar:$IMAGE"
+  else
+    run_interruptibly "$1" save -o "$scratch/image.tar" "$IMAGE"
+  fi || die 1 'the image could not be saved'
+}
+
 # Unless IMAGE is set, builds an image, loads it into the local cluster and sets IMAGE. Exits if the cluster is not local.
 prepare_image() {
   if [ -n "${IMAGE:-}" ]; then return 0; fi
@@ -103,17 +118,13 @@ prepare_image() {
 and run again with IMAGE=REGISTRY/hogwild:TAG"
       ;;
   esac
+
   builder=$(find_image_builder)
   [ -n "$builder" ] || die 1 'building the image needs docker, podman or buildah; install one, or set IMAGE to an image that the cluster can pull'
   IMAGE=localhost/hogwild:$(date +%Y%m%d%H%M%S) # podman adds localhost/ anyway, so use it with every builder
   say "Building the image $IMAGE with $builder"
-  if [ "$builder" = buildah ]; then
-    run_interruptibly buildah bud -q -f "$repository/manifests/Containerfile" -t "$IMAGE" "$repository" >/dev/null || die 1 'the image could not be built'
-    run_interruptibly buildah push -q "$IMAGE" "docker-archive:$scratch/image.tar:$IMAGE" || die 1 'the image could not be saved'
-  else
-    run_interruptibly "$builder" build -q -f "$repository/manifests/Containerfile" -t "$IMAGE" "$repository" >/dev/null || die 1 'the image could not be built'
-    run_interruptibly "$builder" save -o "$scratch/image.tar" "$IMAGE" || die 1 'the image could not be saved'
-  fi
+  build_image_archive "$builder"
+
   say "Loading it into $context"
   case $context in
     kind-*) run_interruptibly kind load image-archive "$scratch/image.tar" --name "${context#kind-}" ;;
@@ -146,37 +157,44 @@ print_user_settings() {
   done
 }
 
-# Writes a Kustomize overlay with this run's mode, replica count, image, settings and secrets. Sets $overlay to its path.
-write_overlay() {
-  cp -R "$repository/manifests" "$scratch/manifests"
-  overlay=$scratch/manifests/this-run
-  mkdir "$overlay"
-  (
-    umask 077
-    if [ -n "${HOGWILD_KEY_FILE:-}" ]; then
-      cat "$HOGWILD_KEY_FILE" >"$overlay/cluster.key" || exit 1
-    else
-      head -c 32 /dev/urandom | base64 >"$overlay/cluster.key"
-    fi
-    head -c 32 /dev/urandom | base64 >"$overlay/http.token"
-  ) || die 2 "HOGWILD_KEY_FILE=$HOGWILD_KEY_FILE cannot be read"
-  print_user_settings >"$scratch/settings" || exit 2
-  case $IMAGE in
-    *@*) image_lines="newName: ${IMAGE%%@*}
-    digest: ${IMAGE#*@}" ;;
-    */*:* | *:*)
-      case ${IMAGE##*/} in
-        *:*) image_lines="newName: ${IMAGE%:*}
-    newTag: \"${IMAGE##*:}\"" ;;
-        *) image_lines="newName: $IMAGE
-    newTag: latest" ;;
-      esac
-      ;;
-    *) image_lines="newName: $IMAGE
-    newTag: latest" ;;
+# Prints the ConfigMap entries for the user's data. The value null removes an entry of the manifests.
+print_data_settings() {
+  train=${TRAIN:-${HOGWILD_TRAIN:-}}
+  test=${TEST:-${HOGWILD_TEST:-}}
+  if [ -n "$train" ]; then print_setting HOGWILD_TRAIN "$train"; fi
+  if [ -n "$test" ]; then print_setting HOGWILD_TEST "$test"; fi
+  [ -n "$train" ] || return 0
+
+  # The test data, the loss and the solver of the manifests belong to the example.
+  if [ -z "$test" ]; then printf '        HOGWILD_TEST: null\n'; fi
+  for key in HOGWILD_LOSS HOGWILD_SOLVER; do
+    printenv "$key" >/dev/null || printf '        %s: null\n' "$key"
+  done
+}
+
+# Writes the cluster key and a new HTTP token into $overlay, readable only by this user.
+write_secrets() (
+  umask 077
+  if [ -n "${HOGWILD_KEY_FILE:-}" ]; then
+    cat "$HOGWILD_KEY_FILE" >"$overlay/cluster.key" || exit 1
+  else
+    head -c 32 /dev/urandom | base64 >"$overlay/cluster.key"
+  fi
+  head -c 32 /dev/urandom | base64 >"$overlay/http.token"
+)
+
+# Prints $IMAGE as the fields of an image in a kustomization: its name, and its digest or its tag.
+print_image_fields() {
+  case ${IMAGE##*/} in # a colon before the last slash belongs to the port of the registry
+    *@*) printf '    newName: %s\n    digest: %s\n' "${IMAGE%%@*}" "${IMAGE#*@}" ;;
+    *:*) printf '    newName: %s\n    newTag: "%s"\n' "${IMAGE%:*}" "${IMAGE##*:}" ;;
+    *) printf '    newName: %s\n    newTag: latest\n' "$IMAGE" ;;
   esac
-  {
-    cat <<YAML
+}
+
+# Prints the start of kustomization.yaml. It ends inside the patch of the ConfigMap, whose entries must follow.
+print_kustomization_head() {
+  cat <<YAML
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 labels:
@@ -195,7 +213,7 @@ secretGenerator:
       - http.token
 images:
   - name: hogwild
-    $image_lines
+$(print_image_fields)
 replicas:
   - name: hogwild
     count: $replicas
@@ -207,23 +225,11 @@ patches:
         name: hogwild
       data:
 YAML
-    print_setting HOGWILD_EXPECT "${HOGWILD_EXPECT:-$replicas}"
-    print_setting HOGWILD_LOG_LEVEL "$level"
-    print_setting HOGWILD_UPLOAD "$upload"
-    train=${TRAIN:-${HOGWILD_TRAIN:-}}
-    if [ -n "$train" ]; then
-      print_setting HOGWILD_TRAIN "$train"
-      test=${TEST:-${HOGWILD_TEST:-}}
-      if [ -n "$test" ]; then print_setting HOGWILD_TEST "$test"; else printf '        HOGWILD_TEST: null\n'; fi
-      for key in HOGWILD_LOSS HOGWILD_SOLVER; do # their values in the manifests belong to the example
-        printenv "$key" >/dev/null || printf '        %s: null\n' "$key"
-      done
-    elif [ -n "${TEST:-${HOGWILD_TEST:-}}" ]; then
-      print_setting HOGWILD_TEST "${TEST:-$HOGWILD_TEST}"
-    fi
-    cat "$scratch/settings"
-    if [ -n "${HOGWILD_THREADS:-}" ]; then
-      cat <<YAML
+}
+
+# Prints a patch that requests one CPU for each of HOGWILD_THREADS.
+print_cpu_patch() {
+  cat <<YAML
   - target:
       kind: StatefulSet
     patch: |-
@@ -231,9 +237,11 @@ YAML
         path: /spec/template/spec/containers/0/resources/requests/cpu
         value: "$HOGWILD_THREADS"
 YAML
-    fi
-    if [ -n "${DATA_CLAIM:-}" ]; then
-      cat <<YAML
+}
+
+# Prints a patch that mounts DATA_CLAIM at /data.
+print_volume_patch() {
+  cat <<YAML
   - target:
       kind: StatefulSet
     patch: |-
@@ -244,7 +252,26 @@ YAML
         path: /spec/template/spec/volumes/-
         value: {name: data, persistentVolumeClaim: {claimName: "$DATA_CLAIM", readOnly: true}}
 YAML
-    fi
+}
+
+# Writes a Kustomize overlay with this run's mode, replica count, image, settings and secrets. Sets $overlay to its path.
+write_overlay() {
+  cp -R "$repository/manifests" "$scratch/manifests"
+  overlay=$scratch/manifests/this-run
+  mkdir "$overlay"
+
+  write_secrets || die 2 "HOGWILD_KEY_FILE=$HOGWILD_KEY_FILE cannot be read"
+  print_user_settings >"$scratch/settings" || exit 2
+
+  {
+    print_kustomization_head
+    print_setting HOGWILD_EXPECT "${HOGWILD_EXPECT:-$replicas}"
+    print_setting HOGWILD_LOG_LEVEL "$level"
+    print_setting HOGWILD_UPLOAD "$upload"
+    print_data_settings
+    cat "$scratch/settings"
+    if [ -n "${HOGWILD_THREADS:-}" ]; then print_cpu_patch; fi
+    if [ -n "${DATA_CLAIM:-}" ]; then print_volume_patch; fi
   } >"$overlay/kustomization.yaml"
 }
 
@@ -274,20 +301,29 @@ read_pods() {
 {.status.conditions[?(@.reason=='Unschedulable')].message}{'\n'}{end}" 2>/dev/null) || pods=
 }
 
+# print_last_error POD: prints the last line of the pod's termination message, apart from hints and the event `left`.
+print_last_error() {
+  kube get pod "$1" --output="jsonpath={$status.state.terminated.message}{$status.lastState.terminated.message}" |
+    grep -v '^see \| event=left ' | tail -n 1
+}
+
 # Prints the permanent failures that keep pods from starting. Prints nothing if all pods can still start.
 print_start_failures() {
+  # If pods are missing, the events of the StatefulSet say whether the cluster has refused to create them.
   if [ "$(say "$pods" | grep -c '|')" -lt "$replicas" ]; then
     id=$(kube get statefulset hogwild --output='jsonpath={.metadata.uid}')
     kube get events --field-selector="involvedObject.uid=$id,reason=FailedCreate" --output='jsonpath={range .items[*]}{.message}{"\n"}{end}' |
       sed -n 's/.*\(pods ".* is forbidden\)/the cluster refuses the pods: \1/p'
   fi
+
   say "$pods" | while IFS='|' read -r pod reason codes end message; do
     case "$reason $codes $end" in
       *OOMKilled*) say "$pod needs more memory than its limit allows, see resources in manifests/base/stateful-set.yaml" ;;
       *Image*) say "$IMAGE cannot be pulled: $message" ;;
       Create*Error* | RunContainerError*) say "$pod cannot start: $message" ;;
       CrashLoopBackOff* | *' '[23],* | *,[23]' '*)
-        say "$pod ended: $(kube get pod "$pod" --output="jsonpath={$status.state.terminated.message}{$status.lastState.terminated.message}" | grep -v '^see \| event=left ' | tail -n 1)"
+        # The exit codes 2 and 3 mean invalid options or data, which a restart does not cure.
+        say "$pod ended: $(print_last_error "$pod")"
         ;;
     esac
   done
@@ -301,6 +337,7 @@ die_if_pods_cannot_start() {
 
 # Prints why a pod cannot be scheduled, once per reason. This is not an error, because an autoscaler may add a machine.
 show_why_unscheduled() {
+  # An unscheduled pod has a message, but no state of a container. Keep the first sentence of the message.
   reason=$(say "$pods" | sed -n 's/^[^|]*||,||\(..*\)/\1/p' | sed 's/\. .*//' | head -n 1)
   [ -n "$reason" ] && [ "$reason" != "${shown_reason:-}" ] || return 0
   shown_reason=$reason
@@ -316,6 +353,7 @@ await_pods() {
     show_why_unscheduled
     sleep 1
   done
+
   if ! await_child; then
     kube get pods --selector=app.kubernetes.io/name=hogwild || :
     kube get events --field-selector=type=Warning || :
@@ -329,21 +367,27 @@ await_pods() {
 watch_run() {
   exec 3>"$scratch/shown" # opened here, because a background job could recreate the file while the trap deletes it
   mkfifo "$scratch/lines"
+
   attempts=0
   while :; do
+    # Each attempt repeats the output from the start, so print only the lines that no earlier attempt has shown.
     cp "$scratch/shown" "$scratch/known"
     while IFS= read -r line; do
       grep -qxF -e "$line" "$scratch/known" || { say "$line" >&3; say "$line"; }
     done <"$scratch/lines" 2>/dev/null &
     printer=$!
+
     kube_in_background exec statefulset/hogwild -- /hogwild watch hogwild-http >"$scratch/lines" 2>"$scratch/kube-error"
     await_child || :
     wait "$printer"
     printer=
+
     [ "$code" -ne 0 ] || return 0
     if grep -q '^outcome  *incomplete' "$scratch/shown"; then
       die "$code" "the result is incomplete (to delete the deployment, run: $down_command)"
     fi
+
+    # Give up after 60 attempts in a row without a new line, or if the deployment is gone or out of reach.
     if cmp -s "$scratch/shown" "$scratch/known"; then attempts=$((attempts + 1)); else attempts=0; fi
     if [ "$attempts" -eq 60 ] || grep -q 'statefulsets.* not found\|forbidden' "$scratch/kube-error"; then
       die_if_pods_cannot_start
@@ -363,19 +407,22 @@ deploy() {
   mode=$1
   replicas=$2
   level=$3
+
   check_kubectl
   check_data
   prepare_image
   refuse_second_deployment
   write_overlay
-  namespace_flag=
-  if [ -n "${NAMESPACE:-}" ]; then namespace_flag=" --namespace $NAMESPACE"; fi
+
   say "Deploying $replicas pods of $IMAGE to context $context, namespace $(print_namespace); upload: $upload"
   kube apply --kustomize "$overlay" || die 1 "kubectl apply failed (to delete the resources that it created, run: $down_command)"
   rm -rf -- "$overlay"
+
+  namespace_flag=${NAMESPACE:+ --namespace $NAMESPACE}
   say "Query:  kubectl$namespace_flag port-forward service/hogwild-http 7421:7421   and   curl localhost:7421/"
   say "Scale:  kubectl$namespace_flag scale statefulset hogwild --replicas=N"
   say "Delete: $down_command"
+
   await_pods
   watch_run
   say "The pods keep serving the result. To delete them, run: $down_command"

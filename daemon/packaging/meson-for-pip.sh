@@ -21,7 +21,7 @@ if [ -f "$build/conda/environment.yml" ]; then
   # meson-python runs Ninja without this script's PATH.
   export CXX="$build/conda/bin/c++" AR="$build/conda/bin/ar"
 else
-  apt_state=unusable
+  apt_state=unusable # keeps prepare_apt from installing anything
   toolchain=system
   prepare_system_toolchain || die 1 "cannot compile hogwild, because these packages (Debian's names) are missing or too old:
   $missing

@@ -11,6 +11,7 @@ here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd)
 repository=$(cd "$here/../.." && pwd)
 # shellcheck source=daemon/packaging/toolchain.sh
 . "$here/toolchain.sh"
+
 release_build=$repository/build-release
 mkdir -p "${1:-release}"
 release=$(CDPATH='' cd -- "${1:-release}" && pwd)
@@ -39,8 +40,10 @@ if [ "${CI:-}" = true ]; then werror=true; fi
   "-Cbuild-dir=$release_build" "-Csetup-args=-Dwerror=$werror" "$repository"
 compile "$release_build" daemon/hogwild.1 daemon/hogwild.bash daemon/_hogwild
 
+# Delete the files of an earlier release. In SHA256SUMS, each name follows 64 hex digits and two spaces.
+if [ -f "$release/SHA256SUMS" ]; then (cd "$release" && cut -c 67- SHA256SUMS | xargs rm -f --); fi
+
 version=$("$release_build/daemon/hogwild" --version | cut -d ' ' -f 2)
-if [ -f "$release/SHA256SUMS" ]; then (cd "$release" && cut -c 67- SHA256SUMS | xargs rm -f --); fi # deletes an earlier release
 program=$release/hogwild-$version-linux-$(uname -m)
 install -m 755 "$release_build/daemon/hogwild" "$program"
 
@@ -55,6 +58,8 @@ cp "$program" "$work/files/hogwild"
 cp "$work/copyright" "$work/files/"
 cat /usr/share/ca-certificates/mozilla/*.crt >"$work/files/ca-certificates.crt"
 cp -R /usr/share/zoneinfo "$work/files/"
+
+# A temporary image store leaves the machine's own images alone.
 printf '[storage]\ndriver = "vfs"\ngraphroot = "%s"\nrunroot = "%s"\n' "$work/images" "$work/run" >"$work/storage.conf"
 CONTAINERS_STORAGE_CONF="$work/storage.conf" buildah build --quiet --format docker --timestamp "$SOURCE_DATE_EPOCH" \
   --build-context "files=$work/files" --file "$repository/manifests/Containerfile" \

@@ -15,6 +15,7 @@ say() { printf '%s\n' "$*"; }
 
 # explain TEXT: prints prose, wrapped to the width of the terminal if there is one.
 explain() {
+  # stty prints ROWS COLUMNS. Descriptor 3 is the function's standard output, which $(...) would otherwise hide.
   terminal_size=$(stty size <&3 2>/dev/null) || terminal_size='0 0'
   if [ "${terminal_size#* }" -gt 0 ]; then say "$*" | fold -s -w "${terminal_size#* }"; else say "$*"; fi
 } 3>&1
@@ -45,12 +46,14 @@ as_root() {
 }
 
 # prepare_apt PACKAGE...: announces the packages, and only then becomes root to update the package lists, once per script.
-# Fails if there is no apt, or no way to become root.
+# Fails if there is no apt, or no way to become root. $apt_state remembers the outcome: ready or unusable.
 prepare_apt() {
   [ "${apt_state:-}" != unusable ] && has_command apt-get || return 1
   is_root || has_command sudo || return 1
+
   explain "apt-get will install these packages and their dependencies, and remove nothing: $*"
   [ "${apt_state:-}" != ready ] || return 0
+
   is_root || explain 'That needs root, so sudo may ask for your password.'
   apt_state=unusable
   as_root true || return 1
@@ -85,15 +88,19 @@ unpack_packages() (
   shift
   [ ! -d "$directory" ] || exit 0
   has_command apt-get || exit 1
+
   explain "Unpacking into $directory: $*"
   mkdir -p "${directory%/*}" && work=$(mktemp -d "$directory.XXXXXX") || exit 1
   trap 'rm -rf -- "$work"' EXIT
   cd "$work" && mkdir -p lists/partial files || exit 1
+
   apt_get() { apt-get -qq -o APT::Sandbox::User="$(id -un)" -o Dir::Cache="$work" "$@"; }
-  # The system's package lists may be missing or out of date, and only root can update them.
-  apt_get download "$@" 2>/dev/null ||
-    { apt_get -o Dir::State::Lists="$work/lists" update >/dev/null 2>&1; apt_get -o Dir::State::Lists="$work/lists" download "$@"; } ||
-    exit 1
+  if ! apt_get download "$@" 2>/dev/null; then
+    # The system's package lists may be missing or out of date. Only root can update them, so fetch private lists.
+    apt_get -o Dir::State::Lists="$work/lists" update >/dev/null 2>&1 || :
+    apt_get -o Dir::State::Lists="$work/lists" download "$@" || exit 1
+  fi
+
   for archive in *.deb; do dpkg -x "$archive" files || exit 1; done
   mv -T files "$directory" 2>/dev/null || [ -d "$directory" ] # another run may have been faster
 )
@@ -111,6 +118,7 @@ compiles() {
   printf '#include <%s>\n#if !(%s)\n#error\n#endif\n' "$1" "${2:-1}" | ${CXX:-c++} -std=c++2b -E -x c++ - >/dev/null 2>&1
 }
 
+# Succeeds if Boost is unpacked in build/boost, or if version 1.81 or newer is installed with the libraries we link.
 has_boost() {
   [ ! -d "$build/boost" ] || return 0
   compiles boost/version.hpp 'BOOST_VERSION >= 108100' || return 1
@@ -125,8 +133,10 @@ list_missing_packages() {
   case $(meson --version 2>/dev/null) in '' | 0.*) say meson ;; esac
   has_command ninja || say ninja-build
   has_command pkg-config || say pkg-config
+
   compiles bzlib.h || say libbz2-dev
   compiles fast_float/fast_float.h || say libfast-float-dev
+  # Each pair has the name of a library for pkg-config, and that of its Debian package.
   for pair in absl_time:libabsl-dev eigen3:libeigen3-dev fmt:libfmt-dev liblzma:liblzma-dev libutf8proc:libutf8proc-dev \
     libzstd:libzstd-dev libxxhash:libxxhash-dev openssl:libssl-dev spdlog:libspdlog-dev \
     tomlplusplus:libtomlplusplus-dev zlib:zlib1g-dev; do
@@ -178,6 +188,7 @@ check_versions() {
 provide_missing_packages() {
   check_versions $missing || return 1
   all_but_boost=${missing%"$boost_packages"}
+
   if prepare_apt $missing; then
     check_versions $missing || return 1 # a new system had no package lists until now
     if apt-get install --simulate --no-remove $missing >/dev/null 2>&1; then
@@ -188,6 +199,7 @@ provide_missing_packages() {
   elif [ -n "$all_but_boost" ]; then
     return 1
   fi
+
   if ! has_boost; then
     unpack_packages "$build/boost" $boost_packages || return 1
     find "$build/boost" -xtype l -delete # dangling links to shared libraries; without them, Meson uses the static ones
@@ -202,6 +214,8 @@ prepare_system_toolchain() {
     missing=$(list_missing_packages | xargs)
   fi
   [ -z "$missing" ] || return 1
+
+  # Chart.js is optional.
   chart_js=/$debian_chart_js
   if ! [ -f "$chart_js" ]; then
     chart_js=$build/chart.js/$debian_chart_js
@@ -220,6 +234,7 @@ prepare_conda_toolchain() {
       --file "$repository/environment.yml" </dev/null || die 1 "$conda could not create the environment of environment.yml"
     cp "$repository/environment.yml" "$environment/" # marks the environment as complete
   fi
+
   export PATH="$environment/bin:$PATH"
   unset CXX # the libraries belong to the environment's compiler
   chart_js=$environment/node_modules/chart.js/dist/chart.min.js
@@ -235,6 +250,7 @@ prepare_toolchain() {
     '' | conda) ;;
     *) die 2 "TOOLCHAIN=$TOOLCHAIN: expected conda, or nothing" ;;
   esac
+
   toolchain=conda
   if [ "${TOOLCHAIN:-}" = conda ] || [ -f "$build/conda/environment.yml" ]; then
     prepare_conda_toolchain || die 1 'the conda-forge environment needs micromamba, mamba or conda on PATH'
@@ -259,7 +275,12 @@ system_root= # the parent of proc/ and sys/, which tests replace
 list_cgroups() {
   [ -r "$system_root/proc/self/cgroup" ] || return 0
   while IFS=: read -r _ controllers group; do
-    case ,$controllers, in ,, | *,"$1",*) ;; *) continue ;; esac
+    # The line of cgroups v2 names no controllers.
+    case ,$controllers, in
+      ,, | *,"$1",*) ;;
+      *) continue ;;
+    esac
+
     while [ -n "$group" ]; do
       say "$system_root/sys/fs/cgroup/$controllers$group"
       group=${group%/*}
@@ -272,6 +293,7 @@ list_cgroups() {
 list_available_memory() {
   awk '$1 == "MemAvailable:" { printf "%.0f\n", $2 * 1024 }' "$system_root/proc/meminfo"
   list_cgroups memory | while read -r group; do
+    # available = limit - anonymous memory. The files and the fields have different names in cgroups v2 and v1.
     cat "$group/memory.max" "$group/memory.limit_in_bytes" "$group/memory.stat" 2>/dev/null | awk '
       /^[0-9]+$/ { limit = $1 }
       $1 == "anon" || $1 == "total_rss" { used = $2 }
@@ -283,6 +305,7 @@ list_available_memory() {
 list_available_cpus() {
   nproc
   list_cgroups cpu | while read -r group; do
+    # Both versions of cgroups give the line QUOTA PERIOD here. Without a limit, the quota is "max" or -1.
     cat "$group/cpu.max" "$group/cpu.cfs_quota_us" "$group/cpu.cfs_period_us" 2>/dev/null | xargs |
       awk '/^[0-9]+ [0-9]+$/ { print int(($1 + $2 - 1) / $2) }'
   done
@@ -316,28 +339,34 @@ is_configured() {
   [ -f "$1/build.ninja" ] && [ "$(cat "$1/toolchain" 2>/dev/null)" = "$toolchain" ]
 }
 
+# Prints a native file for Meson, which says where Boost is unless it is installed in the system.
+print_native_file() {
+  say '[properties]'
+  if [ "$toolchain" = conda ]; then
+    say "boost_root = '$build/conda'"
+  elif [ -d "$build/boost" ]; then
+    say "boost_includedir = '$build/boost/usr/include'"
+    say "boost_librarydir = '$build/boost/usr/lib/$(${CXX:-c++} -print-multiarch)'"
+  fi
+}
+
 # configure_build DIRECTORY [MESON_OPTION...]: sets up a build directory for the prepared toolchain, unless it is set up.
 # Warnings are errors if CI=true.
 configure_build() (
   directory=$1
   shift
   if is_configured "$directory"; then exit 0; fi
+
   mkdir -p "$directory"
   say "Configuring $directory"
   rm -rf -- "$directory/meson-private" # left by an interrupted set-up, or by another toolchain
+
   [ -f "$chart_js" ] || say 'Chart.js is not available, so the web page will show tables instead of charts.'
   if [ "${CI:-}" = true ]; then set -- --werror "$@"; fi
   # Smaller units take longer in total, but need less memory.
   if [ "$(count_compilers_in_memory)" -eq 0 ]; then set -- -Dunity_size=16 "$@"; fi
-  {
-    say '[properties]'
-    if [ "$toolchain" = conda ]; then
-      say "boost_root = '$build/conda'"
-    elif [ -d "$build/boost" ]; then
-      say "boost_includedir = '$build/boost/usr/include'"
-      say "boost_librarydir = '$build/boost/usr/lib/$(${CXX:-c++} -print-multiarch)'"
-    fi
-  } >"$directory/native.ini"
+
+  print_native_file >"$directory/native.ini"
   meson setup --unity=on --native-file "$directory/native.ini" "-Dchart_js=$chart_js" "$@" "$directory" "$repository" \
     >"$directory/setup.log" 2>&1 || {
     cat "$directory/setup.log" >&2
@@ -374,18 +403,21 @@ announce_build() {
 build_targets() {
   require_linux
   mkdir -p "$build" || die 1 "cannot write to $build; set BINARY=FILE to use an existing program"
+
   exec 9>"$build/run.lock"
   if ! flock -n 9; then
     say 'Waiting for another build in this checkout'
     flock 9
   fi
+
   prepare_toolchain
   if ! is_configured "$build"; then
     static=false
     if can_link_statically; then static=true; fi
     configure_build "$build" "-Dprefer_static=$static" || exit
   fi
+
   [ -x "$build/daemon/hogwild" ] || announce_build
   compile "$build" "$@" || die 1 'the build failed'
-  exec 9>&-
+  exec 9>&- # releases the lock
 }

@@ -10,12 +10,13 @@ set -eu
 tools=$1 work=$2 program=$3
 [ $$ -eq 1 ] || { echo 'run this script in new namespaces, as its first lines show' >&2 && exit 2; }
 
-# replace FILE: shows standard input in place of a file of the system.
+# replace FILE: mounts a file with the content of standard input over FILE.
 replace() {
   cat >"$work/${1##*/}"
   mount --bind "$work/${1##*/}" "$1"
 }
 
+# Make the unpacked tools and the program look installed.
 mount -t overlay overlay -o "lowerdir=$tools/usr:/usr" /usr
 # Before Debian 13, the packages of FUSE use /bin and /lib.
 for folder in bin lib; do
@@ -23,6 +24,7 @@ for folder in bin lib; do
 done
 mount -t tmpfs tmpfs /usr/local/bin
 cp "$program" /usr/local/bin/hogwild
+
 mount -t tmpfs tmpfs /run
 mkdir -p /run/munge /run/sshd /run/netns /run/home/.ssh
 chmod 755 /run
@@ -34,11 +36,13 @@ ip link set lo up
 ip link add bridge0 up type bridge forward_delay 0
 ip address add 10.77.0.1/24 dev bridge0
 
+# All hosts share one host key and one home directory, so ssh asks no questions.
 ssh-keygen -q -t ed25519 -N '' -f "$work/host-key"
 ssh-keygen -q -t ed25519 -N '' -f /run/home/.ssh/id_ed25519
 cp /run/home/.ssh/id_ed25519.pub /run/home/.ssh/authorized_keys
 echo "* $(cat "$work/host-key.pub")" >/run/home/.ssh/known_hosts
 
+# Slurm authenticates its messages with MUNGE.
 (umask 077 && head -c 1024 /dev/urandom >/run/munge/key)
 munged --force --key-file /run/munge/key --log-file "$work/munge.log" --seed-file /run/munge/seed
 
@@ -68,6 +72,7 @@ END
 mkdir "$work/state"
 slurmctld-wlm
 
+# Each further host is a network namespace on the bridge, with its own host name, slurmd and sshd.
 number=1
 for host in beta gamma delta; do
   number=$((number + 1))
@@ -77,6 +82,7 @@ for host in beta gamma delta; do
   ip -n "$host" address add "10.77.0.$number/24" dev eth0
   ip -n "$host" link set eth0 up
   ip -n "$host" link set lo up
+
   mkdir "$work/spool-$host"
   nsenter "--net=/run/netns/$host" unshare --uts sh -ec "
     hostname $host

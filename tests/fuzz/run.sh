@@ -21,6 +21,7 @@ if ! command -v "$CXX" >/dev/null; then
   exit 77
 fi
 if command -v ccache >/dev/null; then CXX="ccache $CXX"; fi
+
 [ -f "$build/build.ninja" ] ||
   CXX=$CXX meson setup "$build" --unity=on -Dbuildtype=plain -Doptimization=1 -Dwerror=false -Db_sanitize=address -Db_lundef=false \
     -Dcpp_args=-fsanitize=fuzzer-no-link >"$build.log" 2>&1 || { cat "$build.log" >&2 && exit 1; }
@@ -28,14 +29,18 @@ set --
 for target in $targets; do set -- "$@" "tests/fuzz/$target"; done
 ninja -C "$build" "$@" >"$build.log" 2>&1 || { tail -n 50 "$build.log" >&2 && exit 1; }
 
-fuzz() { # TARGET
+# fuzz TARGET: runs one fuzzer. Prints its statistics, or prints its finding and fails.
+fuzz() {
   corpus=$build/corpus-$1
   mkdir -p "$corpus"
   log=$build/$1.log
+
   if "$build/tests/fuzz/$1" -max_total_time="$seconds" -timeout=10 -rss_limit_mb=2000 -len_control=0 -max_len=512 -print_final_stats=1 \
     -artifact_prefix="$build/$1-" "$corpus" "tests/fuzz/corpus/${1#fuzz_}" >"$log" 2>&1; then
-    awk -v target="$1" '/number_of_executed_units/ { runs = $2 } / cov: / { for (i = 1; i < NF; i++) if ($i == "cov:") cov = $(i + 1) }
-      END { printf "%s: %d inputs, %d edges covered, nothing found\n", target, runs, cov }' "$log"
+    awk -v target="$1" '
+      /number_of_executed_units/ { inputs = $2 }
+      / cov: / { for (i = 1; i < NF; i++) if ($i == "cov:") edges = $(i + 1) }
+      END { printf "%s: %d inputs, %d edges covered, nothing found\n", target, inputs, edges }' "$log"
   else
     echo "$1: found something:"
     grep -v '^#' "$log" | tail -n 60

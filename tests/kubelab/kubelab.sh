@@ -45,6 +45,7 @@ install_tools() {
   install_packages iproute2 openssl python3 libseccomp2 || die 77 'needs iproute2, openssl, python3 and libseccomp2'
   unpack_packages "$dir/debian" etcd-server containerd runc containernetworking-plugins ||
     die 77 "cannot download Debian's etcd, containerd, runc and CNI plugins"
+
   [ ! -e "$kubernetes/complete" ] || return 0
   has_command micromamba || die 77 'needs micromamba to download Kubernetes from conda-forge'
   say "Installing Kubernetes $version from conda-forge into $kubernetes"
@@ -61,6 +62,7 @@ check_runc() {
   mkdir -p "$tmp/rootfs"
   for file in /bin/true $(ldd /bin/true | grep -o '/[^ ]*'); do cp -L --parents "$file" "$tmp/rootfs"; done
   (cd "$tmp" && runc spec && sed -i 's/"terminal": true/"terminal": false/; s/"sh"/"true"/' config.json)
+
   unshare --pid --mount --net --fork --mount-proc runc --root "$tmp/state" run --bundle "$tmp" "$cgroup-trial" >"$dir/log/runc.log" 2>&1 ||
     die 77 "runc cannot start a container here: $(tail -n 1 "$dir/log/runc.log")"
   rm -rf "$tmp"
@@ -73,12 +75,14 @@ check_runc() {
 run_init() {
   read -r pid _ </proc/self/stat
   echo "$pid $(readlink /proc/self/ns/pid)" >"$run/init"
-  hub=
+
+  hub= # the process id of the first node, whose bridge connects all nodes
   for n in $(seq "$1"); do
     unshare --mount --net "$self" run_node "$n" "$1" "$hub" >"$dir/log/node-$n.log" 2>&1 &
     hub=${hub:-$!}
     wait_until 60 test -s "$run/$n/pid"
   done
+
   read -r pid <"$run/1/pid"
   python3 "$here/relay.py" "/proc/$pid/ns/net" 10.231.0.1 6443 >"$run/port" 2>"$dir/log/relay.log" &
   wait # also reaps orphans
@@ -114,6 +118,7 @@ start_control_plane() {
     --service-account-signing-key-file "$run/pki/accounts.key" --service-cluster-ip-range 10.233.0.0/16 \
     --kubelet-preferred-address-types InternalIP
   wait_until 120 api_is_ready
+
   start kube-controller-manager kube-controller-manager --kubeconfig "$run/manager.conf" --leader-elect=false \
     --use-service-account-credentials --service-account-private-key-file "$run/pki/accounts.key" --root-ca-file "$run/pki/apiserver.crt"
   start kube-scheduler kube-scheduler --kubeconfig "$run/scheduler.conf" --leader-elect=false
@@ -131,37 +136,40 @@ connect_node() {
   fi
   ip address add "$address/24" dev lan0
   ip link set lan0 up
+
   for other in $(seq "$1"); do
     [ "$other" -eq "$n" ] || ip route add "10.232.$other.0/24" via "10.231.0.$other"
   done
 }
 
-# run_node N NODES HUB: runs node N. HUB is the process id of the first node, and empty for the first node itself.
-run_node() {
-  n=$1
-  address=10.231.0.$n
-  files=$run/$n
-  read -r pid _ </proc/self/stat
+# Gives node $n its own /var/lib, /var/log, /run and /proc.
+mount_node_directories() {
   mkdir -p "$files/lib" "$files/log"
   mount --bind "$files/lib" /var/lib
   mount --bind "$files/log" /var/log
   mount -t tmpfs none /run
   mount -t proc none /proc
+
   # The kubelet would change these settings for the whole machine, so mount plain files over them.
   for setting in vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oops kernel/keys/root_maxkeys kernel/keys/root_maxbytes; do
     cat "/proc/sys/$setting" >"$files/${setting##*/}"
     mount --bind "$files/${setting##*/}" "/proc/sys/$setting"
   done
+}
+
+# Creates the control group of node $n in each controller.
+create_node_cgroups() {
   for controller in /sys/fs/cgroup/*/; do
     mkdir -p "$controller$cgroup/$n"
+    # A new cpuset accepts no process until it has CPUs and memory nodes.
     for file in cpuset.cpus cpuset.mems; do
       [ ! -e "$controller$file" ] || tee "$controller$cgroup/$file" "$controller$cgroup/$n/$file" <"$controller$file" >/dev/null
     done
   done
-  shift
-  connect_node "$@"
-  echo "$pid" >"$files/pid"
+}
 
+# Writes the configuration of containerd and of the pods' network for node $n.
+write_containerd_config() {
   cat >"$files/containerd.toml" <<TOML
 version = 2
 disabled_plugins = ["io.containerd.internal.v1.opt"]
@@ -173,11 +181,16 @@ disabled_plugins = ["io.containerd.internal.v1.opt"]
     bin_dir = "$dir/debian/usr/lib/cni"
     conf_dir = "$files/cni"
 TOML
+
   mkdir -p "$files/cni"
   cat >"$files/cni/pods.conflist" <<JSON
 {"cniVersion": "0.4.0", "name": "pods", "plugins": [{"type": "bridge", "bridge": "cni0", "isGateway": true, "ipam":
   {"type": "host-local", "ranges": [[{"subnet": "10.232.$n.0/24"}]], "routes": [{"dst": "0.0.0.0/0"}]}}]}
 JSON
+}
+
+# Writes the configuration of the kubelet for node $n.
+write_kubelet_config() {
   echo 'nameserver 10.231.0.1' >"$files/resolv.conf"
   cat >"$files/kubelet.yaml" <<YAML
 apiVersion: kubelet.config.k8s.io/v1beta1
@@ -196,8 +209,26 @@ makeIPTablesUtilChains: false
 imageGCHighThresholdPercent: 100
 evictionHard: {memory.available: 100Mi, nodefs.available: 1%, imagefs.available: 1%, nodefs.inodesFree: 1%}
 YAML
+}
+
+# run_node N NODES HUB: runs node N. HUB is the process id of the first node, and empty for the first node itself.
+run_node() {
+  n=$1
+  shift
+  address=10.231.0.$n
+  files=$run/$n
+  read -r pid _ </proc/self/stat # the id on the host, which the node's own /proc will hide
+
+  mount_node_directories
+  create_node_cgroups
+  connect_node "$@"
+  echo "$pid" >"$files/pid" # tells run_init to continue
+
+  write_containerd_config
+  write_kubelet_config
   start containerd containerd --config "$files/containerd.toml"
   wait_until 30 ctr --namespace k8s.io images import "$run/pause.tar" 2>/dev/null
+
   [ "$n" -ne 1 ] || start_control_plane
   wait_until 120 api_is_ready
   start kubelet kubelet --config "$files/kubelet.yaml" --kubeconfig "$run/kubelet-$n.conf" --hostname-override "node$n" --node-ip "$address"
@@ -230,6 +261,7 @@ remove_cgroups() {
   [ -z "$(find /sys/fs/cgroup/*/"$cgroup" -maxdepth 0 2>/dev/null)" ]
 }
 
+# Stops the cluster if it runs, and removes its control groups and its state.
 down() {
   if is_up; then
     kill -KILL "$pid" # the kernel then kills all other processes of its PID namespace
@@ -253,9 +285,11 @@ add_user() {
   write_kubeconfig "$run/$1.conf" https://10.231.0.1:6443 "$token"
 }
 
+# Replaces any earlier cluster by a new one with $nodes nodes, and waits until it is ready. Cleans up on failure.
 start_cluster() {
   check_cgroups
   [ -e "$kubernetes/complete" ] || die 77 "Kubernetes is not installed; run: $0 install"
+
   trap 'exit 130' INT TERM HUP
   trap down EXIT
   down
@@ -263,15 +297,18 @@ start_cluster() {
   rm -rf -- "$dir/log"
   mkdir -p "$dir/log" "$run/pki"
   check_runc
+
   openssl genrsa -out "$run/pki/accounts.key" 2048 2>/dev/null
   add_user admin admin system:masters # minidns.py uses the first token
   admin_token=$token
   add_user manager system:kube-controller-manager ''
   add_user scheduler system:kube-scheduler ''
   for n in $(seq "$nodes"); do add_user "kubelet-$n" "system:node:node$n" system:nodes; done
+
   python3 "$here/mkimage.py" pause:1 "$run/pause.tar" /usr/bin/sleep infinity
   setsid unshare --pid --mount --fork "$self" run_init "$nodes" >"$dir/log/init.log" 2>&1 </dev/null 9>&- &
   wait_until 60 test -s "$run/port" || die 1 "the nodes did not start; see $dir/log"
+
   write_kubeconfig "$dir/kubeconfig" "https://127.0.0.1:$(cat "$run/port")" "$admin_token"
   wait_until 180 nodes_are_ready || die 1 "the nodes are not ready after 180 s; see $dir/log"
   trap - EXIT INT TERM HUP
@@ -299,6 +336,7 @@ usage() {
   exit 2
 }
 
+# Match the command together with the number of arguments. The script calls run_init and run_node on itself.
 case "${1:-}:$#" in
   install:1) action=install_tools ;;
   up:[12]) action=up && set -- up "${2:-1}" ;;

@@ -23,6 +23,7 @@ libboost-test1.81-dev,libabsl-dev,libeigen3-dev,libfast-float-dev,libspdlog-dev,
 libssl-dev,libtomlplusplus-dev,zlib1g-dev,libbz2-dev,libxxhash-dev,libzstd-dev bookworm "$root.part"
   mv "$root.part" "$root"
 fi
+
 if ! [ -f "$arm_build/build.ninja" ]; then
   cat >"$arm_build/cross.ini" <<CROSS
 [binaries]
@@ -46,11 +47,13 @@ endian = 'little'
 CROSS
   meson setup --cross-file "$arm_build/cross.ini" --unity=on -Dprefer_static=true "$arm_build"
 fi
+
 compile "$arm_build" daemon/hogwild
 # Emulation takes 20 times as long.
 meson test -C "$arm_build" --print-errorlogs --timeout-multiplier 20 --test-args='--run_test=!@real_kernel' \
   cluster learning learning_expensive run daemon
 
+# This wrapper lets the tests start the emulated program like a native one.
 cat >"$arm_build/hogwild" <<PROGRAM
 #!/bin/sh
 exec qemu-aarch64 "$arm_build/daemon/hogwild" "\$@"

@@ -44,17 +44,20 @@ timed() {
 
 chmod 755 "$root"
 mmdebstrap --quiet --variant=minbase ${packages:+"--include=$packages"} "$suite" "$root" ${MIRROR:+"$MIRROR"} </dev/null
+
 # Names, mirrors and local certificate authorities are part of the network, not of the system under test.
 cp /etc/hosts "$root/etc/"
 if [ -d /usr/local/share/ca-certificates ]; then cp -r /usr/local/share/ca-certificates "$root/usr/local/share/"; fi
 if [ -x "$root/usr/sbin/update-ca-certificates" ]; then inside root 'update-ca-certificates >/dev/null'; fi
 if [ -n "${PIP_INDEX_URL:-}" ]; then printf '[global]\nindex-url = %s\n' "$PIP_INDEX_URL" >"$root/etc/pip.conf"; fi
+
 if [ "$user" != root ]; then
   inside root "useradd --create-home $user && echo '$user ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/$user"
 fi
 mkdir "$root/srv/hogwild"
 git -c safe.directory='*' -C "$repository" archive HEAD | tar -x -C "$root/srv/hogwild"
 inside root "chown -R $user /srv/hogwild"
+
 list_packages >"$root/packages-before"
 services_before=$(list_services)
 

@@ -36,10 +36,12 @@ step() {
   step_name=$1 reports=$results/$1 started=$(date +%s) status=0
   shift
   mkdir -p "$reports"
+
   say "== $step_name"
   ("$@") || status=$?
   record "$step_name" "$status"
   say "== $step_name: exit status $status after $(($(date +%s) - started)) s"
+
   if must_stop; then exit 0; fi # leaves the subshell of run_tier
 }
 
@@ -147,6 +149,8 @@ run_pytest() {
 # allowed to enter its parent directories.
 run_pytest_unprivileged() {
   new_root=$(mktemp -d) && home=$(mktemp -d) && chown "$E2E_USER" "$home" || return
+
+  # Each line passes control to the next: enter the chroot, become the user, set the environment, and run pytest.
   pytest_status=0
   # shellcheck disable=SC2016 # the inner shell expands it
   in_test_environment \
@@ -155,6 +159,7 @@ run_pytest_unprivileged() {
     env --chdir=/mnt HOME="$home" USER="$E2E_USER" LOGNAME="$E2E_USER" PYTHONPYCACHEPREFIX="$home/bytecode" \
     PATH=/mnt/build/venv/bin:/usr/local/bin:/usr/bin:/bin \
     python -m pytest -o "cache_dir=$home/cache" "--junitxml=$home/pytest.xml" "$@" || pytest_status=$?
+
   cp "$home/pytest.xml" "$reports" || pytest_status=1
   rmdir "$new_root"
   rm -rf -- "$home"
