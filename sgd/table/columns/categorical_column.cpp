@@ -14,9 +14,11 @@ namespace {
 
 /// Finds a value among the listed categories of one column, by its hash_chunk().
 ///
-/// The tables of many columns exceed the cache. So unlike a library's map, this one lets a batch
-/// prefetch its slots, and keeps no texts. A slot has the upper 48 bits of a hash and the index of
-/// its category, and the lower bits select it. About one lookup in 10¹⁴ mistakes a value.
+/// This is a hash table with linear probing. The tables of many columns together exceed the CPU
+/// cache, so unlike a library's map, it stores no strings and lets the caller prefetch slots.
+///
+/// The lower bits of a hash select a slot, which holds the upper 48 bits of the hash and the index
+/// of the category. About one lookup in 10¹⁴ mistakes a value for another.
 class CategoryTable {
  public:
   explicit CategoryTable(std::span<const std::string> categories)
@@ -45,6 +47,7 @@ class CategoryTable {
   static constexpr std::size_t kSpareSlots = 64;
   static_assert(kMaxCategories < kIndexBits);
 
+  /// Returns the slot that has the upper bits of `hash`, or else the empty slot where they belong.
   [[nodiscard, gnu::always_inline]] std::size_t find_slot(std::uint64_t hash) const {
     std::size_t at = hash & mask_;
     while ((slots_[at] ^ hash) > kIndexBits && slots_[at] != kEmpty) at = (at + 1) & mask_;
@@ -55,6 +58,7 @@ class CategoryTable {
   std::size_t mask_;
 };
 
+/// The one-hot encoder of a CategoricalColumn.
 class CategoricalEncoder final : public ColumnEncoder {
  public:
   CategoricalEncoder(const CategoricalColumn& column, const EncoderSetup& setup)
@@ -64,31 +68,40 @@ class CategoricalEncoder final : public ColumnEncoder {
     }
   }
 
+  /// Gives each row the indicator of its category: its own feature if the recipe lists the
+  /// category, and otherwise a hash bucket.
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
+    // Fast path: look up all values as they are written. An entry with the value 0 is a miss.
     const std::span<const std::string_view> texts = input.texts();
     const std::span<FeatureEntry> listed = block.add_lane(setup_.features.listed);
     const std::size_t misses = look_up(texts, listed);
     const std::span<CrossValue> crossed =
         setup_.is_crossed ? block.add_cross_values(setup_.index) : std::span<CrossValue>();
-    if (misses == 0 && crossed.empty() && is_novel_.empty()) return;
+    const bool needs_second_pass = misses > 0 || !crossed.empty() || !is_novel_.empty();
+    if (!needs_second_pass) return;
+
     std::span<FeatureEntry> hashed;
     for (std::size_t row = 0; row < texts.size(); ++row) {
       std::string_view key = texts[row];
-      // A recipe lists only keys, so most values need no conversion.
+      // After a miss, try the canonical spelling of the value, which is what the recipe lists.
       if (listed[row].value == 0.0F) {
         key = to_key(key, setup_.decimal_separator);
         if (key != texts[row]) listed[row] = find_entry(hash_chunk(key));
       }
-      if (listed[row].value != 0.0F) {
+
+      const bool is_listed = listed[row].value != 0.0F;
+      if (is_listed) {
         const std::uint32_t index = listed[row].feature - setup_.features.listed;
         if (!is_novel_.empty() && is_novel_[index]) input.count(&UnexpectedValues::novel, row);
         if (!crossed.empty()) crossed[row] = {static_cast<double>(index), 1.0F};
       } else if (is_training(input.use()) || !column_.has_all_categories) {
+        // Training hashes an unlisted category, so its bucket may have a weight.
         if (hashed.empty()) hashed = block.add_hashed_lane();
         hashed[row] = {hash_key(key, row, input, names), 1.0F};
         if (!crossed.empty()) crossed[row] = {.multiplier = 1.0F, .unlisted = block.keep(key)};
       } else if (setup_.weighted_features) {
-        // It is not crossed, because its products could only meet the weights of other features.
+        // Training has certainly not seen this category. It gets no feature, not even in crosses,
+        // because a hash could only collide with the weights of other features.
         input.count(&UnexpectedValues::novel, row);
       }
     }
@@ -104,19 +117,24 @@ class CategoricalEncoder final : public ColumnEncoder {
   }
 
  private:
+  /// Returns the indicator of the category with `hash`, or an empty entry if it is not listed.
   [[nodiscard]] FeatureEntry find_entry(std::uint64_t hash) const {
     const auto index = table_.find(hash);
     return index ? FeatureEntry{setup_.features.listed + *index, 1.0F} : FeatureEntry();
   }
 
-  /// Fills `lane` for the `texts` that are listed as they are. Returns the number of the others.
+  /// Sets `lane` to the indicator of each of `texts`. Returns the number of texts that are not
+  /// listed in exactly that spelling.
   std::size_t look_up(std::span<const std::string_view> texts, std::span<FeatureEntry> lane) const {
     std::array<std::uint64_t, 32> hashes;
     std::size_t misses = 0;
     for (std::size_t first = 0; first < texts.size(); first += hashes.size()) {
       const std::size_t count = std::min(hashes.size(), texts.size() - first);
+
+      // Prefetch a group of slots before reading any, so that their cache misses overlap.
       for (std::size_t i = 0; i < count; ++i) {
-        table_.prefetch(hashes[i] = hash_chunk(texts[first + i]));
+        hashes[i] = hash_chunk(texts[first + i]);
+        table_.prefetch(hashes[i]);
       }
       for (std::size_t i = 0; i < count; ++i) {
         lane[first + i] = find_entry(hashes[i]);
@@ -126,7 +144,8 @@ class CategoricalEncoder final : public ColumnEncoder {
     return misses;
   }
 
-  /// Returns the hash bucket of the unlisted `key` in `row`, and reports it.
+  /// Returns the hash bucket of the unlisted category `key`. Also counts the value of `row` in the
+  /// statistics, and proposes a name for the bucket.
   std::uint32_t hash_key(std::string_view key, std::size_t row, ColumnInput& input,
                          NameProposals& names) const {
     const std::uint32_t bucket = hash_to_bucket(key, setup_.hash_bits, seed_);
@@ -143,8 +162,8 @@ class CategoricalEncoder final : public ColumnEncoder {
   std::vector<bool> is_novel_;  ///< Per listed category; empty unless they are checked.
 };
 
-/// Returns the axis `name` with one level for each of `categories`. If they are a few numbers, such
-/// as hours, they are steps.
+/// Returns the axis `name` with one level for each of `categories`. The axis is ordered if the
+/// categories are a few numbers, such as hours.
 ChartAxis make_category_axis(const std::string& name, std::span<const std::string> categories) {
   // More numbers than this are probably ids, whose order means nothing.
   constexpr std::size_t kMaxSteps = 100;
@@ -152,6 +171,7 @@ ChartAxis make_category_axis(const std::string& name, std::span<const std::strin
   const auto is_step = [&](const std::string& text) { return text.empty() || parse(text); };
   const bool is_ordered =
       categories.size() <= kMaxSteps && std::ranges::all_of(categories, is_step);
+
   ChartAxis axis{name, is_ordered ? AxisKind::kSteps : AxisKind::kCategories};
   for (const std::string& category : categories) {
     axis.levels.push_back({category, is_ordered ? parse(category) : std::nullopt});

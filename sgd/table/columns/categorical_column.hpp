@@ -19,8 +19,8 @@ struct CategoricalColumn {
   std::vector<std::string> categories{};
   /// True if training is known to have had no other values, which then need not be hashed.
   bool has_all_categories = false;
-  /// True if --min-count has dropped some values. Training has then fitted the weight 0 to their
-  /// rows.
+  /// True if --min-count has dropped some categories. Their rows were trained as if these
+  /// categories had the weight 0.
   bool is_thinned = false;
 
   [[nodiscard]] std::unique_ptr<ColumnEncoder> make_encoder(const EncoderSetup& setup) const;

@@ -70,23 +70,28 @@ void Column::fit_scale(const NumberStats& numbers, bool has_intercept) {
 
 bool Column::is_contradicted_by(const ColumnStats& stats) const {
   const std::uint64_t values = stats.numbers.count + stats.unexpected.invalid.count;
-  return 5 * stats.unexpected.misfits > values ||
-         HOGWILD_CALL_IF_PRESENT(bool, is_contradicted_by, stats);
+  const bool has_many_misfits = 5 * stats.unexpected.misfits > values;
+  return has_many_misfits || HOGWILD_CALL_IF_PRESENT(bool, is_contradicted_by, stats);
 }
 
 void Column::record(const ColumnStats& stats, bool is_complete) {
-  if (NumberScale* const own = scale()) own->record(stats, is_complete);
+  if (NumberScale* const number_scale = scale()) number_scale->record(stats, is_complete);
   HOGWILD_CALL_IF_PRESENT(void, record, stats);
 }
 
 std::optional<ObservedRange> Column::find_range() const {
   const auto range = HOGWILD_CALL_IF_PRESENT(std::optional<ObservedRange>, find_range);
-  const NumberScale* const own = scale();
-  return !range && own != nullptr && own->range ? ObservedRange{*own->range} : range;
+  if (range) return range;
+
+  const NumberScale* const number_scale = scale();
+  if (number_scale == nullptr || !number_scale->range) return std::nullopt;
+  return ObservedRange{*number_scale->range};
 }
 
 void Column::widen(const ObservedRange& seen) {
-  if (NumberScale* const own = scale(); own != nullptr && own->range) own->range->merge(seen.range);
+  if (NumberScale* const number_scale = scale(); number_scale != nullptr && number_scale->range) {
+    number_scale->range->merge(seen.range);
+  }
   HOGWILD_CALL_IF_PRESENT(void, widen, seen);
 }
 
@@ -97,7 +102,7 @@ bool Column::has_dropped_categories() const {
 }
 
 void Column::forget_range() {
-  if (NumberScale* const own = scale()) own->range.reset();
+  if (NumberScale* const number_scale = scale()) number_scale->range.reset();
   HOGWILD_CALL_IF_PRESENT(void, forget_range);
 }
 
@@ -171,6 +176,7 @@ void archive_column(Archive& archive, Column& column) {
   archive.field("name", column.name);
   ColumnKind stored = column.kind();
   archive.field("kind", stored, kColumnKindNames);
+
   ColumnReading& reading = column.reading;
   if (archive.is_reading()) reading = make_reading(stored);
   HOGWILD_CALL_IF_PRESENT(void, archive, archive);

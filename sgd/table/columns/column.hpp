@@ -11,6 +11,9 @@
 // write its class, and list it in ColumnReading and ColumnKind. It needs kTraits and
 // make_encoder(). All other members of Column are optional, and have the defaults stated here.
 
+// Two terms recur. A *lane* is an array with one entry per row of a batch; see FeatureBlock. A
+// *misfit* is a value that does not suit the kind of its column, such as a word among numbers.
+
 #include <array>
 #include <cstdint>
 #include <memory>
@@ -87,17 +90,17 @@ struct Column {
   [[nodiscard]] bool is_scale_off(const NumberStats& numbers, bool has_intercept) const;
   /// Sets the scale() from `numbers`. Without an intercept, numbers are not centred.
   void fit_scale(const NumberStats& numbers, bool has_intercept);
-  /// Returns true if `stats` show that the column may be read in the wrong way. Over a fifth of
-  /// misfits always do, and a kind can add its own reasons.
+  /// Returns true if `stats` suggest that the column has the wrong kind or format. That is so if
+  /// more than a fifth of its values are misfits, and a kind can add its own reasons.
   [[nodiscard]] bool is_contradicted_by(const ColumnStats& stats) const;
 
-  // ── What training has seen. Further training widens it, and it defines no feature. ──
+  // ── Observed ranges, which further training widens without changing the set of features ──
 
   /// Records `stats`, which cover all training rows if `is_complete`.
   void record(const ColumnStats& stats, bool is_complete);
   /// Returns what record() has recorded, in the form in which nodes exchange it.
   [[nodiscard]] std::optional<ObservedRange> find_range() const;
-  /// Adds what further training rows have `seen`. A column without a range keeps none.
+  /// Widens the recorded range to include `seen`. A column without a range does not get one.
   void widen(const ObservedRange& seen);
   /// Records that --min-count has dropped some of the listed categories.
   void note_dropped_categories();
@@ -106,7 +109,7 @@ struct Column {
   void forget_range();
   /// Forgets the parameters that come from the machine, and not from the data.
   void forget_local_state();
-  /// Forgets what only an update needs, and what may reveal values of the training rows.
+  /// Forgets the hashes of training values, which only an update needs and which may reveal data.
   void forget_values();
   /// Returns true if the column is ignored only for lack of evidence; see take_up_columns().
   [[nodiscard]] bool is_undecided() const;

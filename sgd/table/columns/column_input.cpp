@@ -7,10 +7,10 @@
 namespace hogwild::sgd {
 
 void ColumnInput::select(std::size_t index, const ValueArray& values,
-                         std::span<const float> weights) {
+                         std::span<const float> sample_weights) {
   index_ = index;
   values_ = &values;
-  weights_ = weights;
+  sample_weights_ = sample_weights;
   texts_.reset();
   last_missing_.clear();
 }
@@ -29,6 +29,7 @@ std::span<double> ColumnInput::make_numbers() {
 bool ColumnInput::check_missing(std::string_view text) {
   if (text == last_missing_) return true;
   if (!is_missing(text)) return false;
+
   last_missing_ = text;
   if (use_ == TableUse::kFit) stats_.unexpected[index_].missing.add(text);
   return true;
@@ -36,13 +37,15 @@ bool ColumnInput::check_missing(std::string_view text) {
 
 void ColumnInput::measure(std::span<const double> numbers, std::uint64_t calendar) {
   if (!is_training(use_)) return;
-  if (!weights_.empty()) {
+
+  if (!sample_weights_.empty()) {
     trained_numbers_.clear();
     for (std::size_t row = 0; row < numbers.size(); ++row) {
       if (is_trained(row)) trained_numbers_.push_back(numbers[row]);
     }
     numbers = trained_numbers_;
   }
+
   NumberStats stats = NumberStats::measure(numbers);
   stats.calendar = calendar;
   stats_.numbers[index_].merge(stats);

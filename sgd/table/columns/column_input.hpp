@@ -55,9 +55,9 @@ class ColumnInput {
         locate_(std::move(locate)),
         stats_(stats) {}
 
-  /// Turns to the `values` of Recipe::columns[index], in rows with the `weights`, if any. Both must
-  /// stay valid until the next call.
-  void select(std::size_t index, const ValueArray& values, std::span<const float> weights);
+  /// Makes Recipe::columns[index] the current column. `sample_weights` has one element per row of
+  /// `values`, or is empty. Both must stay valid until the next call.
+  void select(std::size_t index, const ValueArray& values, std::span<const float> sample_weights);
 
   // ── The values ──
 
@@ -74,16 +74,18 @@ class ColumnInput {
   [[nodiscard]] std::string format_text(std::size_t row) const;
   /// Returns room for one number per row, which is valid until the next select().
   [[nodiscard]] std::span<double> make_numbers();
-  /// Returns true if `row` is a training row with a weight, and so counts in the statistics.
+  /// Returns true if `row` counts in the statistics: it is a training row whose sample weight is
+  /// not 0.
   [[nodiscard]] bool is_trained(std::size_t row) const {
-    return is_training(use_) && (weights_.empty() || weights_[row] != 0.0F);
+    return is_training(use_) && (sample_weights_.empty() || sample_weights_[row] != 0.0F);
   }
   /// Returns is_missing(text) for a text that is not empty. Records its spelling while fitting.
   [[nodiscard]] bool check_missing(std::string_view text);
 
   // ── Reports ──
 
-  /// Adds the trained rows of `numbers`, which has one element per row, to the statistics.
+  /// Adds `numbers`, which has one element per row, to the statistics of the column. Only rows that
+  /// is_trained() accepts count. `calendar` is their NumberStats::calendar.
   void measure(std::span<const double> numbers, std::uint64_t calendar = 0);
   /// Appends the trained rows of `numbers` to `collected`, unless they are missing.
   void collect(std::span<const double> numbers, std::vector<double>& collected) const;
@@ -101,7 +103,7 @@ class ColumnInput {
   void count_misfit(Occurrences UnexpectedValues::*member, std::size_t row);
   /// Reports an error in `row`. Of all errors, the first one in the earliest row is kept.
   void fail(std::size_t row, std::string reason);
-  /// Returns that error, if there is one.
+  /// Returns the error that fail() has kept, or success.
   [[nodiscard]] const Result<void>& status() const { return status_; }
 
  private:
@@ -115,9 +117,9 @@ class ColumnInput {
   // The current column.
   std::size_t index_ = 0;
   const ValueArray* values_ = nullptr;
-  std::span<const float> weights_;
+  std::span<const float> sample_weights_;
   std::optional<std::span<const std::string_view>> texts_;
-  std::string last_missing_;
+  std::string last_missing_;  ///< Caches the last text that check_missing() accepted.
   TextFormatter formatter_;
   std::vector<double> numbers_;
   std::vector<double> trained_numbers_;

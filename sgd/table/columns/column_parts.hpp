@@ -36,7 +36,7 @@ struct ColumnTraits {
   bool is_quantity = false;      ///< True if it may get a curve, or a level for each number.
   bool has_numbers = false;      ///< True if its values show the decimal separator of a file.
   bool lists_values = false;     ///< True if the recipe has its values, which shards thus share.
-  bool is_weight = false;        ///< True if it multiplies the weight of a row.
+  bool is_weight = false;        ///< True if it multiplies the sample weight of a row.
   bool is_group = false;         ///< True if it says which rows belong together.
   bool needs_counts = false;     ///< True if it suits only a loss for counts.
   std::string_view if_absent{};  ///< Replaces the usual message for a table that lacks it.
@@ -65,7 +65,7 @@ struct ColumnFeatures {
 enum class FeatureRole : std::uint8_t {
   kWord,       ///< A term of a text. Features without a known column count as words too.
   kValue,      ///< The standardized value of a number or a date.
-  kTrend,      ///< The same for a number with a curve, where alone it shows no direction.
+  kTrend,      ///< The linear part of a curve, whose sign alone shows no direction.
   kCurve,      ///< A basis function of a curve.
   kIndicator,  ///< A missing value, an hour, a weekday or a month.
   kCategory,

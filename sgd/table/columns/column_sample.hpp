@@ -19,7 +19,7 @@ inline constexpr std::size_t kMaxCategories = 10'000;
 /// A column can be cut into at most this many bins.
 inline constexpr unsigned kMaxBins = 256;
 
-/// Says for which parameters the numbers of a column are sampled. Shards reveal no others.
+/// Says which summaries of a column's numbers are needed. A shard reveals only these summaries.
 struct NumberUses {
   bool has_knots = false;   ///< For ColumnSample::quantiles.
   bool has_bins = false;    ///< For ColumnSample::histogram.
@@ -65,7 +65,7 @@ struct ColumnSample {
   ValueSketch quantiles{};
   std::vector<CategoryCount> categories{};  ///< Up to kMaxCategories, by ascending key.
   double terms = 0.0;                       ///< The sum of the distinct terms of each text.
-  /// Up to kMaxBins ascending numbers, each with the rows from it to the next.
+  /// Up to kMaxBins ascending bins, each given by its lowest number and its number of rows.
   ValueSketch histogram{};
   ValueSketch frequent_values{};  ///< Up to kMaxCategories ascending numbers, with their rows.
 

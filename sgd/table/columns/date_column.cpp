@@ -12,16 +12,18 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The days between 1970 and any date that can be read are fewer than this.
+/// Bounds the days between 1970 and any date that can be read. The year 9999 ends at 2.9·10⁶.
 constexpr double kMaxDays = 4e6;
 
 bool has_bit(std::uint64_t bits, unsigned index) { return (bits >> index & 1U) != 0; }
 
-/// Returns the bits of the mask `calendar` that are the only ones in their entry of kCalendarParts.
+/// Returns the hour, the weekday and the month that all dates share, where they do, as a bit mask.
+/// `calendar` is the mask of all calendar values that occur.
 std::uint64_t find_calendar_baseline(std::uint64_t calendar) {
   std::uint64_t baseline = 0;
   for (const auto [first, count] : kCalendarParts) {
-    const std::uint64_t values = calendar & ((std::uint64_t{1} << count) - 1) << first;
+    const std::uint64_t part_mask = ((std::uint64_t{1} << count) - 1) << first;
+    const std::uint64_t values = calendar & part_mask;
     if (std::has_single_bit(values)) baseline |= values;
   }
   return baseline;
@@ -31,12 +33,14 @@ void archive_zone(Archive& archive, TimeZone& zone) {
   archive.field("name", zone.name);
   archive.field("transitions", zone.transitions);
   archive.check(is_sorted_and_unique(zone.transitions));
+
   if (archive.is_reading()) zone.offsets.clear();  // The field has no default.
   archive.field("offsets", zone.offsets);
   archive.check(zone.offsets.size() == zone.transitions.size() + 1);
   for (const double offset : zone.offsets) archive.check(std::abs(offset) <= kDaySeconds);
 }
 
+/// Returns the chart of the linear trend, with a point for each of `days` and for a missing date.
 ChartPlan plan_trend_chart(const DateColumn& column, const std::string& name,
                            const ColumnFeatures& first, std::span<const double> days) {
   ChartPlan plan{{name, column.is_time_of_day ? AxisKind::kTimes : AxisKind::kDates}};
@@ -58,13 +62,18 @@ ChartPlan plan_calendar_chart(const DateColumn& column, const std::string& name,
   for (unsigned i = 0; i < kCalendarParts[part].count; ++i) {
     const unsigned value = kCalendarParts[part].first + i;
     if (column.scale.range && !has_bit(column.calendar, value)) continue;
-    axis.levels.push_back({part == 0 ? std::to_string(i) : format_calendar_value(value), i});
-    const ColumnPoint point{{{first.calendar + value, 1.0}}, {static_cast<double>(value), 1.0F}};
+
+    const bool is_hour = part == 0;
+    axis.levels.push_back({is_hour ? std::to_string(i) : format_calendar_value(value), i});
+    const ColumnPoint point{.features = {{first.calendar + value, 1.0}},
+                            .value = {.position = static_cast<double>(value), .multiplier = 1.0F}};
     points.push_back(has_bit(column.calendar_baseline, value) ? ColumnPoint() : point);
   }
   return {axis, points};
 }
 
+/// The encoder of a DateColumn. It represents a date as days since 1970, or as NaN if it is
+/// missing.
 class DateEncoder final : public ColumnEncoder {
  public:
   DateEncoder(const DateColumn& column, const EncoderSetup& setup)
@@ -84,6 +93,8 @@ class DateEncoder final : public ColumnEncoder {
   /// Fills `days` from `input`, and adds their features to `block`.
   void convert(ColumnInput& input, FeatureBlock& block, std::span<double> days) const {
     if (!convert_typed(input.values(), days)) parse(input, days);
+
+    // Set the indicators of the hour, the weekday and the month, and note which values occur.
     std::array<std::span<FeatureEntry>, kCalendarParts.size()> lanes;
     for (std::span<FeatureEntry>& lane : lanes) lane = block.add_lane(setup_.features.calendar);
     std::uint64_t calendar = 0;
@@ -96,8 +107,12 @@ class DateEncoder final : public ColumnEncoder {
       }
     }
     input.measure(days, calendar);
-    if (input.use() > TableUse::kTrain && column_.scale.range) clamp(days, lanes, input);
+
+    // Add the linear trend. Only rows that widen the training range may lie outside it.
+    const bool widens_range = input.use() == TableUse::kFit || input.use() == TableUse::kTrain;
+    if (!widens_range && column_.scale.range) clamp(days, lanes, input);
     column_.scale.encode(days, setup_, expected_, input, block);
+
     if (!setup_.is_crossed) return;
     for (const std::span<const FeatureEntry> lane : lanes) add_cross_values(lane, block);
   }
@@ -105,6 +120,7 @@ class DateEncoder final : public ColumnEncoder {
   /// Fills `days` from `values` if all are times of the column's type. Otherwise returns false.
   bool convert_typed(const ValueArray& values, std::span<double> days) const {
     if (values.type < ValueArray::Type::kDates) return false;
+
     WrittenTime time{.has_date = values.type != ValueArray::Type::kTimesOfDay};
     if (!values.zone.empty()) time.offset_seconds = 0;
     for (std::size_t row = 0; row < days.size(); ++row) {
@@ -116,6 +132,7 @@ class DateEncoder final : public ColumnEncoder {
     return true;
   }
 
+  /// Fills `days` from the texts of `input`, and reports the values that do not suit the column.
   void parse(ColumnInput& input, std::span<double> days) const {
     const std::span<const std::string_view> texts = input.texts();
     for (std::size_t row = 0; row < texts.size(); ++row) {
@@ -123,9 +140,12 @@ class DateEncoder final : public ColumnEncoder {
       const auto time = parse_time(text, column_.order, column_.first_year);
       const auto converted = time ? column_.convert(*time) : std::nullopt;
       days[row] = converted.value_or(kMissingNumber);
+
       if (converted) {
         if (has_other_offset(*time)) input.count(&UnexpectedValues::other_offset, row);
       } else if (time) {
+        // The time is valid but of another type, for example without the expected zone. If the
+        // column tolerates that, the time counts as it is written.
         column_.scale.check_other_type(input, row, describe_value_type(text, column_.order),
                                        expected_);
         input.count_misfit(&UnexpectedValues::other_type, row);
@@ -136,18 +156,20 @@ class DateEncoder final : public ColumnEncoder {
     }
   }
 
-  /// Returns true if the valid `time` suggests summer time in a column without its rules. A time in
-  /// UTC says nothing about the local clock.
+  /// Returns true if the column has a fixed offset from UTC and `time` has another, which suggests
+  /// daylight saving time. A time in UTC does not count, because it does not show the local clock.
   [[nodiscard]] bool has_other_offset(const WrittenTime& time) const {
     if (!column_.zone || !column_.zone->is_offset() || column_.is_time_of_day) return false;
     return time.offset_seconds != 0 && time.offset_seconds != column_.zone->offsets[0];
   }
 
+  /// Returns the feature of the calendar `value`. It is 0 for a value of the baseline.
   [[nodiscard]] FeatureEntry make_indicator(unsigned value) const {
     return {setup_.features.calendar + value,
             has_bit(column_.calendar_baseline, value) ? 0.0F : 1.0F};
   }
 
+  /// Reports the `days` that lie far outside the training range.
   void count_novel(std::span<const double> days, ColumnInput& input) const {
     // Even after a few hours of training rows, tomorrow is an ordinary date.
     constexpr double kMinWidthDays = 1.0;
@@ -163,15 +185,17 @@ class DateEncoder final : public ColumnEncoder {
     count_far_numbers(days, range, kMinWidthDays, &UnexpectedValues::clamped_outliers, input);
   }
 
-  /// Moves `days` into the training range, and with them the calendar values that it lacks: the
-  /// model knows nothing about a month after its training data.
+  /// Clamps `days` to the training range. If a date outside the range has an hour, a weekday or a
+  /// month that training has not seen, `lanes` gets the indicator of the clamped date instead.
   void clamp(std::span<double> days, std::span<const std::span<FeatureEntry>> lanes,
              ColumnInput& input) const {
     if (input.use() == TableUse::kPredict) count_novel(days, input);
 
     const NumberRange range = *column_.scale.range;
     for (std::size_t row = 0; row < days.size(); ++row) {
-      if (!(days[row] < range.min || days[row] > range.max)) continue;
+      const bool is_outside = days[row] < range.min || days[row] > range.max;
+      if (!is_outside) continue;
+
       days[row] = std::clamp(days[row], range.min, range.max);
       const auto nearest = find_calendar_values(days[row]);
       for (std::size_t part = 0; part < lanes.size(); ++part) {
@@ -183,6 +207,7 @@ class DateEncoder final : public ColumnEncoder {
     }
   }
 
+  /// Offers the calendar values in `lane` to the crosses of this column.
   void add_cross_values(std::span<const FeatureEntry> lane, FeatureBlock& block) const {
     const std::span<CrossValue> crossed = block.add_cross_values(setup_.index);
     for (std::size_t row = 0; row < lane.size(); ++row) {
@@ -199,9 +224,9 @@ class DateEncoder final : public ColumnEncoder {
 }  // namespace
 
 std::optional<double> DateColumn::convert(const WrittenTime& time) const {
-  if (time.has_date == is_time_of_day || time.offset_seconds.has_value() != zone.has_value()) {
-    return std::nullopt;
-  }
+  const bool has_same_type =
+      time.has_date != is_time_of_day && time.offset_seconds.has_value() == zone.has_value();
+  if (!has_same_type) return std::nullopt;
   return time.to_days(zone ? zone->find_offset(time.seconds) : 0.0);
 }
 
@@ -236,7 +261,7 @@ std::optional<ObservedRange> DateColumn::find_range() const {
   return ObservedRange{*scale.range, calendar};
 }
 
-// Nodes may have different versions of the rules.
+// Keeps only the name of the time zone, because nodes may have different versions of its rules.
 void DateColumn::forget_local_state() {
   if (zone) zone = TimeZone{zone->name};
 }
@@ -244,6 +269,7 @@ void DateColumn::forget_local_state() {
 void DateColumn::archive(Archive& archive) {
   scale.archive(archive);
   if (scale.range) archive.check(std::max(-scale.range->min, scale.range->max) < kMaxDays);
+
   if (archive.is_reading() || order != DateOrder::kBySeparator) {
     archive.field("date_order", order, kDateOrderNames);
   }
@@ -252,6 +278,7 @@ void DateColumn::archive(Archive& archive) {
   archive.check(first_year >= 1 && first_year <= kMaxFirstYear);
   archive.field("is_time_of_day", is_time_of_day);
   archive.field("zone", zone, archive_zone);
+
   archive.field("calendar_baseline", calendar_baseline);
   if (scale.range) archive.field("calendar", calendar);
 }
@@ -274,13 +301,16 @@ std::vector<std::string> DateColumn::list_levels() {
   return levels;
 }
 
-// These lines describe dates outside the training range: the trend at each end of the range, and
-// the calendar values that count as those of that end.
+// These lines tell the reader of a weight table how dates outside the training range are scored.
 std::vector<ScoreLine> DateColumn::list_score_lines(const ColumnFeatures& first) const {
   if (!scale.range) return {};
+
   std::vector<ScoreLine> lines;
   for (const auto& [side, days] : {std::pair('<', scale.range->min), {'>', scale.range->max}}) {
+    // The trend stops at this end of the range.
     lines.push_back({'@' + sgd::format_number(days), {{first.value, scale.standardize(days)}}});
+
+    // A calendar value that training has not seen counts as that of the date at this end.
     const auto nearest = find_calendar_values(days);
     for (unsigned value = 0; value < kCalendarValues; ++value) {
       const unsigned substitute = nearest[find_calendar_part(value)];
@@ -303,29 +333,34 @@ std::vector<ChartPlan> DateColumn::plan_charts(const std::string& name, const Co
 }
 
 NumberScale::Expectation DateColumn::describe_expectation(const std::string& name) const {
-  const std::string example = is_time_of_day ? format_example()
-                              : zone         ? "2026-08-21T14:30Z"
-                                             : "2026-08-21";
-  return {name, std::string(kTraits.name),
-          describe_time_type(!is_time_of_day, zone ? std::optional(zone->name) : std::nullopt),
-          fmt::format("a date such as {},", example)};
+  std::string example = zone ? "2026-08-21T14:30Z" : "2026-08-21";
+  if (is_time_of_day) example = format_example();
+
+  const auto zone_name = zone ? std::optional(zone->name) : std::nullopt;
+  return {.column = name,
+          .kind = std::string(kTraits.name),
+          .type = describe_time_type(/*has_date=*/!is_time_of_day, zone_name),
+          .value = fmt::format("a date such as {},", example)};
 }
 
 std::vector<std::string> DateColumn::describe_invalid(const std::string& name,
                                                       const ColumnStats& stats) const {
   const UnexpectedValues& values = stats.unexpected;
   std::vector<std::string> notes;
-  if (parse_time(values.other_type.value, order)) {
+  const bool has_times_of_other_type = parse_time(values.other_type.value, order).has_value();
+  if (has_times_of_other_type) {
     notes.push_back(describe_values(
         name, values.other_type, stats.rows,
         fmt::format("are not {}, and count as they are written", describe_expectation(name).type)));
   }
+
   if (const Occurrences& other = values.other_offset; other.count > 0) {
     notes.push_back(fmt::format(
         "column \"{0}\": {1} of {2} times are converted to the offset {3}, {4}; for local hours "
         "all year, train a new model with --columns '{0}=date@ZONE' and a zone such as Europe/Rome",
         name, other.count, stats.rows, zone->name, other.format_example()));
   }
+
   if (values.invalid.count > 0) {
     notes.push_back(
         describe_values(name, values.invalid, stats.rows, "are not dates and count as missing"));

@@ -24,10 +24,11 @@ struct DateColumn {
   unsigned first_year = kDefaultFirstYear;  ///< The earliest year that two digits stand for.
   bool is_time_of_day = false;
   std::optional<TimeZone> zone{};  ///< Unset if the values have no offset from UTC.
-  /// The bits of `calendar` that all dates had when the recipe was fitted. These values give no
-  /// feature, like the mean of a number. Other values do, so that further training can learn them.
+  /// The calendar values that all dates shared when the recipe was fitted, such as hour 0. Their
+  /// indicators would be constant, and are left out. The other values keep their features, so that
+  /// further training can learn them.
   std::uint64_t calendar_baseline = 0;
-  /// Bit i is set if a training date had the calendar value i. It belongs to NumberScale::range.
+  /// Bit i is set if a training date had the calendar value i. Valid if `scale` has a range.
   std::uint64_t calendar = 0;
 
   /// Returns `time` in days on the clock of `zone`, or nullopt if it has another type.

@@ -8,8 +8,8 @@ namespace hogwild::sgd {
 
 /// A column with the time or the size over which the label of each row was counted.
 ///
-/// It divides the label and multiplies the weight. The Poisson loss of that rate equals the loss of
-/// the count with the offset ln(exposure), so the learner needs no offsets.
+/// It divides the label and multiplies the sample weight. The Poisson loss of the resulting rate
+/// equals the loss of the count with the offset ln(exposure), so the learner needs no offsets.
 /// Column describes the members.
 struct ExposureColumn {
   static constexpr ColumnTraits kTraits{

@@ -8,8 +8,10 @@
 namespace hogwild::sgd {
 namespace {
 
+/// The maximum number of entries for EntrySorter::sort_by_rank(), which takes quadratic time.
 constexpr std::size_t kMaxRankSort = 64;
 
+/// Sorts `entries` stably by feature. It is fast if they are nearly sorted.
 void insertion_sort(std::span<FeatureEntry> entries) {
   for (std::size_t i = 1; i < entries.size(); ++i) {
     if (entries[i - 1].feature <= entries[i].feature) continue;
@@ -20,6 +22,7 @@ void insertion_sort(std::span<FeatureEntry> entries) {
   }
 }
 
+/// Reallocates `values` with `size` elements, and keeps the first `used` elements.
 template <typename T>
 void grow_array(std::size_t size, std::size_t used, Array<T>& values) {
   Array<T> larger(size);
@@ -32,6 +35,7 @@ void grow_array(std::size_t size, std::size_t used, Array<T>& values) {
 void EntrySorter::sort_and_sum(std::vector<FeatureEntry>& entries) {
   constexpr std::size_t kMaxCountingSort = 4096;  // bounds the time if buckets cluster
   if (entries.size() < 2) return;
+
   if (entries.size() <= kMaxRankSort) {
     sort_by_rank(entries);
   } else if (entries.size() > kMaxCountingSort) {
@@ -40,6 +44,8 @@ void EntrySorter::sort_and_sum(std::vector<FeatureEntry>& entries) {
     sort_by_top_bits(entries);
     insertion_sort(entries);
   }
+
+  // Merge runs of equal features in place, without a branch. `last` is the latest merged entry.
   auto last = entries.begin();
   for (auto entry = last + 1; entry != entries.end(); ++entry) {
     const bool is_repeat = entry->feature == last->feature;
@@ -50,40 +56,51 @@ void EntrySorter::sort_and_sum(std::vector<FeatureEntry>& entries) {
   entries.erase(last + 1, entries.end());
 }
 
+/// Sorts `entries` stably: the position of each entry is the number of entries with a smaller key.
 void EntrySorter::sort_by_rank(std::vector<FeatureEntry>& entries) {
-  // The index makes the keys distinct. Padding them lets the compiler vectorize the inner loop.
-  constexpr std::size_t kLanes = 16;
+  // key = feature·kMaxRankSort + index, so all keys are distinct. The array is padded so that the
+  // inner loop below has a fixed length, and can be vectorized.
+  constexpr std::size_t kVectorWidth = 16;
   std::array<std::int32_t, kMaxRankSort> keys;
   keys.fill(std::numeric_limits<std::int32_t>::max());
   const std::size_t count = entries.size();
   for (std::size_t i = 0; i < count; ++i) {
     keys[i] = static_cast<std::int32_t>(entries[i].feature * kMaxRankSort + i);
   }
+
+  // Count the smaller keys for kVectorWidth entries at a time, and move these entries into place.
   sorted_.resize(count);
-  for (std::size_t first = 0; first < count; first += kLanes) {
-    std::array<std::int32_t, kLanes> ranks{};
+  for (std::size_t first = 0; first < count; first += kVectorWidth) {
+    std::array<std::int32_t, kVectorWidth> ranks{};
     for (std::size_t other = 0; other < count; ++other) {
 #pragma GCC unroll 4
-      for (std::size_t lane = 0; lane < kLanes; ++lane) {
+      for (std::size_t lane = 0; lane < kVectorWidth; ++lane) {
         ranks[lane] += keys[other] < keys[first + lane] ? 1 : 0;
       }
     }
-    for (std::size_t i = first; i < std::min(first + kLanes, count); ++i) {
+    for (std::size_t i = first; i < std::min(first + kVectorWidth, count); ++i) {
       sorted_[static_cast<std::size_t>(ranks[i - first])] = entries[i];
     }
   }
   entries.swap(sorted_);
 }
 
+/// Sorts `entries` by the top bits of their features, with a counting sort. It uses two to four
+/// bins per entry, so few entries share a bin and remain out of order.
 void EntrySorter::sort_by_top_bits(std::vector<FeatureEntry>& entries) {
   const auto bits = std::min(hash_bits_, static_cast<unsigned>(std::bit_width(entries.size())) + 1);
   const unsigned shift = hash_bits_ - bits;
   starts_.assign(std::size_t{1} << bits, 0);
   for (const FeatureEntry entry : entries) ++starts_[entry.feature >> shift];
+
+  // Turn the size of each bin into its start.
   std::uint16_t total = 0;
   for (std::uint16_t& start : starts_) {
-    total = static_cast<std::uint16_t>(total + std::exchange(start, total));
+    const std::uint16_t size = start;
+    start = total;
+    total = static_cast<std::uint16_t>(total + size);
   }
+
   sorted_.resize(entries.size());
   for (const FeatureEntry entry : entries) sorted_[starts_[entry.feature >> shift]++] = entry;
   entries.swap(sorted_);
@@ -91,9 +108,10 @@ void EntrySorter::sort_by_top_bits(std::vector<FeatureEntry>& entries) {
 
 void FeatureBlock::start_batch(std::span<double> labels) {
   labels_ = labels;
-  weights_.clear();
+  sample_weights_.clear();
   exposures_.clear();
   groups_.clear();
+
   lane_pool_.used = list_pool_.used = category_pool_.used = cross_pool_.used = 0;
   lanes_.clear();
   hashed_lanes_.clear();
@@ -143,9 +161,9 @@ std::vector<std::span<const CrossValue>> FeatureBlock::list_cross_values(std::si
   return lanes;
 }
 
-std::span<float> FeatureBlock::scale_weights() {
-  weights_.resize(labels_.size(), 1.0F);
-  return weights_;
+std::span<float> FeatureBlock::scale_sample_weights() {
+  sample_weights_.resize(labels_.size(), 1.0F);
+  return sample_weights_;
 }
 
 std::span<std::uint32_t> FeatureBlock::refine_groups() {
@@ -165,10 +183,14 @@ void FeatureBlock::reserve(std::size_t entries) {
   grow_array(size, starts_.back(), values_);
 }
 
+/// Returns the hashed entries of `row` from all columns, by ascending bucket and without repeats.
+/// The result is valid until the next call.
 inline std::span<const FeatureEntry> FeatureBlock::collect_hashed(std::size_t row) {
+  // A single list is sorted already.
   if (hashed_lanes_.empty() && hashed_lists_.size() <= 1) {
     return hashed_lists_.empty() ? std::span<const FeatureEntry>() : hashed_lists_[0]->row(row);
   }
+
   hashed_.clear();
   for (const EntryLists* lists : hashed_lists_) {
     const std::span<const FeatureEntry> list = lists->row(row);
@@ -182,23 +204,31 @@ inline std::span<const FeatureEntry> FeatureBlock::collect_hashed(std::size_t ro
 }
 
 void FeatureBlock::finish_batch() {
+  // Put the lanes in the order of their features, so that each row comes out sorted.
   std::ranges::stable_sort(lanes_, {}, [](const auto& lane) { return lane.first; });
+
   std::size_t end = starts_.back();
-  std::size_t most = labels_.size() * (lanes_.size() + hashed_lanes_.size());
-  for (const EntryLists* lists : hashed_lists_) most += lists->entries.size();
-  reserve(end + most);
+  std::size_t max_entries = labels_.size() * (lanes_.size() + hashed_lanes_.size());
+  for (const EntryLists* lists : hashed_lists_) max_entries += lists->entries.size();
+  reserve(end + max_entries);
+
   std::uint32_t* const features = features_.data();
   float* const values = values_.data();
-  // Whether an entry is 0 is unpredictable, so it is always written, and then perhaps overwritten.
+  // Zeros are dropped. A branch would be unpredictable, so each entry is written, and the end
+  // advances only if its value is not 0.
   const auto append = [&](std::uint32_t feature, float value) {
     features[end] = feature;
     values[end] = value;
     end += value != 0.0F ? 1U : 0U;
   };
+
+  // Transpose the lanes into sparse rows. The hashed features have the highest ids.
   for (std::size_t row = 0; row < labels_.size(); ++row) {
     for (const auto& [order, lane] : lanes_) append(lane[row].feature, lane[row].value);
     for (const auto [bucket, value] : collect_hashed(row)) append(first_hashed_ + bucket, value);
-    if (end > starts_.back()) feature_count_ = std::max(feature_count_, features[end - 1] + 1);
+
+    const bool has_entries = end > starts_.back();
+    if (has_entries) feature_count_ = std::max(feature_count_, features[end - 1] + 1);
     starts_.push_back(end);
   }
 }
@@ -207,6 +237,7 @@ void FeatureBlock::copy_new_entries(EntryLists& lists) {
   const auto append = [&lists](std::uint32_t offset, FeatureEntry entry) {
     if (entry.value != 0.0F) lists.entries.push_back({offset + entry.feature, entry.value});
   };
+
   for (std::size_t row = 0; row < labels_.size(); ++row) {
     for (const auto& [order, lane] : std::span(lanes_).subspan(copied_.lanes)) append(0, lane[row]);
     for (const FeatureEntry* lane : std::span(hashed_lanes_).subspan(copied_.hashed_lanes)) {
@@ -217,6 +248,7 @@ void FeatureBlock::copy_new_entries(EntryLists& lists) {
     }
     lists.ends.push_back(static_cast<std::uint32_t>(lists.entries.size()));
   }
+
   copied_ = {lanes_.size(), hashed_lanes_.size(), hashed_lists_.size()};
 }
 

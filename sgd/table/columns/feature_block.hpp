@@ -93,7 +93,7 @@ class FeatureBlock {
 
   /// Starts a batch of rows with the `labels`, which must stay valid until finish_batch().
   void start_batch(std::span<double> labels);
-  /// Appends the rows of the batch to those that take_rows() returns.
+  /// Turns the lanes of the batch into sparse rows, and keeps these for take_rows().
   void finish_batch();
   /// Appends one list per row of the batch to `lists`, with the features that were added since the
   /// previous call or start_batch(), in any order.
@@ -117,10 +117,10 @@ class FeatureBlock {
       std::size_t column) const;
 
   [[nodiscard]] std::span<double> labels() { return labels_; }
-  /// Returns the weight of each row, or nothing if no column has called scale_weights().
-  [[nodiscard]] std::span<const float> weights() const { return weights_; }
-  /// Returns the weight of each row, for a column to multiply.
-  [[nodiscard]] std::span<float> scale_weights();
+  /// Returns the sample weight of each row, or nothing before scale_sample_weights().
+  [[nodiscard]] std::span<const float> sample_weights() const { return sample_weights_; }
+  /// Returns the sample weight of each row, for a column to multiply.
+  [[nodiscard]] std::span<float> scale_sample_weights();
   /// Returns the exposure of each row, or nothing if no column has called scale_exposures().
   [[nodiscard]] std::span<const double> exposures() const { return exposures_; }
   /// Returns the exposure of each row, for a column to multiply.
@@ -145,7 +145,8 @@ class FeatureBlock {
     std::size_t used = 0;
 
     Element& add() {
-      return used++ < elements.size() ? elements[used - 1] : elements.emplace_back();
+      if (used == elements.size()) elements.emplace_back();
+      return elements[used++];
     }
   };
 
@@ -163,7 +164,7 @@ class FeatureBlock {
   EntrySorter sorter_;
   // The current batch.
   std::span<double> labels_;
-  std::vector<float> weights_;
+  std::vector<float> sample_weights_;
   std::vector<double> exposures_;
   std::vector<std::uint32_t> groups_;
   Pool<std::vector<FeatureEntry>> lane_pool_;

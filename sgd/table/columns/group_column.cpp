@@ -11,14 +11,17 @@ class GroupEncoder final : public ColumnEncoder {
  public:
   explicit GroupEncoder(const EncoderSetup& setup) : setup_(setup) {}
 
+  /// Mixes the hash of each value into the group id of its row.
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& /*names*/) const override {
     if (!is_training(input.use())) return;
+
     const std::span<const std::string_view> texts = input.texts();
     const std::span<std::uint32_t> groups = block.refine_groups();
     for (std::size_t row = 0; row < texts.size(); ++row) {
       if (texts[row].empty()) {
-        return input.fail(row, "found no value in the group column \"" + setup_.name +
-                                   "\"; expected the group of each training row");
+        input.fail(row, "found no value in the group column \"" + setup_.name +
+                            "\"; expected the group of each training row");
+        return;
       }
       const std::uint64_t hash = hash_chunk(to_key(texts[row], setup_.decimal_separator));
       groups[row] = static_cast<std::uint32_t>(mix64(hash + groups[row]));

@@ -15,8 +15,8 @@ struct IgnoredColumn {
 
   /// True if it is ignored only because it had no values. Later values are then reported.
   bool is_empty = false;
-  /// If it is ignored only because no value has repeated, the smallest hashes of its values, in
-  /// ascending order. They show an update whether these values return.
+  /// The smallest hashes of the values, in ascending order, if the column is ignored only because
+  /// no value has repeated. An update uses them to see whether the same values occur again.
   std::vector<std::uint32_t> value_hashes{};
   static constexpr std::size_t kMaxHashes = 64;
 
@@ -24,7 +24,7 @@ struct IgnoredColumn {
   [[nodiscard]] static std::uint32_t shorten(std::uint64_t hash) {
     return static_cast<std::uint32_t>(hash >> 32U);
   }
-  /// Adds the value with `hash` to `value_hashes`, if it belongs there.
+  /// Adds the value with `hash` to `value_hashes`, if it is among the kMaxHashes smallest.
   void remember(std::uint64_t hash);
   void forget_values() { value_hashes.clear(); }
   [[nodiscard]] bool is_undecided() const { return is_empty || !value_hashes.empty(); }

@@ -27,7 +27,7 @@ bool NumberScale::is_far_off(const NumberStats& numbers, double centre) const {
 void NumberScale::fit(const NumberStats& numbers, double centre) {
   mean = centre;
   deviation = numbers.deviation();
-  // A constant that is not subtracted stays a feature.
+  // A constant column that is not centred is scaled to ±1.
   if (deviation == 0.0) deviation = std::abs(numbers.mean - centre);
 }
 
@@ -53,10 +53,12 @@ std::string NumberScale::Expectation::format_invalid(std::string_view text) cons
 
 void NumberScale::check_other_type(ColumnInput& input, std::size_t row, const std::string& found,
                                    const Expectation& expected) const {
-  // A share's recipe has seen only a sample, and a constant column has no weight.
+  // Mixed types are also tolerated with --split, whose recipe has seen only a sample, and in a
+  // constant column, from which the model has learnt nothing.
   const bool is_constant = deviation == 0.0 && (!range || range->min == range->max);
   const bool may_mix = has_mixed_types || input.use() == TableUse::kTrainShare || is_constant;
   if (input.use() == TableUse::kFit || (is_lenient && may_mix)) return;
+
   const std::string text =
       quote_value(input.format_text(row), /*escape_non_ascii=*/false, /*max_length=*/80);
   input.fail(row,
@@ -81,8 +83,10 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
                          FeatureBlock& block) const {
   // A larger standardized value is an error, so that sums and products still fit in a float.
   constexpr double kMaxStandardized = 1e18;
+
+  // Add the standardized values. Missing and huge numbers are irregular, and get the value 0.
   const std::span<FeatureEntry> values = block.add_lane(setup.features.value);
-  const NumberScale scale = *this;  // The compiler knows that the lane does not overlap a copy.
+  const NumberScale scale = *this;  // A local copy cannot alias the lane, so it stays in registers.
   const std::uint32_t feature = setup.features.value;
   std::uint64_t irregular = 0;
   for (std::size_t row = 0; row < numbers.size(); ++row) {
@@ -91,6 +95,7 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
     values[row] = {feature, static_cast<float>(is_regular ? standardized : 0.0)};
     irregular += is_regular ? 0U : 1U;
   }
+
   if (setup.is_crossed) {
     const std::span<CrossValue> crossed = block.add_cross_values(setup.index);
     for (std::size_t row = 0; row < numbers.size(); ++row) {
@@ -99,6 +104,7 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
   }
   if (irregular == 0) return;
 
+  // Add the indicators of missing values, and report the huge numbers.
   const bool is_missing_unseen = setup.is_unseen(setup.features.missing);
   const std::span<FeatureEntry> missing = block.add_lane(setup.features.missing);
   for (std::size_t row = 0; row < numbers.size(); ++row) {
@@ -106,9 +112,11 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
     if (is_missing_unseen && std::isnan(numbers[row])) {
       input.count(&UnexpectedValues::novel_missing, row);
     }
-    // Fitting corrects the deviation, and converts the table again.
-    if (std::abs(scale.standardize(numbers[row])) > kMaxStandardized &&
-        input.use() != TableUse::kFit) {
+
+    // A huge number is no error while fitting, which corrects the scale and converts the rows
+    // again.
+    const bool is_huge = std::abs(scale.standardize(numbers[row])) > kMaxStandardized;
+    if (is_huge && input.use() != TableUse::kFit) {
       input.fail(row, expected.format_invalid(input.format_text(row)));
     }
   }

@@ -19,7 +19,7 @@ double choose_centre(const NumberStats& numbers, bool has_intercept) {
   return !has_intercept || 2 * numbers.zeros > numbers.count ? 0.0 : numbers.mean;
 }
 
-/// Returns what `column` gives to `number`, or to a missing value.
+/// Returns the features that `column` gives to `number`, or to a missing value.
 ColumnPoint make_number_point(const NumericColumn& column, const ColumnFeatures& first,
                               std::optional<double> number) {
   ColumnPoint point = column.scale.make_point(first, number);
@@ -31,6 +31,7 @@ ColumnPoint make_number_point(const NumericColumn& column, const ColumnFeatures&
   return point;
 }
 
+/// The encoder of a NumericColumn. It represents a missing number as NaN.
 class NumericEncoder final : public ColumnEncoder {
  public:
   NumericEncoder(const NumericColumn& column, const EncoderSetup& setup)
@@ -64,6 +65,8 @@ class NumericEncoder final : public ColumnEncoder {
     return numbers;
   }
 
+  /// Parses the text of each row, and reports the texts that are neither numbers nor missing
+  /// values.
   std::span<const double> parse(ColumnInput& input) const {
     const std::span<const std::string_view> texts = input.texts();
     const std::span<double> numbers = input.make_numbers();
@@ -79,8 +82,8 @@ class NumericEncoder final : public ColumnEncoder {
     return numbers;
   }
 
-  /// Returns `numbers` within the training range. Beyond it, only the linear weight of a curve
-  /// would go on, and that need not even have the direction of the curve at its end.
+  /// Returns `numbers` clamped to the training range. Outside that range, only the linear part of a
+  /// curve would continue, and its slope may even have another sign than the end of the curve.
   std::span<const double> clamp(std::span<const double> numbers, ColumnInput& input) const {
     const NumberRange range = *column_.scale.range;
     const std::span<double> clamped = input.make_numbers();  // It may be `numbers` itself.
@@ -91,10 +94,12 @@ class NumericEncoder final : public ColumnEncoder {
     return clamped;
   }
 
+  /// Adds the spline basis functions of `numbers`. A missing number counts as the mean.
   void add_curve(std::span<const double> numbers, FeatureBlock& block) const {
     const std::uint32_t first = setup_.features.listed;
     std::array<std::span<FeatureEntry>, kSplineLevels + 1> lanes;
     for (std::span<FeatureEntry>& lane : lanes) lane = block.add_lane(first);
+
     for (std::size_t row = 0; row < numbers.size(); ++row) {
       const double number = std::isnan(numbers[row]) ? column_.scale.mean : numbers[row];
       const auto terms = evaluate_spline_basis(column_.knots, number);
@@ -104,6 +109,7 @@ class NumericEncoder final : public ColumnEncoder {
     }
   }
 
+  /// Reports the `numbers` that lie far outside the training range.
   void count_novel(std::span<const double> numbers, ColumnInput& input) const {
     const auto count_as = [&](Occurrences UnexpectedValues::*counter) {
       return count_far_numbers(numbers, *column_.scale.range, /*min_width=*/0.0, counter, input);
@@ -180,7 +186,7 @@ std::vector<ChartPlan> NumericColumn::plan_charts(const std::string& name,
                                                   std::span<const double> numbers) const {
   ChartPlan plan{{name, AxisKind::kNumbers, is_duration ? "seconds" : unit}};
   for (const double number : numbers) plan.axis.levels.push_back({format_number(number), number});
-  plan.axis.levels.emplace_back();
+  plan.axis.levels.emplace_back();  // The missing value.
 
   for (const ChartLevel& level : plan.axis.levels) {
     plan.points.push_back(make_number_point(*this, first, level.position));
@@ -189,8 +195,11 @@ std::vector<ChartPlan> NumericColumn::plan_charts(const std::string& name,
 }
 
 NumberScale::Expectation NumericColumn::describe_expectation(const std::string& name) const {
-  return {name, std::string(kTraits.name), is_duration ? "a duration" : "a number",
-          is_duration ? fmt::format("a duration such as {},", format_example()) : "a number"};
+  return {
+      .column = name,
+      .kind = std::string(kTraits.name),
+      .type = is_duration ? "a duration" : "a number",
+      .value = is_duration ? fmt::format("a duration such as {},", format_example()) : "a number"};
 }
 
 std::vector<std::string> NumericColumn::describe_invalid(const std::string& name,
@@ -211,8 +220,10 @@ std::string NumericColumn::describe_novel(const std::string& name, const ColumnS
 std::string NumericColumn::format_number(double number) const {
   constexpr double kRoundingError = 1e-6;
   if (std::abs(number) >= 1e6) return fmt::format("{:.7g}", number);
-  return fmt::format("{:.6g}",
-                     std::abs(number) < kRoundingError * std::abs(scale.mean) ? 0.0 : number);
+
+  // A 0 that was centred and stored as a float comes back as a tiny fraction of the mean.
+  const bool is_rounded_zero = std::abs(number) < kRoundingError * std::abs(scale.mean);
+  return fmt::format("{:.6g}", is_rounded_zero ? 0.0 : number);
 }
 
 std::string NumericColumn::format_exactly(double number) { return sgd::format_number(number); }

@@ -23,11 +23,12 @@ std::string Occurrences::format_example() const {
   return fmt::format("such as {} in {}", quote_value(value), format_place());
 }
 
-// The sums are relative to a value, so that a constant column gets the deviation 0 exactly.
 NumberStats NumberStats::measure(std::span<const double> values) {
   const auto first = std::ranges::find_if(values, [](double x) { return !std::isnan(x); });
   NumberStats stats;
   if (first == values.end()) return stats;
+
+  // Sum relative to the first value, so that a constant column gets the deviation 0 exactly.
   const double origin = *first;
   double sum = 0.0;
   for (const double value : values) {
@@ -38,6 +39,8 @@ NumberStats NumberStats::measure(std::span<const double> values) {
     sum += value - origin;
     stats.squares += (value - origin) * (value - origin);
   }
+
+  // With d = x − origin: mean = origin + Σd/n, and Σ(x − mean)² = Σd² − (Σd)²/n.
   const double shift = sum / static_cast<double>(stats.count);
   stats.mean = origin + shift;
   if (std::isfinite(stats.squares)) stats.squares = std::max(0.0, stats.squares - sum * shift);
@@ -46,10 +49,13 @@ NumberStats NumberStats::measure(std::span<const double> values) {
 
 void NumberStats::merge(const NumberStats& other) {
   if (other.count == 0) return;
+
+  // For n and m values whose means differ by δ, the squares grow by δ²·n·m/(n + m).
   const double share = static_cast<double>(other.count) / static_cast<double>(count + other.count);
   const double step = other.mean - mean;
   squares += other.squares + static_cast<double>(count) * share * step * step;
   mean += step * share;
+
   count += other.count;
   zeros += other.zeros;
   range.merge(other.range);
@@ -92,11 +98,13 @@ ColumnStats TableStats::column(std::size_t index) const {
 
 void TableStats::merge(TableStats later) {
   rows += later.rows;
+
   numbers.resize(std::max(numbers.size(), later.numbers.size()));
   for (std::size_t i = 0; i < later.numbers.size(); ++i) numbers[i].merge(later.numbers[i]);
   unlisted.resize(numbers.size());
   for (std::size_t i = 0; i < later.unlisted.size(); ++i) unlisted[i] += later.unlisted[i];
   for (auto& [column, values] : later.unexpected) unexpected[column].merge(std::move(values));
+
   joined.merge(later.joined);
   unlabeled.merge(later.unlabeled);
   merge_labels(later.labels, labels);
@@ -108,7 +116,7 @@ void TableStats::merge(TableStats later) {
 
 void merge_labels(const LabelOccurrences& later, LabelOccurrences& labels) {
   for (const auto& [label, occurrences] : later) {
-    // A name among any amount of numbers still decides what the labels are.
+    // A single name among the labels makes all of them classes, so names get extra room.
     const std::size_t limit = parse_formatted_number(label) ? kMaxOutputs : 2 * kMaxOutputs;
     if (labels.size() <= limit || labels.contains(label)) labels[label].merge(occurrences);
   }

@@ -23,9 +23,9 @@ struct Occurrences {
   std::string value{};
   std::string file{};  ///< Empty if the values are on other nodes.
   TextPosition position{};
-  bool has_true_line =
-      false;  ///< False if the line is unknown, or counts from the middle of a file.
-  bool is_file_named = false;
+  /// False if the line is unknown, or counts from the middle of a file.
+  bool has_true_line = false;
+  bool is_file_named = false;  ///< True if messages name the file, as it is one of several.
 
   /// Adds the occurrences of a later part of the input.
   void merge(const Occurrences& later);
@@ -137,7 +137,7 @@ struct TableStats {
   /// While fitting classes, the distinct labels; otherwise the labels that the recipe lacks.
   LabelOccurrences labels{};
   NumberStats targets{};         ///< The labels that are numbers.
-  Occurrences extreme_target{};  ///< The one with the largest magnitude.
+  Occurrences extreme_target{};  ///< The target with the largest magnitude.
 
   /// Returns the statistics of Recipe::columns[index]. They are empty if there were no rows.
   [[nodiscard]] ColumnStats column(std::size_t index) const;
@@ -146,7 +146,8 @@ struct TableStats {
   void merge(TableStats later);
 };
 
-/// Adds the `later` labels to `labels`, which are cut off at a size that is too large for classes.
+/// Adds the `later` labels to `labels`. New labels are dropped once there are more than a model can
+/// have classes, which bounds the memory.
 void merge_labels(const LabelOccurrences& later, LabelOccurrences& labels);
 
 /// Returns `column "NAME": 3 of 100 values PROBLEM, such as "VALUE" in line 7`.

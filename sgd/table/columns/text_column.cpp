@@ -47,21 +47,25 @@ class TextEncoder final : public ColumnEncoder {
   TextEncoder(const TextColumn& column, const EncoderSetup& setup)
       : setup_(setup), min_norm_(setup.term_weights.compute_min_norm(column.mean_terms)) {}
 
+  /// Adds the normalized tf-idf values of the hashed terms of each text.
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
     EntryLists& lists = block.add_hashed_lists();
     TermHasher hasher(setup_);
     EntrySorter sorter(setup_.hash_bits);
+
     std::vector<FeatureEntry> terms;
     const std::string_view colon = setup_.name.empty() ? "" : ":";
     const auto add_term = [&](std::uint32_t bucket, auto... name) {
       terms.push_back({bucket, 1.0F});
       if (names.needs_name(bucket)) names.add(bucket, setup_.index, {setup_.name, colon, name...});
     };
+
     for (const std::string_view text : input.texts()) {
       terms.clear();
       hasher.for_each(text, add_term);
       sorter.sort_and_sum(terms);
       setup_.term_weights.weigh(terms, min_norm_);
+
       lists.entries.insert(lists.entries.end(), terms.begin(), terms.end());
       lists.ends.push_back(static_cast<std::uint32_t>(lists.entries.size()));
     }
@@ -72,6 +76,7 @@ class TextEncoder final : public ColumnEncoder {
     const auto add_term = [&](std::uint32_t bucket, auto... /*name*/) {
       values.terms.push_back(bucket);
     };
+
     const std::span<const std::string_view> texts = input.texts();
     for (std::size_t row = 0; row < texts.size(); ++row) {
       if (input.is_trained(row)) hasher.for_each(texts[row], add_term);
@@ -88,15 +93,19 @@ class TextEncoder final : public ColumnEncoder {
 
 TermWeights::TermWeights(const DocumentFrequencies& frequencies, std::uint64_t documents,
                          unsigned hash_bits) {
+  // idf = ln((1 + N)/(1 + df)) + 1, if df of the N texts have the term.
   const auto compute_idf = [texts = static_cast<double>(documents)](double frequency) {
     return static_cast<float>(std::log((1.0 + texts) / (1.0 + frequency)) + 1.0);
   };
   idf_.assign(std::size_t{1} << hash_bits, compute_idf(0.0));
   max_common_idf_ = compute_idf(kMinCommonFrequency);
+
+  // mean_square_ = Σ df·idf² / Σ df, where only common terms count in the numerator.
   double terms = 0.0;
   double squares = 0.0;
   for (const auto& [bucket, frequency] : frequencies) {
-    const double idf = idf_[bucket] = compute_idf(frequency);
+    idf_[bucket] = compute_idf(frequency);
+    const double idf = idf_[bucket];
     terms += frequency;
     if (frequency >= kMinCommonFrequency) squares += frequency * idf * idf;
   }
@@ -111,11 +120,16 @@ void TermWeights::weigh(std::span<FeatureEntry> terms, float min_norm) const {
   double squares = 0.0;
   for (auto& [bucket, value] : terms) {
     value *= idf_[bucket];
-    squares += idf_[bucket] <= max_common_idf_ ? std::pow(double{value}, 2) : 0.0;
+    const bool is_common = idf_[bucket] <= max_common_idf_;
+    squares += is_common ? std::pow(double{value}, 2) : 0.0;
   }
+
+  // Divide by the norm of the common terms. A rare term counts only in its own divisor, so its
+  // value is at most 1 and does not affect the other terms.
   const float norm = std::max(static_cast<float>(std::sqrt(squares)), min_norm);
   for (auto& [bucket, value] : terms) {
-    value /= idf_[bucket] <= max_common_idf_ ? norm : std::sqrt(norm * norm + value * value);
+    const bool is_common = idf_[bucket] <= max_common_idf_;
+    value /= is_common ? norm : std::sqrt(norm * norm + value * value);
   }
 }
 
@@ -124,7 +138,7 @@ std::unique_ptr<ColumnEncoder> TextColumn::make_encoder(const EncoderSetup& setu
 }
 
 void TextColumn::archive(Archive& archive) {
-  constexpr double kMaxTerms = 1U << 24U;  // the most hash buckets
+  constexpr double kMaxTerms = 1U << 24U;  // The maximum number of hash buckets.
   archive.field("mean", mean_terms);
   archive.check(mean_terms >= 0.0 && mean_terms <= kMaxTerms);
 }

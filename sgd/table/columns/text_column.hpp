@@ -17,13 +17,16 @@ using DocumentFrequencies = std::vector<std::pair<std::uint32_t, std::uint32_t>>
 
 /// The inverse document frequencies of the hash buckets, which all text columns share.
 ///
-/// A term's tf-idf weight is tf·(ln((1 + N)/(1 + df)) + 1), where df of the N sampled texts have
-/// the term. The weights are divided by their norm. A new text has unseen words where a training
-/// text had rare ones, and that must neither weaken nor inflate its other words. So terms with
-/// df < 5 do not count in the norm. Repeated rows and hash collisions make rare terms look common,
-/// so the squared norm is also at least half the average of its column. A new term has no effect
-/// unless the model has a weight for it. It is not dropped, because it may occur in training rows
-/// outside the sample: later in the file, on another node, or under --init.
+/// The tf-idf value of a term is tf·(ln((1 + N)/(1 + df)) + 1), where df of the N sampled texts
+/// have the term. The values of a text are then divided by their Euclidean norm.
+///
+/// A new text has unseen words where a training text had rare words, and that must not change the
+/// values of its other words. Therefore terms with df < 5 do not count in the norm. Repeated rows
+/// and hash collisions make rare terms look common, so the squared norm also has a lower limit:
+/// half the average of its column.
+///
+/// A term that the sample lacks is kept, because other training rows may have it: later in the
+/// file, on another node, or under --init. It has no effect unless the model has a weight for it.
 class TermWeights {
  public:
   /// Creates the weights for a table without text.
@@ -33,7 +36,7 @@ class TermWeights {
 
   /// Returns the least norm of a text in a column that has `mean_terms` distinct terms per text.
   [[nodiscard]] float compute_min_norm(double mean_terms) const;
-  /// Turns the counts of the distinct `terms` of one text into their weights.
+  /// Turns the counts of the distinct `terms` of one text into normalized tf-idf values.
   void weigh(std::span<FeatureEntry> terms, float min_norm) const;
 
  private:

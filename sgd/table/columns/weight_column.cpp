@@ -16,13 +16,15 @@ class WeightEncoder final : public ColumnEncoder {
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& /*names*/) const override {
     constexpr auto kMax = static_cast<double>(std::numeric_limits<float>::max());
     const std::span<const double> numbers = read_plain_numbers(input);
-    const std::span<float> weights = block.scale_weights();
+    const std::span<float> sample_weights = block.scale_sample_weights();
+
     for (std::size_t row = 0; row < numbers.size(); ++row) {
       if (std::isnan(numbers[row])) {
-        return input.fail(
+        input.fail(
             row, "found the weight " + quote_value(input.format_text(row)) + "; expected a number");
+        return;
       }
-      weights[row] *= static_cast<float>(std::clamp(numbers[row], -kMax, kMax));
+      sample_weights[row] *= static_cast<float>(std::clamp(numbers[row], -kMax, kMax));
     }
   }
 };
@@ -35,6 +37,7 @@ std::unique_ptr<ColumnEncoder> WeightColumn::make_encoder(const EncoderSetup& /*
 
 std::span<const double> read_plain_numbers(ColumnInput& input) {
   if (input.values().has_plain_numbers()) return input.values().numbers;
+
   const std::span<const std::string_view> texts = input.texts();
   const std::span<double> numbers = input.make_numbers();
   for (std::size_t row = 0; row < texts.size(); ++row) {

@@ -10,7 +10,8 @@ namespace {
 
 constexpr std::size_t kMaxNames = std::size_t{1} << 20U;
 constexpr std::size_t kMaxNameBytes = 100;
-/// A vote ends early, so that later occurrences of a feature cost only a table lookup.
+/// A vote ends at this lead or after kMaxVotes, so that later occurrences of a feature cost only a
+/// table lookup.
 constexpr std::uint8_t kWinningLead = 3;
 constexpr std::uint8_t kMaxVotes = 7;
 
@@ -31,6 +32,8 @@ std::vector<FeatureDescription> list_column_features(const Recipe& recipe) {
     const Column& column = recipe.columns[i];
     const ColumnFeatures& first = layout.columns[i];
     column.describe_features(first, features);
+
+    // Mark each of the column's four ranges of features as belonging to it.
     const FeatureCounts counts = column.count_features();
     const std::uint32_t numbers = column.scale() != nullptr ? 1 : 0;
     for (const auto& [start, count] : {std::pair(first.value, numbers),
@@ -53,24 +56,28 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
   for (std::size_t i = 0; i < recipe.crosses.size(); ++i) {
     crosses.emplace_back(recipe.crosses[i], recipe.columns, layout.crosses[i], recipe.hash_bits);
   }
-  const std::vector<FeatureDescription> of_columns = list_column_features(recipe);
+  const std::vector<FeatureDescription> column_features = list_column_features(recipe);
 
-  // The position of each hashed feature. A table over all buckets could dwarf the model.
+  // The recipe describes the features of columns and the cells of crosses. For hashed features,
+  // only note their positions. That takes a map, since an array of all buckets could dwarf the
+  // model.
   boost::unordered_flat_map<std::uint32_t, std::uint32_t> positions;
   if (!names.features.empty()) positions.reserve(features.size());
   std::vector<FeatureDescription> described(features.size());
   for (std::uint32_t i = 0; i < features.size(); ++i) {
     if (features[i] < layout.first_cell) {
-      described[i] = of_columns[features[i]];
+      described[i] = column_features[features[i]];
     } else if (features[i] < layout.first_hashed) {
       const auto next =
           std::ranges::upper_bound(layout.crosses, features[i], {}, &CrossFeatures::first);
-      described[i] = crosses.begin()[next - layout.crosses.begin() - 1].describe(features[i]);
+      const auto cross = static_cast<std::size_t>(next - layout.crosses.begin() - 1);
+      described[i] = crosses[cross].describe(features[i]);
     } else if (!names.features.empty()) {
       positions[features[i]] = i;
     }
   }
 
+  // Fill in the hashed features for which `names` has a valid entry.
   std::string_view rest = names.joined;
   for (std::size_t i = 0; i < names.features.size(); ++i) {
     const std::string_view name = take_until(rest, '\0');
@@ -86,41 +93,55 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
 FeatureNames::FeatureNames(const Recipe& recipe)
     : first_hashed_(FeatureLayout(recipe).first_hashed),
       is_decided_(std::size_t{1} << recipe.hash_bits),
-      election_(is_decided_.size()) {}
+      vote_numbers_(is_decided_.size()) {}
+
+/// Counts a vote for `name` as the name of `bucket`, by the majority vote algorithm of Boyer and
+/// Moore. Returns true if the bucket needs no further votes.
+inline bool FeatureNames::count_vote(std::uint32_t bucket, std::uint32_t term,
+                                     std::string_view name) {
+  const bool is_first_vote = vote_numbers_[bucket] == 0;
+  if (is_first_vote) {
+    if (votes_.size() == kMaxNames) return true;  // The bucket stays unnamed.
+    votes_.emplace_back();
+    vote_numbers_[bucket] = static_cast<std::uint32_t>(votes_.size());
+  }
+
+  MajorityVote& vote = votes_[vote_numbers_[bucket] - 1];
+  if (vote.lead == 0) {
+    vote.candidate = name;
+    vote.term = term;
+  }
+  if (vote.candidate == name && vote.term == term) {
+    ++vote.lead;
+  } else {
+    --vote.lead;
+  }
+
+  ++vote.votes;
+  return vote.votes == kMaxVotes || vote.lead == kWinningLead;
+}
 
 void FeatureNames::add(const NameVotes& votes) {
   std::size_t start = 0;
   for (const auto& [bucket, term, end] : votes.votes) {
     const std::string_view name = truncate_name({votes.text.data() + start, end - start});
     start = end;
+
     // Relaxed: only this function writes the flags, and its calls do not overlap.
     if (is_decided_[bucket].load(std::memory_order_relaxed)) continue;
-    bool is_over = election_[bucket] == 0 && elections_.size() == kMaxNames;
-    if (!is_over) {
-      if (election_[bucket] == 0) {
-        elections_.emplace_back();
-        election_[bucket] = static_cast<std::uint32_t>(elections_.size());
-      }
-      MajorityVote& election = elections_[election_[bucket] - 1];
-      if (election.lead == 0) {
-        election.candidate = name;
-        election.term = term;
-      }
-      election.candidate == name&& election.term == term ? ++election.lead : --election.lead;
-      is_over = ++election.votes == kMaxVotes || election.lead == kWinningLead;
-    }
+    const bool is_over = count_vote(bucket, term, name);
     if (is_over) is_decided_[bucket].store(true, std::memory_order_relaxed);
   }
 }
 
 HashedNames FeatureNames::list() const {
   HashedNames names;
-  for (std::uint32_t bucket = 0; bucket < election_.size(); ++bucket) {
-    if (election_[bucket] == 0) continue;
+  for (std::uint32_t bucket = 0; bucket < vote_numbers_.size(); ++bucket) {
+    if (vote_numbers_[bucket] == 0) continue;
     names.features.push_back(first_hashed_ + bucket);
-    const MajorityVote& election = elections_[election_[bucket] - 1];
-    names.terms.push_back(election.term);
-    std::ranges::replace_copy(election.candidate, std::back_inserter(names.joined), '\0', ' ');
+    const MajorityVote& vote = votes_[vote_numbers_[bucket] - 1];
+    names.terms.push_back(vote.term);
+    std::ranges::replace_copy(vote.candidate, std::back_inserter(names.joined), '\0', ' ');
     names.joined += '\0';
   }
   return names;

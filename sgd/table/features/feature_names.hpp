@@ -31,7 +31,7 @@ class FeatureNames {
  public:
   explicit FeatureNames(const Recipe& recipe);
 
-  /// Returns an object that adds to `votes` those names that add() may still need.
+  /// Returns an object that adds to `votes` the names of buckets that are still undecided.
   [[nodiscard]] NameProposals collect_in(NameVotes& votes) const { return {is_decided_, votes}; }
   /// Counts the votes of the next chunk. The result depends only on the order of the chunks.
   void add(const NameVotes& votes);
@@ -39,17 +39,20 @@ class FeatureNames {
   [[nodiscard]] HashedNames list() const;
 
  private:
+  /// The vote on the name of one hash bucket.
   struct MajorityVote {
-    std::string candidate{};
-    std::uint32_t term = 0;
-    std::uint8_t lead = 0;
+    std::string candidate{};  ///< The leading name.
+    std::uint32_t term = 0;   ///< The column or cross of the candidate.
+    std::uint8_t lead = 0;    ///< The votes for the candidate, less the votes against it.
     std::uint8_t votes = 0;
   };
 
+  [[nodiscard]] bool count_vote(std::uint32_t bucket, std::uint32_t term, std::string_view name);
+
   std::uint32_t first_hashed_;
   std::vector<std::atomic<bool>> is_decided_;  ///< One per hash bucket.
-  std::vector<std::uint32_t> election_;        ///< Per bucket: 1 + its index in elections_, or 0.
-  std::vector<MajorityVote> elections_;
+  std::vector<std::uint32_t> vote_numbers_;    ///< Per bucket: 1 + its index in votes_, or 0.
+  std::vector<MajorityVote> votes_;
 };
 
 }  // namespace hogwild::sgd

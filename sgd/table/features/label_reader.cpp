@@ -52,7 +52,8 @@ void LabelReader::read(const RecordBatch& batch, ColumnInput& input,
                        std::vector<std::uint32_t>& rows, std::vector<double>& labels) {
   rows.clear();
   const std::size_t first = labels.size();
-  // Spreadsheets and editors leave empty records, which say nothing about any label.
+
+  // Spreadsheets and editors leave blank records, which are not worth a report of a missing label.
   const bool skips_blank = options_.use != TableUse::kPredict && has_labels_;
   for (std::uint32_t row = 0; row < batch.row_count(); ++row) {
     const std::optional<double> label = convert(row, input);
@@ -64,25 +65,31 @@ void LabelReader::read(const RecordBatch& batch, ColumnInput& input,
     rows.push_back(row);
     labels.push_back(label.value_or(kNoLabel));
   }
+
   if (recipe_.classes.empty()) measure_targets(std::span(labels).subspan(first), rows, input);
 }
 
 inline std::optional<double> LabelReader::convert(std::size_t row, ColumnInput& input) {
+  // A typed number needs no parsing.
   const ValueArray& values = input.values();
   const bool needs_only_number = recipe_.classes.empty() && !counts_all_labels();
   if (needs_only_number && values.has_plain_numbers() &&
       values.type != ValueArray::Type::kBooleans && fits_float(values.numbers[row])) {
     return values.numbers[row];
   }
+
   const std::string_view text = input.texts()[row];
   if (text.empty()) return std::nullopt;
   if (needs_only_number) {
     if (const auto number = parse_number(text, input.decimal_separator())) return number;
   }
+
+  // Class labels repeat, so the meaning of each distinct text is cached.
   const auto cached = cache_->labels.find(text);
   const bool is_cached = cached != cache_->labels.end();
   const KnownLabel known = is_cached ? cached->second : look_up(text, row, input);
   if (!is_cached && cache_->labels.size() < Cache::kMaxSize) cache_->labels.emplace(text, known);
+
   if (known.occurrences != nullptr) input.count(*known.occurrences, row);
   return known.label;
 }
@@ -92,28 +99,41 @@ std::optional<double> LabelReader::parse_number(std::string_view text, char sepa
   return number && fits_float(*number) ? number : std::nullopt;
 }
 
-LabelReader::KnownLabel LabelReader::look_up(std::string_view text, std::size_t row,
-                                             ColumnInput& input) {
-  const std::vector<std::string>& names = recipe_.classes;
-  KnownLabel known;
-  if (counts_all_labels()) known.occurrences = &stats_.labels[std::string(text)];
-  if (names.empty() ? is_missing(text) : std::ranges::binary_search(recipe_.missing_labels, text)) {
-    return known;
-  }
-  if (names.empty()) {
-    const auto number = parse_number(text, input.decimal_separator());
-    known.label = number.value_or(kNoLabel);
-    if (number || counts_all_labels()) return known;
+/// Returns the number in `text`, or kNoLabel. A text that is not a number is an error, unless the
+/// fitter may still decide that the labels are class names.
+double LabelReader::read_numeric_label(std::string_view text, std::size_t row,
+                                       ColumnInput& input) const {
+  const auto number = parse_number(text, input.decimal_separator());
+  if (!number && !counts_all_labels()) {
     const char* const reason = options_.use == TableUse::kFit
                                    ? " to predict"
                                    : ", because the recipe was fitted on numeric labels";
     input.fail(row,
                fmt::format("found the label {}; expected a number{}", quote_value(text), reason));
+  }
+  return number.value_or(kNoLabel);
+}
+
+/// Works out what the label `text` in `row` means, and reports an invalid label to `input`.
+LabelReader::KnownLabel LabelReader::look_up(std::string_view text, std::size_t row,
+                                             ColumnInput& input) {
+  const std::vector<std::string>& names = recipe_.classes;
+  KnownLabel known;
+  if (counts_all_labels()) known.occurrences = &stats_.labels[std::string(text)];
+
+  if (names.empty()) {
+    if (!is_missing(text)) known.label = read_numeric_label(text, row, input);
     return known;
   }
+  if (std::ranges::binary_search(recipe_.missing_labels, text)) return known;
+
+  // Classes are numbered from 1, and an unknown class gets the number after the last.
   const auto found = classes_.find(text);
-  known.label = static_cast<double>((found == classes_.end() ? names.size() : found->second) + 1);
-  if (found != classes_.end() || options_.use == TableUse::kFit) return known;
+  const bool is_class = found != classes_.end();
+  known.label = static_cast<double>((is_class ? found->second : names.size()) + 1);
+  if (is_class || options_.use == TableUse::kFit) return known;
+
+  // A fitted recipe cannot gain a class, so the label is counted, and is an error in training.
   known.occurrences = &stats_.labels[std::string(text)];
   if (!is_training(options_.use)) return known;
   input.fail(row, fmt::format("found the label {}; expected one of {}, the classes of the recipe, "
@@ -123,6 +143,8 @@ LabelReader::KnownLabel LabelReader::look_up(std::string_view text, std::size_t 
   return known;
 }
 
+/// Adds `targets`, the labels of the records `rows`, to the statistics. Remembers where the target
+/// with the largest magnitude is, for a warning about outliers.
 void LabelReader::measure_targets(std::span<const double> targets,
                                   std::span<const std::uint32_t> rows, const ColumnInput& input) {
   const NumberStats measured = NumberStats::measure(targets);
@@ -130,7 +152,9 @@ void LabelReader::measure_targets(std::span<const double> targets,
   if (largest > stats_.targets.largest_magnitude()) {
     const auto extreme =
         std::ranges::find(targets, largest, [](double target) { return std::abs(target); });
-    input.count(stats_.extreme_target = {}, rows.begin()[extreme - targets.begin()]);
+    const auto index = static_cast<std::size_t>(extreme - targets.begin());
+    stats_.extreme_target = {};
+    input.count(stats_.extreme_target, rows[index]);
   }
   stats_.targets.merge(measured);
 }

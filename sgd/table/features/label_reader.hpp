@@ -48,12 +48,15 @@ class LabelReader {
   struct KnownLabel;
   struct Cache;
 
+  /// Returns true if each distinct label is counted, so that the fitter can decide on the classes.
   [[nodiscard]] bool counts_all_labels() const {
     return options_.use == TableUse::kFit && !options_.is_regression;
   }
   /// Returns the label of `row`, or nullopt if it has none.
   [[nodiscard]] std::optional<double> convert(std::size_t row, ColumnInput& input);
   [[nodiscard]] KnownLabel look_up(std::string_view text, std::size_t row, ColumnInput& input);
+  [[nodiscard]] double read_numeric_label(std::string_view text, std::size_t row,
+                                          ColumnInput& input) const;
   [[nodiscard]] std::optional<double> parse_number(std::string_view text, char separator) const;
   void measure_targets(std::span<const double> targets, std::span<const std::uint32_t> rows,
                        const ColumnInput& input);

@@ -8,6 +8,7 @@
 namespace hogwild::sgd {
 namespace {
 
+/// Returns the idf table of `recipe`, or an empty table if the conversion encodes no text.
 TermWeights make_term_weights(const Recipe& recipe, const ConversionOptions& options) {
   const auto has_words = [](const Column& column) {
     return column.find_hashed_role() == FeatureRole::kWord;
@@ -29,19 +30,22 @@ class RowConverter::Conversion {
         term_entries_(keeps_terms ? std::make_shared<std::vector<EntryLists>>(recipe_.term_count())
                                   : nullptr) {}
 
-  /// `first_line` is where the records start. `usual_entries` estimates their nonzeros.
+  /// Converts all records, which start on `first_line`. Reserves room for `usual_entries` nonzeros.
   Result<ConvertedChunk> run(std::uint64_t first_line, std::size_t usual_entries) && {
     if (auto bound = bind_columns(); !bound) return std::unexpected(bound.error());
+
     const bool has_labels = is_text() ? file_.has_labeled_lines : fields_[0] != kNoField;
     LabelReader labels(recipe_, converter_.classes_, options_, has_labels, out_.stats);
     if (!options_.is_sample && !options_.lists_positions) block_.reserve(usual_entries);
     out_.rows.name = file_.name;
     out_.rows.lines_before = first_line - 1;
     next_line_ = first_line;
+
     while (input_.status() && reader_.read(fields_, batch_)) convert_batch(labels);
     if (const Result<void> done = input_.status() ? reader_.status() : input_.status(); !done) {
       return std::unexpected(done.error());
     }
+
     out_.stats.rows = out_.rows.label.size();
     out_.rows.feature_count = block_.feature_count();
     out_.rows.rows = std::move(block_).take_rows();
@@ -53,13 +57,16 @@ class RowConverter::Conversion {
   [[nodiscard]] bool is_text() const { return file_.format == InputFormat::kText; }
   [[nodiscard]] bool is_fitting() const { return options_.use == TableUse::kFit; }
 
-  /// Finds the fields of the label and of the columns.
+  /// Finds the field of the file for the label and for each column that has an encoder. Fails if a
+  /// required column is absent. In a line of text, field 0 is the label and field 1 is the text.
   Result<void> bind_columns() {
-    // Weights come first, because the numbers in a row of weight 0 do not count.
+    // Columns with sample weights come first, because the statistics of the other columns leave out
+    // the rows whose sample weight is 0.
     for (const bool is_weight : {true, false}) {
       for (std::size_t i = 0; i < recipe_.columns.size(); ++i) {
         const Column& column = recipe_.columns[i];
         if (column.traits().is_weight != is_weight || !converter_.encoders_[i]) continue;
+
         const std::size_t field = is_text() ? 1 : file_.find_field(column.name);
         if (field != kNoField) {
           columns_.push_back(i);
@@ -69,10 +76,12 @@ class RowConverter::Conversion {
         }
       }
     }
+
     fields_[0] = is_text() ? 0 : file_.find_field(recipe_.label_column);
     if (is_fitting() && !recipe_.label_column.empty() && fields_[0] == kNoField) {
       return missing_column_error(recipe_.label_column, {});
     }
+
     out_.stats.numbers.resize(recipe_.columns.size());
     out_.stats.unlisted.resize(recipe_.columns.size());
     if (options_.is_sample) out_.values.resize(recipe_.columns.size());
@@ -83,6 +92,7 @@ class RowConverter::Conversion {
     return is_fitting() ? traits.presence != ColumnTraits::Presence::kNever : traits.is_input();
   }
 
+  /// Returns the error for the absent column `name`. An `explanation` replaces the usual advice.
   [[nodiscard]] Result<void> missing_column_error(const std::string& name,
                                                   std::string_view explanation) const {
     const std::string names = format_column_names(file_.names, name);
@@ -97,36 +107,31 @@ class RowConverter::Conversion {
         fmt::format(R"(no column "{}", {})", name, explanation.empty() ? usual : explanation));
   }
 
+  /// Returns the place in the file of the value in `row` of the current column.
   [[nodiscard]] Occurrences locate(std::size_t row) const {
+    // The label column has all records, and the other columns only the records that give a row.
+    const std::size_t record = position_ == 0 ? row : rows_[row];
     const std::size_t field = fields_[position_];
-    return reader_.locate(position_ == 0 ? row : rows_[row], field == kNoField ? 0 : field);
+    return reader_.locate(record, field == kNoField ? 0 : field);
   }
 
+  /// Converts `batch_`, and appends the result to `out_`.
   void convert_batch(LabelReader& labels) {
-    RowBatch& rows = out_.rows;
-    const std::size_t first = rows.label.size();
-    for (const std::uint32_t row : batch_.joined_rows) {
-      Occurrences joined = reader_.locate(row, 0);
-      joined.count = 1;
-      out_.stats.joined.merge(joined);
-    }
-    position_ = 0;
-    input_.select(0, batch_.columns[0], {});
-    labels.read(batch_, input_, rows_, rows.label);
-    for (std::size_t i = 0; i < rows_.size(); ++i) {
-      const std::uint64_t line = batch_.lines[rows_[i]];
-      rows.skip_lines(first + i, line - std::exchange(next_line_, line + 1));
-    }
-    block_.start_batch(std::span(rows.label).subspan(first));
+    const std::size_t first_row = out_.rows.label.size();
+    count_joined_rows();
+    convert_labels(labels);
+
+    block_.start_batch(std::span(out_.rows.label).subspan(first_row));
     for (position_ = 1; position_ < fields_.size(); ++position_) convert_column();
-    rows.weight.insert(rows.weight.end(), block_.weights().begin(), block_.weights().end());
-    rows.group.insert(rows.group.end(), block_.groups().begin(), block_.groups().end());
-    if (options_.use == TableUse::kPredict) {
-      rows.exposure.insert(rows.exposure.end(), block_.exposures().begin(),
-                           block_.exposures().end());
-    }
+    append_row_properties();
+
+    // The samples for fitting and for the search of crosses need no sparse rows.
     if (options_.is_sample) return;
-    if (options_.lists_positions) return append_positions();
+    if (options_.lists_positions) {
+      append_positions();
+      return;
+    }
+
     for (std::size_t i = 0; i < recipe_.crosses.size(); ++i) {
       converter_.cross_encoders_[i].encode(block_, names_);
       finish_term(recipe_.columns.size() + i);
@@ -134,6 +139,43 @@ class RowConverter::Conversion {
     block_.finish_batch();
   }
 
+  /// Counts the records of the batch in which stray quotes may have joined several rows.
+  void count_joined_rows() {
+    for (const std::uint32_t row : batch_.joined_rows) {
+      Occurrences joined = reader_.locate(row, 0);
+      joined.count = 1;
+      out_.stats.joined.merge(joined);
+    }
+  }
+
+  /// Appends the labels of the batch to `out_`, and sets `rows_` to the records that give a row.
+  void convert_labels(LabelReader& labels) {
+    const std::size_t first_row = out_.rows.label.size();
+    position_ = 0;
+    input_.select(0, batch_.columns[0], /*sample_weights=*/{});
+    labels.read(batch_, input_, rows_, out_.rows.label);
+
+    // Record the lines that start no row, so that messages can name the line of any row.
+    for (std::size_t i = 0; i < rows_.size(); ++i) {
+      const std::uint64_t line = batch_.lines[rows_[i]];
+      out_.rows.skip_lines(first_row + i, line - next_line_);
+      next_line_ = line + 1;
+    }
+  }
+
+  /// Appends to `out_` the sample weights, groups and exposures that the columns have set.
+  void append_row_properties() {
+    RowBatch& rows = out_.rows;
+    rows.weight.insert(rows.weight.end(), block_.sample_weights().begin(),
+                       block_.sample_weights().end());
+    rows.group.insert(rows.group.end(), block_.groups().begin(), block_.groups().end());
+    if (options_.use == TableUse::kPredict) {
+      rows.exposure.insert(rows.exposure.end(), block_.exposures().begin(),
+                           block_.exposures().end());
+    }
+  }
+
+  /// Appends the values of the batch to ConvertedChunk::positions.
   void append_positions() {
     out_.positions.resize(recipe_.columns.size());
     for (const std::size_t column : columns_) {
@@ -146,17 +188,23 @@ class RowConverter::Conversion {
     }
   }
 
+  /// Passes the column at `position_` to its encoder.
   void convert_column() {
     ValueArray& values = batch_.columns[position_];
     if (rows_.size() < batch_.row_count()) values.keep_rows(rows_);
     const std::size_t index = columns_[position_ - 1];
-    input_.select(index, values, block_.weights());
+    input_.select(index, values, block_.sample_weights());
+
     const ColumnEncoder& encoder = *converter_.encoders_[index];
-    options_.is_sample ? encoder.observe(input_, block_, out_.values[index])
-                       : encoder.encode(input_, block_, names_);
+    if (options_.is_sample) {
+      encoder.observe(input_, block_, out_.values[index]);
+    } else {
+      encoder.encode(input_, block_, names_);
+    }
     finish_term(index);
   }
 
+  /// Attributes the features that were just added to the column or cross `term`, if requested.
   void finish_term(std::size_t term) {
     if (term_entries_) block_.copy_new_entries((*term_entries_)[term]);
   }
@@ -189,12 +237,16 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
       options_(options),
       layout_(recipe),
       term_weights_(make_term_weights(recipe, options)) {
+  // The crosses come first, because the encoder of a column must know if a cross reads its values.
   std::vector<bool> is_crossed(recipe.columns.size(), options.lists_positions);
-  for (std::size_t i = 0; i < recipe.crosses.size() && !options.is_sample; ++i) {
-    const Cross& cross = recipe.crosses[i];
-    for (const Factor& factor : cross.factors) is_crossed[factor.column] = true;
-    cross_encoders_.emplace_back(cross, recipe.columns, layout_.crosses[i], recipe.hash_bits);
+  if (!options.is_sample) {
+    for (std::size_t i = 0; i < recipe.crosses.size(); ++i) {
+      const Cross& cross = recipe.crosses[i];
+      for (const Factor& factor : cross.factors) is_crossed[factor.column] = true;
+      cross_encoders_.emplace_back(cross, recipe.columns, layout_.crosses[i], recipe.hash_bits);
+    }
   }
+
   options_.number_uses.resize(recipe.columns.size());
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
     encoders_.push_back(
@@ -212,6 +264,7 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
                                         .weighted_features = options.model_features,
                                         .unweighted_features = recipe.unweighted_features}));
   }
+
   for (std::size_t i = 0; i < recipe.classes.size(); ++i) classes_.emplace(recipe.classes[i], i);
 }
 
@@ -224,7 +277,8 @@ Result<ConvertedChunk> RowConverter::convert(const TableChunk& chunk, const Feat
 }
 
 Result<ConvertedChunk> RowConverter::convert(BatchReader& reader, bool keeps_terms) const {
-  return Conversion(*this, reader, nullptr, keeps_terms).run(1, 0);
+  return Conversion(*this, reader, /*names=*/nullptr, keeps_terms)
+      .run(/*first_line=*/1, /*usual_entries=*/0);
 }
 
 std::set<std::string> RowConverter::list_needed_columns() const {

@@ -1,5 +1,17 @@
 #pragma once
 
+// sgd/table/features/ applies a Recipe: it converts the records of a table into sparse rows.
+//
+// RowConverter takes each batch of a BatchReader through these steps:
+//
+//   LabelReader     converts the labels, and decides which records give a row
+//   ColumnEncoder   adds the features of one column to a FeatureBlock, and fills in TableStats
+//   CrossEncoder    adds the features of one cross
+//   FeatureBlock    transposes the features into rows
+//
+// FeatureNames finds readable names for the hashed features on the way, and table_notes.hpp turns
+// the TableStats into warnings for the user.
+
 #include <memory>
 #include <set>
 #include <string>

@@ -16,11 +16,70 @@ namespace {
 bool has_extreme_target(const NumberStats& targets) {
   constexpr std::uint64_t kMinTargets = 20;
   if (targets.count < kMinTargets) return false;
+
+  // Removing x from n targets lowers their sum of squared deviations by (x − mean)²·n/(n − 1).
   const double extreme =
       -targets.range.min > targets.range.max ? targets.range.min : targets.range.max;
   const auto others = static_cast<double>(targets.count - 1);
   const double share = std::pow(extreme - targets.mean, 2) * (others + 1) / others;
   return share > targets.squares / 4 && share > 10 * 10 * (targets.squares - share) / others;
+}
+
+/// Adds a line to `notes` for each set of `classes` that differ only in upper and lower case.
+void add_class_spelling_notes(const std::vector<std::string>& classes,
+                              std::vector<std::string>& notes) {
+  std::map<std::string, std::vector<std::string>> spellings;
+  for (const std::string& name : classes) spellings[to_lower(name)].push_back(name);
+
+  for (const auto& [lower, names] : spellings) {
+    if (names.size() < 2) continue;
+    notes.push_back(fmt::format("{} are {} classes; if they mean the same, use one spelling",
+                                format_name_list(names), names.size()));
+  }
+}
+
+/// Adds a line to `notes` for each label such as "NA", which says whether it counts as a class.
+void add_missing_label_notes(const Recipe& recipe, const TableStats& stats,
+                             std::vector<std::string>& notes) {
+  for (const auto& [label, occurrences] : stats.labels) {
+    if (std::ranges::binary_search(recipe.missing_labels, label)) {
+      notes.push_back(
+          fmt::format("the label {} counts as missing, as it does in the numeric "
+                      "columns; if it is a class, list all classes in --labels",
+                      quote_value(label)));
+    } else if (is_missing(label)) {
+      notes.push_back(
+          fmt::format("the label {} is a class of {} rows; if it means that the label is missing, "
+                      "leave the field empty",
+                      quote_value(label), occurrences.count));
+    }
+  }
+}
+
+/// Adds a line to `notes` if the class names are mostly numbers, and so may not be meant as names.
+void add_numeric_class_note(const Recipe& recipe, const TableStats& stats,
+                            std::vector<std::string>& notes) {
+  std::uint64_t numeric_rows = 0;
+  const Occurrences* stray = nullptr;  // The first label that is not a number.
+  for (const auto& [label, occurrences] : stats.labels) {
+    if (std::ranges::binary_search(recipe.missing_labels, label) || is_missing(label)) continue;
+    if (parse_formatted_number(strip_unit(label, find_unit(label)), recipe.decimal_separator)) {
+      numeric_rows += occurrences.count;
+    } else if (stray == nullptr) {
+      stray = &occurrences;
+    }
+  }
+
+  // This covers labels such as "$5" and "5 kg". Training has its own note for plain numbers.
+  if (recipe.classes.size() > kManyClasses && numeric_rows > stats.rows / 2) {
+    notes.push_back(fmt::format(
+        R"(column "{}" has {} different numbers, each treated as a class; --loss squared predicts numbers)",
+        recipe.label_column, recipe.classes.size()));
+  } else if (stray != nullptr && 100 * numeric_rows >= 99 * stats.rows) {
+    notes.push_back(fmt::format(
+        "the labels are numbers, but {}{} is a class too; delete that row if it is a mistake",
+        quote_value(stray->value), stray->file.empty() ? "" : " in " + stray->format_place()));
+  }
 }
 
 }  // namespace
@@ -31,12 +90,14 @@ std::vector<std::string> describe_invalid_values(const Recipe& recipe, const Tab
     std::ranges::move(recipe.columns[index].describe_invalid(stats.column(index)),
                       std::back_inserter(notes));
   }
+
   if (stats.joined.count > 0) {
     notes.push_back(
         fmt::format("quoted fields whose lines look like rows: {}, the first is in {}; use "
                     "--quoting none if they are rows, or else --quoting standard",
                     stats.joined.count, stats.joined.format_place()));
   }
+
   std::vector<std::string> hashed;
   for (std::size_t i = 0; i < stats.unlisted.size(); ++i) {
     if (stats.unlisted[i] > 0) {
@@ -65,6 +126,8 @@ std::vector<std::string> describe_novel_values(const Recipe& recipe, const Table
           column.format_number(column.scale()->mean)));
     }
   }
+
+  // With a fitted recipe, `stats` counts only the labels that are not among its classes.
   if (stats.labels.empty()) return notes;
   std::uint64_t count = 0;
   for (const auto& [label, occurrences] : stats.labels) count += occurrences.count;
@@ -76,45 +139,12 @@ std::vector<std::string> describe_novel_values(const Recipe& recipe, const Table
 
 void add_label_notes(const Recipe& recipe, const TableStats& stats, bool is_regression,
                      std::vector<std::string>& notes) {
-  const std::vector<std::string>& classes = recipe.classes;
-  std::map<std::string, std::vector<std::string>> spellings;
-  for (const std::string& name : classes) spellings[to_lower(name)].push_back(name);
-  for (const auto& [lower, names] : spellings) {
-    if (names.size() < 2) continue;
-    notes.push_back(fmt::format("{} are {} classes; if they mean the same, use one spelling",
-                                format_name_list(names), names.size()));
+  if (!recipe.classes.empty()) {
+    add_class_spelling_notes(recipe.classes, notes);
+    add_missing_label_notes(recipe, stats, notes);
+    add_numeric_class_note(recipe, stats, notes);
   }
-  std::uint64_t numeric_rows = 0;
-  const Occurrences* stray = nullptr;
-  for (const auto& [label, occurrences] : stats.labels) {
-    if (classes.empty()) break;
-    if (std::ranges::binary_search(recipe.missing_labels, label)) {
-      notes.push_back(
-          fmt::format("the label {} counts as missing, as it does in the numeric "
-                      "columns; if it is a class, list all classes in --labels",
-                      quote_value(label)));
-    } else if (is_missing(label)) {
-      notes.push_back(
-          fmt::format("the label {} is a class of {} rows; if it means that the label is missing, "
-                      "leave the field empty",
-                      quote_value(label), occurrences.count));
-    } else if (parse_formatted_number(strip_unit(label, find_unit(label)),
-                                      recipe.decimal_separator)) {
-      numeric_rows += occurrences.count;
-    } else if (stray == nullptr) {
-      stray = &occurrences;
-    }
-  }
-  // This covers labels such as "$5" and "5 kg". Training has its own note for plain numbers.
-  if (classes.size() > kManyClasses && numeric_rows > stats.rows / 2) {
-    notes.push_back(fmt::format(
-        R"(column "{}" has {} different numbers, each treated as a class; --loss squared predicts numbers)",
-        recipe.label_column, classes.size()));
-  } else if (stray != nullptr && 100 * numeric_rows >= 99 * stats.rows) {
-    notes.push_back(fmt::format(
-        "the labels are numbers, but {}{} is a class too; delete that row if it is a mistake",
-        quote_value(stray->value), stray->file.empty() ? "" : " in " + stray->format_place()));
-  }
+
   if (is_regression && has_extreme_target(stats.targets)) {
     notes.push_back(fmt::format(
         R"(column "{}" has an extreme value in {}, which can distort the model; if it is a total or a mistake, delete that row)",
