@@ -21,15 +21,18 @@ void archive_cross(Archive& archive, Cross& cross) {
 
 std::expected<Cross, std::string> Cross::parse(std::string_view text,
                                                const std::vector<std::string>& names) {
-  // A name may itself contain a colon.
+  // Try to split at each colon, because the name of a column may itself contain one.
   for (std::size_t colon = text.find(':'); colon != text.npos; colon = text.find(':', colon + 1)) {
     const auto first = Factor::parse(text.substr(0, colon), names);
     const auto second = Factor::parse(text.substr(colon + 1), names);
     if (first && second) return Cross{{*first, *second}};
   }
+
+  // A single factor, such as age@8, is allowed if it has bins or values.
   if (const auto only = Factor::parse(text, names); only && only->has_points()) {
     return Cross{{*only}};
   }
+
   std::string message = fmt::format("--cross {}: expected A:B, where A and B are among {}", text,
                                     format_name_list(names));
   if (text.contains('@')) {
@@ -68,9 +71,10 @@ std::uint32_t Cross::count_listed_cells(std::span<const Column> columns) const {
 }
 
 bool Cross::has_hashed_features(std::span<const Column> columns) const {
-  return count_listed_cells(columns) == 0 || std::ranges::any_of(factors, [&](const Factor& each) {
-           return each.view == FactorView::kValues || columns[each.column].find_hashed_role();
-         });
+  const auto may_have_unlisted_values = [&](const Factor& factor) {
+    return factor.view == FactorView::kValues || columns[factor.column].find_hashed_role();
+  };
+  return count_listed_cells(columns) == 0 || std::ranges::any_of(factors, may_have_unlisted_values);
 }
 
 std::uint64_t count_listed_cells(std::span<const Cross> crosses, std::span<const Column> columns) {
@@ -82,6 +86,7 @@ std::uint64_t count_listed_cells(std::span<const Cross> crosses, std::span<const
 void archive_crosses(Archive& archive, std::vector<Cross>& crosses,
                      std::span<const Column> columns) {
   archive.field("crosses", crosses, archive_cross);
+
   const auto has_column = [&](const Factor& factor) { return factor.column < columns.size(); };
   const auto is_valid = [&](const Cross& cross) {
     return std::ranges::all_of(cross.factors, has_column) && cross.validate(columns);
@@ -109,51 +114,73 @@ CrossEncoder::CrossEncoder(const Cross& cross, std::span<const Column> columns,
   }
 }
 
-// The levels of a row ascend with their lanes, and so do its cells, as FeatureBlock requires.
+/// Returns the level that `value`, from the lane `lane` of its column, has in the factor of `side`.
+[[gnu::always_inline]] inline CrossEncoder::Level CrossEncoder::find_level(const Side& side,
+                                                                           const CrossValue& value,
+                                                                           std::size_t lane,
+                                                                           FeatureBlock& block) {
+  const bool is_slope = side.has_slope && lane == 0;
+  if (is_slope) return {.index = 0, .multiplier = value.multiplier};
+
+  const std::uint32_t index = side.factor->find_level(value.position);
+  if (index != Factor::kNoLevel) {
+    const std::uint32_t level = index + (side.has_slope ? 1U : 0U);  // The slope is level 0.
+    return {.index = level, .name = side.names[level]};
+  }
+
+  // The recipe does not list the value, so it will be hashed by its name.
+  if (side.factor->view == FactorView::kValues) {
+    return {.index = Factor::kNoLevel, .name = block.keep(format_number(value.position))};
+  }
+  return {.index = Factor::kNoLevel, .multiplier = value.multiplier, .name = value.unlisted};
+}
+
+/// Returns the levels of one factor, with the shape (lanes, rows). Only a whole date has several
+/// lanes: its trend, hour, weekday and month. The levels of a row ascend with the lanes, and so do
+/// the resulting cells, as FeatureBlock requires.
 std::vector<std::vector<CrossEncoder::Level>> CrossEncoder::read_lanes(const Side& side,
                                                                        FeatureBlock& block) {
+  // An absent second factor is the constant 1.
   if (side.factor == nullptr) return {std::vector<Level>(block.labels().size())};
+
   const Factor& factor = *side.factor;
-  const auto read = [&](const CrossValue& value, std::size_t lane) -> Level {
-    if (side.has_slope && lane == 0) return {0, value.multiplier};
-    const std::uint32_t index = factor.find_level(value.position);
-    if (index == Factor::kNoLevel) {
-      if (factor.view != FactorView::kValues) return {index, value.multiplier, value.unlisted};
-      return {index, 1.0F, block.keep(format_number(value.position))};
-    }
-    const std::uint32_t level = index + (side.has_slope ? 1U : 0U);
-    return {level, 1.0F, side.names[level]};
-  };
   const auto values = block.list_cross_values(factor.column);
   std::vector<std::vector<Level>> lanes;
   for (std::size_t lane = 0; lane < values.size(); ++lane) {
-    if (!side.has_slope && lane != factor.find_lane()) continue;
+    const bool is_used = side.has_slope || lane == factor.find_lane();
+    if (!is_used) continue;
+
     std::vector<Level>& levels = lanes.emplace_back(values[lane].size());
     for (std::size_t row = 0; row < levels.size(); ++row) {
-      levels[row] = read(values[lane][row], lane);
+      levels[row] = find_level(side, values[lane][row], lane, block);
     }
   }
   return lanes;
 }
 
 void CrossEncoder::encode(FeatureBlock& block, NameProposals& names) const {
-  const auto seconds = read_lanes(sides_[1], block);
+  const auto second_lanes = read_lanes(sides_[1], block);
   for (const std::vector<Level>& first : read_lanes(sides_[0], block)) {
-    for (const std::vector<Level>& second : seconds) multiply(first, second, block, names);
+    for (const std::vector<Level>& second : second_lanes) multiply(first, second, block, names);
   }
 }
 
+/// Adds to `block` the product of the two levels of each row. If the recipe lists the cell of these
+/// levels, that cell is the feature. Otherwise the names of the levels are hashed.
 void CrossEncoder::multiply(std::span<const Level> first, std::span<const Level> second,
                             FeatureBlock& block, NameProposals& names) const {
   const auto width = static_cast<std::uint32_t>(sides_[1].names.size());
   const auto listed =
       features_.count > 0 ? block.add_lane(features_.first) : std::span<FeatureEntry>();
   std::span<FeatureEntry> hashed;
+
   for (std::size_t row = 0; row < first.size(); ++row) {
     const Level& a = first[row];
     const Level& b = second[row];
     const float value = a.multiplier * b.multiplier;
-    if (!listed.empty() && a.index != Factor::kNoLevel && b.index != Factor::kNoLevel) {
+    const bool is_listed =
+        !listed.empty() && a.index != Factor::kNoLevel && b.index != Factor::kNoLevel;
+    if (is_listed) {
       listed[row] = {features_.first + a.index * width + b.index, value};
     } else if (value != 0.0F) {
       if (hashed.empty()) hashed = block.add_hashed_lane();
@@ -173,10 +200,13 @@ FeatureDescription CrossEncoder::describe(std::uint32_t feature) const {
           FeatureRole::kProduct, features_.term};
 }
 
+/// Returns the name of the cell with the levels `a` and `b`, such as `city:size=Rome*large`. A
+/// slope has no name, so a cell with slopes shows one value or none.
 std::string CrossEncoder::name_product(std::string_view a, std::string_view b) const {
   const auto& [first, second] = sides_;
   const int values = int{!first.has_slope || !a.empty()} + int{!second.has_slope || !b.empty()};
   if (values == 0) return name_;
+
   // Between two dates, the star shows to which of them a single value belongs.
   const auto is_date = [](const Side& side) { return side.has_slope && side.names.size() > 1; };
   const bool has_star = values == 2 || (is_date(first) && is_date(second));

@@ -84,10 +84,12 @@ class CrossEncoder {
   struct Side {
     const Factor* factor = nullptr;
     bool has_slope = true;
-    std::vector<std::string> names{""};  ///< Of each level.
+    std::vector<std::string> names{""};  ///< The name of each level.
   };
   struct Level;
 
+  [[nodiscard]] static Level find_level(const Side& side, const CrossValue& value, std::size_t lane,
+                                        FeatureBlock& block);
   [[nodiscard]] static std::vector<std::vector<Level>> read_lanes(const Side& side,
                                                                   FeatureBlock& block);
   void multiply(std::span<const Level> first, std::span<const Level> second, FeatureBlock& block,

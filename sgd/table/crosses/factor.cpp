@@ -16,10 +16,13 @@ bool is_integral(double number) { return number == std::floor(number); }
 
 /// Returns a short decimal that separates `low` from the larger `high`. Integers get an integer.
 double choose_edge(double low, double high) {
-  constexpr int kMaxExactExponent = 22;  // Larger powers of ten are not doubles.
+  constexpr int kMaxExactExponent = 22;  // Larger powers of ten are not exact as doubles.
   const double middle = std::midpoint(low, high);
   const bool are_integers = is_integral(low) && is_integral(high);
   const double margin = high / 4 - low / 4;
+
+  // Round the middle to ever finer powers of ten, until the result lies in the central half of the
+  // gap. `power` is 10^|exponent|, because negative powers of ten are not exact.
   double power = 1e22;
   for (int exponent = kMaxExactExponent; exponent >= -kMaxExactExponent; --exponent) {
     const double edge =
@@ -31,26 +34,34 @@ double choose_edge(double low, double high) {
   return high;
 }
 
-/// Returns the edges of up to `bins` bins of about equal weight. A frequent value fills only one.
+/// Returns the edges of up to `bins` bins with about equally many rows, for the ascending `values`.
 std::vector<double> choose_edges(const ValueSketch& values, unsigned bins) {
-  const double max_weight = measure_moments(values).weight() / bins;
-  const auto weigh = [&](std::size_t i) { return std::min(values[i].weight, max_weight); };
-  double remaining = 0.0;
-  for (std::size_t i = 0; i < values.size(); ++i) remaining += weigh(i);
+  // A frequent value fills only one bin, so its excess rows do not count.
+  const double max_rows = measure_moments(values).weight() / bins;
+  const auto count_rows = [&](std::size_t i) { return std::min(values[i].weight, max_rows); };
+  double remaining_rows = 0.0;
+  for (std::size_t i = 0; i < values.size(); ++i) remaining_rows += count_rows(i);
+
+  // Fill the bins from the left, each with an equal share of the remaining rows.
   std::vector<double> edges;
-  double filled = 0.0;
-  for (std::size_t i = 1; i < values.size() && bins > 1; ++i) {
-    filled += weigh(i - 1);
-    if (filled + weigh(i) / 2 < remaining / bins && values.size() - i >= bins) continue;
+  unsigned remaining_bins = bins;
+  double rows_in_bin = 0.0;
+  for (std::size_t i = 1; i < values.size() && remaining_bins > 1; ++i) {
+    rows_in_bin += count_rows(i - 1);
+    const bool fits_in_bin = rows_in_bin + count_rows(i) / 2 < remaining_rows / remaining_bins;
+    const bool has_values_to_spare = values.size() - i >= remaining_bins;
+    if (fits_in_bin && has_values_to_spare) continue;
+
     edges.push_back(choose_edge(values[i - 1].value, values[i].value));
-    remaining -= std::exchange(filled, 0.0);
-    --bins;
+    remaining_rows -= rows_in_bin;
+    rows_in_bin = 0.0;
+    --remaining_bins;
   }
   return edges;
 }
 
-/// Returns the index of `number` among the ascending `points`. A fraction also matches the point
-/// that is the same float, because formats differ in their precision.
+/// Returns the index of `number` among the ascending `points`, or kNoLevel. A fraction may be off
+/// by the rounding error of a float, 2⁻²⁴, because file formats differ in their precision.
 std::uint32_t find_point(std::span<const double> points, double number) {
   const std::uint32_t above = count_points_up_to(points, number);
   for (const std::uint32_t i : {above - 1, above}) {
@@ -61,8 +72,8 @@ std::uint32_t find_point(std::span<const double> points, double number) {
   return Factor::kNoLevel;
 }
 
-/// Returns the bin of `number`. A fraction that is an edge, rounded to a float, counts as that
-/// edge.
+/// Returns the bin of `number`. A fraction that equals the next edge rounded to a float counts as
+/// that edge, so that a file of floats gives the same bins as a file of doubles.
 std::uint32_t find_bin(std::span<const double> edges, double number) {
   const std::uint32_t bin = count_points_up_to(edges, number);
   const double next = bin < edges.size() ? edges[bin] : kMissingNumber;
@@ -87,9 +98,12 @@ std::optional<Factor> Factor::parse(std::string_view text, std::span<const std::
     return static_cast<std::size_t>(std::ranges::find(all, name) - all.begin());
   };
   if (const std::size_t whole = find(names, text); whole < names.size()) return Factor{whole};
+
   const std::size_t at = text.rfind('@');
   const std::size_t index = find(names, text.substr(0, at));
   if (index == names.size()) return std::nullopt;
+
+  // The suffix is a number of bins, or the name of a view other than "whole" and "bins".
   const std::string_view suffix = text.substr(at + 1);
   if (const auto bins = parse_number<unsigned>(suffix); bins && *bins >= 2 && *bins <= kMaxBins) {
     return Factor{index, FactorView::kBins, *bins};
@@ -108,7 +122,8 @@ std::string Factor::format(const Column& source) const {
 }
 
 std::optional<std::string_view> Factor::find_expected_kinds(const Column& source) const {
-  if (find_lane() > 0) {
+  const bool is_calendar_view = find_lane() > 0;
+  if (is_calendar_view) {
     if (source.count_features().calendar == 0) return "date";
   } else if (view == FactorView::kValues) {
     if (!source.traits().is_quantity) return "numeric";
@@ -129,6 +144,7 @@ void Factor::fit(const ColumnSample& sample) {
 
 std::uint32_t Factor::count_levels(const Column& source) const {
   if (find_lane() > 0) return kCalendarParts[find_lane() - 1].count;
+  // Among bins or values, the level of a missing value is the last.
   if (view != FactorView::kWhole) return find_level(kMissingNumber) + 1;
   const FeatureCounts counts = source.count_features();
   return has_slope(source) ? 1 + counts.calendar : counts.listed;
@@ -138,7 +154,7 @@ std::vector<std::string> Factor::list_levels(const Column& source) const {
   std::vector<std::string> names;
   if (view == FactorView::kWhole) {
     names = source.list_levels();
-    if (has_slope(source)) names.emplace(names.begin());
+    if (has_slope(source)) names.emplace(names.begin());  // The slope is an unnamed level 0.
   } else if (view == FactorView::kBins) {
     names = name_bins(points, source);
   } else if (view == FactorView::kValues) {
@@ -147,6 +163,7 @@ std::vector<std::string> Factor::list_levels(const Column& source) const {
     const auto [first, count] = kCalendarParts[find_lane() - 1];
     for (unsigned i = 0; i < count; ++i) names.push_back(format_calendar_value(first + i));
   }
+
   names.resize(count_levels(source));  // Adds the level of a missing value.
   return names;
 }
@@ -161,6 +178,7 @@ std::uint32_t Factor::find_level(double position) const {
   const auto count = static_cast<std::uint32_t>(points.size());
   if (view == FactorView::kBins) return is_absent ? count + 1 : find_bin(points, position);
   if (view == FactorView::kValues) return is_absent ? count : find_point(points, position);
+
   if (is_absent) return kNoLevel;
   const auto index = static_cast<std::uint32_t>(position);
   return view == FactorView::kWhole ? index : index - kCalendarParts[find_lane() - 1].first;
@@ -169,11 +187,13 @@ std::uint32_t Factor::find_level(double position) const {
 void archive_factor(Archive& archive, Factor& factor) {
   archive.field("column", factor.column);
   archive.field("view", factor.view, kFactorViewNames);
+
   const bool has_bins = factor.view == FactorView::kBins;
   if (has_bins) {
     archive.field("max_bins", factor.max_bins);
     archive.check(factor.max_bins >= 2 && factor.max_bins <= kMaxBins);
   }
+
   if (!factor.has_points()) return;
   archive.field("points", factor.points);
   archive.check(factor.points.size() <= (has_bins ? factor.max_bins - 1 : kMaxCategories) &&
