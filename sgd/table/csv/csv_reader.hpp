@@ -1,5 +1,14 @@
 #pragma once
 
+// sgd/table/csv/ knows the syntax of CSV, and nothing about the meaning of columns.
+//
+//   detect_delimiter(), detect_quoting()   guess the CsvDialect from the start of a file
+//   find_whole_records()                   finds where text can be cut into chunks for threads
+//   CsvReader                              splits a chunk into records and fields
+//   append_field(), escape_formula()       write CSV
+//
+// Everything here works on text in memory. Files and their headers belong to sgd/table/readers/.
+
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -65,6 +74,7 @@ class CsvReader {
  private:
   void read_plain_fields();
   [[nodiscard]] std::size_t skip_spaces(std::size_t from) const;
+  void read_unquoted(std::size_t start, bool starts_with_quote);
   [[nodiscard]] bool read_quoted(std::size_t opening);
   [[nodiscard]] TextPosition position_at(std::size_t offset) const;
 
