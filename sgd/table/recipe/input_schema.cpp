@@ -19,12 +19,14 @@ std::string contrast_schemas(const InputSchema& trained, const InputSchema& give
                      format_schema(trained), advice);
 }
 
-/// Returns true if sparse rows are so full that their highest id is their number of columns.
+/// Returns true if over three quarters of the entries of sparse rows are nonzero. Their highest id
+/// is then almost certainly their number of columns.
 bool is_full_table(const InputSchema& schema) {
   constexpr std::uint64_t kMinRows = 10;
   return schema.rows >= kMinRows && 4 * schema.nonzeros > 3 * schema.rows * schema.feature_count;
 }
 
+/// Implements the table in the comment of validate_input().
 bool can_read(const InputSchema& trained, const InputSchema& given, bool is_converted) {
   if (given.format) return given.format == trained.format;
   if (trained.format) return given.array_columns == 0 && is_converted;
@@ -41,6 +43,7 @@ bool can_read(const InputSchema& trained, const InputSchema& given, bool is_conv
 std::expected<void, std::string> validate_input(const InputSchema& trained,
                                                 const InputSchema& given, bool is_converted) {
   if (can_read(trained, given, is_converted)) return {};
+
   std::string advice = "use the columns of the training data, in the same order";
   if (trained.format) {
     advice = fmt::format("use that format (--from {0}, or ?from={0} over HTTP)",
@@ -60,6 +63,7 @@ std::optional<std::string> describe_input_assumption(const InputSchema& trained,
   if (trained.array_columns == 0 && given.array_columns > trained.feature_count) {
     return contrast_schemas(trained, given, "it has no weights for the further columns");
   }
+
   const std::uint32_t width =
       trained.array_columns > 0 ? trained.array_columns : trained.feature_count;
   if (given.array_columns == 0 && is_full_table(given) && width > 0 &&

@@ -22,6 +22,7 @@
 namespace hogwild::sgd {
 namespace {
 
+/// Writes or reads the syntax of the table, its columns and its crosses, and validates them.
 void archive_table(Archive& archive, Recipe& recipe) {
   archive.field("delimiter", recipe.delimiter);
   archive.check(recipe.delimiter > 0 && (recipe.delimiter & 0x80) == 0 &&
@@ -42,6 +43,7 @@ void archive_table(Archive& archive, Recipe& recipe) {
     archive.check(columns.size() == 1 && columns[0].name.empty() &&
                   columns[0].kind() == ColumnKind::kText);
   } else {
+    // The names must be unique, and neither empty nor that of the label.
     std::set<std::string_view> names{"", recipe.label_column};
     for (const Column& column : columns) archive.check(names.insert(column.name).second);
   }
@@ -51,6 +53,7 @@ void archive_table(Archive& archive, Recipe& recipe) {
   archive_crosses(archive, recipe.crosses, columns);
 }
 
+/// Writes or reads the settings of texts and the document frequencies, and validates them.
 void archive_terms(Archive& archive, Recipe& recipe) {
   archive.field("hash_bits", recipe.hash_bits);
   archive.check(recipe.hash_bits >= 1 && recipe.hash_bits <= 24);
@@ -60,6 +63,7 @@ void archive_terms(Archive& archive, Recipe& recipe) {
   archive.field("document_count", recipe.document_count);
   archive.check(recipe.document_count > 0);
 
+  // The file stores the (bucket, count) pairs as two parallel arrays.
   std::vector<std::uint32_t> buckets;
   std::vector<std::uint32_t> counts;
   for (const auto& [bucket, count] : recipe.document_frequency) {
@@ -67,9 +71,10 @@ void archive_terms(Archive& archive, Recipe& recipe) {
     counts.push_back(count);
   }
   archive.field("buckets", buckets);
-  archive.check(
-      is_sorted_and_unique(buckets) &&
-      (buckets.empty() || std::cmp_less_equal(std::bit_width(buckets.back()), recipe.hash_bits)));
+  const bool are_buckets_in_range =
+      buckets.empty() || std::cmp_less_equal(std::bit_width(buckets.back()), recipe.hash_bits);
+  archive.check(is_sorted_and_unique(buckets) && are_buckets_in_range);
+
   archive.field("document_frequencies", counts);
   archive.check(counts.size() == buckets.size());
   for (std::size_t i = 0; i < counts.size() && !archive.error(); ++i) {
@@ -95,7 +100,8 @@ void archive_recipe_fields(Archive& archive, Recipe& recipe) {
 }
 
 void write_recipe_field(Archive& archive, const Recipe& recipe) {
-  archive.field("recipe", const_cast<Recipe&>(recipe), archive_recipe_fields);  // only reads it
+  // The cast is safe, because an archive that is being written only reads the recipe.
+  archive.field("recipe", const_cast<Recipe&>(recipe), archive_recipe_fields);
 }
 
 }  // namespace
@@ -103,6 +109,7 @@ void write_recipe_field(Archive& archive, const Recipe& recipe) {
 bool DeclaredColumn::matches(const Column& column) const {
   const auto* const dates = std::get_if<DateColumn>(&column.reading);
   if (dates == nullptr) return kind == column.kind() || column.is_undecided();
+
   // Inference leaves the order to the separator unless it finds the day or the year first.
   const DateOrder order =
       dates->order == DateOrder::kBySeparator ? DateOrder::kMonthFirst : dates->order;
@@ -117,12 +124,16 @@ const DeclaredColumn* RecipeOptions::find_declaration(std::string_view name) con
 }
 
 FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size()) {
+  // Gives each column the next count(column) features, and stores their start in the member
+  // `first`.
+  std::uint32_t next_feature = 0;
   const auto assign = [&](std::uint32_t ColumnFeatures::*first, const auto& count) {
     for (std::size_t i = 0; i < columns.size(); ++i) {
-      columns[i].*first = first_hashed;
-      first_hashed += count(recipe.columns[i]);
+      columns[i].*first = next_feature;
+      next_feature += count(recipe.columns[i]);
     }
   };
+
   const auto count_numbers = [](const Column& column) { return column.scale() ? 1U : 0U; };
   assign(&ColumnFeatures::value, count_numbers);
   assign(&ColumnFeatures::missing, count_numbers);
@@ -130,13 +141,16 @@ FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size
          [](const Column& column) { return column.count_features().calendar; });
   assign(&ColumnFeatures::listed,
          [](const Column& column) { return column.count_features().listed; });
-  first_cell = first_hashed;
+
+  first_cell = next_feature;
   for (const Cross& cross : recipe.crosses) {
     crosses.push_back({.term = static_cast<std::uint32_t>(columns.size() + crosses.size()),
-                       .first = first_hashed,
+                       .first = next_feature,
                        .count = cross.count_listed_cells(recipe.columns)});
-    first_hashed += crosses.back().count;
+    next_feature += crosses.back().count;
   }
+
+  first_hashed = next_feature;
 }
 
 bool Recipe::has_column(bool ColumnTraits::*trait) const {
@@ -165,7 +179,11 @@ bool Recipe::is_plain_matrix() const {
 }
 
 void archive_recipe(Archive& archive, SharedRecipe& recipe) {
-  if (recipe && !archive.is_reading()) return write_recipe_field(archive, *recipe);
+  if (recipe && !archive.is_reading()) {
+    write_recipe_field(archive, *recipe);
+    return;
+  }
+
   std::optional<Recipe> found;
   archive.field("recipe", found, archive_recipe_fields);
   if (found) recipe = std::make_shared<const Recipe>(std::move(*found));
@@ -216,28 +234,34 @@ std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> feature
                                               const Recipe& from, const Recipe& to) {
   const FeatureLayout before(from);
   const FeatureLayout after(to);
-  std::vector<std::uint32_t> unhashed(before.first_cell);
+
+  // Each range of a column's features keeps its length, and moves to its start in the new layout.
+  std::vector<std::uint32_t> new_ids(before.first_cell);
   for (std::size_t i = 0; i < std::min(from.columns.size(), to.columns.size()); ++i) {
-    const auto move = [&](std::uint32_t ColumnFeatures::*first, std::uint32_t count) {
-      std::iota(unhashed.begin() + before.columns[i].*first,
-                unhashed.begin() + before.columns[i].*first + count, after.columns[i].*first);
+    const auto map_range = [&](std::uint32_t ColumnFeatures::*first, std::uint32_t count) {
+      const auto range = new_ids.begin() + before.columns[i].*first;
+      std::iota(range, range + count, after.columns[i].*first);
     };
     const std::uint32_t numbers = from.columns[i].scale() ? 1 : 0;
-    move(&ColumnFeatures::value, numbers);
-    move(&ColumnFeatures::missing, numbers);
-    move(&ColumnFeatures::calendar, from.columns[i].count_features().calendar);
-    move(&ColumnFeatures::listed, from.columns[i].count_features().listed);
+    map_range(&ColumnFeatures::value, numbers);
+    map_range(&ColumnFeatures::missing, numbers);
+    map_range(&ColumnFeatures::calendar, from.columns[i].count_features().calendar);
+    map_range(&ColumnFeatures::listed, from.columns[i].count_features().listed);
   }
+
+  // The cells of crosses and the hashed features all shift by the same amount.
   for (std::uint32_t& id : features) {
-    id = id < before.first_cell ? unhashed[id] : id - before.first_cell + after.first_cell;
+    id = id < before.first_cell ? new_ids[id] : id - before.first_cell + after.first_cell;
   }
   return features;
 }
 
 std::vector<const Column*> list_number_columns(const SharedRecipe& recipe) {
+  if (!recipe) return {};
+
   std::vector<const Column*> columns;
-  for (std::size_t i = 0; recipe && i < recipe->columns.size(); ++i) {
-    if (recipe->columns[i].scale() != nullptr) columns.push_back(&recipe->columns[i]);
+  for (const Column& column : recipe->columns) {
+    if (column.scale() != nullptr) columns.push_back(&column);
   }
   return columns;
 }
@@ -258,6 +282,7 @@ void code(Codec& codec, SharedRecipe& recipe) {
   std::string bytes = recipe ? format_recipe(*recipe) : "";
   codec.array(bytes, Codec::kAnySize);
   if (!codec.is_reading() || bytes.empty()) return;
+
   auto parsed = parse_recipe(bytes, {});
   codec.check([&] { return parsed.has_value(); });
   if (parsed) recipe = std::move(*parsed);

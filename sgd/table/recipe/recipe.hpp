@@ -1,19 +1,15 @@
 #pragma once
 
-// sgd/table/features/ converts tables and plain text into sparse numeric rows.
+// sgd/table/recipe/ defines how a table or plain text becomes sparse numeric rows.
 //
-// A Recipe describes the conversion, like a fitted scikit-learn ColumnTransformer. It is fitted
-// once on the training data (sgd/table/fitting/), stored in the model, and applied to all later
-// data. Every use of a table, whether for training, testing, --split or prediction, takes the same
-// path, one chunk at a time:
+//   RecipeOptions   the user's settings
+//   Recipe          the fitted conversion, like a scikit-learn ColumnTransformer
+//   FeatureLayout   the feature ids that a recipe gives to its columns and crosses
+//   InputSchema     tells whether a model can read an input at all (input_schema.hpp)
 //
-//   files -> TableReader -> TableChunk -> BatchReader -> RowConverter -> rows and TableStats
-//            CSV, Parquet   about 1 MiB   batches of     applies a
-//            or frames      of whole      typed          Recipe
-//                           records       columns
-//
-// A chunk's rows depend only on the chunk and the recipe. So threads convert chunks in parallel,
-// nodes can read different parts of a file, and memory does not grow with the input.
+// A recipe is plain data. It is fitted once on the training rows (sgd/table/fitting/), stored in
+// the model, and applied to all later rows (sgd/table/features/). This folder also writes,
+// validates and hashes recipes.
 
 #include <array>
 #include <cstddef>
@@ -86,7 +82,7 @@ struct RecipeOptions {
   std::optional<Holdout> holdout{};       ///< The test rows, whose words must stay unknown.
   bool has_char_ngrams = false;           ///< See CharacterTokenizer.
   bool has_auto_features = false;         ///< If true, search_crosses() adds to `crosses`.
-  std::optional<Loss> loss{};             ///< For that search, if the user has given it.
+  std::optional<Loss> loss{};             ///< The loss for search_crosses(), if it was given.
   bool may_omit_curves = false;  ///< True if only `has_auto_features` has set `has_splines`.
 
   /// Returns the statement about the column `name`, or null.
@@ -108,7 +104,7 @@ struct Recipe {
   bool has_splines = false;      ///< True if numeric columns get knots where their values allow it.
   bool has_char_ngrams = false;  ///< True if texts also give the terms of a CharacterTokenizer.
   bool has_auto_features = false;  ///< True if a search has completed the crosses.
-  // The syntax of the training data, which decides if that of a later file is ambiguous.
+  // The syntax of the training data. It serves as the default where a later file is ambiguous.
   char delimiter = ',';
   char decimal_separator = '.';
   bool has_header = true;            ///< If false, the columns are named 1, 2, ….
@@ -118,7 +114,8 @@ struct Recipe {
   std::size_t label_position = 0;      ///< How many of `columns` came before the label column.
   std::string label_unit{};            ///< A suffix that regression targets may have.
   std::vector<std::string> classes{};  ///< The names of the labels 1, 2, …; empty if numeric.
-  /// The ascending labels that are no class, because numeric columns spell a missing value so.
+  /// The sorted labels, such as "NA", that mean "no label" because numeric columns use them for
+  /// missing values.
   std::vector<std::string> missing_labels{};
   /// All columns except the label. Lines of text have one TextColumn without a name.
   std::vector<Column> columns{};
@@ -126,8 +123,8 @@ struct Recipe {
 
   std::uint64_t document_count = 0;  ///< The number of sampled training rows.
   DocumentFrequencies document_frequency{};
-  /// In a model, the ascending features that occurred in training but have no weight. It tells a
-  /// useless value from an unknown one.
+  /// In a model, the ascending features that occurred in training but have no weight. Prediction
+  /// needs them to tell a value without an effect from a value that training has never seen.
   std::vector<std::uint32_t> unweighted_features{};
 
   /// Returns true if all features are the unchanged values of numeric columns.
