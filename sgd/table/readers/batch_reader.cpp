@@ -25,6 +25,7 @@ class TextBatchReader final : public BatchReader {
   Result<void> status() const override { return records_.status(); }
 
   bool read(std::span<const std::size_t> fields, RecordBatch& batch) override {
+    // Make room in each column, and note which field goes into which column.
     const std::size_t limit =
         std::min(RecordBatch::choose_row_limit(fields.size()), chunk_.line_count + 1);
     batch.columns.resize(fields.size());
@@ -33,6 +34,8 @@ class TextBatchReader final : public BatchReader {
       batch.columns[i].assign_missing(limit);
       if (fields[i] != kNoField) targets_.emplace_back(fields[i], batch.columns[i].strings.data());
     }
+
+    // Distribute the fields of each record to the columns.
     batch.blank_rows.clear();
     batch.joined_rows.clear();
     lines_.clear();
@@ -45,6 +48,7 @@ class TextBatchReader final : public BatchReader {
       lines_.push_back(records_.line());
       texts_.push_back(records_.record());
     }
+
     batch.lines = lines_;
     for (ValueArray& column : batch.columns) column.strings.resize(lines_.size());
     return !lines_.empty();
@@ -90,6 +94,7 @@ class ArrowBatchReader final : public BatchReader {
     const std::size_t rows =
         std::min(RecordBatch::choose_row_limit(fields.size()), arrow_->row_count() - first_);
     end_ += rows;
+
     batch.columns.resize(fields.size());
     for (std::size_t i = 0; i < fields.size(); ++i) {
       ValueArray& column = batch.columns[i];
@@ -97,11 +102,15 @@ class ArrowBatchReader final : public BatchReader {
         arrow_->decode(fields[i], first_, rows, file().decimal_separator, column);
         continue;
       }
+
+      // The file does not store this column. It is absent, or has one value from a directory name
+      // such as year=2026.
       column.assign_missing(rows);
       if (fields[i] != kNoField) {
         column.strings.assign(rows, file().partition_values[fields[i] - file().width()]);
       }
     }
+
     batch.lines.resize(rows);
     std::iota(batch.lines.begin(), batch.lines.end(), chunk_.first_line + first_);
     batch.blank_rows.clear();

@@ -11,6 +11,7 @@
 namespace hogwild::sgd {
 namespace {
 
+/// The reader of a frame file; see make_frame_reader() for the format.
 class FrameFile final : public TableReader {
  public:
   FrameFile(std::string path, const TableHints& hints) : path_(std::move(path)), hints_(hints) {}
@@ -18,25 +19,16 @@ class FrameFile final : public TableReader {
   Result<std::vector<std::uint64_t>> open(SourceFindings& /*findings*/) override {
     const InputFile input(path_);
     const std::uint64_t file_bytes = regular_file_size(path_);
-    const auto cut_off = [this] { return file_error(path_, "the file ends within a batch"); };
-    std::uint64_t next_row = 1;
-    for (std::uint64_t offset = kFrameFileMagic.size(); offset < file_bytes || batches_.empty();) {
-      std::array<std::uint64_t, 2> head{};  // A batch starts with the number of its rows.
-      if (file_bytes < offset + sizeof head) return cut_off();
-      if (const auto done = input.read_at(offset, std::as_writable_bytes(std::span(head))); !done) {
-        return std::unexpected(done.error());
-      }
-      const auto [bytes, rows] = head;
-      offset += sizeof bytes;
-      if (bytes > file_bytes - offset) return cut_off();
-      batches_.push_back({offset, bytes, next_row, std::min(rows, ArrowBatch::kMaxRows)});
-      next_row += batches_.back().rows;
-      offset += bytes;
+    if (auto indexed = index_batches(input, file_bytes); !indexed) {
+      return std::unexpected(indexed.error());
     }
+
+    // The first batch has the names of the columns.
     const auto first = read_chunk(input, batches_.front());
     if (!first) return std::unexpected(first.error());
     const auto batch = ArrowBatch::parse(first->text.view());
     if (!batch) return file_error(path_, batch.error());
+
     file_ = std::make_shared<TableFile>(describe_binary_table(path_, batch->list_names(), hints_));
     if (file_->names.empty() || (hints_.format == InputFormat::kText && file_->names.size() != 2)) {
       return file_error(path_, "the table has the wrong number of columns");
@@ -51,8 +43,9 @@ class FrameFile final : public TableReader {
     const std::size_t count = std::min(batches_.size(), kMaxSampledBatches);
     TableSample sample{.is_complete = count == batches_.size()};
     for (std::size_t i = 0; i < count; ++i) {
-      auto chunk =
-          read_chunk(input, batches_[i == 0 ? 0 : i * (batches_.size() - 1) / (count - 1)]);
+      // Take evenly spaced batches, including the first and the last.
+      const std::size_t index = i == 0 ? 0 : i * (batches_.size() - 1) / (count - 1);
+      auto chunk = read_chunk(input, batches_[index]);
       if (!chunk) return std::unexpected(chunk.error());
       sample.chunks.push_back(std::move(*chunk));
     }
@@ -71,7 +64,8 @@ class FrameFile final : public TableReader {
       status = std::unexpected(chunk.error());
       return std::nullopt;
     };
-    const Result<void> done = consume(next, {});
+
+    const Result<void> done = consume(next, /*origin=*/{});
     return done ? status : done;
   }
 
@@ -82,6 +76,32 @@ class FrameFile final : public TableReader {
     std::uint64_t first_row;
     std::uint64_t rows;
   };
+
+  /// Fills `batches_` by jumping from the size of one batch to the next. There must be a batch.
+  Result<void> index_batches(const InputFile& input, std::uint64_t file_bytes) {
+    const auto cut_off = [this] { return file_error(path_, "the file ends within a batch"); };
+    std::uint64_t next_row = 1;
+    std::uint64_t offset = kFrameFileMagic.size();
+    while (offset < file_bytes || batches_.empty()) {
+      // Read the size of the batch, and its first word, which is the number of its rows.
+      std::array<std::uint64_t, 2> head{};
+      if (file_bytes < offset + sizeof head) return cut_off();
+      if (const auto done = input.read_at(offset, std::as_writable_bytes(std::span(head))); !done) {
+        return std::unexpected(done.error());
+      }
+      const auto [bytes, rows] = head;
+      offset += sizeof bytes;
+      if (bytes > file_bytes - offset) return cut_off();
+
+      batches_.push_back({.offset = offset,
+                          .bytes = bytes,
+                          .first_row = next_row,
+                          .rows = std::min(rows, ArrowBatch::kMaxRows)});
+      next_row += batches_.back().rows;
+      offset += bytes;
+    }
+    return {};
+  }
 
   [[nodiscard]] Result<TableChunk> read_chunk(const InputFile& input, const Batch& batch) const {
     TableChunk chunk{.file = file_, .first_line = batch.first_row, .line_count = batch.rows};

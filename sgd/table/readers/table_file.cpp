@@ -19,6 +19,7 @@ bool looks_like_single_byte_encoding(std::string_view text) {
   for (std::size_t i = 0; i < text.size(); ++i) {
     const auto byte = static_cast<unsigned char>(text[i]);
     if (byte < 0x80) continue;
+    // UTF-8 has a lead byte from C2 to F4, followed by a byte of the form 10xxxxxx.
     const bool is_utf8 = byte >= 0xc2 && byte <= 0xf4 && i + 1 < text.size() &&
                          (static_cast<unsigned char>(text[i + 1]) & 0xc0U) == 0x80U;
     if (is_utf8) return false;
@@ -34,11 +35,13 @@ char take_separator_line(std::string_view& head) {
   std::string_view line = take_line(rest);
   if (line.size() == 7 && line.starts_with('"') && line.ends_with('"')) line = line.substr(1, 5);
   if (line.size() != 5 || !line.starts_with("sep=") || rest.empty()) return '\0';
-  if (line.back() == '"' || (line.back() != '\t' && static_cast<signed char>(line.back()) < ' ')) {
-    return '\0';
-  }
+
+  const char delimiter = line.back();
+  const bool is_control_or_non_ascii = static_cast<signed char>(delimiter) < ' ';
+  if (delimiter == '"' || (is_control_or_non_ascii && delimiter != '\t')) return '\0';
+
   head = rest;
-  return line.back();
+  return delimiter;
 }
 
 /// Returns true if `record` has a column name of `first` in the same place, or two in any places.
@@ -46,6 +49,7 @@ bool shares_column_names(std::span<const std::string_view> record, const TableFi
   std::vector<std::string> names;
   for (const std::string& name : first.header) names.push_back(to_lower(name));
   const std::set<std::string> known(names.begin(), names.end());
+
   std::size_t shared = 0;
   for (std::size_t i = 0; i < std::min(record.size(), names.size()); ++i) {
     const std::string field = to_lower(record[i]);
@@ -71,12 +75,16 @@ Result<std::vector<std::string>> name_by_position(std::size_t width, const Recip
     while (names.size() < width) names.push_back(std::to_string(names.size() + 1));
     return names;
   }
+
+  // Columns that come from directory names, such as year=2026, have no field in the records.
   TableFile partitions{.name = file};
   add_partition_columns(partitions);
   for (const Column& column : recipe->columns) {
     if (partitions.find_field(column.name) == kNoField) names.push_back(column.name);
   }
   if (width == names.size()) return names;
+
+  // One further field is the label, in the position that it had in training.
   if (width != names.size() + 1 || recipe->label_position >= width) {
     return error_at(file, {},
                     fmt::format("{} fields; without a header, expected the {} columns of the "
@@ -95,6 +103,7 @@ void index_names(TableFile& file) {
     if (file.names[i].empty()) continue;
     if (!file.fields.emplace(file.names[i], i).second) repeated.push_back(i);
   }
+
   std::unordered_map<std::string, std::size_t> suffixes;
   for (const std::size_t i : repeated) {
     const std::string name = file.names[i];
@@ -102,21 +111,26 @@ void index_names(TableFile& file) {
       file.names[i] = fmt::format("{}.{}", name, ++suffixes[name]);
     } while (!file.fields.emplace(file.names[i], i).second);
   }
+
   if (repeated.empty()) return;
   file.notes.push_back(fmt::format("repeated column names get a suffix: column {} is \"{}\"",
                                    repeated.front() + 1, file.names[repeated.front()]));
 }
 
-/// Returns true if the lines of `record` also read as rows of the same types as its `fields`: they
-/// have numbers wherever it has one, or they repeat one of its categories.
+/// Returns true if `record`, which has a quoted field of several lines, is probably several rows
+/// that stray quotes have joined. The test reads each line as a row and compares it with `fields`,
+/// the fields of the whole record: the lines must have numbers in the same columns, or repeat a
+/// value.
 bool encloses_rows(std::string_view record, std::span<const std::string_view> fields,
                    char delimiter) {
-  // Only a writer that quotes its fields doubles quotes.
+  // A doubled quote shows that the writer has quoted the field on purpose.
   if (!has_lines_like_rows(record, delimiter, fields.size()) || record.contains("\"\"")) {
     return false;
   }
+
   std::vector<std::size_t> similar_values(fields.size());
-  for (CsvReader lines(record, {delimiter, Quoting::kNone}); lines.next();) {
+  CsvReader lines(record, {delimiter, Quoting::kNone});
+  while (lines.next()) {
     if (lines.fields().size() != fields.size()) continue;
     for (std::size_t i = 0; i < fields.size(); ++i) {
       const std::string_view value = lines.fields()[i];
@@ -126,7 +140,9 @@ bool encloses_rows(std::string_view record, std::span<const std::string_view> fi
       if (is_number || value == fields[i]) ++similar_values[i];
     }
   }
-  return std::ranges::max(similar_values) > 1;  // One of them is the field itself.
+
+  // Each field matches the line that it came from, so only a second match counts.
+  return std::ranges::max(similar_values) > 1;
 }
 
 /// Counts how the values of one column read with a decimal point and with a decimal comma.
@@ -138,22 +154,36 @@ struct SeparatorCounts {
   /// How much closer to the training mean the ambiguous values are with a comma, in log distances.
   double comma_advantage = 0.0;
 
-  /// `column` is null if the values may have any unit and any size.
+  /// Counts `value`, unless the separator is already clear. `column` provides the unit and the
+  /// typical size of the training values, and is null if these are unknown.
   void add(std::string_view value, const NumericColumn* column) {
     constexpr std::size_t kDecisiveValues = 50;
     if (point_only + comma_only > kDecisiveValues + neither) return;
     if (!value.contains('.') && !value.contains(',')) return;
+
     const std::string_view number = strip_unit(value, column ? column->unit : find_unit(value));
     const auto point = parse_formatted_number(number, '.');
     const auto comma = parse_formatted_number(number, ',');
-    if (!point || !comma) return void(++(point ? point_only : comma ? comma_only : neither));
+    if (!point || !comma) {
+      if (point) {
+        ++point_only;
+      } else if (comma) {
+        ++comma_only;
+      } else {
+        ++neither;
+      }
+      return;
+    }
+
+    // A value such as 2,125 is valid both ways, but its two readings differ by a factor of 1,000.
+    // Compare each with the root mean square of the training values, on a log scale.
     if (ambiguous.empty()) ambiguous = value;
     if (column == nullptr || column->scale.deviation == 0.0) return;
-    // A factor of 1,000 shows in the magnitudes, even if the deviation is large.
     const double typical = std::hypot(column->scale.mean, column->scale.deviation);
     const auto distance = [&](double x) { return std::abs(std::log(std::abs(x) / typical)); };
     if (*point != 0.0) comma_advantage += distance(*point) - distance(*comma);
   }
+
   /// Returns 1 if the column needs a decimal comma, −1 if it needs a point, and otherwise 0.
   [[nodiscard]] int vote() const {
     if (neither > point_only + comma_only) return 0;
@@ -161,38 +191,150 @@ struct SeparatorCounts {
   }
 };
 
-/// Collects the evidence of each column that may hold numbers, from the first records of `chunks`.
+/// A field of a file that may hold numbers.
+struct PossibleNumberField {
+  std::size_t field;
+  const NumericColumn* column = nullptr;  ///< Null unless the recipe has it as a numeric column.
+};
+
+/// Returns the fields of `file` in which `recipe` expects numbers, or all fields if it is null.
+std::vector<PossibleNumberField> list_possible_number_fields(const Recipe* recipe,
+                                                             const TableFile& file) {
+  std::vector<PossibleNumberField> fields;
+  if (recipe == nullptr) {
+    for (std::size_t i = 0; i < file.names.size(); ++i) fields.push_back({i});
+    return fields;
+  }
+
+  for (const Column& column : recipe->columns) {
+    if (!column.traits().has_numbers) continue;
+    fields.push_back({file.find_field(column.name), std::get_if<NumericColumn>(&column.reading)});
+  }
+  if (recipe->classes.empty()) fields.push_back({file.find_field(recipe->label_column)});
+  std::erase_if(fields, [](const PossibleNumberField& each) { return each.field == kNoField; });
+  return fields;
+}
+
+/// Returns the counts of each column that may hold numbers, from the first records of each chunk.
 std::vector<SeparatorCounts> count_separator_uses(std::span<const TableChunk> chunks,
                                                   const Recipe* recipe, const TableFile& file) {
-  constexpr std::size_t kMaxValues = 50'000;
+  constexpr std::size_t kMaxValues = 50'000;  // In all chunks together.
   constexpr std::size_t kMaxValueBytes = 40;
-  std::vector<std::pair<std::size_t, const NumericColumn*>> candidates;
-  if (recipe == nullptr) {
-    for (std::size_t i = 0; i < file.names.size(); ++i) candidates.emplace_back(i, nullptr);
-  } else {
-    for (const Column& column : recipe->columns) {
-      if (!column.traits().has_numbers) continue;
-      candidates.emplace_back(file.find_field(column.name),
-                              std::get_if<NumericColumn>(&column.reading));
-    }
-    if (recipe->classes.empty()) {
-      candidates.emplace_back(file.find_field(recipe->label_column), nullptr);
-    }
-    std::erase_if(candidates, [](const auto& candidate) { return candidate.first == kNoField; });
-  }
-  std::vector<SeparatorCounts> evidence(candidates.size());
-  if (candidates.empty()) return evidence;
+  const std::vector<PossibleNumberField> candidates = list_possible_number_fields(recipe, file);
+  std::vector<SeparatorCounts> counts(candidates.size());
+  if (candidates.empty()) return counts;
+
   for (const TableChunk& chunk : chunks) {
     RecordCursor records(chunk);
-    for (std::size_t seen = 0; seen <= kMaxValues / chunks.size() && records.next();
-         seen += candidates.size()) {
+    std::size_t values_seen = 0;
+    while (values_seen <= kMaxValues / chunks.size() && records.next()) {
       for (std::size_t i = 0; i < candidates.size(); ++i) {
-        const std::string_view value = records.fields()[candidates[i].first];
-        if (value.size() <= kMaxValueBytes) evidence[i].add(value, candidates[i].second);
+        const std::string_view value = records.fields()[candidates[i].field];
+        if (value.size() <= kMaxValueBytes) counts[i].add(value, candidates[i].column);
       }
+      values_seen += candidates.size();
     }
   }
-  return evidence;
+  return counts;
+}
+
+/// Sets the decimal separator of a `file` whose numbers do not decide it, and adds a note if the
+/// guess may surprise. `ambiguous` is a value such as 2,125, or is empty if there is none.
+/// `comma_advantage` is positive if a decimal comma brings such values closer to the training data.
+void guess_decimal_separator(const std::string& ambiguous, double comma_advantage,
+                             const Recipe* recipe, TableFile& file) {
+  // By default, use the separator of the training data. The same delimiter confirms that.
+  const char delimiter = file.dialect.delimiter;
+  const bool had_comma = recipe != nullptr && recipe->decimal_separator == ',';
+  const bool has_training_syntax = recipe != nullptr && delimiter == recipe->delimiter;
+  if (has_training_syntax || ambiguous.empty()) {
+    file.decimal_separator = had_comma ? ',' : '.';
+    return;
+  }
+
+  bool is_comma = false;
+  if (ambiguous.contains(',')) {
+    // A semicolon is the delimiter of the countries that write a decimal comma.
+    is_comma = comma_advantage != 0.0 ? comma_advantage > 0.0 : delimiter == ';';
+  } else {
+    // 2.125 means 2125 only if training had a decimal comma, and nothing speaks against it.
+    is_comma = had_comma && delimiter != ',' && comma_advantage >= 0.0;
+  }
+  file.decimal_separator = is_comma ? ',' : '.';
+
+  const bool is_expected =
+      recipe == nullptr && (is_comma || delimiter == ',' || !ambiguous.contains(','));
+  if (is_expected) return;
+  file.notes.push_back(
+      fmt::format("numbers such as {} are ambiguous, and are read with a decimal {}; --decimal "
+                  "'{}' overrides this",
+                  quote_value(ambiguous), is_comma ? "comma" : "point", is_comma ? '.' : ','));
+}
+
+/// Returns the delimiter of the file that starts with `table`. `first` is the first file of the
+/// same input, or null.
+char choose_file_delimiter(std::string_view table, const TableHints& hints,
+                           const TableFile* first) {
+  const char given = hints.csv.delimiter;
+  if (given != '\0') {
+    // The option describes the training data. A test file or a later file may differ.
+    const std::string_view first_line = table.substr(0, table.find('\n'));
+    if (hints.recipe == nullptr || first_line.contains(given)) return given;
+    return detect_delimiter(table, given);
+  }
+
+  if (first != nullptr) return detect_delimiter(table, first->dialect.delimiter);
+  if (hints.recipe != nullptr) return detect_delimiter(table, hints.recipe->delimiter);
+  return detect_delimiter(table);
+}
+
+/// Sets the delimiter and the quoting of `file` from `head`, and returns `head` without any `sep=`
+/// line. The other arguments are those of inspect_table().
+std::string_view detect_file_dialect(std::string_view head, bool is_whole, const TableHints& hints,
+                                     const TableFile* first, TableFile& file) {
+  std::string_view table = head;
+  char delimiter = take_separator_line(table);
+  if (delimiter == '\0') delimiter = choose_file_delimiter(table, hints, first);
+
+  std::optional<Quoting> quoting = hints.csv.quoting;
+  if (!quoting && hints.recipe != nullptr) quoting = hints.recipe->quoting;
+  file.dialect = {delimiter, quoting.value_or(Quoting::kStandard)};
+  file.is_quoting_pending = !quoting;
+  if (file.is_quoting_pending && table.contains('"')) settle_quoting(table, is_whole, file);
+  return table;
+}
+
+/// Sets the column names of `file`. `reader` is at its first record, which may be a header or a
+/// row. `first` is the first file of the same input, or null.
+Result<void> name_file_columns(CsvReader& reader, const TableHints& hints, const TableFile* first,
+                               TableFile& file) {
+  const Recipe* const recipe = hints.recipe;
+  const std::vector<std::string_view>& record = reader.fields();
+  const bool expects_header =
+      hints.csv.has_header.value_or(recipe == nullptr || recipe->has_header);
+  if (!expects_header) {
+    auto names = name_by_position(record.size(), recipe, file.name);
+    if (!names) return std::unexpected(names.error());
+    file.names = std::move(*names);
+    return {};
+  }
+
+  // The Unix tool `split` leaves the header in the first file only.
+  const bool continues_first_file =
+      first != nullptr && record.size() == first->width() && !shares_column_names(record, *first);
+  if (continues_first_file) {
+    file.header = first->header;
+    file.names = first->names;
+    file.names.resize(first->width());
+    file.notes.push_back(fmt::format(
+        "the first line has none of the column names of {}, so it is read as a row", first->name));
+    return {};
+  }
+
+  file.has_header = true;
+  file.header_bytes += reader.offset();
+  file.names = file.header = {record.begin(), record.end()};
+  return {};
 }
 
 }  // namespace
@@ -237,33 +379,22 @@ Result<TableFile> inspect_table(std::string name, std::string_view head, bool is
   TableFile file{.name = std::move(name), .format = hints.format};
   if (file.format == InputFormat::kText) {
     file.dialect = {'\t', Quoting::kNone};
-    file.names.resize(2);
+    file.names.resize(2);  // The label and the text.
     file.has_labeled_lines = head.contains('\t');
     return file;
   }
+
   if (looks_like_single_byte_encoding(head)) {
     return file_error(file.name,
                       "the text is not UTF-8 but probably Windows-1252; save it as \"CSV "
                       "UTF-8\", or convert it: iconv -f WINDOWS-1252 -t UTF-8 OLD.csv >NEW.csv");
   }
-  const Recipe* const recipe = hints.recipe;
-  std::string_view table = head;
-  char delimiter = take_separator_line(table);
-  if (delimiter == '\0') {
-    const char usual = first ? first->dialect.delimiter : recipe ? recipe->delimiter : '\0';
-    const char given = hints.csv.delimiter;
-    // A test file or a later file may have another delimiter than the one that was given.
-    const bool is_given =
-        given != '\0' && (recipe == nullptr || table.substr(0, table.find('\n')).contains(given));
-    delimiter = is_given ? given : detect_delimiter(table, given != '\0' ? given : usual);
-  }
-  const auto quoting = hints.csv.quoting || recipe == nullptr ? hints.csv.quoting : recipe->quoting;
-  file.dialect = {delimiter, quoting.value_or(Quoting::kStandard)};
-  file.is_quoting_pending = !quoting;
-  if (file.is_quoting_pending && table.contains('"')) settle_quoting(table, is_whole, file);
+
+  const std::string_view table = detect_file_dialect(head, is_whole, hints, first, file);
   file.header_bytes = head.size() - table.size();
 
-  CsvReader reader(table, file.dialect, file.header_bytes > 0 ? 2 : 1);
+  // Find the first record that is not blank. It is on line 2 or later if a `sep=` line was skipped.
+  CsvReader reader(table, file.dialect, /*first_line=*/file.header_bytes > 0 ? 2 : 1);
   bool has_record = false;
   while (!has_record && reader.next()) has_record = !reader.record().empty();
   if (!reader.status()) {
@@ -271,25 +402,14 @@ Result<TableFile> inspect_table(std::string name, std::string_view head, bool is
     return error_at(file.name, {error.line, error.column}, error.reason);
   }
   if (!has_record) return file;
-  const std::vector<std::string_view>& record = reader.fields();
-  if (!hints.csv.has_header.value_or(recipe == nullptr || recipe->has_header)) {
-    auto names = name_by_position(record.size(), recipe, file.name);
-    if (!names) return std::unexpected(names.error());
-    file.names = std::move(*names);
-  } else if (first != nullptr && record.size() == first->width() &&
-             !shares_column_names(record, *first)) {
-    file.header = first->header;  // `split` leaves the header in the first file only.
-    file.names = first->names;
-    file.names.resize(first->width());
-    file.notes.push_back(fmt::format(
-        "the first line has none of the column names of {}, so it is read as a row", first->name));
-  } else {
-    file.has_header = true;
-    file.header_bytes += reader.offset();
-    file.names = file.header = {record.begin(), record.end()};
+
+  if (auto named = name_file_columns(reader, hints, first, file); !named) {
+    return std::unexpected(named.error());
   }
   index_names(file);
   add_partition_columns(file);
+
+  // align_to_records() must know if quotes inside unquoted fields are normal in this file.
   if (table.contains('"')) {
     while (!file.has_bare_quotes && reader.next()) file.has_bare_quotes = reader.has_bare_quote();
   }
@@ -301,7 +421,10 @@ Result<TableChunk> make_table_chunk(std::string name, TextBuffer text, const Tab
   if (!inspected) return std::unexpected(inspected.error());
   const auto file = std::make_shared<TableFile>(std::move(*inspected));
   const std::uint64_t lines = count_newlines(text.view()) + 1;
-  TableChunk chunk{file, std::move(text), file->header_bytes, 1, lines};
+  TableChunk chunk{.file = file,
+                   .text = std::move(text),
+                   .header_bytes = file->header_bytes,
+                   .line_count = lines};
   detect_decimal_separator({&chunk, 1}, hints, *file);
   return chunk;
 }
@@ -314,36 +437,25 @@ void detect_decimal_separator(std::span<const TableChunk> chunks, const TableHin
     return;
   }
   if (file.format != InputFormat::kTable) return;
+
+  // Each column votes +1 for a comma, −1 for a point, or 0.
   int votes = 0;
   double comma_advantage = 0.0;
   std::string ambiguous;
   for (const SeparatorCounts& column : count_separator_uses(chunks, recipe, file)) {
     votes += column.vote();
     comma_advantage += column.comma_advantage;
+    // Keep an ambiguous value from a column of numbers, preferably one with a comma.
     if (column.neither == 0 && !ambiguous.contains(',') && !column.ambiguous.empty()) {
       ambiguous = column.ambiguous;
     }
   }
-  const char delimiter = file.dialect.delimiter;
-  const bool has_usual_syntax = recipe != nullptr && delimiter == recipe->delimiter;
-  bool is_comma = recipe != nullptr && recipe->decimal_separator == ',';
+
   if (votes != 0) {
-    is_comma = votes > 0;
-  } else if (!has_usual_syntax && ambiguous.contains(',')) {
-    // A semicolon is the delimiter of the countries that write a decimal comma.
-    is_comma = comma_advantage != 0.0 ? comma_advantage > 0.0 : delimiter == ';';
-  } else if (!has_usual_syntax && !ambiguous.empty()) {
-    is_comma &= delimiter != ',' && comma_advantage >= 0.0;
+    file.decimal_separator = votes > 0 ? ',' : '.';
+  } else {
+    guess_decimal_separator(ambiguous, comma_advantage, recipe, file);
   }
-  file.decimal_separator = is_comma ? ',' : '.';
-  const bool is_expected =
-      recipe == nullptr ? is_comma || delimiter == ',' || !ambiguous.contains(',')
-                        : has_usual_syntax && file.decimal_separator == recipe->decimal_separator;
-  if (votes != 0 || ambiguous.empty() || is_expected) return;
-  file.notes.push_back(
-      fmt::format("numbers such as {} are ambiguous, and are read with a decimal {}; --decimal "
-                  "'{}' overrides this",
-                  quote_value(ambiguous), is_comma ? "comma" : "point", is_comma ? '.' : ','));
 }
 
 RecordCursor::RecordCursor(const TableChunk& chunk)
@@ -356,9 +468,11 @@ bool RecordCursor::next() {
   return status_ && (file_.format == InputFormat::kTable ? next_csv_record() : next_line());
 }
 
+/// Advances to the next line of plain text, which is `LABEL<TAB>TEXT` or only `TEXT`.
 bool RecordCursor::next_line() {
   if (rest_.empty()) return false;
-  std::string_view line = record_ = take_line(rest_);
+  record_ = take_line(rest_);
+  std::string_view line = record_;
   ++line_;
   line_fields_[0] = line.contains('\t') ? take_until(line, '\t') : line.substr(0, 0);
   line_fields_[1] = line;
@@ -366,10 +480,17 @@ bool RecordCursor::next_line() {
   return true;
 }
 
+/// Advances to the next CSV record that is a row. Returns false at the end, or after setting
+/// status_ to an error.
 bool RecordCursor::next_csv_record() {
   while (reader_.next()) {
-    if ((reader_.record().empty() && file_.width() != 1) || is_repeated_header()) continue;
+    // In a table of one column, an empty line is a missing value.
+    const bool is_blank = reader_.record().empty() && file_.width() != 1;
+    if (is_blank || is_repeated_header()) continue;
     line_ = reader_.line();
+
+    // If the quoting is a guess, two stray quotes may have joined several rows. A clear case is an
+    // error, and a possible case leads to a warning.
     if (file_.dialect.may_be_unquoted && reader_.has_quoted_field() &&
         encloses_rows(reader_.record(), reader_.fields(), file_.dialect.delimiter)) {
       status_ = error_at(file_.name, reader_.position(0),
@@ -380,22 +501,27 @@ bool RecordCursor::next_csv_record() {
     }
     may_join_rows_ = file_.dialect.is_quoting_uncertain && reader_.has_quoted_field() &&
                      has_lines_like_rows(reader_.record(), file_.dialect.delimiter, file_.width());
+
+    // Provide one field per column, including the columns that come from the path.
     if (reader_.fields().size() != file_.width() && !fit_to_header()) return false;
     for (const std::string& value : file_.partition_values) reader_.fields().emplace_back(value);
     fields_ = reader_.fields();
     record_ = reader_.record();
     return true;
   }
+
   status_ = reader_.status();
   if (!status_) status_.error().file = file_.name;
   return false;
 }
 
-// This needs at least two columns, because a single column may have its own name as a value.
+/// Returns true if the current record equals the header, as in concatenated files. That takes at
+/// least two columns, because a single column may have its own name as a value.
 bool RecordCursor::is_repeated_header() {
   const std::vector<std::string>& header = file_.header;
   const std::vector<std::string_view>& fields = reader_.fields();
   if (header.size() < 2 || fields.size() != header.size() || fields[1] != header[1]) return false;
+
   std::string_view first = fields.front();
   if (first.starts_with(kByteOrderMark)) first.remove_prefix(kByteOrderMark.size());
   if (first.size() > 1 && first.starts_with('"') && first.ends_with('"')) {
@@ -405,7 +531,8 @@ bool RecordCursor::is_repeated_header() {
          std::equal(header.begin() + 1, header.end(), fields.begin() + 1);
 }
 
-// Spreadsheets omit or add empty trailing fields. Any other difference is an error.
+/// Adds or removes empty trailing fields, in which spreadsheets vary, so that the current record is
+/// as wide as the header. For any other difference, sets status_ and returns false.
 bool RecordCursor::fit_to_header() {
   const std::span names(file_.names.data(), file_.width());
   std::vector<std::string_view>& fields = reader_.fields();
@@ -415,6 +542,7 @@ bool RecordCursor::fit_to_header() {
     fields.resize(names.size());
     return true;
   }
+
   const bool may_be_quoted =
       file_.dialect.quoting == Quoting::kNone && reader_.record().contains('"');
   status_ = error_at(file_.name, reader_.position(std::min(count - 1, names.size())),
@@ -428,6 +556,8 @@ std::string format_column_names(const std::vector<std::string>& names, std::stri
   constexpr std::size_t kMaxListed = 50;
   auto listed = wanted.empty() ? names : find_similar_names(wanted, names, names.size());
   std::erase(listed, "");
+
+  // A title line has only one field, or at least as many empty fields as names.
   const std::size_t count = listed.size();
   const bool may_be_title = count <= std::max<std::size_t>(1, names.size() - count);
   listed.resize(std::min(count, kMaxListed));

@@ -1,5 +1,16 @@
 #pragma once
 
+// sgd/table/readers/ reads the files of a table, and hides their format from the code above it.
+//
+//   TableReader   divides an input into segments, samples it, and delivers its chunks
+//   TableFile     the syntax and the column names of one file, detected by inspect_table()
+//   TableChunk    about 1 MiB of whole, unparsed records: the unit of work of a thread
+//   BatchReader   parses one chunk into batches of typed columns
+//
+// Cutting a segment into chunks is sequential but cheap, and the chunks are parsed in parallel.
+// There are three readers: for CSV and text (text_table.hpp, built on table_stream.hpp), for the
+// frame files of the Python package (frame_file.hpp), and for Parquet (sgd/table/parquet/).
+
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -46,7 +57,7 @@ class TableReader {
   /// spaced places, including the start and the end. It has at least one chunk. Columns that
   /// `options` ignore may be empty.
   [[nodiscard]] virtual Result<TableSample> sample(const RecipeOptions& options) = 0;
-  /// Passes the chunks of `segment` to `consume`. Returns the error of either.
+  /// Passes the chunks of `segment` to `consume`. Fails if reading or `consume` fails.
   [[nodiscard]] virtual Result<void> read(std::size_t segment, const Request& request,
                                           const Consumer& consume) = 0;
 

@@ -19,6 +19,7 @@ constexpr std::size_t kMaxQuotedBytes = 64 * kMiB;
 constexpr std::uint64_t kLookaheadBytes = kMiB / 4;
 /// An input of at most this size is its own sample.
 constexpr std::uint64_t kMaxCompleteBytes = 16 * kMiB;
+/// A larger input is sampled at this many places, which gives 8 MiB.
 constexpr std::size_t kSamplePlaces = 64;
 constexpr std::size_t kBytesPerPlace = kMiB / 8;
 
@@ -38,21 +39,23 @@ void append_to_file(int file, std::span<const std::byte> bytes) {
   }
 }
 
-/// Returns whether the lines `text` start with well-formed records, or nullopt if that depends on
-/// later lines. `is_last` says that there are none.
+/// Returns whether `text`, which consists of whole lines, starts with well-formed records of
+/// `file`. Returns nullopt if more text is needed to tell. `is_last` says that the file ends with
+/// `text`.
 std::optional<bool> starts_records(std::string_view text, bool is_last, const TableFile& file) {
   constexpr std::size_t kVerifiedRecords = 16;
   CsvReader reader(text, file.dialect);
   for (std::size_t i = 0; i < kVerifiedRecords; ++i) {
     const std::string_view rest = text.substr(reader.offset());
     if (!reader.next()) {
-      if (!is_last && rest.size() <= kMaxQuotedBytes &&
-          find_whole_records(rest, file.dialect) == 0) {
-        return std::nullopt;
-      }
+      // The text has ended or is malformed. An open quote may still be closed in later lines.
+      const bool needs_more_text =
+          !is_last && rest.size() <= kMaxQuotedBytes && find_whole_records(rest, file.dialect) == 0;
+      if (needs_more_text) return std::nullopt;
       return reader.status().has_value();
     }
     if (reader.record().empty()) continue;
+
     // The last line of a quoted field can have the right width, but then it has a bare quote.
     if (reader.fields().size() != file.width()) return false;
     if (!file.has_bare_quotes && reader.has_bare_quote()) return false;
@@ -60,21 +63,28 @@ std::optional<bool> starts_records(std::string_view text, bool is_last, const Ta
   return true;
 }
 
-/// Removes lines from `text` until it reads as records. Returns false if it needs later lines.
+/// Removes leading lines from `text`, which may start inside a quoted field, until it starts at a
+/// record. Returns false if more text is needed. `is_last` says that the file ends with `text`.
 bool skip_to_records(std::string_view& text, bool is_last, const TableFile& file) {
   if (file.dialect.quoting == Quoting::kNone) return true;
-  for (; is_last || text.size() >= kLookaheadBytes; std::ignore = take_until(text, '\n')) {
-    const std::optional<bool> fits = starts_records(text, is_last, file);
-    if (!fits) return false;
-    if (!*fits) continue;
-    // A field may have many lines that look like records. Only the next quote can tell.
-    const std::size_t quote = text.substr(0, kLookaheadBytes).find('"');
-    if (quote == std::string_view::npos) return true;
-    const std::size_t line = text.rfind('\n', quote) + 1;  // npos + 1 is 0
-    const std::optional<bool> fits_quote = starts_records(text.substr(line), is_last, file);
-    if (!fits_quote) return false;
-    if (*fits_quote) return true;
-    text.remove_prefix(quote);
+
+  while (is_last || text.size() >= kLookaheadBytes) {
+    const std::optional<bool> is_well_formed = starts_records(text, is_last, file);
+    if (!is_well_formed.has_value()) return false;
+
+    if (*is_well_formed) {
+      // The lines of a quoted field can look like records too. In that case the next quote closes
+      // the field, and its line is malformed.
+      const std::size_t quote = text.substr(0, kLookaheadBytes).find('"');
+      if (quote == std::string_view::npos) return true;
+      const std::size_t line = text.rfind('\n', quote) + 1;  // npos + 1 is 0
+      const std::optional<bool> is_confirmed = starts_records(text.substr(line), is_last, file);
+      if (!is_confirmed.has_value()) return false;
+      if (*is_confirmed) return true;
+      text.remove_prefix(quote);
+    }
+
+    std::ignore = take_until(text, '\n');
   }
   return false;
 }
@@ -86,16 +96,22 @@ Result<std::uint64_t> find_record_start(const std::string& path, std::uint64_t o
   InputFile input(path);
   const std::uint64_t size = regular_file_size(path);
   if (input.status() && size < offset) return file_error(path, "became shorter while it was read");
+
+  // Start at the beginning of a line, after the header.
   const auto find_line = [&](std::uint64_t at) {
     return std::min(size, input.find_line_start(at));
   };
   offset = find_line(std::max<std::uint64_t>(offset, file.header_bytes + kByteOrderMark.size()));
-  for (std::uint64_t end = offset;;) {
+
+  // Search the window from `offset` to `end`, and extend it for as long as it is inconclusive.
+  std::uint64_t end = offset;
+  while (true) {
     end = find_line(end + std::max(kLookaheadBytes, end - offset));
     std::string window(end - offset, '\0');
     if (const auto done = input.read_at(offset, std::as_writable_bytes(std::span(window))); !done) {
       return std::unexpected(done.error());
     }
+
     std::string_view rest = window;
     const bool is_found = skip_to_records(rest, end == size, file);
     offset = end - rest.size();
@@ -103,48 +119,61 @@ Result<std::uint64_t> find_record_start(const std::string& path, std::uint64_t o
   }
 }
 
-/// Appends to `sample` the parts of the file at `path` that start near `offsets`. A compressed file
-/// gives as much text from its start.
+/// Appends up to `count` chunks from the start of `segment` to `sample`.
+Result<void> sample_text_segment(const std::shared_ptr<const TableFile>& file,
+                                 const TextSegment& segment, std::size_t count,
+                                 TableSample& sample) {
+  TableFileReader reader(file, segment, kBytesPerPlace);
+  for (std::size_t i = 0; i < count; ++i) {
+    if (auto chunk = reader.next()) sample.chunks.push_back(std::move(*chunk));
+  }
+  return reader.status();
+}
+
+/// Appends to `sample` a chunk of the file at `path` near each of `offsets`. A compressed file
+/// cannot seek, and gives as many chunks from its start. REQUIRES: there is an offset.
 Result<void> sample_file(const std::string& path, const std::shared_ptr<const TableFile>& file,
                          const std::vector<std::uint64_t>& offsets, TableSample& sample) {
   const std::uint64_t size = regular_file_size(path);
-  const bool is_compressed = is_compressed_file(path);
-  sample.is_spread &= !is_compressed;
+  if (is_compressed_file(path)) {
+    sample.is_spread = false;
+    return sample_text_segment(file, {path, 0, size}, offsets.size(), sample);
+  }
+
   for (const std::uint64_t offset : offsets) {
-    const bool is_prefix = is_compressed || offset == 0;
-    Result<TextSegment> segment = TextSegment{path, 0, size};
-    if (!is_compressed) segment = align_to_records({path, offset, size - offset}, *file);
+    const Result<TextSegment> segment = align_to_records({path, offset, size - offset}, *file);
     if (!segment) return std::unexpected(segment.error());
-    TableFileReader reader(file, *segment, kBytesPerPlace);
-    for (std::size_t i = 0; i < (is_compressed ? offsets.size() : 1); ++i) {
-      if (auto chunk = reader.next()) sample.chunks.push_back(std::move(*chunk));
-    }
-    // The pass over all rows reports errors in the middle of a file, with their true lines.
-    if (!reader.status() &&
-        (is_prefix || reader.status().error().cause != DataError::Cause::kOther)) {
-      return reader.status();
-    }
-    if (is_compressed) break;
+    const Result<void> done = sample_text_segment(file, *segment, /*count=*/1, sample);
+    if (done) continue;
+
+    // Malformed text in the middle of a file is left to the pass over all rows, which knows the
+    // line numbers.
+    const bool is_reported_later = offset > 0 && done.error().cause == DataError::Cause::kOther;
+    if (!is_reported_later) return done;
   }
   return {};
 }
 
-/// Reads all of `input` into `sample`. Stops if it is too large for that.
+/// Reads all of `input` into `sample`. Leaves the sample incomplete if the text exceeds
+/// kMaxCompleteBytes, as it can after decompression.
 Result<void> sample_everything(const TableInput& input, const TableHints& hints,
                                TableSample& sample) {
   std::shared_ptr<const TableFile> first;
   std::uint64_t bytes = 0;
   for (const TableInput::File& file : input.files) {
-    TableFileReader reader(file, hints, first.get(), input.files.size() > 1);
+    TableFileReader reader(file, hints, first.get(), /*is_one_of_several=*/input.files.size() > 1);
     if (!reader.status()) return reader.status();
     if (reader.file()->names.empty()) continue;  // The file has only blank lines.
     if (!first) first = reader.file();
+
     while (auto chunk = reader.next()) {
-      bytes += sample.chunks.emplace_back(std::move(*chunk)).text.size();
+      bytes += chunk->text.size();
+      sample.chunks.push_back(std::move(*chunk));
       if (bytes > kMaxCompleteBytes) return {};
     }
     if (!reader.status()) return reader.status();
   }
+
   if (sample.chunks.empty()) {
     return std::unexpected(empty_table_error(input.name, hints.format, first != nullptr));
   }
@@ -155,29 +184,38 @@ Result<void> sample_everything(const TableInput& input, const TableHints& hints,
 /// Fills `sample` from evenly spaced places of the concatenated files, which have `total` bytes.
 Result<void> sample_places(const TableInput& input, const TableHints& hints, std::uint64_t total,
                            TableSample& sample) {
+  // The last place lies one chunk before the end.
   const std::uint64_t span = total - std::min<std::uint64_t>(total - 1, kBytesPerPlace);
+  const std::uint64_t spacing = (span - 1) / (kSamplePlaces - 1);
+
   std::shared_ptr<const TableFile> first;
-  std::uint64_t before = 0;
+  std::uint64_t file_start = 0;
   std::size_t place = 0;
   for (const TableInput::File& file : input.files) {
+    // Collect the places that fall into this file. The first of them moves to the file's start.
     const std::uint64_t size = regular_file_size(file.path);
     std::vector<std::uint64_t> offsets;
     for (; place < kSamplePlaces; ++place) {
-      const std::uint64_t offset = (span - 1) / (kSamplePlaces - 1) * place;
-      if (offset >= before + size) break;
-      offsets.push_back(offsets.empty() ? 0 : offset - before);
+      const std::uint64_t offset = spacing * place;
+      if (offset >= file_start + size) break;
+      offsets.push_back(offsets.empty() ? 0 : offset - file_start);
     }
-    before += size;
+    file_start += size;
+
+    // The first file with columns is always sampled, because it names the columns of the table.
     if (offsets.empty() && !first) offsets.push_back(0);
     if (offsets.empty()) continue;
-    const TableFileReader head(file, hints, first.get(), input.files.size() > 1);
+
+    const TableFileReader head(file, hints, first.get(),
+                               /*is_one_of_several=*/input.files.size() > 1);
     if (!head.status()) return head.status();
-    if (head.file()->names.empty()) continue;
+    if (head.file()->names.empty()) continue;  // The file has only blank lines.
     if (!first) first = head.file();
     if (auto sampled = sample_file(file.path, head.file(), offsets, sample); !sampled) {
       return sampled;
     }
   }
+
   if (sample.chunks.empty()) return file_error(input.name, "no rows");
   return {};
 }
@@ -188,8 +226,10 @@ void revise_decimal_separators(const TableHints& hints, TableSample& sample) {
     const auto last = std::find_if(first, sample.chunks.end(), [&](const TableChunk& chunk) {
       return chunk.file->name != first->file->name;
     });
-    const std::span chunks(std::exchange(first, last), last);
+    const std::span chunks(first, last);
+    first = last;
     if (chunks.size() == 1) continue;
+
     TableFile file = *chunks.front().file;
     detect_decimal_separator(chunks, hints, file);
     for (TableChunk& chunk : chunks) {
@@ -210,14 +250,21 @@ Result<void> TableInput::make_seekable(const TempFileFactory& create_file) {
     const auto stamp = stamp_file(file.path);
     if (!stamp) return std::unexpected(stamp.error());
     if (file.path != "-" && stamp->is_regular) continue;
+
+    // Read one buffer first. If the input ends within it, the copy can stay in memory.
     InputFile pipe(file.path);
     Array<char> buffer(kMaxCompleteBytes / 4);
     const auto fill = [&] { return std::as_bytes(buffer.span().first(pipe.read(buffer.span()))); };
     std::span<const std::byte> bytes = fill();
-    const int copy =
-        bytes.size() == buffer.size() && create_file ? create_file() : open_memory_file();
+    const bool is_large = bytes.size() == buffer.size();
+    const int copy = is_large && create_file ? create_file() : open_memory_file();
+    // The deleter closes the copy when this object is destroyed.
     copies_.emplace_back(nullptr, [copy](const void*) { close(copy); });
-    for (; !bytes.empty(); bytes = fill()) append_to_file(copy, bytes);
+
+    while (!bytes.empty()) {
+      append_to_file(copy, bytes);
+      bytes = fill();
+    }
     if (!pipe.status()) return pipe.status();
     file.path = fmt::format("/proc/self/fd/{}", copy);
   }
@@ -229,6 +276,7 @@ TableFileReader::TableFileReader(const TableInput::File& file, const TableHints&
                                  LoadProgress* progress)
     : name_(file.name),
       lines_({.file = file.path, .is_whole = true}, LineReader::kChunkBytes, progress) {
+  // Detect the syntax and the column names from the start of the file.
   if (!read_more() && !status_) return;
   auto inspected = inspect_table(name_, pending_.view(), lines_.is_at_end(), hints, first);
   if (!inspected) {
@@ -237,6 +285,7 @@ TableFileReader::TableFileReader(const TableInput::File& file, const TableHints&
   }
   const auto table = std::make_shared<TableFile>(std::move(*inspected));
   table->is_one_of_several = is_one_of_several;
+
   const auto extra = std::ranges::find_if(table->names, [first](const std::string& name) {
     return first != nullptr && !name.empty() && first->find_field(name) == kNoField;
   });
@@ -244,6 +293,9 @@ TableFileReader::TableFileReader(const TableInput::File& file, const TableHints&
     table->notes.push_back(
         fmt::format("column \"{}\" is ignored, because {} does not have it", *extra, first->name));
   }
+
+  // Detecting the decimal separator needs whole records, so read the first chunk now, and keep it
+  // for next().
   file_ = table;
   head_ = read_chunk();
   if (head_) detect_decimal_separator({&*head_, 1}, hints, *table);
@@ -266,6 +318,7 @@ Result<void> TableFileReader::finish(Result<void> converted) {
   return result;
 }
 
+/// Appends further lines to pending_. Returns false at the end of the input, or after an error.
 bool TableFileReader::read_more() {
   std::optional<TextBuffer> text = lines_.next();
   if (!lines_.status()) status_ = finish({});
@@ -278,26 +331,38 @@ bool TableFileReader::read_more() {
   return true;
 }
 
-std::optional<TableChunk> TableFileReader::read_chunk() {
-  const std::size_t header_bytes = starts_at_header_ && line_count_ == 0 ? file_->header_bytes : 0;
-  std::size_t length = 0;
-  // Only the first chunk has been read already. Otherwise, pending_ holds an unfinished record.
-  for (bool has_text = line_count_ == 0 && pending_.size() > 0; length == 0; has_text = false) {
-    // If the text ends inside quotes, the reader of the chunk reports where they were opened.
-    if ((!has_text && !read_more()) || pending_.size() > kMaxQuotedBytes) {
-      length = pending_.size();
-      break;
-    }
+/// Reads until pending_ holds `header_bytes` bytes and a whole record, and returns the length of
+/// its whole records. Returns 0 if no text is left.
+std::size_t TableFileReader::buffer_whole_records(std::size_t header_bytes) {
+  // The constructor may have read the first chunk. Later, pending_ has at most a partial record.
+  bool needs_text = line_count_ > 0 || pending_.size() == 0;
+  while (true) {
+    // If a quote is never closed, pass on all text. Parsing it reports where the quote was opened.
+    if (needs_text && !read_more()) return pending_.size();
+    if (pending_.size() > kMaxQuotedBytes) return pending_.size();
+
+    // The first quote of a file decides its quoting. Earlier chunks share file_, so change a copy.
     if (file_->is_quoting_pending && pending_.view().contains('"')) {
       const auto settled = std::make_shared<TableFile>(*file_);
       settle_quoting(pending_.view(), lines_.is_at_end(), *settled);
       file_ = settled;
     }
+
     if (pending_.size() >= header_bytes) {
-      length = find_whole_records(pending_.view(), file_->dialect);
+      const std::size_t length = find_whole_records(pending_.view(), file_->dialect);
+      if (length > 0) return length;
     }
+    needs_text = true;
   }
+}
+
+/// Returns the next chunk of whole records, or nullopt at the end or after an error.
+std::optional<TableChunk> TableFileReader::read_chunk() {
+  const std::size_t header_bytes = starts_at_header_ && line_count_ == 0 ? file_->header_bytes : 0;
+  const std::size_t length = buffer_whole_records(header_bytes);
   if (!status_ || length == 0) return std::nullopt;
+
+  // The chunk takes over the buffer, and gives back the partial record at its end.
   TableChunk chunk{.file = file_,
                    .text = std::exchange(pending_, {}),
                    .header_bytes = std::min(header_bytes, length),
@@ -305,6 +370,7 @@ std::optional<TableChunk> TableFileReader::read_chunk() {
                    .has_true_lines = starts_at_header_};
   pending_.append(chunk.text.view().substr(length));
   chunk.text.resize(length);
+
   const std::string_view text = chunk.text.view();
   chunk.line_count = count_newlines(text) + (text.ends_with('\n') ? 0 : 1);
   line_count_ += chunk.line_count;
@@ -330,11 +396,13 @@ Result<TextSegment> align_to_records(const TextSegment& segment, const TableFile
 Result<TableSample> sample_table(const TableInput& input, const TableHints& hints) {
   std::uint64_t total = 0;
   for (const TableInput::File& file : input.files) total += regular_file_size(file.path);
+
   const bool is_large = total > kMaxCompleteBytes;
   TableSample sample{.is_spread = is_large};
   const Result<void> done = is_large ? sample_places(input, hints, total, sample)
                                      : sample_everything(input, hints, sample);
   if (!done) return std::unexpected(done.error());
+
   revise_decimal_separators(hints, sample);
   return sample;
 }

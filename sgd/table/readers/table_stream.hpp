@@ -62,6 +62,7 @@ class TableFileReader {
 
  private:
   [[nodiscard]] bool read_more();
+  [[nodiscard]] std::size_t buffer_whole_records(std::size_t header_bytes);
   [[nodiscard]] std::optional<TableChunk> read_chunk();
 
   std::string name_;

@@ -8,6 +8,7 @@
 namespace hogwild::sgd {
 namespace {
 
+/// The reader of CSV and text files. A segment is a whole file, or a range of bytes of one.
 class TextTable final : public TableReader {
  public:
   TextTable(const TableInput& input, const TableHints& hints, bool is_divided)
@@ -16,6 +17,7 @@ class TextTable final : public TableReader {
   Result<std::vector<std::uint64_t>> open(SourceFindings& /*findings*/) override {
     std::vector<std::string> paths;
     for (const TableInput::File& file : input_.files) paths.push_back(file.path);
+
     std::vector<std::uint64_t> sizes;
     std::size_t files = 0;
     for (TextSegment& text : list_text_segments(paths, is_divided_)) {
@@ -33,16 +35,20 @@ class TextTable final : public TableReader {
   Result<void> read(std::size_t index, const Request& request, const Consumer& consume) override {
     Segment& segment = segments_[index];
     const Recipe& recipe = request.recipe;
-    const auto known = segment.text.is_whole ? find_first_header(segment.file, recipe)
-                                             : inspect(segment.file, recipe);
-    if (!known) return std::unexpected(known.error());
+
+    // A whole file detects its own syntax, and needs the first file only in case it has no header.
+    // A range of a file needs the syntax from the file's start, and must be aligned to records.
+    const auto known_syntax = segment.text.is_whole ? find_first_header(segment.file, recipe)
+                                                    : inspect(segment.file, recipe);
+    if (!known_syntax) return std::unexpected(known_syntax.error());
     const auto text =
-        segment.text.is_whole ? segment.text : align_to_records(segment.text, **known);
+        segment.text.is_whole ? segment.text : align_to_records(segment.text, **known_syntax);
     if (!text) return std::unexpected(text.error());
+
     LoadProgress* const progress = request.options.progress;
     TableFileReader reader =
-        text->is_whole ? open_file(segment.file, recipe, known->get(), progress)
-                       : TableFileReader(*known, *text, LineReader::kChunkBytes, progress);
+        text->is_whole ? open_file(segment.file, recipe, known_syntax->get(), progress)
+                       : TableFileReader(*known_syntax, *text, LineReader::kChunkBytes, progress);
     if (!reader.status()) return reader.status();
 
     const Result<void> done = reader.finish(consume([&] { return reader.next(); }, *text));
@@ -88,8 +94,8 @@ class TextTable final : public TableReader {
             progress};
   }
 
-  /// Returns the first file before `file` that has columns, or null. A file without a header has
-  /// these.
+  /// Returns the first file before `file` that has columns, or null. If `file` has no header, it
+  /// takes its column names from there.
   Result<SharedFile> find_first_header(std::size_t file, const Recipe& recipe) {
     for (std::size_t earlier = 0; earlier < file; ++earlier) {
       const auto stamp = stamp_file(input_.files[earlier].path);
@@ -100,14 +106,21 @@ class TextTable final : public TableReader {
     return nullptr;
   }
 
+  /// Returns the syntax and the column names of `file`, and caches them for its other segments.
   Result<SharedFile> inspect(std::size_t file, const Recipe& recipe) {
-    if (const std::lock_guard lock(mutex_); inspected_.contains(file)) return inspected_.at(file);
+    {
+      const std::lock_guard lock(mutex_);
+      if (inspected_.contains(file)) return inspected_.at(file);
+    }
+
     const auto first = find_first_header(file, recipe);
     if (!first) return first;
-    const TableFileReader head = open_file(file, recipe, first->get(), nullptr);
+    const TableFileReader head = open_file(file, recipe, first->get(), /*progress=*/nullptr);
     if (!head.status()) return std::unexpected(head.status().error());
+
     const std::lock_guard lock(mutex_);
-    return inspected_[file] = head.file();
+    inspected_[file] = head.file();
+    return head.file();
   }
 
   const TableInput& input_;
