@@ -15,8 +15,9 @@ constexpr double kFirstPenaltyRows = 5.0;
 /// Keeps divisors and the arguments of logarithms positive.
 constexpr double kTinyNumber = 1e-100;
 
-/// Replaces each of the `labels` by the rank of its class by frequency, and returns the number of
-/// ranks. Each costs as much time as a model of two classes, so the rare classes share the last.
+/// Replaces each of the `labels` by the rank of its class, with 0 for the most frequent, and
+/// returns the number of ranks. Each rank costs as much time as a binary model, so rare classes
+/// share the last.
 std::size_t rank_classes(std::vector<double>& labels) {
   constexpr std::size_t kMaxRanks = 12;
   std::map<double, double> classes;
@@ -24,6 +25,8 @@ std::size_t rank_classes(std::vector<double>& labels) {
   std::vector<std::pair<double, double>> order;
   for (const auto& [label, rows] : classes) order.emplace_back(-rows, label);
   std::ranges::sort(order);
+
+  // From here on, `classes` maps a label to its rank instead of its rows.
   for (std::size_t i = 0; i < order.size(); ++i) {
     classes[order[i].second] = static_cast<double>(std::min(i, kMaxRanks - 1));
   }
@@ -44,20 +47,57 @@ struct TridiagonalRow {
   double value = 0.0;
 };
 
-/// Replaces the right-hand sides of the positive definite system `rows` by its solution.
+/// Replaces the right-hand sides of the positive definite system `rows` by its solution, with the
+/// Thomas algorithm: forward elimination, and then back substitution.
 void solve_tridiagonal(std::span<TridiagonalRow> rows) {
   for (std::size_t i = 1; i < rows.size(); ++i) {
     const double factor = rows[i - 1].next / rows[i - 1].diagonal;
     rows[i].diagonal -= factor * rows[i - 1].next;
     rows[i].value -= factor * rows[i - 1].value;
   }
-  double after = 0.0;
+
+  double next_unknown = 0.0;
   for (std::size_t i = rows.size(); i-- > 0;) {
-    after = rows[i].value = (rows[i].value - rows[i].next * after) / rows[i].diagonal;
+    rows[i].value = (rows[i].value - rows[i].next * next_unknown) / rows[i].diagonal;
+    next_unknown = rows[i].value;
   }
 }
 
-/// Adds step(row) to each score of `output`, and moves the gradients along their curvatures.
+/// Adds the loss of all rows to the Newton `system` of a curve: the Hessian on the left, and the
+/// negative gradient on the right. A row at the fraction f between the knots k and k + 1 has the
+/// score (1 − f)·height[k] + f·height[k + 1].
+void add_rows_to_curve_system(std::span<const RowDerivatives> derivatives,
+                              std::span<const std::uint16_t> left_knots,
+                              std::span<const float> fractions, std::span<TridiagonalRow> system) {
+  for (std::size_t row = 0; row < derivatives.size(); ++row) {
+    const auto [gradient, curvature] = derivatives[row];
+    const double right = fractions[row];
+    const double left = 1.0 - right;
+
+    TridiagonalRow* const knot = &system[left_knots[row]];
+    knot[0].diagonal += curvature * left * left;
+    knot[0].next += curvature * left * right;
+    knot[0].value -= gradient * left;
+    knot[1].diagonal += curvature * right * right;
+    knot[1].value -= gradient * right;
+  }
+}
+
+/// Adds the term penalty/2·Σ(heights[i + 1] − heights[i])² to the Newton `system` of a curve.
+void add_penalty_to_curve_system(double penalty, std::span<const double> heights,
+                                 std::span<TridiagonalRow> system) {
+  for (std::size_t i = 0; i + 1 < heights.size(); ++i) {
+    const double pull = penalty * (heights[i + 1] - heights[i]);
+    system[i].diagonal += penalty;
+    system[i].next -= penalty;
+    system[i].value += pull;
+    system[i + 1].diagonal += penalty;
+    system[i + 1].value -= pull;
+  }
+}
+
+/// Adds step(row) to each score of `output`. Updates the gradients to first order, by step ×
+/// curvature, which saves evaluating the loss.
 void move_scores(auto& output, const auto& step) {
   for (std::size_t row = 0; row < output.scores.size(); ++row) {
     const double change = step(row);
@@ -72,16 +112,18 @@ AdditiveModel::AdditiveModel(const SearchSample& sample, Loss loss)
     : sample_(sample),
       loss_(is_regression(loss) ? loss : Loss::kLogistic),
       targets_(sample.labels) {
-  constexpr int kInterceptSweeps = 2;
-  constexpr double kMinUnexplainedShare = 1e-4;  // Below it, the errors of this fit would show.
   const std::size_t rows = sample.row_count();
   Moments targets;
-  Moments unit_weights;
+  Moments unit_weights;  // The sample weight per observation.
   for (std::size_t row = 0; row < rows; ++row) {
     observations_ += sample.count_observations(row);
-    targets.add(targets_[row], sample.weights[row]);
-    unit_weights.add(sample.weights[row] / sample.count_observations(row), sample.weights[row]);
+    targets.add(targets_[row], sample.sample_weights[row]);
+    unit_weights.add(sample.sample_weights[row] / sample.count_observations(row),
+                     sample.sample_weights[row]);
   }
+
+  // Choose the initial score: ln(mean) for counts, the median for other numbers, and 0 for classes.
+  // More than two classes get an output each, and two classes get the targets ±1.
   double score = 0.0;
   std::size_t outputs = 1;
   if (traits(loss).has_log_link()) {
@@ -96,8 +138,14 @@ AdditiveModel::AdditiveModel(const SearchSample& sample, Loss loss)
   outputs_.assign(outputs, {.scores = std::vector(rows, score),
                             .odds = std::vector(outputs > 1 ? rows : 0, 1.0),
                             .derivatives = std::vector<RowDerivatives>(rows)});
+
+  constexpr int kInterceptSweeps = 2;
   measure();
-  for (int i = 0; i < kInterceptSweeps; ++i) sweep({});
+  for (int i = 0; i < kInterceptSweeps; ++i) sweep(/*terms=*/{});
+
+  // Set a lower limit for the noise. In a regression without noise, the errors of this rough fit
+  // would otherwise look like effects.
+  constexpr double kMinUnexplainedShare = 1e-4;
   min_dispersion_ = is_regression(loss) ? kMinUnexplainedShare * dispersion_ : unit_weights.mean();
 }
 
@@ -112,6 +160,7 @@ void AdditiveModel::add_term(Term term) {
 void AdditiveModel::add_cells(Cells cells) { add_term({std::move(cells)}); }
 
 void AdditiveModel::add_curve(std::span<const double> numbers, std::span<const double> knots) {
+  // All rows start in the segment for missing values, whose two ends follow the real knots.
   Term term{.cells = {std::vector(numbers.size(), static_cast<std::uint16_t>(knots.size())),
                       knots.size() + 2},
             .fractions = std::vector<float>(numbers.size())};
@@ -122,18 +171,23 @@ void AdditiveModel::add_curve(std::span<const double> numbers, std::span<const d
     term.cells.of_row[row] = static_cast<std::uint16_t>(left);
     term.fractions[row] = static_cast<float>((x - knots[left]) / (knots[left + 1] - knots[left]));
   }
+
   add_term(std::move(term));
   add_direction(numbers);
 }
 
-// Backfitting takes hundreds of sweeps to learn the difference of two similar columns, such as the
-// planned and the actual time. So each such contrast gets a step of its own.
-// Test: test_additive_effects_get_no_pair.
+/// Stores the part of the column `numbers` that is orthogonal to the earlier columns.
+///
+/// If that part is small, it is a *contrast*: the difference of similar columns, such as the
+/// planned and the actual time. Backfitting would take hundreds of sweeps to learn its effect, so
+/// update_contrasts() gives it a step of its own. Test: test_additive_effects_get_no_pair.
 void AdditiveModel::add_direction(std::span<const double> numbers) {
   constexpr std::size_t kMaxOrthogonalColumns = 48;  // The time grows with their square.
   constexpr double kMaxContrastShare = 0.2;
   constexpr double kRoundingShare = 1e-12;
   if (directions_.size() == kMaxOrthogonalColumns) return;
+
+  // Centre the column. A missing value counts as the mean.
   Moments moments;
   for (const double number : numbers) {
     if (!std::isnan(number)) moments.add(number, 1.0);
@@ -142,21 +196,26 @@ void AdditiveModel::add_direction(std::span<const double> numbers) {
   for (std::size_t row = 0; row < values.size(); ++row) {
     values[row] = std::isnan(numbers[row]) ? 0.0 : numbers[row] - moments.mean();
   }
-  const auto project = [&](const std::vector<double>& other) {
+
+  // Subtract the projections on the earlier directions (modified Gram-Schmidt).
+  const auto dot_with = [&](const std::vector<double>& other) {
     return vector_math::sum(values.size(),
                             [&](std::size_t row) { return values[row] * other[row]; });
   };
-  const double squares = project(values);
+  const double squares = dot_with(values);
   for (const Direction& earlier : directions_) {
-    const double length = project(earlier.values);
+    const double length = dot_with(earlier.values);
     for (std::size_t row = 0; row < values.size(); ++row) {
       values[row] -= length * earlier.values[row];
     }
   }
-  const double remainder = project(values);
+
+  // Normalize the remainder, unless it is only rounding error.
+  const double remainder = dot_with(values);
   if (!(remainder > kRoundingShare * squares)) return;
   for (double& value : values) value /= std::sqrt(remainder);
-  directions_.push_back({std::move(values), remainder < kMaxContrastShare * squares});
+  directions_.push_back(
+      {.values = std::move(values), .is_contrast = remainder < kMaxContrastShare * squares});
 }
 
 void AdditiveModel::fit() {
@@ -174,20 +233,31 @@ void AdditiveModel::fit_last_term() {
   for (int i = 0; i < kSweeps; ++i) sweep(std::span(terms_).last(1));
 }
 
+/// Takes one Newton step for the intercept and for each of `terms`, in each output.
 void AdditiveModel::sweep(std::span<Term> terms) {
   for (std::size_t i = 0; i < outputs_.size(); ++i) {
     Output& output = outputs_[i];
-    if (i > 0) differentiate(i);  // The classes before it have moved.
+    if (i > 0) differentiate(i);  // The earlier outputs have changed the softmax.
     update_intercept(output);
     if (terms.size() == terms_.size()) update_contrasts(output);
-    for (Term& term : terms) term.fractions.empty() ? update_cells(term, i) : update_curve(term, i);
+    for (Term& term : terms) {
+      const bool is_curve = !term.fractions.empty();
+      if (is_curve) {
+        update_curve(term, i);
+      } else {
+        update_cells(term, i);
+      }
+    }
+
     for (std::size_t row = 0; row < output.odds.size(); ++row) {
       output.odds[row] = to_rate(output.scores[row]) + kTinyNumber;
     }
   }
+
   measure();
 }
 
+/// Takes the Newton step −Σg/Σh, where g and h are the gradient and the curvature of a row.
 void AdditiveModel::update_intercept(Output& output) {
   const double gradient = vector_math::sum(
       targets_.size(), [&](std::size_t row) { return output.derivatives[row].gradient; });
@@ -195,6 +265,7 @@ void AdditiveModel::update_intercept(Output& output) {
   move_scores(output, [step](std::size_t /*row*/) { return step; });
 }
 
+/// Takes the damped Newton step −Σg·x/(Σh·x² + damping) along each contrast x; see add_direction().
 void AdditiveModel::update_contrasts(Output& output) {
   for (const Direction& direction : directions_) {
     if (!direction.is_contrast) continue;
@@ -203,19 +274,23 @@ void AdditiveModel::update_contrasts(Output& output) {
       const double x = direction.values[row++];
       sum = {sum.gradient + gradient * x, sum.curvature + curvature * x * x};
     }
+
     const double step = -sum.gradient / sum.curvature;
     move_scores(output, [&](std::size_t row) { return step * direction.values[row]; });
   }
 }
 
-// The fixed point of the evidence has penalty·squares = dispersion·effective_weights. One more
-// weight of the size that the first penalty expects keeps the result finite.
+/// Returns the next L2 penalty of a term whose penalized quantities have the sum of `squares`.
+///
+/// The marginal likelihood is largest where penalty = dispersion·effective_weights/squares (MacKay
+/// 1992). To keep that finite, one imaginary weight is added, whose size suits the first penalty.
 double AdditiveModel::revise_penalty(double effective_weights, double squares,
                                      const Output& output) const {
   return (effective_weights + 1.0) /
          (squares / dispersion_ + 1.0 / (kFirstPenaltyRows * output.mean_curvature));
 }
 
+/// Takes a Newton step for the weight of each cell of `term`, and revises the term's L2 penalty.
 void AdditiveModel::update_cells(Term& term, std::size_t output) {
   const std::vector<std::uint16_t>& cells = term.cells.of_row;
   std::vector<RowDerivatives> sums(term.cells.count);
@@ -223,6 +298,9 @@ void AdditiveModel::update_cells(Term& term, std::size_t output) {
     RowDerivatives& sum = sums[cells[row++]];
     sum = {sum.gradient + each.gradient, sum.curvature + each.curvature};
   }
+
+  // Let the rows of a cell have the total gradient G and curvature H. With the penalty p, its
+  // weight w moves by −(G + p·w)/(H + p), and counts as H/(H + p) effective weights.
   double* const weights = &term.weights[output * sums.size()];
   const double penalty = term.penalties[output];
   std::vector<double> steps(sums.size());
@@ -235,53 +313,51 @@ void AdditiveModel::update_cells(Term& term, std::size_t output) {
     effective_weights += inverse * sums[i].curvature;
     squares += weights[i] * weights[i];
   }
+
   term.penalties[output] = revise_penalty(effective_weights, squares, outputs_[output]);
   move_scores(outputs_[output], [&](std::size_t row) { return steps[cells[row]]; });
 }
 
-// The weights are the heights of the knots. The penalty p applies to their differences, as in the
-// real model. A knot with the curvature h then counts as about √(h/(h + 4p)) effective weights.
+/// Takes a Newton step for the piecewise-linear curve `term`, and revises its penalty. The weights
+/// are the heights of the knots. As in the real model, the penalty p applies to the differences of
+/// adjacent heights, so the Hessian is tridiagonal.
 void AdditiveModel::update_curve(Term& term, std::size_t output) {
+  // The damping makes the system positive definite. It shortens the steps, but keeps the optimum.
+  const double damping = outputs_[output].mean_curvature / 10;
+  std::vector<TridiagonalRow> system(term.cells.count, {.diagonal = damping});
   const std::vector<std::uint16_t>& cells = term.cells.of_row;
-  // The damping makes the system definite. It slows the steps, but does not move their end.
-  std::vector<TridiagonalRow> system(term.cells.count, {outputs_[output].mean_curvature / 10});
-  for (std::size_t row = 0; const auto [gradient, curvature] : derivatives(output)) {
-    const double right = term.fractions[row];
-    const double left = 1.0 - right;
-    TridiagonalRow* const knot = &system[cells[row++]];
-    knot[0].diagonal += curvature * left * left;
-    knot[0].next += curvature * left * right;
-    knot[0].value -= gradient * left;
-    knot[1].diagonal += curvature * right * right;
-    knot[1].value -= gradient * right;
-  }
-  double* const heights = &term.weights[output * system.size()];
+  add_rows_to_curve_system(derivatives(output), cells, term.fractions, system);
+
+  // A knot with the curvature h counts as about √(h/(h + 4p)) effective weights.
   const double penalty = term.penalties[output];
-  const std::size_t segments = system.size() - 3;
+  const std::size_t knots = system.size() - 2;  // The last two equations are for missing values.
+  const std::size_t segments = knots - 1;
   double effective_weights = 0.0;
   for (const TridiagonalRow& knot : std::span(system).first(segments)) {
     effective_weights += std::sqrt(knot.diagonal / (knot.diagonal + 4.0 * penalty));
   }
-  for (std::size_t i = 0; i < segments; ++i) {
-    const double pull = penalty * (heights[i + 1] - heights[i]);
-    system[i] = {system[i].diagonal + penalty, system[i].next - penalty, system[i].value + pull};
-    system[i + 1].diagonal += penalty;
-    system[i + 1].value -= pull;
-  }
+
+  // After solving, system[i].value is the step of height i.
+  double* const heights = &term.weights[output * system.size()];
+  add_penalty_to_curve_system(penalty, std::span(heights, knots), system);
   solve_tridiagonal(system);
   for (std::size_t i = 0; i < system.size(); ++i) heights[i] += system[i].value;
+
   double squares = 0.0;
   for (std::size_t i = 0; i < segments; ++i) {
     squares += (heights[i + 1] - heights[i]) * (heights[i + 1] - heights[i]);
   }
   term.penalties[output] = revise_penalty(effective_weights, squares, outputs_[output]);
+
+  // Each row interpolates between the steps of its two knots.
   move_scores(outputs_[output], [&](std::size_t row) {
     const TridiagonalRow* const knot = &system[cells[row]];
     return knot[0].value + term.fractions[row] * (knot[1].value - knot[0].value);
   });
 }
 
-// Twice the median residual is 1.35 standard deviations, as in the real model.
+/// Returns the width of a robust loss: twice the median absolute residual, as in the real model.
+/// For normal noise, that is 1.35 standard deviations.
 double AdditiveModel::estimate_robust_width() const {
   std::vector<double> residuals;
   for (std::size_t row = 0; row < targets_.size(); ++row) {
@@ -291,45 +367,57 @@ double AdditiveModel::estimate_robust_width() const {
   return residuals.empty() ? 1.0 : 2.0 * find_middle_value(std::move(residuals));
 }
 
-// Sets the derivatives of `output`, and returns its part of the loss of all rows.
-//
-// There is no line search, so a row with a large gradient and little curvature gets more curvature:
-// enough that its own Newton step would end at its target, or after kMaxLogStep.
+/// Sets the gradient and the curvature of each row for `output`, and returns that output's part of
+/// the total loss.
 double AdditiveModel::differentiate(std::size_t output) {
-  constexpr double kMaxLogStep = 4.0;
+  constexpr double kMaxLogStep = 4.0;  // For scores that are log odds or log rates.
   Output& own = outputs_[output];
   double loss = 0.0;
   double curvatures = kTinyNumber;
-  const auto set = [&](std::size_t row, Derivatives<double> at, double max_step) {
-    const double weight = sample_.weights[row];
-    const double curvature = weight * std::max(at.curvature, std::abs(at.gradient) / max_step);
-    own.derivatives[row] = {weight * at.gradient, curvature};
-    loss += weight * at.value;
+
+  // There is no line search. Instead, the curvature of a row is raised until its own Newton step,
+  // |gradient|/curvature, is at most `max_step`.
+  const auto store = [&](std::size_t row, Derivatives<double> at, double max_step) {
+    const double sample_weight = sample_.sample_weights[row];
+    const double curvature =
+        sample_weight * std::max(at.curvature, std::abs(at.gradient) / max_step);
+    own.derivatives[row] = {sample_weight * at.gradient, curvature};
+    loss += sample_weight * at.value;
     curvatures += curvature;
   };
+
   if (outputs_.size() > 1) {
+    // Softmax, where p is the probability of this output's class.
     for (std::size_t row = 0; row < targets_.size(); ++row) {
       double total = 0.0;
       for (const Output& each : outputs_) total += each.odds[row];
       const double p = own.odds[row] / total;
       const bool is_true = targets_[row] == static_cast<double>(output);
-      set(row, {is_true ? -vector_math::log(p) : 0.0, is_true ? p - 1.0 : p, p * (1.0 - p)},
-          kMaxLogStep);
+      store(row,
+            {.value = is_true ? -vector_math::log(p) : 0.0,
+             .gradient = is_true ? p - 1.0 : p,
+             .curvature = p * (1.0 - p)},
+            kMaxLogStep);
     }
   } else {
     const double width = traits(loss_).is_robust() ? estimate_robust_width() : 0.0;
-    visit_loss(loss_, width, [&](auto typed) {
+    visit_loss(loss_, width, [&](auto loss_function) {
       for (std::size_t row = 0; row < targets_.size(); ++row) {
+        // A score in the unit of the target must not step beyond the target.
         const double distance = std::abs(own.scores[row] - targets_[row]) + kTinyNumber;
-        set(row, typed.evaluate(targets_[row], own.scores[row]),
-            typed.kTraits.link == Link::kIdentity ? distance : kMaxLogStep);
+        const double max_step =
+            loss_function.kTraits.link == Link::kIdentity ? distance : kMaxLogStep;
+        store(row, loss_function.evaluate(targets_[row], own.scores[row]), max_step);
       }
     });
   }
+
   own.mean_curvature = curvatures / observations_;
   return loss;
 }
 
+/// Recomputes all derivatives, the loss and the dispersion. The dispersion is Σg²/Σh over all
+/// observations, which for the squared loss is the variance of the residuals.
 void AdditiveModel::measure() {
   double loss = 0.0;
   double squares = kTinyNumber;
@@ -341,6 +429,7 @@ void AdditiveModel::measure() {
       squares += each.gradient * each.gradient / sample_.count_observations(row++);
     }
   }
+
   dispersion_ = std::max(min_dispersion_, squares / curvature);
   reducible_loss_ = traits(loss_).is_robust() ? std::min(loss, observations_ * dispersion_) : loss;
 }

@@ -90,7 +90,7 @@ class AdditiveModel {
   // Fixed after construction.
   const SearchSample& sample_;
   Loss loss_;
-  std::vector<double> targets_;  ///< As the loss takes them, or the output of each row's class.
+  std::vector<double> targets_;  ///< Numbers; ±1 for two classes; else the index of the output.
   double observations_ = 0.0;
   double min_dispersion_ = 0.0;
   // The fit.

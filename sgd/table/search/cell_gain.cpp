@@ -47,63 +47,88 @@ GainEstimator::GainEstimator(const AdditiveModel& model, const SearchSample& sam
     for (const RowDerivatives each : model.derivatives(i)) curvature += each.curvature;
   }
   if (!std::isnormal(curvature * dispersion_)) return;
+
+  // Scale the derivatives so that an average observation has the curvature 1, and so that a gain,
+  // which has the form gradient²/curvature, is in nats.
   const double curvature_factor =
       observations * static_cast<double>(model.output_count()) / curvature;
   // The classes of a softmax compete, so each gain is claimed twice.
   const double claims = model.output_count() > 1 ? 2.0 : 1.0;
   const double gradient_factor = std::sqrt(curvature_factor / (claims * dispersion_));
+
   for (std::size_t i = 0; i < model.output_count(); ++i) {
     std::vector<Sums>& sums = outputs_.emplace_back(rows);
     for (std::size_t row = 0; const RowDerivatives each : model.derivatives(i)) {
       const auto gradient = static_cast<float>(gradient_factor * each.gradient);
       const auto units = static_cast<float>(sample.count_observations(row));
-      sums[row++] = {gradient, static_cast<float>(curvature_factor * each.curvature),
-                     gradient * gradient / units, units};
+      sums[row] = {.gradient = gradient,
+                   .curvature = static_cast<float>(curvature_factor * each.curvature),
+                   .squares = gradient * gradient / units,
+                   .units = units};
+      ++row;
     }
   }
 }
 
 void GainEstimator::for_each_unit(const std::vector<Sums>& rows, const Cells& cells,
                                   const auto& visit) const {
+  // The leading rows are independent observations, and so are units of their own.
   const std::uint16_t* const cell = cells.of_row.data();
   for (std::size_t row = 0, end = unit_starts_.front(); row < end; ++row) {
     visit(cell[row], rows[row]);
   }
   if (unit_starts_.size() == 1) return;
+
+  // Each other unit is a group of adjacent rows. Its rows within one cell count as one observation.
   std::vector<Sums> parts(cells.count);
   for (std::size_t unit = 1; unit < unit_starts_.size(); ++unit) {
     const std::size_t first = unit_starts_[unit - 1];
     for (std::size_t row = first; row < unit_starts_[unit]; ++row) parts[cell[row]].add(rows[row]);
+
+    // Visit each of these cells once, and clear it for the next unit.
     for (std::size_t row = first; row < unit_starts_[unit]; ++row) {
       const Sums part = std::exchange(parts[cell[row]], {});
       if (part.units > 0.0F) {
-        visit(cell[row], Sums{part.gradient, part.curvature, part.gradient * part.gradient, 1.0F});
+        visit(cell[row], Sums{.gradient = part.gradient,
+                              .curvature = part.curvature,
+                              .squares = part.gradient * part.gradient,
+                              .units = 1.0F});
       }
     }
   }
 }
 
+// Each unit (an independent observation) is scored with the weight that the other units of its cell
+// would give it. Let a cell have n units with the total gradient G, squared gradients S and
+// curvature H, and let h = H/n. With the penalty p, these leave-one-out gains add up to
+//
+//   (G² − S)/D − h·((n − 2)·G² + S)/(2·D²),   where D = H − h + p.
 double GainEstimator::estimate_gain(const Cells& cells) const {
   std::array<float, kCellPenalties.size()> gains{};
   for (const std::vector<Sums>& rows : outputs_) {
     std::vector<Sums> totals(cells.count);
     for_each_unit(rows, cells, [&](std::size_t cell, Sums unit) { totals[cell].add(unit); });
+
     for (const auto [gradient, curvature, squares, units] : totals) {
       if (units < 2.0F) continue;
-      const float own = curvature / units;
+      const float mean_curvature = curvature / units;
       const float agreement = gradient * gradient - squares;
-      const float cost = own * ((units - 2.0F) * gradient * gradient + squares) / 2.0F;
+      const float cost = mean_curvature * ((units - 2.0F) * gradient * gradient + squares) / 2.0F;
       for (std::size_t i = 0; i < gains.size(); ++i) {
-        const float inverse = 1.0F / (curvature - own + kCellPenalties[i]);
+        const float inverse = 1.0F / (curvature - mean_curvature + kCellPenalties[i]);
         gains[i] += inverse * (agreement - inverse * cost);
       }
     }
   }
+
+  // Take the best penalty, and convert nats back to the unit of the loss.
   const double best = std::ranges::max(gains);
   return std::isfinite(best) ? dispersion_ * best : 0.0;
 }
 
-// A cell has the agreement Σ g_u·g_v over its pairs of units, whose variance is Σ g_u²·g_v².
+// This is a z-score. The agreement of a cell is Σ g_u·g_v over all pairs of its units (independent
+// observations), which equals ((Σg)² − Σg²)/2. If the gradients g had random signs, the agreement
+// would have the mean 0 and the variance Σ g_u²·g_v².
 double GainEstimator::measure_significance(const Cells& cells) const {
   double agreement = 0.0;
   double variance = 0.0;
@@ -111,14 +136,19 @@ double GainEstimator::measure_significance(const Cells& cells) const {
     std::vector<Sums> totals(cells.count);
     std::vector<double> variances(cells.count);
     for_each_unit(rows, cells, [&](std::size_t cell, Sums unit) {
+      // Pair this unit with the earlier units of its cell. A row with a frequency stands for
+      // several equal units, which also pair with each other.
       const double within_row = unit.squares * (1.0 - 1.0 / unit.units) / 2.0;
       variances[cell] += unit.squares * (totals[cell].squares + within_row);
       totals[cell].add(unit);
     });
-    for (std::size_t cell = 0; const auto [gradient, curvature, squares, units] : totals) {
-      const double weight = 1.0 / (curvature + kCellPenalties[1]);
-      agreement += weight * (gradient * gradient - squares) / 2.0;
-      variance += weight * weight * variances[cell++];
+
+    // Add up the cells, each divided by its penalized curvature, as in the gain.
+    for (std::size_t cell = 0; cell < totals.size(); ++cell) {
+      const auto [gradient, curvature, squares, units] = totals[cell];
+      const double inverse = 1.0 / (curvature + kCellPenalties[1]);
+      agreement += inverse * (gradient * gradient - squares) / 2.0;
+      variance += inverse * inverse * variances[cell];
     }
   }
   return variance > 0.0 ? agreement / std::sqrt(variance) : 0.0;

@@ -20,8 +20,10 @@ namespace hogwild::sgd {
 /// Let the units of a cell have the gradients g_u and the curvatures h_u, with the sums G and H.
 /// Without unit u, a Newton step with the penalty p gives the cell the weight
 /// w_u = −(G − g_u)/(H − h_u + p), and unit u then gains −g_u·w_u − h_u·w_u²/2. If each h_u is
-/// taken to be their mean, the sum of these leave-one-out gains needs only one histogram. Thread
-/// safety: all members are const, and may be called concurrently.
+/// taken to be their mean, the sum of these leave-one-out gains needs only one histogram.
+/// A *unit* is an independent observation, usually one row; see SearchSample.
+///
+/// Thread safety: all members are const, and may be called concurrently.
 class GainEstimator {
  public:
   /// Copies the present derivatives of `model`, which is fitted to `sample`.
@@ -39,7 +41,7 @@ class GainEstimator {
   struct alignas(16) Sums {
     float gradient = 0.0F;
     float curvature = 0.0F;
-    float squares = 0.0F;  ///< Of the gradients.
+    float squares = 0.0F;  ///< The sum of the squared gradients.
     float units = 0.0F;
 
     void add(const Sums& other) {

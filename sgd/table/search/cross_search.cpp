@@ -16,13 +16,17 @@ namespace {
 
 /// A reader can still look at the charts of this many crosses.
 constexpr std::size_t kMaxChosenCrosses = 16;
-// A cross must pass three limits: chance seldom gains this many nats in some thousand candidates,
-// a smaller share of the loss is not worth a term, and outliers seldom reach this significance.
-// Test: test_noise_gets_no_term.
+
+// A cross must pass three thresholds. Test: test_noise_gets_no_term.
+/// Among some thousand candidates, chance seldom gains this many nats.
 constexpr double kMinCrossGainNats = 6.0;
+/// A smaller share of the loss is not worth a term.
 constexpr double kMinCrossGainShare = 0.002;
+/// A few outliers in one cell seldom reach this z-score.
 constexpr double kMinCrossSignificance = 3.5;
-// These limits bound the time. All pairs of so many axes get one look, and the best get more.
+
+// These limits bound the time. All pairs of kMaxPairedAxes axes are scored with coarse bins, and
+// the best kMaxRefinedPairs pairs also with other bins.
 constexpr std::size_t kMaxPairedAxes = 48;
 constexpr std::size_t kMaxRefinedPairs = 40;
 constexpr unsigned kMaxPairBins = 64;
@@ -37,7 +41,7 @@ struct SampledFactor {
 /// A cross that may be chosen.
 struct CrossCandidate {
   std::vector<const SampledFactor*> factors;
-  double gain = 0.0;  ///< When it was last estimated. Further crosses seldom raise it.
+  double gain = 0.0;  ///< The latest estimate. Further crosses seldom raise it.
 
   [[nodiscard]] std::size_t count_cells() const {
     return factors[0]->cells.count * (factors.size() > 1 ? factors[1]->cells.count : 1);
@@ -69,16 +73,19 @@ class CrossSearch {
         threads_(threads),
         model_(sample, loss) {}
 
+  /// Returns the chosen crosses. Each round refits the model, and chooses among new candidates.
   std::vector<Cross> run() && {
     add_given_terms(/*has_curves=*/true);
     while (chosen_.size() < kMaxChosenCrosses) {
       fit_model();
-      if (!choose_among(list_candidates())) break;
+      const bool needs_new_round = choose_among(list_candidates());
+      if (!needs_new_round) break;
     }
     return std::move(chosen_);
   }
 
-  /// Returns the nats that steps would add to straight lines, over all columns with a curve.
+  /// Estimates how nonlinear the columns with a curve are. Fits straight lines, and returns the
+  /// nats that a step function of each column would gain, summed over the columns.
   double estimate_gain_of_bends() && {
     add_given_terms(/*has_curves=*/false);
     fit_model();
@@ -105,11 +112,13 @@ class CrossSearch {
  private:
   // ── Factors ──
 
+  /// Returns the factor with this `view` of `column`. It is fitted on first use, and then cached.
   const SampledFactor* get_factor(std::size_t column, FactorView view, std::size_t bins = 0) {
     // More bins than values would change only the name.
     if (const std::size_t values = columns_[column].histogram.size(); values <= kMaxPairBins) {
       bins = std::min(bins, std::max<std::size_t>(2, values));
     }
+
     const auto [found, is_new] = factors_.try_emplace({column, view, bins});
     if (is_new) {
       auto& [factor, cells] = found->second;
@@ -120,7 +129,7 @@ class CrossSearch {
     return &found->second;
   }
 
-  /// Returns `sampled` with so many `bins`, if it has bins.
+  /// Returns the factor of the same column with `bins` bins, or `sampled` itself if it has no bins.
   const SampledFactor* rebin(const SampledFactor* sampled, unsigned bins) {
     const Factor& factor = sampled->factor;
     return factor.view == FactorView::kBins ? get_factor(factor.column, factor.view, bins)
@@ -129,6 +138,7 @@ class CrossSearch {
 
   // ── The terms that the real model has anyway ──
 
+  /// Adds all columns and the crosses of --cross to the model.
   void add_given_terms(bool has_curves) {
     for (std::size_t i = 0; i < recipe_.columns.size(); ++i) add_column(i, has_curves);
     // The model is not fitted yet, so this keeps the axes that say most on their own.
@@ -141,35 +151,55 @@ class CrossSearch {
     estimator_ = {model_, sample_};
   }
 
+  /// Adds the terms of `column` to the model, and its axes to those that may be paired. Without
+  /// `has_curves`, a number gets a straight line.
   void add_column(std::size_t column, bool has_curves) {
     const auto& lanes = sample_.positions[column];
-    if (lanes.empty()) return;
+    if (lanes.empty()) return;  // The column cannot be crossed.
+
+    // Categories, and numbers with at most two values, get a weight for each value.
     const Column& source = recipe_.columns[column];
     const ValueSketch& histogram = columns_[column].histogram;
-    if (source.scale() == nullptr) return add_indicators(get_factor(column, FactorView::kWhole));
+    if (source.scale() == nullptr) {
+      add_indicators(get_factor(column, FactorView::kWhole));
+      return;
+    }
     if (histogram.size() <= 2 && source.traits().is_quantity) {
-      return add_indicators(get_factor(column, FactorView::kValues));
+      add_indicators(get_factor(column, FactorView::kValues));
+      return;
     }
-    if (histogram.size() < 2) return;
-    std::vector<double> knots;
-    for (const WeightedValue quantile : columns_[column].quantiles) knots.push_back(quantile.value);
-    if (!source.traits().is_quantity) {
-      knots = {histogram.front().value, histogram.back().value};
-    } else if (knots.empty() || !has_curves) {
-      // The histogram may have merged the extremes of a long tail, where a line must not end.
-      NumberRange range = NumberStats::measure(lanes[0]).range;
-      range.merge({histogram.front().value, histogram.back().value});
-      knots = {range.min, range.max};
-    }
-    model_.add_curve(lanes[0], knots);
-    constexpr std::size_t kRowsForFineLook = 2'000;
-    axes_.push_back(
-        {{get_factor(column, FactorView::kBins, sample_.row_count() < kRowsForFineLook ? 4 : 8)}});
+    if (histogram.size() < 2) return;  // A constant date has no effect.
+
+    // Other numbers and dates get a curve or a line, and are paired by their bins.
+    model_.add_curve(lanes[0], choose_knots(column, has_curves));
+    constexpr std::size_t kRowsForFineBins = 2'000;
+    const std::size_t bins = sample_.row_count() < kRowsForFineBins ? 4 : 8;
+    axes_.push_back({{get_factor(column, FactorView::kBins, bins)}});
+
+    // A date also has an hour, a weekday and a month.
     for (std::size_t lane = 1; lane < lanes.size(); ++lane) {
       add_indicators(get_factor(column, kCalendarViews[lane - 1]));
     }
   }
 
+  /// Returns the knots of a numeric or date `column`. Two knots make a straight line.
+  [[nodiscard]] std::vector<double> choose_knots(std::size_t column, bool has_curves) const {
+    const ValueSketch& histogram = columns_[column].histogram;
+    const bool is_date = !recipe_.columns[column].traits().is_quantity;
+    if (is_date) return {histogram.front().value, histogram.back().value};
+
+    std::vector<double> knots;
+    for (const WeightedValue quantile : columns_[column].quantiles) knots.push_back(quantile.value);
+    if (has_curves && !knots.empty()) return knots;
+
+    // The line must span all values, but the histogram may have merged the end of a long tail.
+    NumberRange range = NumberStats::measure(sample_.positions[column][0]).range;
+    range.merge({histogram.front().value, histogram.back().value});
+    return {range.min, range.max};
+  }
+
+  /// Adds a weight for each level of `factor`, and makes it an axis, unless all rows have one
+  /// level.
   void add_indicators(const SampledFactor* factor) {
     const std::vector<std::uint16_t>& cells = factor->cells.of_row;
     if (std::ranges::count(cells, cells.front()) == std::ssize(cells)) return;
@@ -177,6 +207,8 @@ class CrossSearch {
     axes_.push_back({{factor}});
   }
 
+  /// Adds a cross of --cross, and excludes its axes from the search. A cross with a slope is
+  /// skipped, because the rough model has no such term.
   void add_given_cross(const Cross& cross) {
     CrossCandidate given{};
     for (const Factor& factor : cross.factors) {
@@ -189,6 +221,8 @@ class CrossSearch {
 
   // ── Candidates ──
 
+  /// Returns the gain of `candidate`, or −∞ if it has too many cells or its axes have a cross
+  /// already.
   [[nodiscard]] double estimate_gain(const CrossCandidate& candidate) const {
     constexpr std::size_t kMaxCellsPerRow = 4;
     const std::size_t limit = std::min(kMaxCandidateCells, kMaxCellsPerRow * sample_.row_count());
@@ -206,18 +240,19 @@ class CrossSearch {
     candidates.resize(std::min(count, candidates.size()));
   }
 
-  /// Returns the candidates that show more of one number than its curve does: its steps, or its
-  /// values if they are codes.
+  /// Returns the candidates with a single factor, which resolve a number more finely than its
+  /// curve: by many bins, or by a weight for each value, in case the numbers are codes.
   CrossCandidates list_single_candidates() {
     CrossCandidates singles;
     for (const CrossCandidate& axis : axes_) {
       const Factor& factor = axis.factors[0]->factor;
       const ColumnSample& column = columns_[factor.column];
-      if (factor.view != FactorView::kBins || column.histogram.size() <= column.quantiles.size()) {
-        continue;
-      }
+      const bool has_more_values_than_knots = column.histogram.size() > column.quantiles.size();
+      if (factor.view != FactorView::kBins || !has_more_values_than_knots) continue;
+
       const std::size_t values = column.frequent_values.size();
-      if (values > 0 && 2 * values <= sample_.row_count()) {
+      const bool do_values_repeat = values > 0 && 2 * values <= sample_.row_count();
+      if (do_values_repeat) {
         singles.push_back({{get_factor(factor.column, FactorView::kValues)}});
       }
       singles.push_back({{rebin(axis.factors[0], kMaxPairBins)}});
@@ -225,9 +260,9 @@ class CrossSearch {
     return singles;
   }
 
+  /// Returns the candidates of one round with their gains, the best first.
   CrossCandidates list_candidates() {
-    constexpr std::array<std::array<unsigned, 2>, 5> kGrids{
-        {{4, 4}, {8, 8}, {32, 32}, {2, 16}, {16, 2}}};
+    // Score all pairs of axes with coarse bins.
     CrossCandidates pairs;
     for (std::size_t a = 0; a < axes_.size(); ++a) {
       for (std::size_t b = a + 1; b < axes_.size(); ++b) {
@@ -235,6 +270,10 @@ class CrossSearch {
       }
     }
     keep_best(kMaxRefinedPairs, pairs);
+
+    // Try the best pairs with several numbers of bins. Factors without bins give duplicates.
+    constexpr std::array<std::array<unsigned, 2>, 5> kGrids{
+        {{4, 4}, {8, 8}, {32, 32}, {2, 16}, {16, 2}}};
     CrossCandidates all = list_single_candidates();
     for (const CrossCandidate& pair : pairs) {
       for (const auto [first, second] : kGrids) {
@@ -244,6 +283,7 @@ class CrossSearch {
         }
       }
     }
+
     keep_best(all.size(), all);
     return all;
   }
@@ -258,9 +298,12 @@ class CrossSearch {
         for (const unsigned other : {bins / 2, bins * 2}) {
           const SampledFactor* const factor =
               rebin(best.factors[i], std::clamp(other, 2U, max_bins));
-          if (factor != best.factors[i]) neighbours.emplace_back(best).factors[i] = factor;
+          if (factor == best.factors[i]) continue;
+          CrossCandidate& neighbour = neighbours.emplace_back(best);
+          neighbour.factors[i] = factor;
         }
       }
+
       keep_best(1, neighbours);
       if (neighbours.empty() || neighbours[0].gain <= best.gain) return best;
       best = neighbours[0];
@@ -269,18 +312,20 @@ class CrossSearch {
 
   // ── Choosing ──
 
-  /// Chooses greedily. Only the leading candidate needs a new estimate (Minoux 1978).
-  ///
-  /// A strong cross has hidden weak ones, and has disturbed the other terms like noise. So once the
-  /// loss has fallen by a fifth, or a pair has had to wait, this returns true, for a new fit and
-  /// new candidates.
+  /// Adds the best `candidates` to the model, one at a time, while they gain enough. Returns true
+  /// if the search should refit the model and go on with new candidates, and false if it is done.
   bool choose_among(CrossCandidates candidates) {
+    // While a strong cross is missing, it hides weak crosses and disturbs the other terms like
+    // noise. So a new round starts once the loss has fallen by a fifth.
     const double loss_for_new_round = 0.8 * model_.reducible_loss();
     while (!candidates.empty() && chosen_.size() < kMaxChosenCrosses) {
       const auto leader = std::ranges::max_element(candidates, {}, &CrossCandidate::gain);
       const double min_gain = std::max(kMinCrossGainNats * model_.dispersion(),
                                        kMinCrossGainShare * model_.reducible_loss());
       if (!(leader->gain > min_gain)) break;
+
+      // Gains seldom rise as crosses are added. So only the leader needs a new estimate, and it is
+      // the best if it still leads (the lazy greedy algorithm; Minoux 1978).
       leader->gain = estimate_gain(*leader);
       if (leader->gain <= min_gain ||
           leader != std::ranges::max_element(candidates, {}, &CrossCandidate::gain)) {
@@ -289,6 +334,7 @@ class CrossSearch {
 
       if (estimator_.measure_significance(leader->make_cells()) >= kMinCrossSignificance) {
         const CrossCandidate best = refine_bins(*leader);
+        // If its two columns explain the gain separately, the pair waits for the next round.
         if (best.factors.size() == 2 && choose_singles_before(best)) return true;
         choose(best);
       }
@@ -313,10 +359,11 @@ class CrossSearch {
     return best;
   }
 
-  /// A pair collects what the curves of both of its columns have missed, so it beats either alone
-  /// even if their effects only add up. So if the two together gain about as much as `pair`, this
-  /// chooses them and returns true. The next round scores the pair again. Test:
-  /// test_additive_codes_get_no_pair.
+  /// Chooses the single candidates of the columns of `pair` and returns true, if together they gain
+  /// about as much as the pair. The next round then scores the pair again.
+  ///
+  /// A pair picks up what the curves of both columns have missed. It therefore beats each single
+  /// candidate even if the columns do not interact. Test: test_additive_codes_get_no_pair.
   bool choose_singles_before(const CrossCandidate& pair) {
     constexpr double kMinShareOfPair = 0.85;  // It would be 1 if the gains were exact.
     const CrossCandidates singles = list_singles_of(pair);
@@ -330,14 +377,17 @@ class CrossSearch {
     return true;
   }
 
+  /// Adds `candidate` to the result, and fits its weights so that later gains account for it.
   void choose(const CrossCandidate& candidate) {
     Cross& cross = chosen_.emplace_back();
     for (const SampledFactor* each : candidate.factors) cross.factors.push_back(each->factor);
     taken_.insert(candidate.list_axes());
-    // Bins of a code mean nothing, so the next round pairs its values too.
+
+    // These numbers are codes, whose bins mean nothing. Let the next round pair their values too.
     if (cross.factors.size() == 1 && cross.factors[0].view == FactorView::kValues) {
       axes_.push_back(candidate);
     }
+
     model_.add_cells(candidate.make_cells());
     model_.fit_last_term();
     estimator_ = {model_, sample_};
@@ -350,7 +400,7 @@ class CrossSearch {
   unsigned threads_;
   /// All factors so far, by their column, view and bins.
   std::map<std::tuple<std::size_t, FactorView, std::size_t>, SampledFactor> factors_;
-  CrossCandidates axes_;  ///< Each with the one factor by which its pairs get their first look.
+  CrossCandidates axes_;  ///< One coarse factor per axis, by which its pairs are first scored.
   // The progress.
   AdditiveModel model_;
   GainEstimator estimator_{model_, sample_};
@@ -362,22 +412,24 @@ class CrossSearch {
 double cross_validate_terms(const SearchSample& sample, const Recipe& recipe,
                             std::span<const ColumnSample> columns, Loss loss, bool has_curves) {
   constexpr std::size_t kFolds = 5;
-  constexpr double kHeldOutWeight = 0x1p-30;  // Such a row has no influence, but still a gradient.
+  // A held-out row stays in the sample, with its sample weight multiplied by this factor. It then
+  // has no influence on the fit, but its gradient still shows its residual.
+  constexpr double kHeldOutFactor = 0x1p-30;
 
   double squares = 0.0;
   SearchSample rest = sample;
   for (std::size_t fold = 0; fold < kFolds; ++fold) {
-    rest.weights = sample.weights;
+    rest.sample_weights = sample.sample_weights;
     for (std::size_t row = fold; row < sample.row_count(); row += kFolds) {
-      rest.weights[row] *= kHeldOutWeight;
+      rest.sample_weights[row] *= kHeldOutFactor;
     }
 
     const AdditiveModel model =
-        CrossSearch(rest, recipe, columns, loss, 1).fit_given_terms(has_curves);
+        CrossSearch(rest, recipe, columns, loss, /*threads=*/1).fit_given_terms(has_curves);
     for (std::size_t output = 0; output < model.output_count(); ++output) {
       for (std::size_t row = fold; row < sample.row_count(); row += kFolds) {
-        const double residual = model.derivatives(output)[row].gradient / rest.weights[row];
-        squares += sample.weights[row] * residual * residual;
+        const double residual = model.derivatives(output)[row].gradient / rest.sample_weights[row];
+        squares += sample.sample_weights[row] * residual * residual;
       }
     }
   }
@@ -393,13 +445,14 @@ std::vector<Cross> search_crosses(const SearchSample& sample, const Recipe& reci
   return CrossSearch(sample, recipe, columns, loss, threads).run();
 }
 
-// Real numbers are seldom straight, and few rows hide their bends. So the lines must pass two
-// tests. Test: test_few_rows_of_straight_effects_lose_little.
+// Real effects are seldom linear, and few rows can hide that. So curves are dropped only if the
+// table is small, shows no bends, and does clearly better with lines in a cross-validation.
+// Test: test_few_rows_of_straight_effects_lose_little.
 bool are_curves_worthwhile(const SearchSample& sample, const Recipe& recipe,
                            std::span<const ColumnSample> columns, Loss loss) {
-  // A needless curve costs about one nat in all rows together, which is then 2 % of the RMSE.
+  // A needless curve costs about one nat in total. Over 50 rows, that is 2 % of the RMSE.
   constexpr std::ptrdiff_t kRowsPerHarmlessCurve = 50;
-  // It also clamps the new values beyond the training range, which are common after fewer rows.
+  // A curve also clamps new values to the training range, which fewer rows than this cover poorly.
   constexpr std::ptrdiff_t kRowsForWholeRange = 2000;
   const auto curves = std::ranges::count_if(
       recipe.columns, [](const Column& column) { return !column.list_knots().empty(); });
@@ -407,8 +460,10 @@ bool are_curves_worthwhile(const SearchSample& sample, const Recipe& recipe,
       std::ssize(sample.labels) < std::max(kRowsForWholeRange, kRowsPerHarmlessCurve * curves);
   if (!is_small || curves == 0 || sample.labels.empty()) return true;
 
-  // Steps find about half of what a curve gains, and about one nat by chance.
-  const double gain = CrossSearch(sample, recipe, columns, loss, 1).estimate_gain_of_bends();
+  // To pay off, curves must gain one nat each. The step functions of this estimate find about half
+  // of a curve's gain, and about one nat in total by chance.
+  const double gain =
+      CrossSearch(sample, recipe, columns, loss, /*threads=*/1).estimate_gain_of_bends();
   if (gain > 1.0 + static_cast<double>(curves) / 2) return true;
 
   // A curve also tames the tail of a skewed column, which only held-out rows show.

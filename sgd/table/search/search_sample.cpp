@@ -15,6 +15,7 @@ namespace {
 
 using KeyCounts = boost::unordered_flat_map<std::uint64_t, double>;
 
+/// Counts how often each bit pattern occurs among the 64-bit `keys`.
 KeyCounts count_keys(const auto& keys) {
   KeyCounts counts;
   for (const auto key : keys) ++counts[std::bit_cast<std::uint64_t>(key)];
@@ -41,7 +42,7 @@ class RowReservoir {
   /// Returns true if further rows would be ignored.
   [[nodiscard]] bool is_done() const { return is_done_; }
 
-  /// Takes the next rows of the stream.
+  /// Takes the next rows of the stream, and keeps each training row whose hash is small enough.
   void add(const ConvertedChunk& chunk) {
     const RowBatch& rows = chunk.rows;
     std::vector<std::size_t> chosen;
@@ -50,38 +51,41 @@ class RowReservoir {
         is_done_ = true;
         break;
       }
-      const std::uint64_t key = mix64(++seen_);
-      if (held_out_.select_next(rows.row_group(row)) || key > max_key_ ||
-          std::isnan(rows.label[row]) || !std::isnormal(rows.row_weight(row))) {
-        continue;
-      }
+
+      ++seen_;
+      const std::uint64_t key = mix64(seen_);
+      const bool is_held_out = held_out_.select_next(rows.row_group(row));
+      if (is_held_out || key > max_key_) continue;
+      const bool is_trained = !std::isnan(rows.label[row]) && std::isnormal(rows.row_weight(row));
+      if (!is_trained) continue;
+
       chosen.push_back(row);
       keys_.push_back(key);
       sample_.labels.push_back(rows.label[row]);
-      sample_.weights.push_back(rows.row_weight(row));
+      sample_.sample_weights.push_back(rows.row_weight(row));
       if (!rows.group.empty()) units_.push_back(rows.group[row]);
     }
     if (chosen.empty()) return;
-    sample_.positions.resize(chunk.positions.size());
-    for (std::size_t column = 0; column < chunk.positions.size(); ++column) {
-      sample_.positions[column].resize(chunk.positions[column].size());
-      for (std::size_t i = 0; const std::vector<double>& lane : chunk.positions[column]) {
-        append_rows(lane, chosen, sample_.positions[column][i++]);
-      }
-    }
+
+    append_positions(chunk, chosen);
     if (keys_.size() > 2 * capacity_) shrink();
   }
 
-  /// Returns the sample. `may_have_frequencies` is false if the weights have another meaning.
+  /// Returns the sample. `may_have_frequencies` says that the sample weights may count
+  /// observations.
   SearchSample finish(bool may_have_frequencies) && {
     shrink();
     if (is_done_) sample_.prefix_rows = seen_;
     if (units_.empty()) examine_equal_rows(may_have_frequencies);
     order_by_unit();
+
     if (!sample_.has_frequencies) {
-      std::vector<double>& weights = sample_.weights;
-      const double total = std::accumulate(weights.begin(), weights.end(), 0.0);
-      for (double& weight : weights) weight *= static_cast<double>(weights.size()) / total;
+      // Scale the sample weights to the mean 1.
+      std::vector<double>& sample_weights = sample_.sample_weights;
+      const double total = std::accumulate(sample_weights.begin(), sample_weights.end(), 0.0);
+      for (double& sample_weight : sample_weights) {
+        sample_weight *= static_cast<double>(sample_weights.size()) / total;
+      }
     }
     return std::move(sample_);
   }
@@ -102,22 +106,40 @@ class RowReservoir {
     for (std::size_t i = 0; i < rows.size(); ++i) to[first + i] = from[rows[i]];
   }
 
+  /// Appends the values that all columns have in the given `rows` of `chunk` to the sample.
+  void append_positions(const ConvertedChunk& chunk, std::span<const std::size_t> rows) {
+    sample_.positions.resize(chunk.positions.size());
+    for (std::size_t column = 0; column < chunk.positions.size(); ++column) {
+      const auto& lanes = chunk.positions[column];
+      sample_.positions[column].resize(lanes.size());
+      for (std::size_t lane = 0; lane < lanes.size(); ++lane) {
+        append_rows(lanes[lane], rows, sample_.positions[column][lane]);
+      }
+    }
+  }
+
   /// Keeps only the `rows`, in that order.
   void select(std::span<const std::size_t> rows) {
-    const auto keep = [&](auto& values) { append_rows(std::exchange(values, {}), rows, values); };
+    const auto keep = [&](auto& values) {
+      const auto all = std::exchange(values, {});
+      append_rows(all, rows, values);
+    };
     keep(keys_);
     keep(sample_.labels);
-    keep(sample_.weights);
+    keep(sample_.sample_weights);
     if (!units_.empty()) keep(units_);
     for (auto& lanes : sample_.positions) std::ranges::for_each(lanes, keep);
   }
 
+  /// Keeps the `capacity_` rows with the smallest keys, and lowers `max_key_` accordingly.
   void shrink() {
     if (keys_.size() <= capacity_) return;
+
     std::vector<std::uint64_t> keys = keys_;
     const auto last = keys.begin() + static_cast<std::ptrdiff_t>(capacity_ - 1);
     std::ranges::nth_element(keys, last);
     max_key_ = *last;
+
     std::vector<std::size_t> rows;
     for (std::size_t row = 0; row < keys_.size(); ++row) {
       if (keys_[row] <= max_key_) rows.push_back(row);
@@ -125,7 +147,7 @@ class RowReservoir {
     select(rows);
   }
 
-  /// Returns true if the values of the columns allow over twice as many `distinct` rows.
+  /// Returns true if the values of the columns can be combined in more than 2·`distinct` ways.
   [[nodiscard]] bool has_room_for_more_than(std::size_t distinct) const {
     std::size_t combinations = 1;
     for (const auto& lanes : sample_.positions) {
@@ -135,38 +157,51 @@ class RowReservoir {
     return false;
   }
 
-  /// Decides what rows with equal inputs mean, as the solver's Census does. If their labels agree,
-  /// they are copies, which would confirm any cross. If their labels always differ, whole weights
-  /// count observations. Tests: test_noise_gets_no_term, test_a_table_of_frequencies_gets_its_pair.
+  /// Decides what rows with equal inputs mean, as the solver's Census does: they may be copies of
+  /// one observation, or the rows of a table of frequencies. Tests: test_noise_gets_no_term,
+  /// test_a_table_of_frequencies_gets_its_pair.
   void examine_equal_rows(bool may_have_frequencies) {
     std::vector<std::uint64_t> hashes(sample_.row_count());
     for (const auto& lanes : sample_.positions) {
       if (!lanes.empty()) mix_into_hashes(lanes.front(), hashes);
     }
-    const std::size_t inputs = count_keys(hashes).size();
-    if (inputs == hashes.size()) return;
+    const std::size_t distinct_inputs = count_keys(hashes).size();
+    if (distinct_inputs == hashes.size()) return;
     mix_into_hashes(sample_.labels, hashes);
-    const std::size_t distinct = count_keys(hashes).size();
-    if (10 * distinct <= 11 * inputs) {
-      // A rule also gives equal labels. Its inputs are very frequent, or fill most combinations.
+    const std::size_t distinct_rows = count_keys(hashes).size();
+
+    // If equal inputs nearly always have equal labels, the rows may be copies. Copies would confirm
+    // any cross, so they become one unit. But labels that follow an exact rule agree too. That case
+    // shows in inputs that repeat very often, or that fill most possible combinations.
+    const bool do_labels_agree = 10 * distinct_rows <= 11 * distinct_inputs;
+    if (do_labels_agree) {
       constexpr std::size_t kMaxCopies = 12;
-      if (hashes.size() <= kMaxCopies * inputs && has_room_for_more_than(inputs)) {
-        units_ = std::move(hashes);
-      }
+      const bool are_copies =
+          hashes.size() <= kMaxCopies * distinct_inputs && has_room_for_more_than(distinct_inputs);
+      if (are_copies) units_ = std::move(hashes);
       return;
     }
-    const auto is_count = [](double weight) { return weight == std::floor(weight); };
-    sample_.has_frequencies = may_have_frequencies && distinct == hashes.size() &&
-                              std::ranges::all_of(sample_.weights, is_count);
+
+    // A table of frequencies has one row per input and label, with a count as its sample weight.
+    const auto is_count = [](double number) { return number == std::floor(number); };
+    sample_.has_frequencies = may_have_frequencies && distinct_rows == hashes.size() &&
+                              std::ranges::all_of(sample_.sample_weights, is_count);
   }
 
+  /// Puts the rows that are units of their own first, followed by the rows of each larger unit.
+  /// Sets SearchSample::unit_starts.
   void order_by_unit() {
     const KeyCounts sizes = count_keys(units_);
     std::vector<std::size_t> rows;
-    std::vector<std::pair<std::uint64_t, std::size_t>> members;
+    std::vector<std::pair<std::uint64_t, std::size_t>> members;  // (unit, row)
     for (std::size_t row = 0; row < units_.size(); ++row) {
-      sizes.at(units_[row]) == 1 ? rows.push_back(row) : members.push_back({units_[row], row});
+      if (sizes.at(units_[row]) == 1) {
+        rows.push_back(row);
+      } else {
+        members.push_back({units_[row], row});
+      }
     }
+
     std::ranges::sort(members);
     for (std::size_t i = 0; i < members.size(); ++i) {
       if (i == 0 || members[i].first != members[i - 1].first) {
@@ -175,6 +210,7 @@ class RowReservoir {
       rows.push_back(members[i].second);
     }
     sample_.unit_starts.push_back(sample_.row_count());
+
     if (!members.empty()) select(rows);
   }
 
@@ -191,6 +227,7 @@ class RowReservoir {
   std::vector<std::uint64_t> units_;  ///< Empty if each row is a unit.
 };
 
+/// Converts the chunks of `sample` in parallel, and adds them to `reservoir` in input order.
 Result<void> add_sampled_chunks(const TableSample& sample, const RowConverter& converter,
                                 unsigned threads, RowReservoir& reservoir) {
   const auto add = [&](std::size_t index, std::size_t, OrderedTicket& ticket) {
@@ -202,6 +239,8 @@ Result<void> add_sampled_chunks(const TableSample& sample, const RowConverter& c
   return parallel_for_ranges_ordered(sample.chunks.size(), 1, threads, add);
 }
 
+/// Reads `input` from its start until `reservoir` has seen enough rows. The chunks are converted in
+/// parallel, and added in input order.
 Result<void> add_leading_chunks(const SearchInput& input, const RowConverter& converter,
                                 unsigned threads, RowReservoir& reservoir) {
   const auto consume = [&](const TableReader::ChunkStream& next, const TextSegment& origin) {
@@ -212,15 +251,19 @@ Result<void> add_leading_chunks(const SearchInput& input, const RowConverter& co
       if (ticket.wait()) reservoir.add(*converted);
       return {};
     };
-    return parallel_for_ordered(
-        threads, [&] { return reservoir.is_done() ? std::nullopt : next(); }, add);
+    const auto next_if_needed = [&] { return reservoir.is_done() ? std::nullopt : next(); };
+    return parallel_for_ordered(threads, next_if_needed, add);
   };
+
   const std::set<std::string> columns = converter.list_needed_columns();
-  Result<void> done;
-  for (std::size_t i = 0; done && i < input.segments && !reservoir.is_done(); ++i) {
-    done = input.reader.read(i, {converter.recipe(), &columns, {threads}}, consume);
+  for (std::size_t segment = 0; segment < input.segments; ++segment) {
+    if (reservoir.is_done()) break;
+    const Result<void> done = input.reader.read(
+        segment, {.recipe = converter.recipe(), .columns = &columns, .options = {threads}},
+        consume);
+    if (!done) return done;
   }
-  return done;
+  return {};
 }
 
 }  // namespace
@@ -228,17 +271,20 @@ Result<void> add_leading_chunks(const SearchInput& input, const RowConverter& co
 Result<SearchSample> draw_search_sample(const SearchInput& input, Recipe recipe,
                                         ConversionOptions options,
                                         const std::optional<Holdout>& holdout, unsigned threads) {
-  // Texts and curves would only take time.
+  // The search needs no features of texts or curves. Fitting to an empty sample removes the knots.
   for (Column& column : recipe.columns) {
     if (column.find_hashed_role() == FeatureRole::kWord) column.reading = IgnoredColumn();
     if (column.traits().is_quantity) column.fit({}, recipe.document_count);
   }
   options.lists_positions = true;
   const RowConverter converter(recipe, options);
+
+  // Without groups, the holdout selects rows by their numbers, which a sample with gaps lacks.
   RowReservoir reservoir(recipe.columns.size(), holdout);
   const TableSample& sample = input.sample;
   const bool needs_row_numbers = holdout && !recipe.has_column(&ColumnTraits::is_group);
-  const Result<void> done = sample.is_complete || (sample.is_spread && !needs_row_numbers)
+  const bool can_use_sample = sample.is_complete || (sample.is_spread && !needs_row_numbers);
+  const Result<void> done = can_use_sample
                                 ? add_sampled_chunks(sample, converter, threads, reservoir)
                                 : add_leading_chunks(input, converter, threads, reservoir);
   if (!done) return std::unexpected(done.error());

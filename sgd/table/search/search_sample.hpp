@@ -16,8 +16,8 @@ namespace hogwild::sgd {
 /// The rows that are units of their own come first, and the rows of each other unit are adjacent.
 struct SearchSample {
   std::vector<double> labels{};
-  std::vector<double> weights{};  ///< Positive, with the mean 1 unless they are frequencies.
-  bool has_frequencies = false;   ///< True if each row stands for as many units as its weight.
+  std::vector<double> sample_weights{};  ///< Positive; the mean is 1 unless `has_frequencies`.
+  bool has_frequencies = false;          ///< True if a sample weight counts the units in its row.
   /// For each column of the recipe, its lanes of CrossValue::position. Some columns have none.
   std::vector<std::vector<std::vector<double>>> positions{};
   /// The first row of each unit that has several, and then the number of all rows.
@@ -28,7 +28,7 @@ struct SearchSample {
   [[nodiscard]] std::size_t row_count() const { return labels.size(); }
   /// Returns how many equal observations `row` stands for.
   [[nodiscard]] double count_observations(std::size_t row) const {
-    return has_frequencies ? weights[row] : 1.0;
+    return has_frequencies ? sample_weights[row] : 1.0;
   }
 };
 
@@ -40,11 +40,11 @@ struct SearchInput {
 };
 
 /// Draws up to 50,000 random rows, converted by `recipe` and `options`. It leaves out the rows that
-/// `holdout` selects, and those without a label or a weight.
+/// `holdout` selects, and those without a label or with the sample weight 0.
 ///
-/// The rows come from the sample of the input. But only its number tells if a row is held out, and
-/// a sample with gaps has no numbers. Then they come from the first few million rows, as they do if
-/// the sample is not spread. The result depends neither on the threads nor on the segments.
+/// The rows normally come from the sample of the input. They come from its first few million rows
+/// instead if the sample is not spread over the files, or if it has gaps and `holdout` needs the
+/// row numbers. The result depends neither on the threads nor on the segments.
 /// Errors: those of TableReader::read() and RowConverter::convert().
 [[nodiscard]] Result<SearchSample> draw_search_sample(const SearchInput& input, Recipe recipe,
                                                       ConversionOptions options,
