@@ -16,8 +16,8 @@ namespace {
 
 using SampledValues = std::span<const SampledValue>;
 
-/// Calls `try_value(value)`, which returns true for a valid one, on each of `values`. Gives up if
-/// hardly any are valid. Returns their number, and sets `first_invalid` if it is not null.
+/// Returns the number of `values` for which `try_value(value)` returns true. Stops early if hardly
+/// any are valid. Stores the first invalid value in `first_invalid`, unless that is null.
 double count_valid(SampledValues values, Example* first_invalid, const auto& try_value) {
   constexpr std::size_t kMinInvalidToGiveUp = 200;
   std::size_t valid = 0;
@@ -27,10 +27,13 @@ double count_valid(SampledValues values, Example* first_invalid, const auto& try
       ++valid;
       continue;
     }
-    if (invalid++ == 0 && first_invalid != nullptr) {
+
+    if (invalid == 0 && first_invalid != nullptr) {
       *first_invalid = {std::string(value.text), value.line};
     }
-    if (invalid > kMinInvalidToGiveUp + 10 * valid) break;
+    ++invalid;
+    const bool is_hopeless = invalid > kMinInvalidToGiveUp + 10 * valid;
+    if (is_hopeless) break;
   }
   return static_cast<double>(valid);
 }
@@ -47,7 +50,8 @@ std::chrono::year_month_day to_calendar_date(double days) {
   return std::chrono::sys_days(std::chrono::days(std::lround(std::floor(days))));
 }
 
-/// Returns the unit of the first number. After plain numbers, "12o" is a typo and not a unit.
+/// Returns the unit of the first number among the leading `values`, or "". A plain number or a date
+/// ends the search, because after plain numbers, "12o" is a typo and not a number with a unit.
 std::string detect_unit(SampledValues values) {
   constexpr std::size_t kMaxTried = 10;
   for (const SampledValue& value : values.first(std::min(kMaxTried, values.size()))) {
@@ -73,6 +77,17 @@ bool is_plain(std::string_view text) {
   return std::ranges::all_of(text, is_plain_byte) || parse_boolean(text);
 }
 
+/// Returns the length of `values` if all consist of equally many digits, and otherwise 0.
+std::size_t find_common_code_length(SampledValues values) {
+  const std::size_t length = values.front().text.size();
+  const auto is_code = [length](const SampledValue& value) {
+    return value.text.size() == length && std::ranges::all_of(value.text, is_digit);
+  };
+  return std::ranges::all_of(values, is_code) ? length : 0;
+}
+
+/// Parses `values` as numbers and as durations, and describes the result.
+/// REQUIRES: there is a value, and none is missing.
 NumberProfile profile_numbers(SampledValues values) {
   NumberProfile numbers;
   const NumericColumn reading{.unit = detect_unit(values)};
@@ -80,9 +95,12 @@ NumberProfile profile_numbers(SampledValues values) {
   numbers.valid = count_valid(values, &numbers.first_invalid, [&](const SampledValue& value) {
     const auto number = reading.parse(value.text, value.decimal_separator);
     if (!number) return false;
+
     numbers.plain += is_plain(value.text) ? 1 : 0;
     numbers.are_integers &= *number == std::floor(*number);
     numbers.has_leading_zero |= has_leading_zero(value.text);
+
+    // Track whether the column counts up, as row numbers do.
     numbers.is_ascending &= !last || *number > *last;
     numbers.steps += last ? 1U : 0U;
     numbers.unit_steps += last == *number - 1 ? 1U : 0U;
@@ -90,21 +108,22 @@ NumberProfile profile_numbers(SampledValues values) {
     last = number;
     return true;
   });
+
+  // Keep the range only for possible row numbers, and the unit only if most values parse with it.
   const auto count = static_cast<double>(values.size());
   if (!numbers.is_ascending || !numbers.are_integers) numbers.range = kEmptyRange;
   if (2 * numbers.valid > count) numbers.unit = reading.unit;
+
   if (numbers.plain < count) {
-    numbers.durations = count_valid(
-        values, nullptr, [](const SampledValue& value) { return parse_seconds(value.text); });
+    numbers.durations =
+        count_valid(values, /*first_invalid=*/nullptr,
+                    [](const SampledValue& value) { return parse_seconds(value.text); });
   }
-  const std::size_t length = values.front().text.size();
-  const auto is_code = [length](const SampledValue& value) {
-    return value.text.size() == length && std::ranges::all_of(value.text, is_digit);
-  };
-  numbers.code_length = std::ranges::all_of(values, is_code) ? length : 0;
+  numbers.code_length = find_common_code_length(values);
   return numbers;
 }
 
+/// Merges `other` into `zone`. Two different zones give ""; see DateProfile::zone.
 void merge_zones(const std::optional<std::string>& other, std::optional<std::string>& zone) {
   if (other) zone = !zone || zone == other ? *other : "";
 }
@@ -117,20 +136,25 @@ bool starts_with_long_year(std::string_view text) {
 /// Returns the year of the date `text`, from 0 to 99, if it is written with two digits.
 std::optional<unsigned> find_short_year(std::string_view text, DateOrder order) {
   if (starts_with_long_year(text)) return std::nullopt;
+  // The year has two digits if the result depends on the assumed century.
   const auto days = parse_date(text, order, 2000);
   if (!days || days == parse_date(text, order, 1900)) return std::nullopt;
   return static_cast<unsigned>(static_cast<int>(to_calendar_date(*days).year()) % 100);
 }
 
+/// Parses `values` as dates with the given `order` of day, month and year, and describes the
+/// result.
 DateProfile profile_dates(SampledValues values, DateOrder order) {
   DateProfile dates;
   dates.valid = count_valid(values, &dates.first_invalid, [&](const SampledValue& value) {
     const auto time = parse_time(value.text, order);
     if (!time) return false;
+
     const double days = time->to_days(0);
     dates.dated += time->has_date ? 1 : 0;
     dates.zoned += time->offset_seconds ? 1 : 0;
     if (time->offset_seconds && dates.zone != "") merge_zones(time->format_zone(), dates.zone);
+
     dates.range.merge({days, days});
     dates.are_firsts = dates.are_firsts && to_calendar_date(days).day() == std::chrono::day(1);
     if (const auto year = find_short_year(value.text, order)) {
@@ -142,26 +166,34 @@ DateProfile profile_dates(SampledValues values, DateOrder order) {
   return dates;
 }
 
-void add_date_profiles(SampledValues values, std::optional<DateOrder> further,
+/// Tries `values` as dates in each order, and stores the results in `profile`. kMonthFirst is tried
+/// only if it is the `declared_order`, because inference uses kBySeparator in its place.
+void add_date_profiles(SampledValues values, std::optional<DateOrder> declared_order,
                        ColumnProfile& profile) {
   using enum DateOrder;
   if (std::ranges::all_of(values, starts_with_long_year, &SampledValue::text)) {
-    return profile.dates.fill(profile_dates(values, kBySeparator));
+    profile.dates.fill(profile_dates(values, kBySeparator));  // All orders give the same dates.
+    return;
   }
+
   for (const DateOrder order : {kMonthFirst, kDayFirst, kYearFirst, kBySeparator}) {
-    if (order != kMonthFirst || further == order) {
+    if (order != kMonthFirst || declared_order == order) {
       profile.dates[static_cast<std::size_t>(order)] = profile_dates(values, order);
     }
   }
   if (profile.date(kBySeparator).valid + profile.date(kDayFirst).valid == 0) return;
+
+  // Look for a date such as 3/4/2026, whose meaning depends on the order.
   const auto ambiguous = std::ranges::find_if(values, [](const SampledValue& value) {
     return parse_date(value.text, kBySeparator) != parse_date(value.text, kDayFirst);
   });
   profile.do_orders_differ = ambiguous != values.end();
   if (profile.do_orders_differ) keep_first(*ambiguous, profile.first_ambiguous_date);
+
+  // Countries that write 21.8.2026, or a decimal comma, put the day first.
   const SampledValue& first = values.front();
   if (first.decimal_separator == ',' || first.text.substr(0, 3).contains('.')) {
-    profile.dotted = profile.weight;
+    profile.dotted = profile.filled_rows;
   }
 }
 
@@ -172,13 +204,17 @@ void add_word_profile(SampledValues values, const std::vector<std::uint64_t>& ha
   for (const SampledValue& value : values) {
     words.spaces += static_cast<std::uint64_t>(std::ranges::count(value.text, ' '));
   }
-  // The terms decide only about short values that are not numbers. Otherwise their count will do.
-  if (profile.has_long_values() || profile.numbers.plain == profile.weight) {
+
+  // Long values and numbers are recognized without looking at their words. So skip tokenizing, and
+  // estimate: terms = distinct values × words per value.
+  if (profile.has_long_values() || profile.numbers.plain == profile.filled_rows) {
     words.terms =
         profile.distinct.count_in_parts * (words.spaces + profile.values) / profile.values;
     words.distinct_terms.count_in_parts = words.terms;
     return;
   }
+
+  // Hash the words of each distinct value.
   Tokenizer tokenizer(1);
   std::unordered_set<std::uint64_t> seen;
   std::vector<std::uint64_t> terms;
@@ -191,23 +227,30 @@ void add_word_profile(SampledValues values, const std::vector<std::uint64_t>& ha
   words.distinct_terms = DistinctValues::from_hashes(terms);
 }
 
+/// Adds `other`, the profile of another part of the column, to `numbers`.
 void merge_numbers(const NumberProfile& other, NumberProfile& numbers) {
+  // If the parts have different units, the part with more valid numbers sets the unit. Of the other
+  // part, only the plain numbers remain valid.
   if (numbers.unit.empty() || other.unit.empty() || numbers.unit == other.unit) {
     numbers.valid += other.valid;
     if (numbers.unit.empty()) numbers.unit = other.unit;
-  } else if (other.valid > numbers.valid) {  // The numbers in the rarer unit are invalid.
+  } else if (other.valid > numbers.valid) {
     numbers.valid = other.valid + numbers.plain;
     numbers.unit = other.unit;
   } else {
     numbers.valid += other.plain;
   }
+
   numbers.plain += other.plain;
   numbers.durations += other.durations;
   numbers.are_integers &= other.are_integers;
   numbers.has_leading_zero |= other.has_leading_zero;
+
+  // Two different lengths give 0, which means that the values are not codes.
   if (other.code_length && numbers.code_length != other.code_length) {
     numbers.code_length = numbers.code_length ? 0 : other.code_length;
   }
+
   numbers.is_ascending &= other.is_ascending;
   numbers.steps += other.steps;
   numbers.unit_steps += other.unit_steps;
@@ -220,11 +263,13 @@ void merge_dates(const DateProfile& other, DateProfile& dates) {
   dates.dated += other.dated;
   dates.zoned += other.zoned;
   merge_zones(other.zone, dates.zone);
+
   dates.range.merge(other.range);
   dates.are_firsts &= other.are_firsts;
   for (std::size_t i = 0; i < dates.short_years.size(); ++i) {
     dates.short_years[i] |= other.short_years[i];
   }
+
   keep_first(other.first_invalid, dates.first_invalid);
   keep_first(other.first_short_year, dates.first_short_year);
 }
@@ -276,12 +321,15 @@ ColumnProfile ColumnProfile::from_values(std::span<const SampledValue> all, doub
     }
   }
   if (values.empty()) return profile;
+
   profile.values = values.size();
-  profile.weight = static_cast<double>(values.size());
+  profile.filled_rows = static_cast<double>(values.size());
   keep_first(values.front(), profile.first);
   profile.distinct = DistinctValues::from_hashes(hashes);
+
+  // Try the values as numbers, as dates unless all are plain numbers, and as words.
   profile.numbers = profile_numbers(values);
-  if (profile.numbers.plain < profile.weight) add_date_profiles(values, order, profile);
+  if (profile.numbers.plain < profile.filled_rows) add_date_profiles(values, order, profile);
   add_word_profile(values, hashes, profile);
   return profile;
 }
@@ -292,25 +340,29 @@ void ColumnProfile::merge(const ColumnProfile& other) {
     types[i].values += other.types[i].values;
     if (types[i].file.empty()) types[i].file = other.types[i].file;
   }
+
   rows += other.rows;
-  weight += other.weight;
+  filled_rows += other.filled_rows;
   values += other.values;
   missing.merge(other.missing);
   distinct.merge(other.distinct);
+
   merge_numbers(other.numbers, numbers);
   for (std::size_t i = 0; i < dates.size(); ++i) merge_dates(other.dates[i], dates[i]);
   do_orders_differ |= other.do_orders_differ;
   dotted += other.dotted;
+
   words.spaces += other.words.spaces;
   words.terms += other.words.terms;
   words.distinct_terms.merge(other.words.distinct_terms);
+
   keep_first(other.first, first);
   keep_first(other.first_ambiguous_date, first_ambiguous_date);
 }
 
 void ColumnProfile::scale(double factor) {
   for (double* amount :
-       {&rows, &weight, &dotted, &numbers.valid, &numbers.plain, &numbers.durations}) {
+       {&rows, &filled_rows, &dotted, &numbers.valid, &numbers.plain, &numbers.durations}) {
     *amount *= factor;
   }
   for (DateProfile& each : dates) {
@@ -334,11 +386,13 @@ void code(Codec& codec, ColumnProfile& profile) {
     codec.flags(type.is_present);
     codec.counter(type.values);
   }
-  code_amounts(codec, profile.rows, profile.weight, profile.dotted);
+  code_amounts(codec, profile.rows, profile.filled_rows, profile.dotted);
   codec.counter(profile.values, profile.words.spaces, profile.words.terms);
+
   std::vector<std::string> spellings(profile.missing.texts.begin(), profile.missing.texts.end());
   codec.strings(spellings, MissingSpellings::kMaxCount, MissingSpellings::kMaxBytes);
   if (codec.is_reading()) profile.missing.texts.insert(spellings.begin(), spellings.end());
+
   code(codec, profile.distinct);
   code_numbers(codec, profile.numbers);
   for (DateProfile& dates : profile.dates) code_dates(codec, dates);

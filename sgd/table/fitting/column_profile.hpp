@@ -17,7 +17,7 @@ namespace hogwild::sgd {
 /// One sampled field of a column.
 struct SampledValue {
   std::string_view text{};
-  char decimal_separator = '.';  ///< The one of the value's file.
+  char decimal_separator = '.';  ///< The separator of the value's file.
   std::uint64_t line = 0;        ///< 0 if the line is unknown.
 };
 
@@ -27,10 +27,11 @@ struct Example {
   std::uint64_t line = 0;
 };
 
-/// How the values of a column read as numbers. The amounts are in ColumnProfile::weight.
+/// Describes how the values of a column parse as numbers. The counts of type double are numbers of
+/// rows, and are scaled like ColumnProfile::filled_rows.
 struct NumberProfile {
   double valid = 0.0;      ///< Numbers in any format, with or without `unit`, and booleans.
-  double plain = 0.0;      ///< Those that a program would print, and so may be codes in a string.
+  double plain = 0.0;      ///< The valid values without grouping, a currency or a unit.
   double durations = 0.0;  ///< Values that parse_seconds() accepts.
   std::string unit{};      ///< The unit of the first number, if most values have it.
   bool are_integers = true;
@@ -72,10 +73,11 @@ struct TypeCounts {
   std::string file{};        ///< The first file with such values. It never leaves its node.
 };
 
-/// The evidence from which fit_column() decides how to read one column.
+/// The statistics from which fit_column() decides how to read one column.
 ///
-/// A profile holds only counts, extremes and hashes, and decides nothing. So the profiles of the
-/// parts of a table merge to that of the whole table, however the rows were divided.
+/// A profile holds only counts, extremes and hashes, and decides nothing. Merging the profiles of
+/// the *parts* of a table, such as its shards, thus gives the profile of the whole table, however
+/// the rows were divided.
 struct ColumnProfile {
   /// With fewer values, patterns such as "no value repeats" arise by chance.
   static constexpr std::uint64_t kMinValuesForPatterns = 20;
@@ -84,14 +86,14 @@ struct ColumnProfile {
 
   std::array<TypeCounts, kWriterTypes> types{};
   double rows = 0.0;         ///< The rows that the profile stands for.
-  double weight = 0.0;       ///< Those of them that have a value.
+  double filled_rows = 0.0;  ///< The number of these rows that have a value.
   std::uint64_t values = 0;  ///< The sampled values that are not missing.
   MissingSpellings missing{};
   DistinctValues distinct{};
   NumberProfile numbers{};
-  std::array<DateProfile, 4> dates{};  ///< By DateOrder. That of kMonthFirst must be asked for.
+  std::array<DateProfile, 4> dates{};  ///< By DateOrder. kMonthFirst is tried only on request.
   bool do_orders_differ = false;       ///< True if some value is another date with the day first.
-  double dotted = 0.0;  ///< The weight of parts whose dots or decimal comma suggest the day first.
+  double dotted = 0.0;  ///< The rows of parts whose dots or decimal comma suggest the day first.
   WordProfile words{};
   Example first{};
   Example first_ambiguous_date{};

@@ -18,6 +18,7 @@ std::uint64_t sum_parts(const DistinctValues& values) {
 }  // namespace
 
 DistinctValues DistinctValues::from_hashes(const std::vector<std::uint64_t>& hashes) {
+  // Count the occurrences of each hash, in a table with linear probing.
   std::vector<Entry> table(std::bit_ceil(2 * hashes.size() + 1));
   const std::size_t mask = table.size() - 1;
   for (const std::uint64_t hash : hashes) {
@@ -25,10 +26,12 @@ DistinctValues DistinctValues::from_hashes(const std::vector<std::uint64_t>& has
     while (table[at].count > 0 && table[at].hash != hash) at = (at + 1) & mask;
     table[at] = {hash, table[at].count + 1};
   }
+
+  // Keep the smallest hashes.
   std::erase_if(table, [](const Entry& entry) { return entry.count == 0; });
   const auto last = table.begin() + static_cast<std::ptrdiff_t>(std::min(table.size(), kMaxHashes));
   std::ranges::partial_sort(table, last, {}, &Entry::hash);
-  return {table.size(), {table.begin(), last}};
+  return {.count_in_parts = table.size(), .smallest = {table.begin(), last}};
 }
 
 void DistinctValues::merge(const DistinctValues& other) {
@@ -36,6 +39,8 @@ void DistinctValues::merge(const DistinctValues& other) {
   std::vector<Entry> both;
   std::ranges::merge(smallest, other.smallest, std::back_inserter(both), {}, &Entry::hash,
                      &Entry::hash);
+
+  // Combine the entries with equal hashes, and keep the first kMaxHashes.
   smallest.clear();
   for (const Entry& entry : both) {
     if (!smallest.empty() && smallest.back().hash == entry.hash) {

@@ -19,28 +19,32 @@ constexpr double kMinRowsPerCategory = 5;
 /// A smaller table says too little about a column to question its type.
 constexpr std::uint64_t kMinValuesForAdvice = 100;
 
-/// Returns the first of the 100 years that the two-digit years of `dates` most likely stand for.
-/// They are taken to lie as close together as possible, with equal room for earlier and later ones.
+/// Returns the first year of the 100-year window in which to read the two-digit years of `dates`.
+/// For example, the years 98 to 04 are taken as 1998 to 2004, and get the window from 1951.
 unsigned infer_first_year(const DateProfile& dates) {
-  constexpr int kEarliestMiddle = 1945;  // Tables reach further into the past than into the future.
-  constexpr int kFirstTried = 1930;      // It wins if all years occur.
   std::vector<int> years;
   for (unsigned year = 0; year < 100; ++year) {
-    if ((dates.short_years[year / 64] >> year % 64 & 1U) != 0) {
-      years.push_back(static_cast<int>(year));
-    }
+    const bool occurs = (dates.short_years[year / 64] >> year % 64 & 1U) != 0;
+    if (occurs) years.push_back(static_cast<int>(year));
   }
   if (years.empty()) return kDefaultFirstYear;
+
+  // Try each window, and find the one in which the years lie closest together.
+  constexpr int kFirstTried = 1930;  // This window wins if all 100 years occur.
   std::ranges::minmax_result<int> best{0, 100};
   for (int first = kFirstTried; first < kFirstTried + 100; ++first) {
     const auto expand = [first](int year) { return first + (year + 100 - first % 100) % 100; };
     const auto range = std::ranges::minmax(years | std::views::transform(expand));
     if (range.max - range.min < best.max - best.min) best = range;
   }
+
+  // Centre the window on these years, in the century that puts its middle between 1945 and 2044.
+  constexpr int kEarliestMiddle = 1945;  // Tables reach further into the past than into the future.
   const int middle = (best.min + best.max + 1) / 2;
   return static_cast<unsigned>(kEarliestMiddle + (middle + 100 - kEarliestMiddle) % 100 - 50);
 }
 
+/// Returns the number of days between the earliest and the latest of `dates`.
 double measure_extent(const DateProfile& dates) {
   return dates.valid > 0.0 ? dates.range.max - dates.range.min : 0.0;
 }
@@ -57,26 +61,33 @@ bool is_year_first(const DateProfile& year_first, const DateProfile& year_last) 
   if (9 * year_first.valid > 10 * year_last.valid) return true;
   if (year_first.valid < year_last.valid || is_monthly(year_last)) return false;
   if (is_monthly(year_first)) return true;
+
   // The days of a month, mistaken for years, run from 2001 to 2028 or further.
   constexpr double kSuspectExtentDays = 27 * 365.0;
   return measure_extent(year_last) > std::max(kSuspectExtentDays, measure_extent(year_first));
 }
 
-/// Returns a date column with the order that fits `profile` best.
-DateColumn choose_date_order(const ColumnProfile& profile) {
+/// Returns true if dates such as 3/4/2026 more likely start with the day than with the month.
+bool is_day_before_month(const ColumnProfile& profile) {
   const DateProfile& month_first = profile.date(DateOrder::kBySeparator);
   const DateProfile& day_first = profile.date(DateOrder::kDayFirst);
-  const bool is_tie = day_first.valid == month_first.valid;
+  if (day_first.valid != month_first.valid) return day_first.valid > month_first.valid;
+
   // A field that is always 1 is the day. Otherwise dots, or a decimal comma, select day/month.
-  const bool is_day_first = !is_tie ? day_first.valid > month_first.valid
-                            : is_monthly(day_first) != is_monthly(month_first)
-                                ? is_monthly(day_first)
-                                : 2 * profile.dotted > profile.weight;
-  if (is_year_first(profile.date(DateOrder::kYearFirst), is_day_first ? day_first : month_first)) {
-    return {.order = DateOrder::kYearFirst};
+  if (is_monthly(day_first) != is_monthly(month_first)) return is_monthly(day_first);
+  return 2 * profile.dotted > profile.filled_rows;
+}
+
+/// Returns a date column with the order that fits `profile` best.
+DateColumn choose_date_order(const ColumnProfile& profile) {
+  using enum DateOrder;
+  const DateOrder year_last = is_day_before_month(profile) ? kDayFirst : kBySeparator;
+  if (is_year_first(profile.date(kYearFirst), profile.date(year_last))) {
+    return {.order = kYearFirst};
   }
-  return {.order = is_day_first ? DateOrder::kDayFirst : DateOrder::kBySeparator,
-          .is_order_guessed = is_tie && profile.do_orders_differ};
+
+  const bool is_tie = profile.date(kDayFirst).valid == profile.date(kBySeparator).valid;
+  return {.order = year_last, .is_order_guessed = is_tie && profile.do_orders_differ};
 }
 
 /// Returns true if the last word of `name` is "id", as in user_id, userId or "User ID".
@@ -99,22 +110,23 @@ class ColumnFitter {
   ColumnFitter(std::string name, const ColumnProfile& profile)
       : name_(std::move(name)), profile_(profile) {}
 
+  /// Returns a column of the kind that the user has `declared`. Only its format is inferred.
   [[nodiscard]] FittedColumn follow(const DeclaredColumn& declared) const {
-    FittedColumn fitted = declared.kind == ColumnKind::kDate ? fit_dates(declared)
-                          : declared.kind == ColumnKind::kNumeric
-                              ? fit_numbers()
-                              : finish(make_reading(declared.kind));
-    return make_lenient(std::move(fitted));
+    if (declared.kind == ColumnKind::kDate) return make_lenient(fit_dates(declared));
+    if (declared.kind == ColumnKind::kNumeric) return make_lenient(fit_numbers());
+    return make_lenient(make_result(make_reading(declared.kind)));
   }
 
-  /// Returns a message if two of the writer's types have values that cannot be one column.
+  /// Returns a message if typed files disagree on the column, as with numbers in one file and
+  /// strings in another.
   [[nodiscard]] std::optional<std::string> find_disagreement() const {
     std::optional<WriterType> first;
-    for (std::size_t i = 1; i < kWriterTypes; ++i) {
+    for (std::size_t i = 1; i < kWriterTypes; ++i) {  // Skips WriterType::kUnknown.
       const auto type = static_cast<WriterType>(i);
       if (!has_values(type)) continue;
       if (!first) first = type;
       if (describe_meaning(type) == describe_meaning(*first)) continue;
+
       const auto place = [this](WriterType each) {
         const std::string& file = profile_.type(each).file;
         return fmt::format("{} in {}", describe_meaning(each),
@@ -122,35 +134,20 @@ class ColumnFitter {
       };
       return fmt::format(
           R"(column "{}" has {}, but {}; write it with one type, or set its kind with {})", name_,
-          place(*first), place(type), option("KIND"));
+          place(*first), place(type), format_option("KIND"));
     }
     return std::nullopt;
   }
 
+  /// Infers the kind of the column, by the rules that the comment of fit_column() lists.
   [[nodiscard]] FittedColumn infer() const {
     if (auto typed = follow_writer()) return std::move(*typed);
     if (has_durations()) return fit_numbers();
-    if (profile_.values == 0) return finish(IgnoredColumn{.is_empty = true});
-    if (has_codes()) {
-      return with_hashes(are_all_distinct()
-                             ? ignore_as_ids("categorical")
-                             : finish(CategoricalColumn(), "has codes with leading zeros; " +
-                                                               option("numeric") +
-                                                               " reads them as numbers"));
-    }
+    if (profile_.values == 0) return make_result(IgnoredColumn{.is_empty = true});
+    if (has_codes()) return with_hashes(infer_codes());
     if (is_mostly_valid(numbers_.valid)) return infer_numbers();
     if (is_mostly_valid(dates_.valid)) return with_hashes(fit_dates({}));
-    std::string note = describe_near_miss();
-    if (is_text()) {
-      FittedColumn text = finish(TextColumn(), note);
-      text.needs_hashes = profile_.distinct.is_complete();
-      return text;
-    }
-    if (are_all_distinct()) {
-      return with_hashes(note.empty() ? ignore_as_ids("categorical")
-                                      : finish(ignore_until_values_repeat(), note));
-    }
-    return with_hashes(finish(CategoricalColumn(), note.empty() ? describe_rare_values() : note));
+    return infer_strings();
   }
 
  private:
@@ -158,6 +155,7 @@ class ColumnFitter {
 
   [[nodiscard]] bool has_values(WriterType type) const { return profile_.type(type).values > 0; }
 
+  /// Returns what the values of `type` are, for a message. Types with equal results are compatible.
   [[nodiscard]] std::string_view describe_meaning(WriterType type) const {
     switch (type) {
       case WriterType::kNumberOrId:
@@ -168,6 +166,7 @@ class ColumnFitter {
       case WriterType::kTime:
         return "times";
       case WriterType::kString:
+        // One file may store dates as strings, and another as times.
         if (has_values(WriterType::kTime) && is_mostly_valid(dates_.valid)) return "times";
         [[fallthrough]];
       case WriterType::kCategory:
@@ -177,31 +176,47 @@ class ColumnFitter {
     return "strings or categories";
   }
 
-  /// Returns the column that the types of the writer imply, unless the values must decide.
+  /// Returns the column that follows from its type in a typed input, such as Parquet or a
+  /// DataFrame. Returns nullopt if the kind must be inferred from the values.
   [[nodiscard]] std::optional<FittedColumn> follow_writer() const {
-    // Only values vote, because writers give any type to a column without them.
-    const bool has_votes = std::ranges::any_of(profile_.types, &TypeCounts::values);
-    const auto is = [&](WriterType type) {
-      return has_votes ? has_values(type) : profile_.values == 0 && profile_.type(type).is_present;
+    // Writers give an arbitrary type to an empty column. So the type of a file without values
+    // counts only if no file has any.
+    const bool has_typed_values = std::ranges::any_of(profile_.types, &TypeCounts::values);
+    const auto has_type = [&](WriterType type) {
+      return has_typed_values ? has_values(type)
+                              : profile_.values == 0 && profile_.type(type).is_present;
     };
-    if (is(WriterType::kTime)) return make_lenient(fit_dates({}));
-    if (is(WriterType::kDuration)) return make_lenient(finish(NumericColumn{.is_duration = true}));
-    if (is(WriterType::kNumber)) {
-      return make_lenient(finish(NumericColumn(), describe_numeric_id()));
+
+    if (has_type(WriterType::kTime)) return make_lenient(fit_dates({}));
+    if (has_type(WriterType::kDuration)) {
+      return make_lenient(make_result(NumericColumn{.is_duration = true}));
     }
-    if (is(WriterType::kNumberOrId) && profile_.values == 0) return finish(NumericColumn());
-    if (is(WriterType::kCategory)) return finish(CategoricalColumn());
-    // Strings such as zip codes must not become numbers.
-    if (!is(WriterType::kString) || 2 * numbers_.plain < profile_.weight) return std::nullopt;
-    const bool do_repeat = profile_.values < kMinValuesForAdvice || 2 * distinct_ <= values_;
-    return finish(CategoricalColumn(),
-                  do_repeat ? ""
-                            : fmt::format("has strings{}, which are read as categories, but rarely "
-                                          "repeat; if they are numbers, convert the column to a "
-                                          "numeric type",
-                                          format_such_as(profile_.first)));
+    if (has_type(WriterType::kNumber)) {
+      return make_lenient(make_result(NumericColumn(), describe_numeric_id()));
+    }
+    if (has_type(WriterType::kNumberOrId) && profile_.values == 0) {
+      return make_result(NumericColumn());
+    }
+    if (has_type(WriterType::kCategory)) return make_result(CategoricalColumn());
+
+    // Strings that look like numbers, such as zip codes, must stay categories.
+    const bool are_numeric_strings =
+        has_type(WriterType::kString) && 2 * numbers_.plain >= profile_.filled_rows;
+    if (are_numeric_strings) return make_result(CategoricalColumn(), describe_numeric_strings());
+    return std::nullopt;
   }
 
+  /// Returns a note if strings of digits repeat so rarely that they may be meant as numbers.
+  [[nodiscard]] std::string describe_numeric_strings() const {
+    if (profile_.values < kMinValuesForAdvice || do_values_repeat()) return {};
+    return fmt::format(
+        "has strings{}, which are read as categories, but rarely "
+        "repeat; if they are numbers, convert the column to a "
+        "numeric type",
+        format_such_as(profile_.first));
+  }
+
+  /// Returns a note if a column of typed integers is named like an id.
   [[nodiscard]] std::string describe_numeric_id() const {
     if (!numbers_.are_integers || !is_named_id(name_) ||
         profile_.type(WriterType::kNumber).values < kMinValuesForAdvice) {
@@ -210,40 +225,48 @@ class ColumnFitter {
     return fmt::format(
         "is named like an id, but is read as a number; {} learns a weight for each id, and {} "
         "leaves it out",
-        option("categorical"), option("ignored"));
+        format_option("categorical"), format_option("ignored"));
   }
 
   // ── Patterns in the values ──
 
   [[nodiscard]] bool are_all_distinct() const {
-    return profile_.values >= kMinPatternValues && distinct_ >= values_;
+    return profile_.values >= kMinPatternValues && distinct_count_ >= value_count_;
   }
+  /// Returns true if a value occurs at least twice on average.
+  [[nodiscard]] bool do_values_repeat() const { return 2 * distinct_count_ <= value_count_; }
   /// Returns true if the values repeat too rarely to be learned as categories.
   [[nodiscard]] bool are_values_rare() const {
-    return distinct_ >= kMinPatternValues && distinct_ * kMinRowsPerCategory > values_;
+    return distinct_count_ >= kMinPatternValues &&
+           distinct_count_ * kMinRowsPerCategory > value_count_;
   }
 
   /// Returns true if the values seem to come from a short list, so that new rows will repeat them.
   [[nodiscard]] bool has_few_repeated_values() const {
-    // Texts repeat too, as with several ratings of each, but there are far more texts than repeats.
+    const bool are_all_counted =
+        profile_.distinct.is_complete() && !profile_.distinct.smallest.empty();
+    if (!are_all_counted || are_values_rare()) return false;
+
+    // Texts can repeat too, as when each has several ratings. But then the number of distinct texts
+    // far exceeds the repeats of each, which are value_count_/distinct_count_.
     constexpr double kMaxValuesPerRepeat = 5;
-    constexpr double kMinRowsPerNewValue = 20;
-    if (!profile_.distinct.is_complete() || profile_.distinct.smallest.empty() ||
-        are_values_rare() || distinct_ * distinct_ > kMaxValuesPerRepeat * values_) {
-      return false;
-    }
+    if (distinct_count_ * distinct_count_ > kMaxValuesPerRepeat * value_count_) return false;
+
     // Values that occur once estimate the rate of new values (Good, 1953). The most frequent value
     // is left out, because it may stand for no text, as "no comment" does.
+    constexpr double kMinRowsPerNewValue = 20;
     const auto counts =
         profile_.distinct.smallest | std::views::transform(&DistinctValues::Entry::count);
     const auto singles = static_cast<double>(std::ranges::count(counts, 1U));
-    return kMinRowsPerNewValue * singles <= values_ - std::ranges::max(counts);
+    return kMinRowsPerNewValue * singles <= value_count_ - std::ranges::max(counts);
   }
 
+  /// Returns true if `valid` rows are 99 % of the rows with a value. If the values are too rare to
+  /// be categories, 90 % suffice.
   [[nodiscard]] bool is_mostly_valid(double valid) const {
-    const double invalid = profile_.weight - valid;
-    return valid > 0.0 && (100 * invalid <= profile_.weight ||
-                           (10 * invalid <= profile_.weight && are_values_rare()));
+    const double invalid = profile_.filled_rows - valid;
+    return valid > 0.0 && (100 * invalid <= profile_.filled_rows ||
+                           (10 * invalid <= profile_.filled_rows && are_values_rare()));
   }
 
   /// Returns true if the values are durations, and not just numbers with the unit "days".
@@ -257,15 +280,20 @@ class ColumnFitter {
     return numbers_.code_length > 2U && numbers_.has_leading_zero;
   }
 
+  /// Returns true if the words of the values promise better features than the whole values do.
   [[nodiscard]] bool is_text() const {
-    // Scripts without spaces have a term per character.
-    constexpr double kMaxCategoryTerms = 8;
     if (has_few_repeated_values()) return false;
+
+    // Long values are texts. Scripts without spaces show their length by a term per character.
+    constexpr double kMaxCategoryTerms = 8;
     const auto terms = static_cast<double>(profile_.words.terms);
     const auto distinct = static_cast<double>(profile_.distinct.count_in_parts);
     if (profile_.has_long_values() || terms > kMaxCategoryTerms * distinct) return true;
-    // Only their words can generalize.
+
+    // If no value repeats, only the words can say something about new rows.
     if (are_all_distinct() && profile_.words.spaces > 0) return true;
+
+    // Rare values are texts if they average 1.5 terms, and a quarter of the terms are common.
     return are_values_rare() && 2 * terms >= 3 * distinct && 4 * estimate_rare_terms() <= 3 * terms;
   }
 
@@ -274,83 +302,122 @@ class ColumnFitter {
     constexpr double kMinTermRepeats = 3;
     const DistinctValues& terms = profile_.words.distinct_terms;
     if (terms.smallest.empty()) return static_cast<double>(profile_.words.terms);
-    // A value that several parts have has counted its terms in each of them.
+
+    // A value that occurs in several parts had its terms counted once in each part.
     const double overlap = profile_.distinct.estimate_overlap();
     double rare = 0.0;
     for (const DistinctValues::Entry& entry : terms.smallest) {
       rare += std::round(entry.count / overlap) < kMinTermRepeats ? entry.count : 0;
     }
+
+    // Extrapolate from the sampled terms to all terms.
     return rare * terms.estimate_count() / static_cast<double>(terms.smallest.size());
+  }
+
+  // ── Categories and texts ──
+
+  /// Decides on a column of codes such as 02134.
+  [[nodiscard]] FittedColumn infer_codes() const {
+    if (are_all_distinct()) return ignore_as_ids("categorical");
+    return make_result(
+        CategoricalColumn(),
+        "has codes with leading zeros; " + format_option("numeric") + " reads them as numbers");
+  }
+
+  /// Decides whether values that are neither numbers nor dates are texts, ids or categories.
+  [[nodiscard]] FittedColumn infer_strings() const {
+    const std::string note = describe_near_miss();
+    if (is_text()) {
+      FittedColumn text = make_result(TextColumn(), note);
+      text.needs_hashes = profile_.distinct.is_complete();
+      return text;
+    }
+
+    if (are_all_distinct()) {
+      return with_hashes(note.empty() ? ignore_as_ids("categorical")
+                                      : make_result(ignore_until_values_repeat(), note));
+    }
+    return with_hashes(
+        make_result(CategoricalColumn(), note.empty() ? describe_rare_values() : note));
   }
 
   // ── Numbers and dates ──
 
+  /// Returns a numeric column with the format of the values: durations, or numbers with any unit.
   [[nodiscard]] FittedColumn fit_numbers(const std::string& note = {}) const {
     if (has_durations() || has_values(WriterType::kDuration)) {
-      return finish(NumericColumn{.is_duration = true});
+      return make_result(NumericColumn{.is_duration = true});
     }
-    // A typo such as "12o" looks like a unit if some shard starts with it.
-    const bool has_unit = 100 * (numbers_.valid - numbers_.plain) > profile_.weight;
-    FittedColumn fitted = finish(NumericColumn{.unit = has_unit ? numbers_.unit : ""}, note);
-    // Among numbers that repeat, a few words in other shards make the column categorical. Codes
-    // may repeat in all shards together although they are rare in each.
-    fitted.needs_hashes = numbers_.are_integers || 2 * distinct_ <= values_;
+
+    // A shard that starts with a typo such as "12o" reports a unit, so require it of over 1 % of
+    // rows.
+    const bool has_unit = 100 * (numbers_.valid - numbers_.plain) > profile_.filled_rows;
+    FittedColumn fitted = make_result(NumericColumn{.unit = has_unit ? numbers_.unit : ""}, note);
+
+    // The other shards may still make the column categorical: by a few words among numbers that
+    // repeat, or by ids that repeat only across shards. Both decisions need the hashes.
+    fitted.needs_hashes = numbers_.are_integers || do_values_repeat();
     return fitted;
   }
 
+  /// Decides whether a column of numbers has quantities, ids or row numbers.
   [[nodiscard]] FittedColumn infer_numbers() const {
-    const bool may_be_ids = numbers_.are_integers && is_named_id(name_);
-    const bool are_integers = numbers_.are_integers && profile_.values >= kMinPatternValues;
-    FittedColumn fitted;
-    if (are_integers && may_be_ids && 2 * distinct_ <= values_) {
-      fitted = with_hashes(finish(CategoricalColumn(),
-                                  "is named like an id, so its numbers are read as categories; " +
-                                      option("numeric") + " reads them as numbers"));
-    } else if (may_be_ids && are_all_distinct()) {
-      fitted = with_hashes(ignore_as_ids("numeric"));
-    } else if (!are_integers || !is_ascending()) {
-      fitted = fit_numbers();
-    } else if ((numbers_.range.min == 0.0 || numbers_.range.min == 1.0) &&
-               20 * (numbers_.steps - numbers_.unit_steps) < profile_.values) {
-      // In a file that is sorted by label, row numbers would leak the label. The sample has gaps.
-      fitted = with_hashes(ignore_as_ids("numeric"));
-    } else {
-      fitted = fit_numbers(
-          "has a larger number in each row; if it numbers the rows, leave it out with " +
-          option("ignored"));
+    const bool has_many_integers = numbers_.are_integers && profile_.values >= kMinPatternValues;
+    if (!has_many_integers) return fit_numbers();
+
+    if (is_named_id(name_)) {
+      if (do_values_repeat()) {
+        return with_hashes(make_result(
+            CategoricalColumn(), "is named like an id, so its numbers are read as categories; " +
+                                     format_option("numeric") + " reads them as numbers"));
+      }
+      if (are_all_distinct()) return with_hashes(ignore_as_ids("numeric"));
     }
-    return fitted;
+    if (!is_ascending()) return fit_numbers();
+
+    // Row numbers would leak the label of a file that is sorted by label. Up to 5 % of their steps
+    // may be larger than 1, because the sample has gaps.
+    const bool starts_like_row_numbers = numbers_.range.min == 0.0 || numbers_.range.min == 1.0;
+    const bool counts_by_one = 20 * (numbers_.steps - numbers_.unit_steps) < profile_.values;
+    if (starts_like_row_numbers && counts_by_one) return with_hashes(ignore_as_ids("numeric"));
+    return fit_numbers(
+        "has a larger number in each row; if it numbers the rows, leave it out with " +
+        format_option("ignored"));
   }
 
-  /// Returns true if the integers ascend in each part, and the parts have room to follow each
-  /// other.
+  /// Returns true if the integers ascend in each part of the table, and their range is wide enough
+  /// for all of them to be distinct.
   [[nodiscard]] bool is_ascending() const {
     const double room = numbers_.range.max - numbers_.range.min + 1;
     return numbers_.is_ascending && 2 * numbers_.steps >= profile_.values &&
-           room >= values_ * numbers_.valid / profile_.weight - 0.5;
+           room >= value_count_ * numbers_.valid / profile_.filled_rows - 0.5;
   }
 
+  /// Returns a date column. Infers the order, the century and the time zone unless they are
+  /// `declared`.
   [[nodiscard]] FittedColumn fit_dates(const DeclaredColumn& declared) const {
     DateColumn column = declared.date_order ? DateColumn{.order = *declared.date_order} : order_;
     const DateProfile& dates = profile_.date(column.order);
     column.first_year = declared.first_year.value_or(infer_first_year(dates));
     column.is_time_of_day = 2 * dates.dated < dates.valid;
-    std::vector<std::string> notes;
+
+    // The column gets a zone if most values have an offset. Several zones give an empty name, for
+    // UTC.
+    std::string note;
     if (declared.zone || 2 * dates.zoned > dates.valid) {
       const std::string name = declared.zone.value_or(dates.zone.value_or(""));
       const auto zone = name.empty() ? TimeZone() : TimeZone::load(name);
       column.zone = zone.value_or(TimeZone());
       if (!zone) {
-        notes.push_back(fmt::format(
+        note = fmt::format(
             "has the unknown time zone {}, so it is read in UTC; install tzdata, or use {}",
-            quote_value(name), option("date@ZONE")));
+            quote_value(name), format_option("date@ZONE"));
       }
     }
-    if (!declared.first_year) notes.push_back(describe_date_guess(column, dates));
-    std::erase(notes, "");
-    return finish(column, notes.size() == 2 ? notes[0] + "; it " + notes[1]
-                          : notes.empty()   ? ""
-                                            : notes[0]);
+
+    const std::string guess = declared.first_year ? "" : describe_date_guess(column, dates);
+    if (!note.empty() && !guess.empty()) note += "; it ";
+    return make_result(column, note + guess);
   }
 
   /// Returns a note that shows how `column` reads a date, and how to override that. It is empty if
@@ -359,19 +426,22 @@ class ColumnFitter {
                                                 const DateProfile& dates) const {
     const bool has_short_year = !dates.first_short_year.text.empty();
     if (!has_short_year && !column.is_order_guessed) return {};
+
     const std::string& example =
         (has_short_year ? dates.first_short_year : profile_.first_ambiguous_date).text;
     const auto days = parse_date(example, column.order, column.first_year);
     if (!days) return {};
+
     return fmt::format(
         "has dates such as {}, read as {}; {} sets the order (mdy, dmy or ymd){}",
         quote_value(example), format_date(std::floor(*days)),
-        option(has_short_year ? "date:ORDER:YEAR" : "date:ORDER"),
+        format_option(has_short_year ? "date:ORDER:YEAR" : "date:ORDER"),
         has_short_year ? fmt::format(" and the earliest year (now {})", column.first_year) : "");
   }
 
   // ── Results ──
 
+  /// Returns an ignored column that remembers some hashes, so that an update can notice repeats.
   [[nodiscard]] IgnoredColumn ignore_until_values_repeat() const {
     IgnoredColumn column;
     for (const DistinctValues::Entry& entry : profile_.distinct.smallest) {
@@ -380,40 +450,47 @@ class ColumnFitter {
     return column;
   }
 
+  /// Returns an ignored column, with a note that suggests `kind` as the alternative.
   [[nodiscard]] FittedColumn ignore_as_ids(std::string_view kind) const {
-    return finish(
+    return make_result(
         ignore_until_values_repeat(),
-        "has a different value in each row, so it is ignored; " + option(kind) + " uses it");
+        "has a different value in each row, so it is ignored; " + format_option(kind) + " uses it");
   }
 
   /// Returns a note if most values, but too few, are numbers or dates.
   [[nodiscard]] std::string describe_near_miss() const {
     const bool are_dates = dates_.valid > numbers_.valid;
     const double valid = are_dates ? dates_.valid : numbers_.valid;
-    if (2 * valid <= profile_.weight) return {};
+    if (2 * valid <= profile_.filled_rows) return {};
+
     const Example& first = are_dates ? dates_.first_invalid : numbers_.first_invalid;
     const std::string place = first.line == 0 ? "it" : fmt::format("line {}", first.line);
     return fmt::format(
         "{}: {}{:.0f} of {:.0f} values are {}; {} treats the others as missing",
         are_dates ? "has values that are not dates" : "is not numeric",
         first.text.empty() ? "" : fmt::format("{} has {}, ", place, quote_value(first.text)), valid,
-        profile_.weight, are_dates ? "dates" : "numbers", option(are_dates ? "date" : "numeric"));
+        profile_.filled_rows, are_dates ? "dates" : "numbers",
+        format_option(are_dates ? "date" : "numeric"));
   }
 
+  /// Returns a note if there are many categories with few rows each.
   [[nodiscard]] std::string describe_rare_values() const {
     constexpr double kMinListedValues = 50;
-    if (distinct_ <= kMinListedValues || !are_values_rare()) return {};
+    if (distinct_count_ <= kMinListedValues || !are_values_rare()) return {};
     return fmt::format(
         "has many different values{}, and the model learns a separate weight for each; {} leaves "
         "it out",
-        format_such_as(profile_.first), option("ignored"));
+        format_such_as(profile_.first), format_option("ignored"));
   }
 
-  [[nodiscard]] std::string option(std::string_view kind) const {
+  /// Returns the command-line option that would give this column the `kind`.
+  [[nodiscard]] std::string format_option(std::string_view kind) const {
     return fmt::format("--columns '{}={}'", name_, kind);
   }
 
-  [[nodiscard]] FittedColumn finish(ColumnReading reading, const std::string& note = {}) const {
+  /// Returns the result for `reading`. A `note` continues a sentence that starts with the column.
+  [[nodiscard]] FittedColumn make_result(ColumnReading reading,
+                                         const std::string& note = {}) const {
     return {{name_, std::move(reading)},
             note.empty() ? note : fmt::format(R"(column "{}" {})", name_, note)};
   }
@@ -435,8 +512,8 @@ class ColumnFitter {
   const NumberProfile& numbers_ = profile_.numbers;
   const DateColumn order_ = choose_date_order(profile_);
   const DateProfile& dates_ = profile_.date(order_.order);
-  const double values_ = static_cast<double>(profile_.values);
-  const double distinct_ = std::round(profile_.distinct.estimate_count());
+  const double value_count_ = static_cast<double>(profile_.values);
+  const double distinct_count_ = std::round(profile_.distinct.estimate_count());
 };
 
 }  // namespace

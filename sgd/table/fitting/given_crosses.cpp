@@ -8,6 +8,7 @@ std::expected<std::vector<Cross>, std::string> list_given_crosses(const RecipeOp
                                                                   std::span<const Column> columns) {
   std::vector<std::string> names;
   for (const Column& column : columns) names.push_back(column.name);
+
   std::vector<Cross> given;
   for (const std::string& text : options.crosses) {
     const auto cross = Cross::parse(text, names);
@@ -25,6 +26,7 @@ std::vector<NumberUses> list_number_uses(const Recipe& recipe) {
                     .has_bins = recipe.has_auto_features,
                     .has_values = recipe.has_auto_features && is_quantity});
   }
+
   for (const Cross& cross : recipe.crosses) {
     for (const Factor& factor : cross.factors) {
       uses[factor.column].has_bins |= factor.view == FactorView::kBins;

@@ -16,30 +16,38 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns a copy of `recipe` that leaves all numbers unchanged, if the table may hold the weights
-/// of words. The learner then sees and judges the same values as in other formats.
+/// Recognizes a table that is a document-term matrix, such as tf-idf values with a column per word.
+/// For such a table, returns a copy of `recipe` that neither centres nor scales, so that the
+/// learner gets the same values as from a sparse file. Otherwise returns nullopt.
 std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& stats) {
   std::size_t features = 0;
-  double squared_norm = 0.0;
-  std::uint64_t frequent_entries = 0;
-  std::uint64_t rare_entries = 0;
+  double squared_norm = 0.0;        // The mean squared norm of a row: Σ (mean² + variance).
+  std::uint64_t dense_entries = 0;  // The nonzeros of columns that are mostly nonzero.
+  std::uint64_t sparse_entries = 0;
   for (const NumberStats& numbers : stats.numbers) {
     const std::uint64_t entries = numbers.count - numbers.zeros;
     if (entries == 0) continue;
+
     // Missing values and large offsets need the mean to be subtracted.
     if (numbers.count < stats.rows ||
         choose_label_offset(numbers.range.min, numbers.range.max) != 0.0) {
       return std::nullopt;
     }
+
     ++features;
     squared_norm += std::pow(numbers.mean, 2) + std::pow(numbers.deviation(), 2);
-    (entries > numbers.zeros ? frequent_entries : rare_entries) += entries;
+    if (entries > numbers.zeros) {
+      dense_entries += entries;
+    } else {
+      sparse_entries += entries;
+    }
   }
+
   constexpr double kMaxSquaredNorm = 1e18;  // Larger values may not be safe as floats.
-  if (frequent_entries > rare_entries || !(squared_norm < kMaxSquaredNorm) ||
-      !look_like_text(features, squared_norm)) {
-    return std::nullopt;
-  }
+  const bool is_term_matrix = dense_entries <= sparse_entries && squared_norm < kMaxSquaredNorm &&
+                              look_like_text(features, squared_norm);
+  if (!is_term_matrix) return std::nullopt;
+
   Recipe plain = recipe;
   for (Column& column : plain.columns) {
     if (NumberScale* const scale = column.scale()) {
@@ -50,10 +58,12 @@ std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& st
   return plain.is_plain_matrix() ? std::optional(std::move(plain)) : std::nullopt;
 }
 
-/// Returns the profile of all rows of a column, given the `sampled` one and the `stats` that
-/// contradict it. The sample stands for the values that fit, and the examples for the others.
+/// Estimates the profile of all rows of a column, after a pass has found values that do not fit its
+/// kind. The `sampled` profile represents the values that fit, and the examples in `stats`
+/// represent the misfits. REQUIRES: there is an example.
 ColumnProfile add_misfits(ColumnProfile sampled, const ColumnStats& stats, char decimal_separator,
                           const DeclaredColumn* declared) {
+  // Profile the examples. Only the line of the first may be known.
   const UnexpectedValues& unexpected = stats.unexpected;
   std::vector<SampledValue> values;
   for (const std::string& text : unexpected.examples) values.push_back({text, decimal_separator});
@@ -62,10 +72,12 @@ ColumnProfile add_misfits(ColumnProfile sampled, const ColumnStats& stats, char 
     values.front().line = first.position.line;
   }
   ColumnProfile misfits = ColumnProfile::from_values(
-      values, 0.0, declared != nullptr ? declared->date_order : std::nullopt);
+      values, /*rows=*/0.0, declared != nullptr ? declared->date_order : std::nullopt);
+
+  // Scale both profiles to the numbers of rows that they represent, and merge them.
   misfits.scale(static_cast<double>(unexpected.misfits) / static_cast<double>(values.size()));
   const std::uint64_t fitting = stats.numbers.count + unexpected.invalid.count - unexpected.misfits;
-  if (sampled.weight > 0.0) sampled.scale(static_cast<double>(fitting) / sampled.weight);
+  if (sampled.filled_rows > 0.0) sampled.scale(static_cast<double>(fitting) / sampled.filled_rows);
   sampled.merge(misfits);
   sampled.rows = static_cast<double>(stats.rows);
   return sampled;
@@ -101,19 +113,25 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
   if (!profile) return std::unexpected(profile.error());
   profile_ = std::move(*profile);
   if (auto decided = decide_columns(); !decided) return decided;
-  // The classes decide which records are rows, so new classes may need a second look.
+
+  // Convert the sample and correct the recipe, until the kinds of the columns are stable.
   for (bool is_first = true;; is_first = false) {
     if (auto observed = observe_sample(sample, threads); !observed) return observed;
     const auto has_new_kinds = revise_columns();
     if (!has_new_kinds) return std::unexpected(has_new_kinds.error());
+
+    // The meaning of the labels decides which records count as rows, as when "NA" becomes a class.
+    // Such a change causes at most one more iteration.
     const bool was_regression = profile_.is_regression;
     const auto has_new_labels = update_labels(sample.is_complete);
     if (!has_new_labels) return std::unexpected(has_new_labels.error());
     const bool has_new_rows =
         *has_new_labels && (std::ranges::any_of(recipe_.classes, is_missing) ||
                             profile_.is_regression != was_regression);
-    if (!*has_new_kinds && (!is_first || !has_new_rows)) break;
+    const bool must_repeat = *has_new_kinds || (is_first && has_new_rows);
+    if (!must_repeat) break;
   }
+
   if (auto scaled = update_scales(/*is_first=*/true); !scaled) {
     return std::unexpected(scaled.error());
   }
@@ -129,6 +147,7 @@ Result<bool> RecipeFitter::confirm(const TableStats& stats) {
   const auto has_new_labels = update_labels(/*is_complete=*/true);
   if (!has_new_labels) return has_new_labels;
   if (*has_new_kinds || *has_new_scales || *has_new_labels) return false;
+
   if (auto valid = validate_numbers(); !valid) return std::unexpected(valid.error());
   recipe_ = add_observations(recipe_, stats, /*is_complete=*/true);
   return true;
@@ -140,6 +159,7 @@ Recipe RecipeFitter::make_provisional_recipe() const {
 
 // ── The kinds of the columns ──
 
+/// Starts a new recipe from the options and the profile, and decides the kind of each column.
 Result<void> RecipeFitter::decide_columns() {
   recipe_ = {.format = options_.format,
              .hash_bits = options_.hash_bits,
@@ -153,18 +173,23 @@ Result<void> RecipeFitter::decide_columns() {
              .label_column = profile_.label_column,
              .label_position = profile_.label_position,
              .label_unit = profile_.is_regression ? profile_.label_unit : ""};
+
+  // Plain text is a single column without a name.
   if (options_.format == InputFormat::kText) {
     recipe_.columns = {{.reading = TextColumn()}};
-    if (options_.crosses.empty() && (!options_.has_splines || options_.may_omit_curves)) return {};
+    const bool requires_splines = options_.has_splines && !options_.may_omit_curves;
+    if (options_.crosses.empty() && !requires_splines) return {};
     return file_error(name_, fmt::format("{} needs the columns of a table, but this is plain text",
                                          options_.crosses.empty() ? "--splines" : "--cross"));
   }
+
   if (is_shard_ && options_.has_auto_features) {
     return file_error(
         name_,
         "--auto-features needs a sample of all rows, which --shard keeps private; run hogwild "
         "train --auto-features on one shard, and give all nodes the options that it prints");
   }
+
   recipe_.quoting = options_.csv.quoting;
   decisions_.clear();
   for (std::size_t i = 0; i < profile_.names.size(); ++i) {
@@ -176,44 +201,60 @@ Result<void> RecipeFitter::decide_columns() {
   return find_crosses();
 }
 
-// Adds to the profiles what stats_ has found. Returns true if that has changed a decision.
+/// Reconsiders each column in which stats_ has unexpected values. Returns true if the kind or the
+/// format of any column has changed.
 Result<bool> RecipeFitter::revise_columns() {
   bool has_changed = false;
   for (const auto& [index, unexpected] : stats_.unexpected) {
     profile_.columns[index].missing.merge(unexpected.missing);
-    const Column& column = recipe_.columns[index];
-    const ColumnStats stats = stats_.column(index);
-    if (unexpected.examples.empty() || !column.is_contradicted_by(stats)) continue;
-    // A profile of all rows has had these values already.
-    std::vector<Column>& replaced = replaced_[column.name];
-    if (replaced.empty() && profile_.columns[index].rows >= static_cast<double>(stats.rows)) {
-      continue;
-    }
-    const DeclaredColumn* const declared = options_.find_declaration(column.name);
-    ColumnProfile profile =
-        add_misfits(profile_.columns[index], stats, recipe_.decimal_separator, declared);
-    auto fitted = fit_column(column.name, profile, declared);
-    if (!fitted) return file_error(name_, fitted.error());
-    // If neither of two readings fits all values, each would replace the other for ever.
-    if (fitted->column == decisions_[index].column ||
-        std::ranges::count(replaced, fitted->column) > 0) {
-      continue;
-    }
-    replaced.push_back(decisions_[index].column);
-    std::ranges::copy(unexpected.examples, std::back_inserter(misfits_[column.name]));
-    profile_.columns[index] = std::move(profile);
-    decisions_[index] = std::move(*fitted);
-    recipe_.columns[index] = decisions_[index].column;
-    has_changed = true;
+    const Result<bool> is_revised = revise_column(index);
+    if (!is_revised) return is_revised;
+    has_changed |= *is_revised;
   }
-  Result<void> valid = has_changed ? find_crosses() : Result<void>();
-  if (valid) valid = validate_crosses();
-  if (!valid) return std::unexpected(valid.error());
+
+  if (has_changed) {
+    if (auto found = find_crosses(); !found) return std::unexpected(found.error());
+  }
+  if (auto valid = validate_crosses(); !valid) return std::unexpected(valid.error());
   return has_changed;
+}
+
+/// Decides again how to read Recipe::columns[index], if stats_ has values that contradict the
+/// earlier decision. Returns true if the decision has changed.
+Result<bool> RecipeFitter::revise_column(std::size_t index) {
+  const Column& column = recipe_.columns[index];
+  const ColumnStats stats = stats_.column(index);
+  const std::vector<std::string>& examples = stats.unexpected.examples;
+  if (examples.empty() || !column.is_contradicted_by(stats)) return false;
+
+  // If the first decision was based on all rows, it has taken these values into account.
+  std::vector<Column>& earlier_decisions = replaced_[column.name];
+  const bool covers_all_rows = profile_.columns[index].rows >= static_cast<double>(stats.rows);
+  if (earlier_decisions.empty() && covers_all_rows) return false;
+
+  const DeclaredColumn* const declared = options_.find_declaration(column.name);
+  ColumnProfile profile =
+      add_misfits(profile_.columns[index], stats, recipe_.decimal_separator, declared);
+  auto fitted = fit_column(column.name, profile, declared);
+  if (!fitted) return file_error(name_, fitted.error());
+
+  // Never return to an earlier decision. If neither of two formats fits all values, each would
+  // otherwise replace the other for ever.
+  const bool was_tried = fitted->column == decisions_[index].column ||
+                         std::ranges::count(earlier_decisions, fitted->column) > 0;
+  if (was_tried) return false;
+
+  earlier_decisions.push_back(decisions_[index].column);
+  std::ranges::copy(examples, std::back_inserter(misfits_[column.name]));
+  profile_.columns[index] = std::move(profile);
+  decisions_[index] = std::move(*fitted);
+  recipe_.columns[index] = decisions_[index].column;
+  return true;
 }
 
 // ── The crosses ──
 
+/// Sets the crosses of the recipe to those of --cross. A shard only checks that they parse.
 Result<void> RecipeFitter::find_crosses() {
   auto crosses = list_given_crosses(options_, recipe_.columns);
   if (!crosses) return file_error(name_, crosses.error());
@@ -221,20 +262,23 @@ Result<void> RecipeFitter::find_crosses() {
   return {};
 }
 
+/// Checks that the crosses suit the kinds of their columns, and do not have too many features.
 Result<void> RecipeFitter::validate_crosses() const {
   for (const Cross& cross : recipe_.crosses) {
     if (const auto valid = cross.validate(recipe_.columns); !valid) {
       return file_error(name_, valid.error());
     }
   }
+
   const std::uint64_t cells = count_listed_cells(recipe_.crosses, recipe_.columns);
   if (cells <= kMaxRecipeCells) return {};
   return file_error(
       name_, fmt::format("--cross gives {} features; expected at most {}", cells, kMaxRecipeCells));
 }
 
-// Only a small model has a penalty for each curve if they have more weights than there are rows.
-// Test: test_few_rows_of_many_numbers_get_no_curves.
+/// Returns true if the curves have more weights than there are rows, and than a small model may
+/// have. The solver would then not give each curve a penalty of its own.
+/// Test: test_few_rows_of_many_numbers_get_no_curves.
 bool RecipeFitter::has_excess_curves() const {
   std::uint64_t weights = 0;
   for (const Column& column : recipe_.columns) {
@@ -254,35 +298,43 @@ void RecipeFitter::omit_curves() {
 Result<void> RecipeFitter::choose_crosses(const TableSample& sample, TableReader& reader,
                                           std::size_t segments, unsigned threads) {
   if (!options_.has_auto_features || !recipe_.has_column(&ColumnTraits::can_cross)) return {};
+
   const auto rows = draw_search_sample({sample, reader, segments}, recipe_, conversion_options(),
                                        options_.holdout, threads);
   if (!rows) return std::unexpected(rows.error());
   searched_prefix_ = rows->prefix_rows;
-  // A mere conversion has not had to decide on the task.
+
+  // Choose the loss of the search. `hogwild data convert` needs no labels, and so has not yet
+  // decided whether numeric labels are classes or targets.
   const bool has_targets =
       profile_.is_regression ||
       (!options_.needs_labels && recipe_.classes.empty() && has_numbers_to_predict());
   const Loss loss = has_targets ? options_.loss.value_or(Loss::kSquared) : Loss::kLogistic;
 
+  // --auto-features implies curves, but a small table may do better with straight lines.
   if (options_.may_omit_curves && is_sample_complete_ &&
       (has_excess_curves() || !are_curves_worthwhile(*rows, recipe_, samples_, loss))) {
     omit_curves();
   }
-  std::ranges::move(search_crosses(*rows, recipe_, std::exchange(samples_, {}), loss, threads),
-                    std::back_inserter(recipe_.crosses));
+
+  std::vector<Cross> chosen = search_crosses(*rows, recipe_, samples_, loss, threads);
+  std::ranges::move(chosen, std::back_inserter(recipe_.crosses));
+  samples_.clear();
   return {};
 }
 
 // ── The parameters of the columns ──
 
-// A column that tolerates invalid values must still have some valid ones.
+/// Fails if a numeric or date column has only invalid values. A single shard is exempt, because
+/// other shards may have valid values.
 Result<void> RecipeFitter::validate_numbers() const {
   for (const auto& [index, unexpected] : stats_.unexpected) {
     const Column& column = recipe_.columns[index];
-    if (is_shard_ || !column.scale() || unexpected.misfits == 0 ||
-        stats_.numbers[index].count > 0) {
-      continue;
-    }
+    if (is_shard_ || !column.scale()) continue;
+    const bool has_only_misfits = unexpected.misfits > 0 && stats_.numbers[index].count == 0;
+    if (!has_only_misfits) continue;
+
+    // The merged statistics of shards have no example to quote.
     if (unexpected.invalid.count > 0) {
       return unexpected.invalid.error(column.format_invalid(unexpected.invalid.value));
     }
@@ -295,7 +347,7 @@ Result<void> RecipeFitter::validate_numbers() const {
 // The categories, the knots and the document frequencies stay those of the sample,
 // so that nodes that read only some of the rows get the same features as a process that reads all.
 Result<void> RecipeFitter::observe_sample(const TableSample& sample, unsigned threads) {
-  if (auto found = find_crosses(); !found) return found;  // Drops those of an earlier search.
+  if (auto found = find_crosses(); !found) return found;  // Drops any searched crosses.
   auto summary = summarize_sample(sample, recipe_, conversion_options(), options_.holdout, threads);
   if (!summary) return std::unexpected(summary.error());
   add_misfit_categories(recipe_, *summary);
@@ -304,10 +356,13 @@ Result<void> RecipeFitter::observe_sample(const TableSample& sample, unsigned th
   return {};
 }
 
+/// Adds to `summary` the values that have made a column categorical, since the sample may lack
+/// them.
 void RecipeFitter::add_misfit_categories(const Recipe& recipe, SampleSummary& summary) const {
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
     const auto found = misfits_.find(recipe.columns[i].name);
     if (found == misfits_.end() || !recipe.columns[i].traits().lists_values) continue;
+
     ColumnSample more;
     for (const std::string& text : found->second) {
       more.categories.push_back({std::string(to_key(text, recipe.decimal_separator)), 1.0});
@@ -316,6 +371,7 @@ void RecipeFitter::add_misfit_categories(const Recipe& recipe, SampleSummary& su
   }
 }
 
+/// Sets the document frequencies, categories, knots and bins of the recipe from `summary`.
 void RecipeFitter::fit_parameters(const SampleSummary& summary) {
   recipe_.document_count = std::max<std::uint64_t>(1, summary.documents);
   recipe_.document_frequency = summary.frequencies;
@@ -328,13 +384,16 @@ void RecipeFitter::fit_parameters(const SampleSummary& summary) {
   if (options_.has_auto_features) samples_ = summary.columns;
 }
 
-// Sets the scales of all columns if `is_first`, or if one of them is far off. Returns true if it
-// has set them.
+/// Sets the mean and the deviation of all columns from stats_, if `is_first` or if the scale of
+/// some column is far off. Returns true if the scales have changed.
 Result<bool> RecipeFitter::update_scales(bool is_first) {
   if (auto plain = fit_term_matrix(recipe_, stats_)) {
-    return !std::exchange(recipe_, std::move(*plain)).is_plain_matrix();
+    const bool was_plain = recipe_.is_plain_matrix();
+    recipe_ = std::move(*plain);
+    return !was_plain;
   }
-  bool is_off = is_first;
+
+  bool needs_new_scales = is_first;
   for (std::size_t i = 0; i < stats_.numbers.size(); ++i) {
     const NumberStats& numbers = stats_.numbers[i];
     if (numbers.count == 0) continue;
@@ -344,23 +403,27 @@ Result<bool> RecipeFitter::update_scales(bool is_first) {
                                   "make it categorical, text or ignored",
                                   recipe_.columns[i].name));
     }
-    is_off |= recipe_.columns[i].is_scale_off(numbers, options_.has_intercept);
+    needs_new_scales |= recipe_.columns[i].is_scale_off(numbers, options_.has_intercept);
   }
-  for (std::size_t i = 0; is_off && i < stats_.numbers.size(); ++i) {
+  if (!needs_new_scales) return false;
+
+  for (std::size_t i = 0; i < stats_.numbers.size(); ++i) {
     recipe_.columns[i].fit_scale(stats_.numbers[i], options_.has_intercept);
   }
-  return is_off;
+  return true;
 }
 
 // ── Messages ──
 
 std::vector<std::string> RecipeFitter::summary() const {
   if (recipe_.format == InputFormat::kText) return {};
+
   std::vector<std::string> notes;
   if (recipe_.label_column.empty()) {
     notes.emplace_back(
         R"(no column is called "label", so the rows have no labels; --label names another one)");
   }
+
   for (const std::string_view kind : kColumnKindNames) {
     std::vector<std::string> names;
     for (const Column& column : recipe_.columns) {
@@ -370,6 +433,7 @@ std::vector<std::string> RecipeFitter::summary() const {
       notes.push_back(fmt::format("{} columns: {}", kind, format_name_list(names)));
     }
   }
+
   if (!profile_.unnamed.empty()) {
     notes.push_back("ignored columns without a name: " + format_name_list(profile_.unnamed));
   }
@@ -382,6 +446,8 @@ std::vector<std::string> RecipeFitter::warnings() const {
   for (const FittedColumn& decision : decisions_) {
     if (!decision.note.empty()) notes.push_back(decision.note);
   }
+
+  // Features that were fitted only on the first rows are poor if the rows are sorted.
   if (searched_prefix_) {
     notes.push_back(fmt::format(
         "--auto-features has drawn only on the first {} rows; if the rows are sorted, {}",
@@ -394,6 +460,7 @@ std::vector<std::string> RecipeFitter::warnings() const {
                     "decompress the files",
                     recipe_.has_splines ? "knots of --splines" : "bins of --cross"));
   }
+
   add_label_notes(recipe_, stats_, profile_.is_regression, notes);
   return notes;
 }
@@ -402,10 +469,11 @@ Result<void> validate_column_kinds(const Recipe& recipe, const TableStats& stats
                                    const RecipeOptions& options) {
   for (const auto& [index, unexpected] : stats.unexpected) {
     const Column& column = recipe.columns[index];
-    if (options.find_declaration(column.name) != nullptr || unexpected.invalid.count == 0 ||
-        !column.is_contradicted_by(stats.column(index))) {
-      continue;
-    }
+    const bool is_inferred = options.find_declaration(column.name) == nullptr;
+    const bool is_wrong = is_inferred && unexpected.invalid.count > 0 &&
+                          column.is_contradicted_by(stats.column(index));
+    if (!is_wrong) continue;
+
     return unexpected.invalid.error(fmt::format(
         R"(column "{0}" was {1} in a sample of the rows, but has {2} values such as {3}; set its kind with --columns '{0}=KIND')",
         column.name, column.scale() ? column.traits().name : "empty", unexpected.invalid.count,

@@ -33,9 +33,9 @@ namespace hogwild::sgd {
 /// Thread safety: not thread-safe.
 class RecipeFitter {
  public:
-  /// Creates a fitter for the input `name`, which is used in messages. The recipe of a shard serves
-  /// only to collect its evidence, so it has no crosses, and errors that other shards may cure
-  /// wait.
+  /// Creates a fitter for the input `name`, which is used in messages. If `is_shard`, the recipe
+  /// serves only to collect statistics. It then has no crosses, and the fitter postpones errors
+  /// that the rows of other shards may resolve.
   RecipeFitter(RecipeOptions options, std::string name, bool is_shard = false);
 
   /// Decides the label, the kinds of the columns and their parameters from `sample`.
@@ -64,8 +64,9 @@ class RecipeFitter {
 
   /// Returns the answer of round 1.
   [[nodiscard]] ShardStatistics share_profile() const;
-  /// Returns a fitter whose kinds and classes come from the merged evidence of `all` shards. If
-  /// that has a summary, the fitter has its make_provisional_recipe(). Fails like fit().
+  /// Returns a fitter whose kinds and classes come from the merged statistics of `all` shards. If
+  /// these include a sample summary, its make_provisional_recipe() is the common recipe. Fails like
+  /// fit().
   [[nodiscard]] Result<RecipeFitter> adopt(const ShardStatistics& all) const;
   /// Returns this shard's summary of `sample` for round 2. `common` comes from adopt().
   [[nodiscard]] Result<SampleSummary> share_sample(const RecipeFitter& common,
@@ -84,6 +85,7 @@ class RecipeFitter {
   [[nodiscard]] std::size_t find_column(const std::string& name) const;
   [[nodiscard]] Result<void> decide_columns();
   [[nodiscard]] Result<bool> revise_columns();
+  [[nodiscard]] Result<bool> revise_column(std::size_t index);
   [[nodiscard]] Result<void> find_crosses();
   [[nodiscard]] Result<void> validate_crosses() const;
   [[nodiscard]] bool has_excess_curves() const;
@@ -92,6 +94,9 @@ class RecipeFitter {
   void fit_parameters(const SampleSummary& summary);
   [[nodiscard]] Result<bool> update_scales(bool is_first);
   [[nodiscard]] Result<bool> update_labels(bool is_complete);
+  [[nodiscard]] Result<std::vector<std::string>> list_class_labels(
+      const std::vector<std::string>& missing) const;
+  [[nodiscard]] bool are_numeric_classes(std::span<const std::string> names) const;
   [[nodiscard]] bool has_numbers_to_predict() const;
   [[nodiscard]] std::vector<std::string> list_missing_labels() const;
   [[nodiscard]] Result<void> validate_class_count(std::span<const std::string> names,
@@ -108,7 +113,7 @@ class RecipeFitter {
   std::map<std::string, std::vector<Column>> replaced_;  ///< The earlier decisions, by column.
   Recipe recipe_;
   TableStats stats_;                   ///< The latest statistics: of the sample, or of all rows.
-  std::vector<ColumnSample> samples_;  ///< Those of fit_parameters(), if a search needs them.
+  std::vector<ColumnSample> samples_;  ///< Per column; kept only for the search of crosses.
   bool is_sample_complete_ = false;
   bool is_sample_spread_ = true;
   /// The number of leading rows from which the search has drawn, unless they cover the input.

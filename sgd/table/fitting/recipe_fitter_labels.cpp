@@ -18,13 +18,17 @@ namespace {
 bool is_plain_number(std::string_view text, char decimal_separator) {
   if (text.find_first_not_of("+-0123456789.,eE") != std::string_view::npos) return false;
   if (has_leading_zero(text)) return false;
-  return std::abs(parse_formatted_number(text, decimal_separator).value_or(1e39)) < 1e38;
+
+  constexpr double kMaxLabel = 1e38;  // The largest power of ten that a float holds.
+  const auto number = parse_formatted_number(text, decimal_separator);
+  return number && std::abs(*number) < kMaxLabel;
 }
 
 }  // namespace
 
-// This only decides whether labels such as "$5" are parsed as numbers. The task follows from the
-// converted labels of all rows, as in every format.
+/// Returns true if the labels look like regression targets. This only decides whether labels such
+/// as "$5" are parsed as numbers. The task follows later from the converted labels, as in every
+/// format.
 bool RecipeFitter::has_numbers_to_predict() const {
   std::map<double, std::uint64_t> numbers;
   std::uint64_t other_rows = 0;
@@ -38,19 +42,21 @@ bool RecipeFitter::has_numbers_to_predict() const {
       other_rows += occurrences.count;
     }
   }
-  // A few typos do not make prices classes. Converting the rows then reports the first of them.
+
+  // Up to 1 % of typos do not turn prices into classes. Converting the rows reports the first typo.
   return 100 * other_rows <= stats_.rows && look_like_targets(numbers);
 }
 
-// A table whose numeric columns spell a missing value as "NA" does so in its label too. Without
-// such evidence it may be a class, such as a region. So it is if the user says so, or it is one of
-// two.
+/// Returns the sorted labels that mean "no label". A label such as "NA" may be a class, for example
+/// a region. It counts as missing only if a numeric or date column spells missing values that way.
 std::vector<std::string> RecipeFitter::list_missing_labels() const {
   std::set<std::string> spellings;
   for (std::size_t i = 0; i < profile_.columns.size(); ++i) {
     const MissingSpellings& missing = profile_.columns[i].missing;
     if (recipe_.columns[i].scale()) spellings.insert(missing.texts.begin(), missing.texts.end());
   }
+
+  // A spelling stays a class if --labels lists it, or if fewer than two classes would remain.
   for (const std::string& name : options_.classes) spellings.erase(name);
   const auto is_class = [&](const auto& label) { return !spellings.contains(label.first); };
   const auto classes = std::ranges::count_if(stats_.labels, is_class);
@@ -60,9 +66,51 @@ std::vector<std::string> RecipeFitter::list_missing_labels() const {
   return {spellings.begin(), spellings.end()};
 }
 
-// Labels are class names, unless all of them are numbers or missing values. Among numbers, a
-// missing value means that the row has no label. Returns true if the meaning of the labels has
-// changed.
+/// Returns the sorted labels of stats_, except the `missing` ones. Fails if --labels is given and
+/// lacks one of them.
+Result<std::vector<std::string>> RecipeFitter::list_class_labels(
+    const std::vector<std::string>& missing) const {
+  const std::vector<std::string>& allowed = options_.classes;
+  const std::set<std::string_view, KeyLess> allowed_keys(allowed.begin(), allowed.end());
+  std::vector<std::string> names;
+  for (const auto& [label, occurrences] : stats_.labels) {
+    if (std::ranges::binary_search(missing, label)) continue;
+
+    // Other shards may yet show that a label such as "NA" means a missing value.
+    const bool is_allowed =
+        allowed.empty() || allowed_keys.contains(label) || (is_shard_ && is_missing(label));
+    if (!is_allowed) {
+      const std::string reason = fmt::format("found the label {}; expected one of --labels: {}",
+                                             quote_value(label), format_name_list(allowed));
+      return occurrences.file.empty() ? file_error(name_, reason) : occurrences.error(reason);
+    }
+    names.push_back(label);
+  }
+
+  std::ranges::sort(names);
+  return names;
+}
+
+/// Returns true if the labels `names` include a number, and all others are numbers or missing
+/// values.
+bool RecipeFitter::are_numeric_classes(std::span<const std::string> names) const {
+  // For training, a class must be exact as a float. `hogwild data convert` keeps any number.
+  constexpr double kExactFloatLimit = 0x1p24;
+  const char separator = recipe_.decimal_separator;
+  bool has_number = false;
+  for (const std::string& label : names) {
+    const bool is_number = is_plain_number(label, separator) &&
+                           (!options_.needs_labels ||
+                            std::abs(*parse_formatted_number(label, separator)) < kExactFloatLimit);
+    if (!is_number && !is_missing(label)) return false;
+    has_number |= is_number;
+  }
+  return has_number;
+}
+
+/// Decides from stats_ whether the labels are regression targets, numeric classes or class names,
+/// and updates the recipe. `is_complete` says that stats_ covers all rows. Returns true if the
+/// meaning of any label has changed.
 Result<bool> RecipeFitter::update_labels(bool is_complete) {
   if (profile_.is_regression) return false;
   if (options_.label_kind == LabelKind::kGuess && has_numbers_to_predict()) {
@@ -72,36 +120,22 @@ Result<bool> RecipeFitter::update_labels(bool is_complete) {
     recipe_.missing_labels.clear();
     return true;
   }
-  const std::vector<std::string>& allowed = options_.classes;
-  const std::set<std::string_view, KeyLess> allowed_keys(allowed.begin(), allowed.end());
+
   std::vector<std::string> missing = list_missing_labels();
-  std::vector<std::string> names;
-  std::size_t numbers = 0;
-  bool has_name = false;
-  for (const auto& [label, occurrences] : stats_.labels) {
-    if (std::ranges::binary_search(missing, label)) continue;
-    if (!allowed.empty() && !allowed_keys.contains(label) && !(is_shard_ && is_missing(label))) {
-      const std::string reason = fmt::format("found the label {}; expected one of --labels: {}",
-                                             quote_value(label), format_name_list(allowed));
-      return occurrences.file.empty() ? file_error(name_, reason) : occurrences.error(reason);
-    }
-    // For training, a class must be exact as a float. A conversion keeps all numbers as numbers.
-    const char separator = recipe_.decimal_separator;
-    const bool is_number =
-        is_plain_number(label, separator) &&
-        (!options_.needs_labels || std::abs(*parse_formatted_number(label, separator)) < 0x1p24);
-    numbers += is_number ? 1U : 0U;
-    has_name |= !is_number && !is_missing(label);
-    names.push_back(label);
-  }
-  std::ranges::sort(names);
-  const bool are_numbers = numbers > 0 && !has_name;
+  auto labels = list_class_labels(missing);
+  if (!labels) return std::unexpected(labels.error());
+  std::vector<std::string> names = std::move(*labels);
+  const bool are_numbers = are_numeric_classes(names);
   if (auto valid = validate_class_count(names, are_numbers, is_complete); !valid) {
     return std::unexpected(valid.error());
   }
+
+  // Numeric classes need no names, unless --labels lists them. Among numbers, every spelling of a
+  // missing value means "no label", so these need no list either.
   if (are_numbers) names.clear();
-  if (!allowed.empty()) names = allowed;
+  if (!options_.classes.empty()) names = options_.classes;
   if (names.empty()) missing.clear();
+
   const auto changes_meaning = [&](const auto& label) {
     return std::ranges::binary_search(missing, label.first) !=
            std::ranges::binary_search(recipe_.missing_labels, label.first);
@@ -113,15 +147,21 @@ Result<bool> RecipeFitter::update_labels(bool is_complete) {
   return has_changed;
 }
 
+/// Fails if the distinct labels `names` are too many to be classes, which suggests a wrong label
+/// column or a wrong loss. `is_complete` says that they come from all rows.
 Result<void> RecipeFitter::validate_class_count(std::span<const std::string> names,
                                                 bool are_numbers, bool is_complete) const {
   const bool is_table = recipe_.format == InputFormat::kTable;
-  const bool is_too_many = names.size() > kMaxOutputs
-                               ? options_.needs_labels || !are_numbers
-                               : options_.needs_labels && is_complete && !is_shard_ && is_table &&
-                                     options_.classes.empty() &&
-                                     has_too_many_classes(names.size(), stats_.rows);
-  if (!is_too_many) return {};
+  if (names.size() > kMaxOutputs) {
+    // No model has so many classes. Only a conversion without training can pass numbers through.
+    if (are_numbers && !options_.needs_labels) return {};
+  } else {
+    // Inferred classes can also be too many for the rows, which only a whole table shows.
+    const bool can_judge =
+        options_.needs_labels && is_complete && !is_shard_ && is_table && options_.classes.empty();
+    if (!can_judge || !has_too_many_classes(names.size(), stats_.rows)) return {};
+  }
+
   const auto is_amount = [&](const std::string& name) {
     return is_missing(name) || parse_formatted_number(name, recipe_.decimal_separator);
   };

@@ -11,15 +11,20 @@ ShardStatistics RecipeFitter::share_profile() const {
   TableProfile profile = profile_;
   profile.rows = stats_.rows;
   if (!profile.is_regression) profile.labels = stats_.labels;
+
   for (std::size_t i = 0; i < profile.columns.size(); ++i) {
     ColumnProfile& column = profile.columns[i];
     const bool is_declared = options_.find_declaration(profile.names[i]) != nullptr;
-    // A declared kind needs no evidence, except for the format of numbers and dates.
+
+    // Reveal only what the decision needs. For a declared kind, that is at most the format of
+    // numbers and dates.
     if (is_declared && !recipe_.columns[i].scale()) column = {};
     if (!decisions_[i].needs_hashes) {
       column.distinct.smallest.clear();
       column.words.distinct_terms.smallest.clear();
     }
+
+    // Scale the sample up to all rows, so that each shard counts in proportion to its size.
     const auto rows = static_cast<double>(stats_.rows);
     if (column.rows > 0.0 && column.rows < rows) column.scale(rows / column.rows);
   }
@@ -31,12 +36,18 @@ Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
   common.is_sample_spread_ = is_sample_spread_;
   common.profile_ = all.profile;
   common.profile_.unnamed = profile_.unnamed;
-  const auto invalid = [this] { return file_error(name_, "the shards' statistics do not fit it"); };
+
+  // The merged profile has no examples for messages, so take them from this shard.
+  const auto mismatch_error = [this] {
+    return file_error(name_, "the shards' statistics do not fit it");
+  };
   const std::vector<std::string>& names = all.profile.names;
-  if (!std::ranges::is_permutation(names, profile_.names)) return invalid();
+  if (!std::ranges::is_permutation(names, profile_.names)) return mismatch_error();
   for (std::size_t i = 0; i < names.size(); ++i) {
     common.profile_.columns[i].copy_examples(profile_.columns[find_column(names[i])]);
   }
+
+  // Rounds 2 and 3: decide the kinds of the columns, and the classes.
   if (auto decided = common.decide_columns(); !decided) return std::unexpected(decided.error());
   if (auto valid = common.validate_crosses(); !valid) return std::unexpected(valid.error());
   common.stats_ = {.rows = all.profile.rows, .labels = all.profile.labels};
@@ -45,7 +56,8 @@ Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
   }
   if (!all.sample) return common;
 
-  if (all.sample->columns.size() != common.recipe_.columns.size()) return invalid();
+  // Round 3: fit the parameters and the scales to the merged summary.
+  if (all.sample->columns.size() != common.recipe_.columns.size()) return mismatch_error();
   common.fit_parameters(*all.sample);
   common.stats_ = all.sample->stats;
   common.stats_.labels = all.profile.labels;
@@ -54,8 +66,13 @@ Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
     return std::unexpected(scaled.error());
   }
   if (auto valid = common.validate_numbers(); !valid) return std::unexpected(valid.error());
+
   // The statistics come from other nodes, so the recipe is checked like one from a file.
-  if (!parse_recipe(format_recipe(common.make_provisional_recipe()), name_)) return invalid();
+  if (!parse_recipe(format_recipe(common.make_provisional_recipe()), name_)) {
+    return mismatch_error();
+  }
+
+  // The warning about an extreme target refers to this shard's own rows.
   common.stats_.targets = stats_.targets;
   common.stats_.extreme_target = stats_.extreme_target;
   return common;
@@ -75,13 +92,17 @@ Result<SampleSummary> RecipeFitter::share_sample(const RecipeFitter& common,
   if (!summary) return summary;
   add_misfit_categories(recipe, *summary);
   if (sample.is_complete) return summary;
+
+  // The sample has only some of this shard's rows. Make the summary represent all of them.
   const auto sampled_rows = static_cast<double>(std::max<std::uint64_t>(1, summary->stats.rows));
   summary->is_complete = true;
   summary->stats.rows = stats_.rows;
   for (std::size_t i = 0; i < common.decisions_.size(); ++i) {
     summary->columns[i].scale(static_cast<double>(stats_.rows) / sampled_rows);
     if (!recipe.columns[i].scale()) continue;
-    // If this shard has read the column in the same way, it has statistics of all its rows.
+
+    // If round 1 has read the column in the format that the shards then agreed on, its statistics
+    // of all rows are valid. Otherwise only those of the sample are available.
     const std::size_t own = find_column(recipe.columns[i].name);
     if (decisions_[own].column == common.decisions_[i].column) {
       summary->stats.numbers[i] = stats_.numbers[own];

@@ -18,6 +18,7 @@ class DocumentCounter {
   std::uint32_t add(const ColumnValues& values, std::size_t row) {
     if (buckets_.empty()) buckets_.resize(std::size_t{1} << hash_bits_);
     ++text_;
+
     std::uint32_t distinct = 0;
     for (std::size_t i = row == 0 ? 0 : values.term_ends[row - 1]; i < values.term_ends[row]; ++i) {
       Bucket& bucket = buckets_[values.terms[i]];
@@ -42,7 +43,7 @@ class DocumentCounter {
  private:
   struct Bucket {
     std::uint32_t texts = 0;
-    std::uint32_t last_text = 0;
+    std::uint32_t last_text = 0;  ///< The last text that was counted, so that none counts twice.
   };
 
   unsigned hash_bits_;
@@ -50,6 +51,7 @@ class DocumentCounter {
   std::vector<Bucket> buckets_;
 };
 
+/// Returns the sum of `a` and `b`, bucket by bucket.
 DocumentFrequencies add_frequencies(const DocumentFrequencies& a, const DocumentFrequencies& b) {
   DocumentFrequencies both;
   std::ranges::merge(a, b, std::back_inserter(both));
@@ -68,6 +70,7 @@ void code_numbers(Codec& codec, NumberStats& numbers) {
               numbers.calendar);
 }
 
+/// Encodes or decodes how many values of `column` did not fit its kind, but none of the values.
 void code_misfits(Codec& codec, std::size_t column, TableStats& stats) {
   const UnexpectedValues& known = stats.column(column).unexpected;
   std::uint64_t misfits = known.misfits;
@@ -78,6 +81,80 @@ void code_misfits(Codec& codec, std::size_t column, TableStats& stats) {
   stats.unexpected[column].other_type.count = other_type;
 }
 
+/// Encodes or decodes `frequencies` as two parallel arrays.
+void code_document_frequencies(Codec& codec, DocumentFrequencies& frequencies) {
+  std::vector<std::uint32_t> buckets;
+  std::vector<std::uint32_t> counts;
+  for (const auto& [bucket, count] : frequencies) {
+    buckets.push_back(bucket);
+    counts.push_back(count);
+  }
+
+  codec.array(buckets, kMaxFeatures);
+  codec.raw(counts, buckets.size());
+  codec.check([&] { return std::ranges::is_sorted(buckets); });
+
+  if (!codec.is_reading() || !codec.ok()) return;
+  for (std::size_t i = 0; i < buckets.size(); ++i) frequencies.emplace_back(buckets[i], counts[i]);
+}
+
+/// Accumulates the converted chunks of a sample into a SampleSummary.
+/// Thread safety: calls must not overlap.
+class SampleSummarizer {
+ public:
+  SampleSummarizer(const Recipe& recipe, const std::optional<Holdout>& holdout, bool is_complete)
+      : summary_{.is_complete = is_complete},
+        counter_(recipe.hash_bits),
+        terms_(recipe.columns.size()),
+        has_holdout_(holdout.has_value()),
+        held_out_(holdout.value_or(0.0)) {}
+
+  /// Adds the next `chunk`, in input order.
+  void add(ConvertedChunk&& chunk) {
+    std::vector<ColumnValues>& values = chunks_.emplace_back(std::move(chunk.values));
+    std::vector<std::size_t> text_columns;
+    for (std::size_t i = 0; i < values.size(); ++i) {
+      if (!values[i].term_ends.empty()) text_columns.push_back(i);
+    }
+
+    // Count the terms of the rows that are not held out. After a gap in the sample, the true row
+    // numbers are unknown, so the skipped rows may differ from the real test rows.
+    for (std::size_t row = 0; row < chunk.stats.rows; ++row) {
+      if (has_holdout_ && held_out_.select_next(chunk.rows.row_group(row))) continue;
+      ++summary_.documents;
+      for (const std::size_t i : text_columns) terms_[i] += counter_.add(values[i], row);
+    }
+
+    for (const std::size_t i : text_columns) values[i] = {};  // Frees the counted terms.
+    summary_.stats.merge(std::move(chunk.stats));
+  }
+
+  /// Returns the summary of all chunks. `number_uses` has one element per column.
+  SampleSummary finish(std::span<const NumberUses> number_uses, unsigned threads) && {
+    const std::size_t columns = terms_.size();
+    summary_.frequencies = counter_.list(summary_.documents);
+    summary_.stats.numbers.resize(columns);
+    summary_.stats.unlisted.resize(columns);
+
+    summary_.columns.resize(columns);
+    parallel_for(columns, threads, [&](std::size_t i) {
+      std::vector<const ColumnValues*> parts;
+      for (const std::vector<ColumnValues>& chunk : chunks_) parts.push_back(&chunk[i]);
+      summary_.columns[i] = ColumnSample::from_values(parts, number_uses[i]);
+      summary_.columns[i].terms = terms_[i];
+    });
+    return std::move(summary_);
+  }
+
+ private:
+  SampleSummary summary_;
+  DocumentCounter counter_;
+  std::vector<double> terms_;  ///< ColumnSample::terms of each column.
+  bool has_holdout_;
+  HoldoutSelector held_out_;
+  std::vector<std::vector<ColumnValues>> chunks_;  ///< (chunks, columns)
+};
+
 }  // namespace
 
 Result<SampleSummary> summarize_sample(const TableSample& sample, const Recipe& recipe,
@@ -86,48 +163,23 @@ Result<SampleSummary> summarize_sample(const TableSample& sample, const Recipe& 
   options.is_sample = true;
   options.number_uses.resize(recipe.columns.size());
   const RowConverter converter(recipe, options);
-  SampleSummary summary{.is_complete = sample.is_complete};
-  DocumentCounter counter(recipe.hash_bits);
-  std::vector<double> terms(recipe.columns.size());
-  // After a gap in the sample, the numbers of the rows are unknown, so other rows are skipped.
-  HoldoutSelector held_out(holdout.value_or(0.0));
-  std::vector<std::vector<ColumnValues>> chunks;
+
+  // Convert the chunks in parallel, and add them up in input order.
+  SampleSummarizer summarizer(recipe, holdout, sample.is_complete);
   const auto observe = [&](std::size_t index, std::size_t, OrderedTicket& ticket) -> Result<void> {
     auto converted = converter.convert(sample.chunks[index]);
-    // The pass over all rows reports errors in the middle of a file, with their true lines.
+    // A chunk from the middle of a file does not know its line numbers. Its errors are left to the
+    // pass over all rows, which does.
     if (!converted && sample.chunks[index].has_true_lines) {
       return std::unexpected(converted.error());
     }
-    if (!converted || !ticket.wait()) return {};
-    std::vector<ColumnValues>& values = chunks.emplace_back(std::move(converted->values));
-    std::vector<std::size_t> texts;
-    for (std::size_t i = 0; i < values.size(); ++i) {
-      if (!values[i].term_ends.empty()) texts.push_back(i);
-    }
-    for (std::size_t row = 0; row < converted->stats.rows; ++row) {
-      if (holdout && held_out.select_next(converted->rows.row_group(row))) continue;
-      ++summary.documents;
-      for (const std::size_t i : texts) terms[i] += counter.add(values[i], row);
-    }
-    for (const std::size_t i : texts) values[i] = {};
-    summary.stats.merge(std::move(converted->stats));
+    if (converted && ticket.wait()) summarizer.add(std::move(*converted));
     return {};
   };
-  if (const auto done = parallel_for_ranges_ordered(sample.chunks.size(), 1, threads, observe);
-      !done) {
-    return std::unexpected(done.error());
-  }
-  summary.frequencies = counter.list(summary.documents);
-  summary.stats.numbers.resize(terms.size());
-  summary.stats.unlisted.resize(terms.size());
-  summary.columns.resize(terms.size());
-  parallel_for(terms.size(), threads, [&](std::size_t i) {
-    std::vector<const ColumnValues*> parts;
-    for (const std::vector<ColumnValues>& chunk : chunks) parts.push_back(&chunk[i]);
-    summary.columns[i] = ColumnSample::from_values(parts, options.number_uses[i]);
-    summary.columns[i].terms = terms[i];
-  });
-  return summary;
+  const auto done = parallel_for_ranges_ordered(sample.chunks.size(), 1, threads, observe);
+  if (!done) return std::unexpected(done.error());
+
+  return std::move(summarizer).finish(options.number_uses, threads);
 }
 
 std::expected<SampleSummary, std::string> merge_samples(
@@ -141,6 +193,7 @@ std::expected<SampleSummary, std::string> merge_samples(
     all.frequencies = add_frequencies(all.frequencies, part->frequencies);
     all.is_complete &= part->is_complete;
   }
+
   for (std::size_t i = 0; i < width; ++i) {
     std::vector<const ColumnSample*> columns;
     for (const SampleSummary* part : parts) columns.push_back(&part->columns[i]);
@@ -153,6 +206,7 @@ void code(Codec& codec, SampleSummary& summary) {
   codec.flags(summary.is_complete);
   codec.counter(summary.documents, summary.stats.rows);
   codec.list(summary.columns, kMaxFeatures);
+
   if (codec.is_reading()) {
     summary.stats.numbers.resize(summary.columns.size());
     summary.stats.unlisted.resize(summary.columns.size());
@@ -162,18 +216,8 @@ void code(Codec& codec, SampleSummary& summary) {
     code_numbers(codec, summary.stats.numbers[i]);
     code_misfits(codec, i, summary.stats);
   }
-  std::vector<std::uint32_t> buckets;
-  std::vector<std::uint32_t> counts;
-  for (const auto& [bucket, count] : summary.frequencies) {
-    buckets.push_back(bucket);
-    counts.push_back(count);
-  }
-  codec.array(buckets, kMaxFeatures);
-  codec.raw(counts, buckets.size());
-  codec.check([&] { return std::ranges::is_sorted(buckets); });
-  for (std::size_t i = 0; codec.is_reading() && codec.ok() && i < buckets.size(); ++i) {
-    summary.frequencies.emplace_back(buckets[i], counts[i]);
-  }
+
+  code_document_frequencies(codec, summary.frequencies);
 }
 
 }  // namespace hogwild::sgd

@@ -12,7 +12,7 @@
 
 namespace hogwild::sgd {
 
-/// The statistics of a sample, as the columns of a recipe read it. Their parameters come from it.
+/// The statistics of a sample whose column kinds are known. The columns fit their parameters to it.
 struct SampleSummary {
   TableStats stats{};  ///< Only its numbers, and whether there are misfits, are encoded.
   std::vector<ColumnSample> columns{};  ///< Parallel to Recipe::columns.

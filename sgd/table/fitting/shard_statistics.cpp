@@ -8,28 +8,33 @@
 namespace hogwild::sgd {
 
 // This function is static, because Codec would not find it in an unnamed namespace.
-static void code(Codec& codec, ShardStatistics& shard_statistics) {
+static void code(Codec& codec, ShardStatistics& statistics) {
   constexpr std::size_t kMaxHashBytes = 16;
-  code(codec, shard_statistics.profile);
-  codec.flags(shard_statistics.sample);
-  if (shard_statistics.sample) code(codec, *shard_statistics.sample);
-  codec.array(shard_statistics.recipe_hash, kMaxHashBytes);
-  codec.fixed(shard_statistics.id);
+  code(codec, statistics.profile);
+  codec.flags(statistics.sample);
+  if (statistics.sample) code(codec, *statistics.sample);
+  codec.array(statistics.recipe_hash, kMaxHashBytes);
+  codec.fixed(statistics.id);
 }
 
-void code(Codec& codec, SharedShardStatistics& shard_statistics) {
-  bool is_present = shard_statistics != nullptr;
+void code(Codec& codec, SharedShardStatistics& statistics) {
+  bool is_present = statistics != nullptr;
   codec.flags(is_present);
   if (!is_present) return;
-  // A writing Codec only reads it.
-  if (!codec.is_reading()) return code(codec, const_cast<ShardStatistics&>(*shard_statistics));
+
+  if (!codec.is_reading()) {
+    // The cast is safe, because encoding does not change its argument.
+    code(codec, const_cast<ShardStatistics&>(*statistics));
+    return;
+  }
+
   const auto read = std::make_shared<ShardStatistics>();
   code(codec, *read);
-  shard_statistics = read;
+  statistics = read;
 }
 
-SharedShardStatistics share_shard_statistics(ShardStatistics shard_statistics) {
-  auto shared = decode<ShardStatistics>(encode(shard_statistics));
+SharedShardStatistics share_shard_statistics(ShardStatistics statistics) {
+  auto shared = decode<ShardStatistics>(encode(statistics));
   return shared ? std::make_shared<const ShardStatistics>(std::move(*shared)) : nullptr;
 }
 
@@ -38,6 +43,8 @@ std::expected<SharedShardStatistics, std::string> plan_next_round(
   constexpr const char* kDisagreement =
       "the shards have derived different recipes from the same statistics; give all nodes the same "
       "options, and the same version of tzdata";
+
+  // After round 3, only check that all shards have derived the same recipe.
   if (request && request->sample) {
     const auto agrees = [&](const SharedShardStatistics& answer) {
       return answer->recipe_hash == answers.front()->recipe_hash;
@@ -45,8 +52,10 @@ std::expected<SharedShardStatistics, std::string> plan_next_round(
     if (std::ranges::all_of(answers, agrees)) return nullptr;
     return std::unexpected(kDisagreement);
   }
+
   ShardStatistics next;
   if (request) {
+    // After round 2, add the merged sample summaries to the profile.
     std::vector<const SampleSummary*> samples;
     for (const SharedShardStatistics& answer : answers) {
       if (!answer->sample) return std::unexpected(kDisagreement);
@@ -56,12 +65,15 @@ std::expected<SharedShardStatistics, std::string> plan_next_round(
     if (!sample) return std::unexpected(std::move(sample.error()));
     next = {request->profile, std::move(*sample)};
   } else {
+    // After round 1, merge the profiles.
     std::vector<const TableProfile*> profiles;
     for (const SharedShardStatistics& answer : answers) profiles.push_back(&answer->profile);
     auto profile = merge_profiles(profiles);
     if (!profile) return std::unexpected(std::move(profile.error()));
     next.profile = std::move(*profile);
   }
+
+  // The id is a hash of the contents. It is never 0, which is the id of round 1.
   const Bytes bytes = encode(next);
   next.id = hash_chunk({reinterpret_cast<const char*>(bytes.data()), bytes.size()}) | 1U;
   if (SharedShardStatistics shared = share_shard_statistics(std::move(next))) return shared;

@@ -22,7 +22,7 @@
 
 namespace hogwild::sgd {
 
-/// What one shard tells the others about its table, or what all of them have told.
+/// The statistics of one shard's table in an answer, or those of all shards merged in a request.
 struct ShardStatistics {
   TableProfile profile{};
   std::optional<SampleSummary> sample{};
@@ -30,7 +30,7 @@ struct ShardStatistics {
   std::uint64_t id = 0;       ///< Identifies a request. An answer has the id of its request.
 };
 
-/// Evidence that messages share. It is null for rows that need no recipe, or have one.
+/// Statistics that several messages share. Null if the rows need no recipe, or already have one.
 using SharedShardStatistics = std::shared_ptr<const ShardStatistics>;
 
 /// Returns the request that follows on the `answers` to `request`, which is null in round 1.
@@ -39,11 +39,11 @@ using SharedShardStatistics = std::shared_ptr<const ShardStatistics>;
 [[nodiscard]] std::expected<SharedShardStatistics, std::string> plan_next_round(
     const SharedShardStatistics& request, std::span<const SharedShardStatistics> answers);
 
-/// Returns `shard_statistics` as the other nodes will see it, without its examples.
-[[nodiscard]] SharedShardStatistics share_shard_statistics(ShardStatistics shard_statistics);
+/// Returns `statistics` as other nodes will decode them, which is without examples of values.
+/// Returns null if they exceed the limits of the encoding.
+[[nodiscard]] SharedShardStatistics share_shard_statistics(ShardStatistics statistics);
 
-/// Encodes or decodes `shard_statistics`, depending on the direction of `codec`. Decoding validates
-/// it.
-void code(Codec& codec, SharedShardStatistics& shard_statistics);
+/// Encodes or decodes `statistics`, depending on the direction of `codec`. Decoding validates them.
+void code(Codec& codec, SharedShardStatistics& statistics);
 
 }  // namespace hogwild::sgd

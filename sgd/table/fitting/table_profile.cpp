@@ -35,36 +35,29 @@ class ChunkSample {
     std::array<TypeCounts, kWriterTypes> types{};
   };
 
-  /// Reads the columns `names` from `chunk`, which must outlive this object, and follows
-  /// `lines_before` lines of the sample. It picks about `rate` records per line.
+  /// Samples the columns `names` from `chunk`, which must outlive this object. The earlier chunks
+  /// of the sample have `lines_before` lines. About `rate` records are picked per line.
   void read(const TableChunk& chunk, std::span<const std::string> names, std::uint64_t lines_before,
             double rate) {
-    constexpr std::uint64_t kRunRecords = 32;
     reader_ = make_batch_reader(chunk);
     std::vector<std::size_t> fields;
     for (const std::string& name : names) fields.push_back(chunk.file->find_field(name));
     columns.resize(names.size());
-    std::uint64_t index = lines_before;
-    std::vector<std::size_t> picked;
-    for (RecordBatch batch; reader_->read(fields, batch);) {
-      // A record may have several lines.
-      const double share = rate *
-                           static_cast<double>(batch.lines.back() + 1 - batch.lines.front()) /
-                           static_cast<double>(batch.row_count());
-      picked.clear();
-      for (std::size_t row = 0; row < batch.row_count(); ++row, ++index) {
-        if (index < kRunRecords ||
-            static_cast<double>(mix64(index / kRunRecords)) <= share * 0x1p64) {
-          picked.push_back(row);
-        }
-      }
+
+    std::uint64_t first_record = lines_before;
+    RecordBatch batch;
+    while (reader_->read(fields, batch)) {
+      const std::vector<std::size_t> picked = pick_rows(batch, first_record, rate);
+      first_record += batch.row_count();
       rows += picked.size();
       for (std::size_t i = 0; i < columns.size(); ++i) {
         count_types(batch.columns[i], chunk.file->name, columns[i]);
         add_values(batch, i, picked, chunk);
       }
     }
-    // The pass over all rows reports errors in the middle of a file, with their true lines.
+
+    // A chunk from the middle of a file does not know its line numbers. Its errors are left to the
+    // pass over all rows, which does.
     if (chunk.has_true_lines) status = reader_->status();
   }
 
@@ -73,8 +66,30 @@ class ChunkSample {
   Result<void> status;
 
  private:
+  /// Returns the rows of `batch` to profile, about `rate` per line. `first_record` is the number of
+  /// the batch's first record in the sample. The first run of the sample is always picked.
+  static std::vector<std::size_t> pick_rows(const RecordBatch& batch, std::uint64_t first_record,
+                                            double rate) {
+    constexpr std::uint64_t kRunRecords = 32;
+    // A record may have several lines.
+    const auto lines = static_cast<double>(batch.lines.back() + 1 - batch.lines.front());
+    const double probability = rate * lines / static_cast<double>(batch.row_count());
+
+    std::vector<std::size_t> picked;
+    for (std::size_t row = 0; row < batch.row_count(); ++row) {
+      const std::uint64_t run = (first_record + row) / kRunRecords;
+      // The hash is uniform between 0 and 2^64.
+      if (run == 0 || static_cast<double>(mix64(run)) <= probability * 0x1p64) {
+        picked.push_back(row);
+      }
+    }
+    return picked;
+  }
+
+  /// Records in `column` which type `file` gives to `values`, and a lower bound on their number.
   static void count_types(const ValueArray& values, const std::string& file, Column& column) {
     if (values.writer_type == WriterType::kUnknown) return;
+
     TypeCounts& type = column.types[static_cast<std::size_t>(values.writer_type)];
     type.is_present = true;
     if (values.type != ValueArray::Type::kStrings) {
@@ -86,10 +101,10 @@ class ChunkSample {
     if (type.values > 0 && type.file.empty()) type.file = file;
   }
 
+  /// Appends values of one `column` of `batch` to the sample, as text. These are the `picked` rows
+  /// if the kind of the column must be inferred, and otherwise only a few.
   void add_values(const RecordBatch& batch, std::size_t column, std::span<const std::size_t> picked,
                   const TableChunk& chunk) {
-    // If the type decides the kind, a few values show the format, however rare they are.
-    constexpr std::size_t kMaxTypedValues = 32;
     const ValueArray& array = batch.columns[column];
     std::vector<SampledValue>& values = columns[column].values;
     const char separator = chunk.file->decimal_separator;
@@ -100,18 +115,23 @@ class ChunkSample {
       values.push_back({is_string ? array.strings[row] : formatted_.back(), separator,
                         chunk.has_true_lines ? batch.lines[row] : 0});
     };
+
     const std::optional<std::size_t> fraction = find_fraction(array);
-    if (array.writer_type < WriterType::kNumber && !fraction) {
+    const bool is_kind_known = array.writer_type >= WriterType::kNumber || fraction.has_value();
+    if (!is_kind_known) {
       std::ranges::for_each(picked, add);
       return;
     }
+
+    // A few values show the format. Search all rows for them, since the column may be nearly empty.
+    constexpr std::size_t kMaxTypedValues = 32;
     for (std::size_t row = 0; row < array.size() && values.size() < kMaxTypedValues; ++row) {
       add(row);
     }
     if (fraction) add(*fraction);
   }
 
-  /// Returns the first row whose typed number is certainly no id.
+  /// Returns the first row with a typed number that is not whole. It proves that these are not ids.
   static std::optional<std::size_t> find_fraction(const ValueArray& array) {
     if (!array.has_plain_numbers() || array.type <= ValueArray::Type::kIntegers) {
       return std::nullopt;
@@ -129,7 +149,7 @@ class ChunkSample {
 /// Records from all over a sample, arranged by the columns of the first file.
 class SampledTable {
  public:
-  /// `sample` must outlive this object.
+  /// Picks the records from `sample`, which must outlive this object.
   SampledTable(const TableSample& sample, unsigned threads)
       : file_(*sample.chunks.front().file), chunks_(sample.chunks.size()) {
     const std::size_t rows =
@@ -138,6 +158,7 @@ class SampledTable {
     for (const TableChunk& chunk : sample.chunks) lines.push_back(lines.back() + chunk.line_count);
     const double rate =
         static_cast<double>(rows) / std::max(1.0, static_cast<double>(lines.back()));
+
     parallel_for(chunks_.size(), threads, [&](std::size_t i) {
       chunks_[i].read(sample.chunks[i], file_.names, lines[i], rate);
     });
@@ -165,15 +186,16 @@ class SampledTable {
     return profile;
   }
 
-  /// Returns true if each name in the header could be a value of its column, given the `profiles`.
-  /// Names that count up, such as 0, 1, 2 or 2024, 2025, are real names.
+  /// Returns true if the header looks like a row of data: each name could be a value of its column,
+  /// given the `profiles`.
   [[nodiscard]] bool is_header_data(std::span<const ColumnProfile> profiles,
                                     const RecipeOptions& options) const {
-    std::vector<double> numbers;
-    std::size_t fitting = 0;
+    std::vector<double> numbers;  // The names that parse as a number or date of their column.
+    std::size_t names_among_values = 0;
     for (std::size_t i = 0; i < file_.header.size(); ++i) {
       const std::string& name = file_.header[i];
       if (is_missing(name)) continue;
+
       const Column column =
           fit_column(file_.names[i], profiles[i], options.find_declaration(file_.names[i]))
               .value_or(FittedColumn())
@@ -183,19 +205,22 @@ class SampledTable {
         if (!number) return false;
         numbers.push_back(*number);
       } else if (std::ranges::count(list_values(i), name, &SampledValue::text) > 0) {
-        ++fitting;
+        ++names_among_values;
       } else if (column.traits().lists_values && has_few_values(profiles[i])) {
+        // A row of data would have had one of the column's few categories.
         return false;
       }
     }
+
+    // Numbers that count up, such as 0, 1, 2 or 2024, 2025, are real names.
     const auto breaks_count = [](double a, double b) { return b != a + 1; };
     const bool counts_up =
         numbers.size() > 1 && std::ranges::adjacent_find(numbers, breaks_count) == numbers.end();
-    return !counts_up && numbers.size() + fitting > 0;
+    return !counts_up && numbers.size() + names_among_values > 0;
   }
 
  private:
-  /// Returns true if the values repeat so often that one more row would repeat one too.
+  /// Returns true if no value occurs only once, so that a further row hardly has a new value.
   static bool has_few_values(const ColumnProfile& profile) {
     return std::ranges::count(profile.distinct.smallest, 1U, &DistinctValues::Entry::count) == 0;
   }
@@ -219,6 +244,8 @@ Result<std::string> find_label(const TableFile& file, const RecipeOptions& optio
   }
   if (file.find_field(wanted) != kNoField) return wanted;
   if (given.empty() && !options.needs_labels) return "";
+
+  // The label column is absent. Choose the most helpful message.
   if (!file.has_header) {
     return error_at(file.name, {},
                     fmt::format("the table has no header; expected --label last, or --label with a "
@@ -231,6 +258,7 @@ Result<std::string> find_label(const TableFile& file, const RecipeOptions& optio
                       format_column_names(file.names));
 }
 
+/// Checks that --columns names only known time zones and columns of `file`. `name` is the input.
 Result<void> validate_declarations(const TableFile& file, const RecipeOptions& options,
                                    const std::string& name) {
   for (const DeclaredColumn& declared : options.columns) {
@@ -251,10 +279,11 @@ Result<void> validate_declarations(const TableFile& file, const RecipeOptions& o
 /// have. That saves counting them as classes.
 bool has_measurements(const ColumnProfile& profile) {
   const NumberProfile& numbers = profile.numbers;
-  return profile.distinct.count_in_parts > 2 && numbers.valid == profile.weight &&
+  return profile.distinct.count_in_parts > 2 && numbers.valid == profile.filled_rows &&
          !numbers.are_integers && !numbers.has_leading_zero;
 }
 
+/// Returns a hash of the options on which all shards must agree. The order of --columns is ignored.
 std::uint64_t hash_options(const RecipeOptions& options) {
   std::set<std::string> columns;
   for (const DeclaredColumn& column : options.columns) {
@@ -263,10 +292,35 @@ std::uint64_t hash_options(const RecipeOptions& options) {
                     std::to_underlying(column.date_order.value_or(DateOrder::kBySeparator)),
                     column.first_year.value_or(0), column.zone.value_or("")));
   }
+
   return hash_chunk(fmt::format("{} {} {} {} {} {} {} {} {}", std::to_underlying(options.format),
                                 options.hash_bits, options.ngrams, options.has_splines, columns,
                                 options.crosses, options.classes, options.has_char_ngrams,
                                 options.has_auto_features));
+}
+
+/// Fails if the text in `first_chunk` is not CSV, or if its first line is data instead of a header.
+/// `label` is the result of find_label(), and `columns` are the profiles of all columns of `table`.
+Result<void> validate_table_header(const TableChunk& first_chunk, const SampledTable& table,
+                                   std::span<const ColumnProfile> columns,
+                                   const Result<std::string>& label, const RecipeOptions& options) {
+  // Finding the label column by its name proves that there is a header.
+  const TableFile& file = *first_chunk.file;
+  const bool is_label_named =
+      label && !label->empty() && options.label_column != "last" && !parse_formatted_number(*label);
+  if (is_label_named || file.is_binary) return {};
+
+  const auto foreign = describe_foreign_format(first_chunk.text.view());
+  if (foreign && !label) return file_error(file.name, *foreign);
+
+  const bool is_header_assumed = !options.csv.has_header.has_value();
+  if (is_header_assumed && table.is_header_data(columns, options)) {
+    return error_at(file.name, {},
+                    "the first line looks like data, not like column names; if the table has no "
+                    "header, use --header=false with --label last or --label NUMBER, and "
+                    "otherwise --header=true");
+  }
+  return {};
 }
 
 }  // namespace
@@ -276,6 +330,7 @@ Result<std::vector<ColumnProfile>> profile_columns(const TableSample& sample,
                                                    const RecipeOptions& options, unsigned threads) {
   const SampledTable table(sample, threads);
   if (const auto read = table.status(); !read) return std::unexpected(read.error());
+
   std::vector<ColumnProfile> profiles(names.size());
   parallel_for(names.size(), threads, [&](std::size_t i) {
     const std::size_t field = sample.chunks.front().file->find_field(names[i]);
@@ -289,37 +344,29 @@ Result<TableProfile> profile_table(const TableSample& sample, const RecipeOption
   TableProfile profile{.options_hash = hash_options(options),
                        .is_regression = is_regression(options.label_kind)};
   if (options.format == InputFormat::kText) return profile;
+
   const TableFile& file = *sample.chunks.front().file;
   profile.delimiter = file.dialect.delimiter;
   profile.decimal_separator = file.decimal_separator;
   profile.has_header = file.has_header;
+
   const SampledTable table(sample, threads);
   std::vector<ColumnProfile> columns(file.names.size());
   parallel_for(columns.size(), threads, [&](std::size_t i) {
     columns[i] = table.profile(i, options.find_declaration(file.names[i]));
   });
 
+  // Report a wrong header first, because it would also cause the other errors.
   const Result<std::string> label = find_label(file, options);
-  const bool is_label_named =
-      label && !label->empty() && options.label_column != "last" && !parse_formatted_number(*label);
-  if (!is_label_named && !file.is_binary) {
-    if (const auto foreign = describe_foreign_format(sample.chunks.front().text.view());
-        foreign && !label) {
-      return file_error(file.name, *foreign);
-    }
-    if (!options.csv.has_header && table.is_header_data(columns, options)) {
-      return error_at(file.name, {},
-                      "the first line looks like data, not like column names; if the table has no "
-                      "header, use --header=false with --label last or --label NUMBER, and "
-                      "otherwise --header=true");
-    }
-  }
+  const auto header = validate_table_header(sample.chunks.front(), table, columns, label, options);
+  if (!header) return std::unexpected(header.error());
   if (!label) return std::unexpected(label.error());
   if (const auto read = table.status(); !read) return std::unexpected(read.error());
   if (const auto valid = validate_declarations(file, options, name); !valid) {
     return std::unexpected(valid.error());
   }
 
+  // Separate the label and the unnamed columns from the columns that may give features.
   profile.label_column = *label;
   for (std::size_t i = 0; i < columns.size(); ++i) {
     if (file.names[i].empty()) {
@@ -343,28 +390,36 @@ std::expected<TableProfile, std::string> merge_profiles(
   std::map<std::string_view, std::size_t> indices;
   for (const std::string& name : parts.front()->names) indices.emplace(name, indices.size());
   const auto is_known = [&](const std::string& name) { return indices.contains(name); };
+
   for (const TableProfile* part : parts.subspan(1)) {
-    if (part->options_hash != all.options_hash || part->label_column != all.label_column ||
-        part->names.size() != all.names.size() || !std::ranges::all_of(part->names, is_known)) {
+    const bool has_same_options =
+        part->options_hash == all.options_hash && part->label_column == all.label_column;
+    const bool has_same_columns =
+        part->names.size() == all.names.size() && std::ranges::all_of(part->names, is_known);
+    if (!has_same_options || !has_same_columns) {
       return std::unexpected("the shards differ in their columns, or in options such as --label");
     }
+
     for (std::size_t i = 0; i < part->names.size(); ++i) {
       all.columns[indices.at(part->names[i])].merge(part->columns[i]);
     }
-    // A part without fractions shows no separator.
+    // A part without fractions reports the default point, so a decimal comma in any part wins.
     if (part->decimal_separator == ',' && part->delimiter == all.delimiter) {
       all.decimal_separator = ',';
     }
-    // Plain numbers fit any unit.
+
+    // Labels without a unit are compatible with any unit.
     if (all.label_unit.empty()) all.label_unit = part->label_unit;
     all.is_regression |= part->is_regression;
     merge_labels(part->labels, all.labels);
     all.rows += part->rows;
   }
+  if (!all.is_regression) return all;
+
+  // Regression targets must have one unit, and are not counted as classes.
   const auto has_other_unit = [&](const TableProfile* part) {
     return !part->label_unit.empty() && part->label_unit != all.label_unit;
   };
-  if (!all.is_regression) return all;
   if (std::ranges::any_of(parts, has_other_unit)) {
     return std::unexpected("the shards differ in the unit of their labels; convert them to one");
   }
@@ -380,6 +435,8 @@ void code(Codec& codec, TableProfile& profile) {
   codec.strings(profile.names, kMaxFeatures, Codec::kAnySize);
   codec.bounded(profile.label_position, profile.names.size());
   codec.list(profile.columns, profile.names.size());
+
+  // The map of labels travels as two parallel arrays.
   std::vector<std::string> labels;
   std::vector<std::uint64_t> counts;
   for (const auto& [label, occurrences] : profile.labels) {
@@ -389,13 +446,13 @@ void code(Codec& codec, TableProfile& profile) {
   codec.strings(labels, 2 * kMaxOutputs + 1, Codec::kAnySize);
   codec.list(counts, labels.size());
   codec.counter(profile.rows);
+
   codec.check([&] {
     return profile.columns.size() == profile.names.size() && counts.size() == labels.size() &&
            std::set(profile.names.begin(), profile.names.end()).size() == profile.names.size();
   });
-  for (std::size_t i = 0; codec.is_reading() && codec.ok() && i < labels.size(); ++i) {
-    profile.labels[labels[i]].count = counts[i];
-  }
+  if (!codec.is_reading() || !codec.ok()) return;
+  for (std::size_t i = 0; i < labels.size(); ++i) profile.labels[labels[i]].count = counts[i];
 }
 
 }  // namespace hogwild::sgd

@@ -23,12 +23,12 @@ struct TableProfile {
   std::string label_column{};
   std::uint64_t label_position = 0;
 
-  std::vector<std::string> names{};      ///< Of all named columns except the label.
+  std::vector<std::string> names{};      ///< All named columns except the label.
   std::vector<ColumnProfile> columns{};  ///< Parallel to `names`.
   std::vector<std::string> unnamed{};    ///< The numbers of the other columns; not encoded.
 
   std::string label_unit{};    ///< Recipe::label_unit, in case the labels are numbers to predict.
-  bool is_regression = false;  ///< True if they are known to be. `labels` is then empty.
+  bool is_regression = false;  ///< True if the labels are targets. `labels` is then empty.
   LabelOccurrences labels{};
   std::uint64_t rows = 0;  ///< The rows in which `labels` were counted.
 };

@@ -13,15 +13,17 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns true if at least half of the new `values` of `column` have occurred before, in these or
-/// in earlier rows. A few repeated ids prove nothing. Only hashes that both could have kept count.
+/// Returns true if at least half of the new `values` of `column` repeat a value of the new rows or
+/// of earlier training. It compares the smallest hashes, which sample the same values on both
+/// sides.
 bool do_values_return(const IgnoredColumn& column, const DistinctValues& values) {
-  constexpr std::uint64_t kMinOccurrences = 10;
+  constexpr std::uint64_t kMinOccurrences = 10;  // A few repeated ids prove nothing.
   const std::vector<std::uint32_t>& earlier = column.value_hashes;
   std::uint64_t occurrences = 0;
   std::uint64_t first_occurrences = 0;
   for (const DistinctValues::Entry& entry : values.smallest) {
     const std::uint32_t hash = IgnoredColumn::shorten(entry.hash);
+    // Beyond the last hash of a full list, it is unknown which values occurred earlier.
     if (earlier.size() == IgnoredColumn::kMaxHashes && hash > earlier.back()) break;
     occurrences += entry.count;
     first_occurrences += std::ranges::binary_search(earlier, hash) ? 0U : 1U;
@@ -29,23 +31,29 @@ bool do_values_return(const IgnoredColumn& column, const DistinctValues& values)
   return occurrences >= kMinOccurrences && 2 * first_occurrences <= occurrences;
 }
 
-/// Returns what the evidence so far makes of the undecided `column`, given its new `profile`.
+/// Infers the kind of the undecided `column` from the `profile` of new rows. Returns a column that
+/// is still ignored if these rows do not settle it.
 std::expected<FittedColumn, std::string> decide_again(Column column, ColumnProfile profile) {
   auto& ignored = std::get<IgnoredColumn>(column.reading);
   if (ignored.is_empty) {
-    // A few stray values would fix the kind for ever. A small file cannot have more.
+    // The decision is final, so a few stray values must not make it. In a small file, it is enough
+    // that half of the rows have a value.
     const bool has_evidence = profile.values >= ColumnProfile::kMinValuesForPatterns ||
-                              2 * profile.weight >= profile.rows;
+                              2 * profile.filled_rows >= profile.rows;
     if (!has_evidence) return FittedColumn{std::move(column)};
     return fit_column(column.name, profile);
   }
+
+  // The column was ignored because no value had repeated.
   if (do_values_return(ignored, profile.distinct)) {
     ColumnProfile doubled = profile;  // One half stands for the earlier rows.
     doubled.merge(profile);
     auto fitted = fit_column(column.name, doubled);
-    // Row numbers return in each file. As a quantity, they would leak the label of sorted rows.
+    // A numeric result is rejected: these are row numbers, which repeat in each file and would leak
+    // the label of sorted rows.
     if (!fitted || !std::holds_alternative<NumericColumn>(fitted->column.reading)) return fitted;
   }
+
   for (const DistinctValues::Entry& entry : profile.distinct.smallest) ignored.remember(entry.hash);
   return FittedColumn{std::move(column)};
 }
@@ -53,6 +61,7 @@ std::expected<FittedColumn, std::string> decide_again(Column column, ColumnProfi
 /// Sets the parameters of the `taken` columns of `recipe` from `sample`.
 Result<void> fit_taken_columns(const std::vector<std::size_t>& taken, const TableSample& sample,
                                const RecipeOptions& options, unsigned threads, Recipe& recipe) {
+  // Summarize the sample with a recipe of only these columns.
   Recipe part = recipe;
   part.columns.clear();
   part.crosses.clear();
@@ -63,6 +72,7 @@ Result<void> fit_taken_columns(const std::vector<std::size_t>& taken, const Tabl
                                      .number_uses = list_number_uses(part)};
   const auto summary = summarize_sample(sample, part, conversion, options.holdout, threads);
   if (!summary) return std::unexpected(summary.error());
+
   for (std::size_t i = 0; i < taken.size(); ++i) {
     Column& column = recipe.columns[taken[i]];
     column.fit(summary->columns[i], std::max<std::uint64_t>(1, summary->documents));
@@ -70,6 +80,37 @@ Result<void> fit_taken_columns(const std::vector<std::size_t>& taken, const Tabl
     column.record(summary->stats.column(i), /*is_complete=*/false);
   }
   return {};
+}
+
+/// Gives the undecided `column` its `declared` kind, or else infers one from `profile`, and
+/// explains the outcome in `notes`. Returns true if the column is used from now on, or an error
+/// message.
+std::expected<bool, std::string> take_up_column(Column& column, const ColumnProfile& profile,
+                                                const DeclaredColumn* declared, bool is_shard,
+                                                std::vector<std::string>& notes) {
+  if (declared == nullptr && profile.values == 0) return false;
+
+  // All shards must get the same recipe, so the values of a shard must not affect the column.
+  const auto fitted = declared == nullptr
+                          ? decide_again(column, profile)
+                          : fit_column(column.name, is_shard ? ColumnProfile() : profile, declared);
+  if (!fitted) return std::unexpected(fitted.error());
+  if (declared != nullptr || !is_shard) column = fitted->column;
+
+  const bool is_usable = fitted->column.traits().presence != ColumnTraits::Presence::kNever;
+  if (!is_usable) return false;
+  if (column.is_undecided()) {
+    notes.push_back(fmt::format(
+        R"(column "{0}" is still ignored, because shards cannot agree on it in an update; --columns '{0}={1}' uses it)",
+        column.name, fitted->column.traits().name));
+    return false;
+  }
+
+  notes.push_back(fmt::format(
+      R"(column "{0}" was ignored so far, and is {1} from now on; --columns '{0}=ignored' leaves it out)",
+      column.name, column.traits().name));
+  if (!fitted->note.empty()) notes.push_back(fitted->note);
+  return true;
 }
 
 }  // namespace
@@ -87,38 +128,24 @@ Result<ExtendedRecipe> take_up_columns(const Recipe& recipe, const TableSample& 
   const auto profiles = profile_columns(sample, names, options, threads);
   if (!profiles) return std::unexpected(profiles.error());
 
+  // Decide the kinds. A shard fits no parameters, because they would differ between shards.
   ExtendedRecipe extended{recipe};
   std::vector<std::size_t> taken;
   for (std::size_t i = 0; i < undecided.size(); ++i) {
     Column& column = extended.recipe.columns[undecided[i]];
     const DeclaredColumn* const declared = options.find_declaration(column.name);
-    const ColumnProfile& profile = (*profiles)[i];
-    if (declared == nullptr && profile.values == 0) continue;
-    const auto fitted =
-        declared == nullptr
-            ? decide_again(column, profile)
-            : fit_column(column.name, is_shard ? ColumnProfile() : profile, declared);
-    if (!fitted) return file_error(sample.chunks.front().file->name, fitted.error());
-    const bool is_used = fitted->column.traits().presence != ColumnTraits::Presence::kNever;
-    if (declared != nullptr || !is_shard) column = fitted->column;
-    if (!is_used) continue;
-    if (column.is_undecided()) {
-      extended.notes.push_back(fmt::format(
-          R"(column "{0}" is still ignored, because shards cannot agree on it in an update; --columns '{0}={1}' uses it)",
-          column.name, fitted->column.traits().name));
-      continue;
-    }
-    extended.notes.push_back(fmt::format(
-        R"(column "{0}" was ignored so far, and is {1} from now on; --columns '{0}=ignored' leaves it out)",
-        column.name, column.traits().name));
-    if (!fitted->note.empty()) extended.notes.push_back(fitted->note);
-    if (!is_shard) taken.push_back(undecided[i]);
+    const auto is_used = take_up_column(column, (*profiles)[i], declared, is_shard, extended.notes);
+    if (!is_used) return file_error(sample.chunks.front().file->name, is_used.error());
+    if (*is_used && !is_shard) taken.push_back(undecided[i]);
   }
+
   if (!taken.empty()) {
     if (auto done = fit_taken_columns(taken, sample, options, threads, extended.recipe); !done) {
       return std::unexpected(done.error());
     }
   }
+
+  // The features of the new columns have shifted the ids of the old features.
   extended.recipe.unweighted_features =
       translate_features(recipe.unweighted_features, recipe, extended.recipe);
   return extended;

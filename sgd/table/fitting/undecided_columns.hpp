@@ -18,11 +18,11 @@ struct ExtendedRecipe {
   std::vector<std::string> notes{};  ///< For the user, on each column with new evidence.
 };
 
-/// Returns `recipe` with those undecided columns decided that `options` declare, or for which
-/// `sample` has the evidence. translate_features() converts the ids of its features.
+/// Returns a copy of `recipe` in which an undecided column gets a kind if `options` declare one, or
+/// if `sample` has enough values to infer one. translate_features() converts the old feature ids.
 ///
-/// The sample of a private shard is not that of the others. If `is_shard`, the recipe thus depends
-/// only on the declarations, and evidence only leads to a note.
+/// Private shards have different samples, but need the same recipe. So if `is_shard`, only the
+/// declarations change the recipe, and the sample only leads to notes.
 /// Errors: malformed input; those of fit_column().
 [[nodiscard]] Result<ExtendedRecipe> take_up_columns(const Recipe& recipe,
                                                      const TableSample& sample,
