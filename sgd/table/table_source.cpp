@@ -22,8 +22,8 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns the error for a class that a test set has, but a model of two classes has not. It nearly
-/// always means that the files spell a label differently.
+/// Fails if a test set has a label that a model of two classes does not know. That nearly always
+/// means that the files spell a label differently.
 Result<void> reject_third_class(const Recipe& recipe, const TableStats& stats) {
   if (recipe.classes.size() != 2 || stats.labels.empty()) return {};
   const Occurrences& first = stats.labels.begin()->second;
@@ -32,11 +32,14 @@ Result<void> reject_third_class(const Recipe& recipe, const TableStats& stats) {
                   quote_value(first.value), recipe.classes[0], recipe.classes[1]));
 }
 
+/// The Source of a table or of text. It obtains a recipe, and applies it to the chunks of a reader.
 class TableSource final : public Source {
  public:
   TableSource(const std::string& path, SourceOptions options)
       : input_(path), options_(std::move(options)) {}
 
+  /// Opens the files and obtains the recipe: a given one, the common one of all shards, or a new
+  /// one.
   Result<void> open() {
     if (auto opened = open_reader(); !opened) return opened;
     if (options_.initial_recipe) {
@@ -51,7 +54,8 @@ class TableSource final : public Source {
       use_recipe(options_.recipe);
       return {};
     }
-    return options_.shard && options_.shard->request ? answer_round() : fit_recipe();
+    if (options_.shard && options_.shard->request) return answer_round();
+    return fit_recipe();
   }
 
   Result<void> read(std::size_t index, const ReadOptions& options, const BatchSink& sink) override {
@@ -62,26 +66,36 @@ class TableSource final : public Source {
             return convert_chunk(std::move(chunk), origin, sink, ticket, stats);
           });
     };
+
     const std::set<std::string> columns = converter_->list_needed_columns();
-    const Result<void> done = reader_->read(
-        index, {*recipe_, options_.keeps_records ? nullptr : &columns, options}, consume);
+    const TableReader::Request request{.recipe = *recipe_,
+                                       .columns = options_.keeps_records ? nullptr : &columns,
+                                       .options = options};
+    const Result<void> done = reader_->read(index, request, consume);
+
     const std::lock_guard lock(mutex_);
     segment_stats_[index] = std::move(stats);
     return done;
   }
 
+  /// Checks the recipe against the rows that were read. Returns true if the rows stand, and false
+  /// if the recipe was corrected, so that they must be read again.
   Result<bool> confirm() override {
+    // Resume a correction that an error has interrupted.
     if (needs_sample_) return revise_recipe();
+
     TableStats stats;
     for (TableStats& segment : segment_stats_) stats.merge(std::exchange(segment, {}));
     findings().skipped_records = options_.fitting.needs_labels ? stats.unlabeled.count : 0;
+
     if (fitter_) {
       const Result<bool> is_confirmed = confirm_recipe(stats);
-      // The messages of a shard wait for the common recipe.
+      // A shard reports its warnings later, when it reads its rows with the common recipe.
       if (!is_confirmed || !*is_confirmed || options_.shard) return is_confirmed;
     } else if (const auto valid = observe(stats); !valid) {
       return std::unexpected(valid.error());
     }
+
     if (names_) findings().names = names_->list();
     add_warnings("", reader_->list_guesses());
     warn_of_values(stats);
@@ -95,6 +109,7 @@ class TableSource final : public Source {
     if (std::ranges::none_of(segment_stats_, has_records)) {
       return empty_table_error(name, recipe_->format, reader_->has_columns());
     }
+
     const std::string reason = "no row has a label; expected ";
     if (recipe_->format == InputFormat::kText) {
       return {.file = name, .reason = reason + "lines of LABEL<TAB>TEXT"};
@@ -104,6 +119,7 @@ class TableSource final : public Source {
   }
 
  private:
+  /// Creates the reader for the format of the input, and registers its segments.
   Result<void> open_reader() {
     const std::string& first = input_.files.front().path;
     const TableHints hints{options_.fitting.format, options_.fitting.csv};
@@ -112,12 +128,15 @@ class TableSource final : public Source {
     } else if (read_file_prefix(input_.name, kFrameFileMagic.size()) == kFrameFileMagic) {
       reader_ = make_frame_reader(input_.name, hints);
     } else {
-      if (!options_.recipe || may_extend_recipe()) {
+      // Taking a sample means reading twice, so a pipe must be copied first.
+      const bool will_sample = !options_.recipe || may_extend_recipe();
+      if (will_sample) {
         if (auto copied = input_.make_seekable(options_.create_file); !copied) return copied;
       }
       reader_ = make_text_reader(input_, {hints.format, hints.csv, options_.recipe.get()},
                                  options_.is_divided);
     }
+
     const auto sizes = reader_->open(findings());
     if (!sizes) return std::unexpected(sizes.error());
     for (const std::uint64_t bytes : *sizes) add_segment(bytes);
@@ -125,13 +144,17 @@ class TableSource final : public Source {
     return {};
   }
 
-  /// Converts `chunk`, passes it to `sink`, and adds it to `stats` in its turn.
+  /// Converts `chunk`, passes its rows to `sink`, and adds its statistics to `stats`. Several
+  /// threads call this at once, and `ticket` lets them merge their results in input order.
   Result<void> convert_chunk(TableChunk chunk, const TextSegment& origin, const BatchSink& sink,
                              OrderedTicket& ticket, TableStats& stats) {
     if (chunk.file->names.empty()) return {};  // The file has only blank lines.
+
     auto converted = converter_->convert(chunk, names_ ? &*names_ : nullptr, options_.keeps_terms);
     if (!converted) return std::unexpected(locate_error(origin, converted.error()));
     converted->rows.first_byte = origin.first;
+
+    // An update tests the old model on the new rows, and prediction may echo the original records.
     if (initial_converter_ && has_new_values(converted->stats)) {
       const Result<void> added = add_rows_as_predicted(chunk, *converted);
       if (!added) return std::unexpected(locate_error(origin, added.error()));
@@ -139,8 +162,10 @@ class TableSource final : public Source {
     if (options_.use == TableUse::kPredict) {
       converted->rows.records = std::make_shared<const TableChunk>(std::move(chunk));
     }
+
     const Result<void> taken = sink(std::move(converted->rows), ticket);
     if (!taken || !ticket.wait()) return taken;
+
     stats.merge(std::move(converted->stats));
     const std::lock_guard lock(mutex_);
     if (names_) names_->add(converted->names);
@@ -180,15 +205,22 @@ class TableSource final : public Source {
 
   // ── The recipe ──
 
+  /// Fits a recipe on a sample of the input, and starts to use it.
   Result<void> fit_recipe() {
     const auto sample = reader_->sample(options_.fitting);
     if (!sample) return std::unexpected(sample.error());
+
     fitter_.emplace(options_.fitting, input_.name, options_.shard.has_value());
     if (auto fitted = fitter_->fit(*sample, options_.threads); !fitted) return fitted;
     if (auto chosen = choose_crosses(*sample); !chosen) return chosen;
+
     const auto recipe = std::make_shared<const Recipe>(
         options_.is_divided ? fitter_->make_provisional_recipe() : fitter_->recipe());
-    if (options_.is_divided) report_decisions(*std::exchange(fitter_, std::nullopt));
+    if (options_.is_divided) {
+      // All nodes must keep the same recipe, so the rows of this node may not correct it.
+      report_decisions(*fitter_);
+      fitter_.reset();
+    }
     use_recipe(recipe);
     return {};
   }
@@ -202,29 +234,39 @@ class TableSource final : public Source {
            std::ranges::any_of(options_.recipe->columns, &Column::is_undecided);
   }
 
+  /// Uses the given recipe, extended by the ignored columns that the rows of an update make usable.
   Result<void> extend_recipe() {
     const auto sample = reader_->sample(options_.fitting);
     if (!sample) return std::unexpected(sample.error());
-    auto extended = take_up_columns(*options_.recipe, *sample, options_.fitting,
-                                    options_.extension == Extension::kDeclared, options_.threads);
+
+    const bool is_shard = options_.extension == Extension::kDeclared;
+    auto extended =
+        take_up_columns(*options_.recipe, *sample, options_.fitting, is_shard, options_.threads);
     if (!extended) return std::unexpected(extended.error());
+
     add_warnings("", extended->notes);
     use_recipe(std::make_shared<const Recipe>(std::move(extended->recipe)));
     return {};
   }
 
-  /// Takes round 2 or 3 of the agreement among shards.
+  /// Answers round 2 or 3 of the protocol by which shards agree on a recipe; see
+  /// shard_statistics.hpp.
   Result<void> answer_round() {
+    // `own` is the fitter of this shard alone, and `common` has the merged statistics of all
+    // shards.
     const auto& [request, own] = *options_.shard;
     const auto common = own->adopt(*request);
     if (!common) return std::unexpected(common.error());
+
     ShardStatistics answer = own->share_profile();
     answer.id = request->id;
     if (request->sample) {
+      // Round 3: the recipe is complete. Its hash shows whether all shards have derived the same.
       use_recipe(std::make_shared<const Recipe>(common->make_provisional_recipe()));
       answer.recipe_hash = hash_recipe(recipe_);
       report_decisions(*common);
     } else {
+      // Round 2: the kinds of the columns are known. Summarize this shard's values accordingly.
       const auto sample = reader_->sample(options_.fitting);
       if (!sample) return std::unexpected(sample.error());
       auto summary = own->share_sample(*common, *sample, options_.threads);
@@ -245,10 +287,12 @@ class TableSource final : public Source {
     add_warnings("", fitter.warnings());
   }
 
+  /// Publishes `recipe` in the findings, and prepares the conversion of rows with it.
   void use_recipe(const SharedRecipe& recipe) {
     findings().recipe = recipe;
     // The ranges do not cover the segments of other nodes yet, so they must not clamp any value.
     recipe_ = options_.is_divided ? copy_without_ranges(recipe) : recipe;
+
     const ConversionOptions given{.use = options_.is_divided ? TableUse::kTrainShare : options_.use,
                                   .skips_unlabeled = options_.fitting.needs_labels,
                                   .model_features = options_.model_features};
@@ -256,43 +300,57 @@ class TableSource final : public Source {
     if (options_.finds_names) names_.emplace(*recipe_);
   }
 
+  /// Checks the fitted recipe against `stats`, which cover all rows. Returns true if the recipe is
+  /// final, and false if it was corrected.
   Result<bool> confirm_recipe(const TableStats& stats) {
-    // A new kind of a column changes its scale, and new classes change the set of rows. No table
-    // needs more passes than this, unless it changes while it is read.
-    constexpr int kMaxPasses = 6;
     const Result<bool> is_confirmed = fitter_->confirm(stats);
     if (!is_confirmed) return is_confirmed;
     if (*is_confirmed) {
-      findings().recipe = std::make_shared<const Recipe>(fitter_->recipe());
-      const auto fitter =
-          std::make_shared<const RecipeFitter>(*std::exchange(fitter_, std::nullopt));
-      if (!options_.shard) {
-        report_decisions(*fitter);
-        return true;
-      }
-      findings().fitter = fitter;
-      if (auto shared = set_shard_statistics(fitter->share_profile()); !shared) {
-        return std::unexpected(shared.error());
-      }
+      if (auto finished = finish_fitting(); !finished) return std::unexpected(finished.error());
       return true;
     }
-    if (++passes_ == kMaxPasses) {
+
+    // One correction can cause another: a new kind of a column changes its scale, and new classes
+    // change the set of rows. No table needs more passes than this, unless it changes while it is
+    // read.
+    constexpr int kMaxPasses = 6;
+    ++passes_;
+    if (passes_ == kMaxPasses) {
       return file_error(input_.name,
                         "the rows differ each time they are read; the files must not change");
     }
+
     needs_sample_ = true;
     return revise_recipe();
   }
 
-  /// Completes a correction of the recipe. Returns false, like confirm().
+  /// Publishes the confirmed recipe, and gives up the fitter.
+  Result<void> finish_fitting() {
+    findings().recipe = std::make_shared<const Recipe>(fitter_->recipe());
+    const auto fitter = std::make_shared<const RecipeFitter>(std::move(*fitter_));
+    fitter_.reset();
+    if (!options_.shard) {
+      report_decisions(*fitter);
+      return {};
+    }
+
+    // A shard now answers round 1, and needs the fitter again in the later rounds.
+    findings().fitter = fitter;
+    return set_shard_statistics(fitter->share_profile());
+  }
+
+  /// Refits the parameters and the crosses after a correction of the recipe. Returns false, which
+  /// tells the caller of confirm() to read the rows again.
   Result<bool> revise_recipe() {
-    // Reading the sample again saves its memory during the pass.
+    // The sample is read again, because keeping it would take memory during the pass over all rows.
     const auto sample = reader_->sample(options_.fitting);
     if (!sample) return std::unexpected(sample.error());
+
     if (auto listed = fitter_->observe_sample(*sample, options_.threads); !listed) {
       return std::unexpected(listed.error());
     }
     if (auto chosen = choose_crosses(*sample); !chosen) return std::unexpected(chosen.error());
+
     needs_sample_ = false;
     use_recipe(std::make_shared<const Recipe>(fitter_->recipe()));
     return false;
@@ -309,9 +367,10 @@ class TableSource final : public Source {
       widen_ranges(stats, *widened);
       findings().recipe = widened;
     }
-    return options_.recipe || options_.shard
-               ? Result<void>()
-               : validate_column_kinds(*recipe_, stats, options_.fitting);
+
+    if (options_.recipe || options_.shard) return {};
+    // With --split, the kinds come from a sample, and no pass has checked them yet.
+    return validate_column_kinds(*recipe_, stats, options_.fitting);
   }
 
   // ── Warnings ──
@@ -320,14 +379,17 @@ class TableSource final : public Source {
     for (const std::string& line : lines) findings().warnings.push_back(prefix + line);
   }
 
+  /// Adds warnings about invalid values, values unlike the training data, and missing labels.
   void warn_of_values(const TableStats& stats) {
     const Recipe& recipe = *findings().recipe;
     const bool is_test = options_.use == TableUse::kTest;
     const std::string place = options_.is_divided ? "in this node's share, " : input_.name + ": ";
     const std::string prefix = is_test || options_.is_divided ? place : "";
+
     add_warnings(prefix, describe_invalid_values(recipe, stats));
     if (options_.use == TableUse::kPredict) {
-      return add_warnings(prefix, describe_novel_values(recipe, stats));
+      add_warnings(prefix, describe_novel_values(recipe, stats));
+      return;
     }
     if (is_test) add_warnings(prefix, describe_novel_values(recipe, stats));
     if (initial_converter_) {
@@ -338,7 +400,8 @@ class TableSource final : public Source {
 
     const bool needs_labels = options_.fitting.needs_labels;
     const Occurrences& unlabeled = stats.unlabeled;
-    if (unlabeled.count == 0 || (!needs_labels && unlabeled.count == stats.rows)) return;
+    const bool is_unlabeled_table = !needs_labels && unlabeled.count == stats.rows;
+    if (unlabeled.count == 0 || is_unlabeled_table) return;
     add_warnings(place, {fmt::format("rows without a label{}: {}, the first is in {}",
                                      needs_labels ? " are left out" : "", unlabeled.count,
                                      unlabeled.format_place())});

@@ -1,5 +1,32 @@
 #pragma once
 
+// sgd/table/ turns tables and plain text into the sparse numeric rows that the learner takes. Its
+// entry point is open_table(), which returns a Source. The subfolders are:
+//
+//   values/     typed batches of values, and the parsers of numbers, dates and words
+//   csv/        the syntax of CSV
+//   columns/    one class for each kind of column, with its features
+//   crosses/    the products and bins of columns
+//   recipe/     Recipe, the fitted description of the whole conversion
+//   readers/    the readers of CSV, text and frame files
+//   parquet/    the reader of Parquet files
+//   features/   RowConverter, which applies a recipe
+//   search/     the search for the crosses of --auto-features
+//   fitting/    RecipeFitter, which fits a recipe on a sample
+//
+// Training, testing and prediction all take the same path, one chunk at a time:
+//
+//   files -> TableReader -> TableChunk -> BatchReader -> RowConverter -> rows and TableStats
+//            CSV, Parquet   about 1 MiB   batches of     applies a
+//            or frames      of whole      typed          Recipe
+//                           records       columns
+//
+// A chunk's rows depend only on the chunk and the recipe. So threads convert chunks in parallel,
+// nodes can read different parts of a file, and memory does not grow with the input.
+//
+// Unless a recipe is given, open_table() fits one on a sample. If the statistics of all rows then
+// contradict it, Source::confirm() corrects the recipe, and the caller reads the rows again.
+
 #include <memory>
 #include <string>
 
@@ -9,8 +36,8 @@
 namespace hogwild::sgd {
 
 /// One of the rounds in which private shards agree on a recipe; see shard_statistics.hpp. The
-/// answer is in SourceFindings::evidence: at once in rounds 2 and 3, and after confirm() in
-/// round 1. The source of round 2 cannot be read.
+/// answer is in SourceFindings::shard_statistics: after confirm() in round 1, and right after
+/// open_table() in rounds 2 and 3. The source of round 2 cannot be read.
 struct ShardRound {
   std::shared_ptr<const ShardStatistics> request{};  ///< Null in round 1.
   std::shared_ptr<const RecipeFitter> fitter{};      ///< SourceFindings::fitter of round 1.
