@@ -39,6 +39,7 @@ CommandError to_command_error(const Options& options, const http::ClientResponse
                 : fmt::format("; --http-token-file {} must contain the token of the node",
                               options.http_token_file.string());
   }
+
   const bool is_denied = response.status == 401 || response.status == 403;
   return {std::move(text), is_denied ? kRefused : kFailed};
 }
@@ -59,10 +60,11 @@ struct NodeClient {
                                  .is_tls = options.is_tls,
                                  .ca_file = options.ca_file});
     if (!response) {
-      auto [text, is_gone] = response.error();
-      if (is_gone) text += kNoNodeHint;
+      auto [text, is_node_down] = response.error();
+      if (is_node_down) text += kNoNodeHint;
       return std::unexpected(CommandError{std::move(text)});
     }
+
     if (response->status >= 300) return std::unexpected(to_command_error(options, *response));
     return std::move(response->body);
   }
@@ -72,6 +74,7 @@ struct NodeClient {
   [[nodiscard]] std::expected<Value, CommandError> get(std::string target) const {
     const auto body = request(std::move(target), "application/json");
     if (!body) return std::unexpected(body.error());
+
     const json::value value = http::parse_json(*body);
     if (value.is_object()) return http::from_json<Value>(value);
     return std::unexpected(
@@ -88,6 +91,7 @@ std::expected<std::string, CommandError> fetch_view(const NodeClient& node, bool
   const char* const target = is_status ? "/v1/status" : "/v1/members";
   if (options.format == OutputFormat::kJson) return node.request(target, "application/json");
   if (!is_status || !is_terminal) return node.request(target, "text/plain");
+
   const auto status = node.get<http::NodeStatus>(target);
   if (!status) return std::unexpected(status.error());
   return http::format_status_summary(*status, options.is_tls ? "https" : "http");
@@ -101,12 +105,13 @@ std::optional<std::string> find_local_token(const Options& options) {
   if (!options.nodes[0].is_loopback()) return std::nullopt;
   const auto config = NodeClient{options}.get<http::Config>("/v1/config");
   if (!config) return std::nullopt;
+
   const json::value& file = http::get_member(config->settings, "http_token_file");
   return file.is_string() ? read_node_token(std::string(file.get_string()), options.nodes[0].port)
                           : std::nullopt;
 }
 
-/// Sends the request, and returns the confirmation for standard output.
+/// Asks `node` to stop its run or to leave, and returns the confirmation for standard output.
 std::expected<std::string, CommandError> request_stop_or_leave(const NodeClient& node) {
   const Options& options = node.options;
   const bool is_stop = options.command == kStopCommand;
@@ -114,58 +119,77 @@ std::expected<std::string, CommandError> request_stop_or_leave(const NodeClient&
   if (!options.reason.empty()) {
     body = http::format_json_value(json::object{{"reason", options.reason}});
   }
+
   const auto response =
       node.request(is_stop ? "/v1/stop" : "/v1/leave", "application/json", std::move(body));
   if (!response || options.format == OutputFormat::kJson) return response;
+
   if (!is_stop) return options.nodes[0].text() + " is leaving its cluster and will exit";
   return "stopping the run: its nodes write the result, then exit unless they serve it";
 }
 
-/// Orders nodes by how likely the user means them: by state, then by the start time of the run.
-/// Higher is more likely.
-using NodePriority = std::pair<int, std::optional<http::WallTime>>;
-constexpr int kActiveRunPriority = 3;
+/// The states of a node, from the least to the most likely target of a command without an address.
+enum class NodeRank { kNoNode, kIdle, kRunIsOver, kAwaitsRun, kRunIsActive };
+
+/// Orders nodes by how likely the user means them: by rank, then by the start time of the run.
+using NodePriority = std::pair<NodeRank, std::optional<http::WallTime>>;
 
 NodePriority compute_priority(const http::NodeStatus& status) {
   using enum http::NodeState;
   const http::NodeState state = status.node.state;
   if (state == kTraining || state == kFollowing || state == kFinishing) {
-    return {kActiveRunPriority, {}};
+    return {NodeRank::kRunIsActive, {}};
   }
+  if (status.cluster.mode == "idle") return {NodeRank::kIdle, status.run.started_at};
+
   const bool is_over = state == kFinished || state == kFailed;
-  return {status.cluster.mode == "idle" ? 0 : is_over ? 1 : 2, status.run.started_at};
+  return {is_over ? NodeRank::kRunIsOver : NodeRank::kAwaitsRun, status.run.started_at};
+}
+
+/// Returns the status of the node at `server`, or nullopt if no hogwild node responds there.
+std::optional<http::NodeStatus> probe_node_status(const HostPort& server) {
+  constexpr std::chrono::seconds kProbeTimeout{1};  // Another program may never respond.
+  const json::value response =
+      http::fetch_json({.server = server, .target = "/v1/status"},
+                       {.connect_timeout = kProbeTimeout, .request_timeout = kProbeTimeout});
+
+  const bool is_node = http::get_member(http::get_member(response, "node"), "state").is_string();
+  if (!is_node) return std::nullopt;
+  return http::from_json<http::NodeStatus>(response);
 }
 
 }  // namespace
 
 HostPort find_local_node() {
-  constexpr int kMaxProbedNodes = 100;              // `hogwild local` uses every second port.
-  constexpr std::chrono::seconds kProbeTimeout{1};  // Another program may never respond.
-  http::ClientRequest request{{"127.0.0.1", kDefaultHttpPort}, "/v1/status"};
-  HostPort best = request.server;
-  NodePriority best_priority(-1, {});
+  constexpr int kMaxProbedNodes = 100;
+  HostPort best{"127.0.0.1", kDefaultHttpPort};
+  NodePriority best_priority(NodeRank::kNoNode, {});
   std::optional<std::string> best_run;
-  for (int i = 0; i < kMaxProbedNodes && best_priority.first != kActiveRunPriority;
-       ++i, request.server.port += 2) {
-    const json::value response = http::fetch_json(
-        request, {.connect_timeout = kProbeTimeout, .request_timeout = kProbeTimeout});
-    if (!http::get_member(http::get_member(response, "node"), "state").is_string()) continue;
-    const auto status = http::from_json<http::NodeStatus>(response);
-    const NodePriority priority = compute_priority(status);
+
+  for (int i = 0; i < kMaxProbedNodes; ++i) {
+    // Each node on a machine takes two adjacent ports, one for gossip and one for HTTP.
+    const HostPort server{"127.0.0.1", static_cast<std::uint16_t>(kDefaultHttpPort + 2 * i)};
+    const auto status = probe_node_status(server);
+    if (!status) continue;
+
+    const NodePriority priority = compute_priority(*status);
+    if (priority.first == NodeRank::kRunIsActive) return server;
+
     // The start times on nodes of one run differ by milliseconds, so keep the run's first node.
-    if (priority <= best_priority ||
-        (priority.first == best_priority.first && status.run.id == best_run)) {
-      continue;
+    const bool is_equivalent = priority.first == best_priority.first && status->run.id == best_run;
+    if (priority > best_priority && !is_equivalent) {
+      best = server;
+      best_priority = priority;
+      best_run = status->run.id;
     }
-    best = request.server;
-    best_priority = priority;
-    best_run = status.run.id;
   }
   return best;
 }
 
 int run_client(Options options) {
   if (options.nodes.empty()) options.nodes = {find_local_node()};
+
+  // A request that changes the node's state needs its token.
   std::optional<std::string> token;
   if (!options.http_token_file.empty()) {
     token = read_token(options.http_token_file);
@@ -179,14 +203,16 @@ int run_client(Options options) {
   }
   const bool is_mutation = options.command == kStopCommand || options.command == kLeaveCommand;
   if (is_mutation && !token) token = find_local_token(options);
+
   const NodeClient node{options, std::move(token)};
   const auto width = terminal_width(STDOUT_FILENO);
   auto text = is_mutation ? request_stop_or_leave(node) : fetch_view(node, width.has_value());
   if (!text) {
     return report_error(command_name(options.command), text.error().text, text.error().exit_code);
   }
+
   if (width && !is_mutation && options.format == OutputFormat::kText) {
-    text = http::clip_to_screen(*text, *width, text->size());
+    text = http::clip_to_screen(*text, *width, /*height=*/text->size());
   }
   print_to(stdout, "{}{}", *text, text->ends_with('\n') ? "" : "\n");
   return kDone;

@@ -60,8 +60,9 @@ using CoordinatorHandler = std::function<void(const std::string& name)>;
 /// addresses of nodes that this program started with `options`. Trusts their --http-cert. Calls
 /// `on_coordinator` with the name of each coordinator that it announces.
 ///
-/// The future has the exit code for the result that was printed. It is nullopt if the nodes went
-/// first, or `stop` was requested. The last events of a node that has exited are still printed.
+/// The future has the exit code for the result that was printed. It is nullopt if the nodes exited
+/// without a result, or if `stop` was requested. The last events of a node that has exited are
+/// still printed.
 [[nodiscard]] std::future<std::optional<int>> watch_own_nodes(
     Options options, std::vector<HostPort> nodes, std::stop_token stop,
     CoordinatorHandler on_coordinator = {});

@@ -28,8 +28,8 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Checks that the rows of `batches` would have the same weights when read back from the svmlight
-/// file `output`.
+/// Checks that the rows of `batches` would have the same sample weights when read back from the
+/// svmlight file `output`.
 std::expected<void, std::string> validate_svmlight_weights(const sgd::Batches& batches,
                                                            const std::string& output) {
   const bool has_weights = std::ranges::any_of(batches, &sgd::RowBatch::has_weights);
@@ -38,6 +38,7 @@ std::expected<void, std::string> validate_svmlight_weights(const sgd::Batches& b
         "the rows have {}, which svmlight text cannot hold; convert them to a row file (.hwd)",
         has_weights ? "weights" : "groups"));
   }
+
   if (output != "-" && sgd::has_weight_file(output)) {
     return std::unexpected(
         fmt::format("{}{} would give weights to the new rows; remove it, or choose another output",
@@ -50,15 +51,18 @@ std::expected<void, std::string> validate_svmlight_weights(const sgd::Batches& b
 struct RowFacts {
   sgd::InputSchema schema;
   sgd::Fingerprint fingerprint;
-  std::map<double, std::uint64_t> labels;
+  std::map<double, std::uint64_t> labels;  ///< The number of rows with each label.
   std::uint64_t unlabelled = 0;
-  std::uint64_t extra_labels = 0;
-  std::uint64_t empty = 0;
+  std::uint64_t extra_labels = 0;  ///< The labels of multilabel rows beyond each row's first.
+  std::uint64_t empty = 0;         ///< The number of rows without features.
   std::uint64_t max_row_nonzeros = 0;
 
+  /// Counts the rows of `batch`. Threads hash their batches in parallel, and then wait for their
+  /// `turn`, so that the batches are added one at a time, in the order of the input.
   void add(const sgd::RowBatch& batch, const sgd::OrderedTicket& turn) {
     const std::vector<std::uint64_t> hashes = sgd::hash_rows(batch);
     if (!turn.wait()) return;
+
     fingerprint.add(hashes);
     schema.add(batch);
     extra_labels += batch.extra_labels.size();
@@ -72,6 +76,8 @@ struct RowFacts {
   }
 };
 
+/// Streams all rows of `source` and counts them. Starts over if the source does not confirm the
+/// rows that it has delivered; see sgd::stream_rows().
 sgd::Result<RowFacts> count_rows(sgd::Source& source, const std::string& name, unsigned threads) {
   LoadDisplay display;
   for (;;) {
@@ -87,10 +93,34 @@ sgd::Result<RowFacts> count_rows(sgd::Source& source, const std::string& name, u
   }
 }
 
+/// Returns the row counts of the smallest labels as a JSON object that is keyed by label.
+boost::json::object label_counts_to_json(const std::map<double, std::uint64_t>& labels) {
+  constexpr std::size_t kMaxListedLabels = 1000;
+  boost::json::object counts;
+  for (const auto& [label, count] : labels) {
+    if (counts.size() == kMaxListedLabels) break;
+    const auto rounded = static_cast<float>(label);
+    const bool fits_float = double{rounded} == label;
+    counts[fits_float ? sgd::format_label(rounded) : fmt::to_string(label)] = count;
+  }
+  return counts;
+}
+
+/// Formats a value of `data info` as text: a string without quotes, and null as a dash.
+std::string format_row_fact(const boost::json::value& value) {
+  if (value.is_string()) return std::string(value.get_string());
+  if (value.is_null()) return "-";
+  return http::format_json_value(value);
+}
+
+/// Prints the `facts` about the data set `name`, as JSON or as `KEY VALUE` lines. Returns kDone.
 int print_info(const std::string& name, const RowFacts& facts, bool as_json) {
   const auto& labels = facts.labels;
   const std::uint64_t rows = facts.schema.rows;
   const std::uint64_t nonzeros = facts.schema.nonzeros;
+  // In sparse form, there are rows + 1 offsets of 8 bytes, and an index and a value of 4 bytes each
+  // per nonzero.
+  const std::uint64_t sparse_bytes = 8 * (rows + 1 + nonzeros);
   boost::json::object info = {
       {"name", name},
       {"rows", rows},
@@ -103,25 +133,17 @@ int print_info(const std::string& name, const RowFacts& facts, bool as_json) {
       {"empty_rows", facts.empty},
       {"unlabelled_rows", facts.unlabelled},
       {"multilabel_rows_further_labels", facts.extra_labels},
-      {"bytes", 8 * (rows + 1 + nonzeros)},
+      {"bytes", sparse_bytes},
       {"fingerprint", fmt::format("{:016x}", facts.fingerprint.value())},
   };
+
   if (as_json) {
-    boost::json::object counts;
-    for (const auto& [label, count] : labels) {
-      if (counts.size() == 1000) break;
-      const auto rounded = static_cast<float>(label);
-      counts[double{rounded} == label ? sgd::format_label(rounded) : fmt::to_string(label)] = count;
-    }
-    info["label_counts"] = std::move(counts);
+    info["label_counts"] = label_counts_to_json(labels);
     print_to(stdout, "{}\n", http::format_json_value(info));
     return kDone;
   }
   for (const auto& [key, value] : info) {
-    print_to(stdout, "{} {}\n", std::string_view(key),
-             value.is_string() ? std::string(value.get_string())
-             : value.is_null() ? "-"
-                               : http::format_json_value(value));
+    print_to(stdout, "{} {}\n", std::string_view(key), format_row_fact(value));
   }
   return kDone;
 }
@@ -144,8 +166,11 @@ std::expected<std::unique_ptr<OutputFile>, std::string> open_recipe_output(
   if (source.kind != sgd::DataSource::Kind::kTableOrText || !options.learn.recipe.empty()) {
     return nullptr;
   }
-  if (std::error_code error;
-      is_regular_file(options.model, error) && sgd::load_model(options.model)) {
+
+  std::error_code error;
+  const bool has_trained_model =
+      is_regular_file(options.model, error) && sgd::load_model(options.model);
+  if (has_trained_model) {
     return std::unexpected(
         fmt::format("--model would replace the trained model {}; use --recipe to convert with it, "
                     "or another name",
@@ -154,11 +179,13 @@ std::expected<std::unique_ptr<OutputFile>, std::string> open_recipe_output(
   return OutputFile::open_optional(options.model);
 }
 
+/// Prints on standard error how the input was interpreted, and then the warnings about it.
 void print_findings(const sgd::SourceFindings& findings) {
   for (const std::string& line : findings.summary) print_prose(stderr, line);
   if (!findings.summary.empty() && findings.recipe->has_auto_features) {
     print_prose(stderr, describe_chosen_features(*findings.recipe));
   }
+
   for (const std::string& line : findings.warnings) print_prose(stderr, line);
   const sgd::SharedRecipe& recipe = findings.recipe;
   if (recipe && sgd::has_too_many_classes(recipe->classes.size(), recipe->document_count)) {
@@ -168,14 +195,17 @@ void print_findings(const sgd::SourceFindings& findings) {
   }
 }
 
-/// Writes `batches` to `output`, and their recipe to `fit` unless that is null. Both are committed
-/// last, so that a failure leaves the old files in place.
+/// Writes `batches` to `output`, and their recipe to `recipe_output` unless that is null. Both
+/// files are committed last, so that a failure leaves the old files in place.
 sgd::WriteResult write_rows(const sgd::Batches& batches, const sgd::SourceFindings& findings,
-                            const Options& options, OutputFile& output, OutputFile* fit) {
-  if (fit != nullptr) {
-    if (auto written = fit->write(sgd::format_recipe(*findings.recipe)); !written) return written;
+                            const Options& options, OutputFile& output, OutputFile* recipe_output) {
+  if (recipe_output != nullptr) {
+    if (auto written = recipe_output->write(sgd::format_recipe(*findings.recipe)); !written) {
+      return written;
+    }
     print_classes(*findings.recipe);
   }
+
   const auto write = [&](std::string_view bytes) { return output.write(bytes); };
   sgd::WriteResult written;
   if (options.output.extension() == ".hwd") {
@@ -184,8 +214,16 @@ sgd::WriteResult write_rows(const sgd::Batches& batches, const sgd::SourceFindin
     written = validate_svmlight_weights(batches, output.path());
     if (written) written = sgd::write_svmlight(batches, options.learn.threads, write);
   }
-  if (written) written = output.commit();
-  return written && fit != nullptr ? fit->commit() : written;
+  if (!written) return written;
+
+  if (auto committed = output.commit(); !committed) return committed;
+  if (recipe_output != nullptr) return recipe_output->commit();
+  return {};
+}
+
+/// Reports `error` as the failure of a `data` command, and returns the exit code.
+int fail_data_command(const sgd::DataError& error) {
+  return report_error("data", error.message(), to_exit_code(error));
 }
 
 }  // namespace
@@ -193,10 +231,14 @@ sgd::WriteResult write_rows(const sgd::Batches& batches, const sgd::SourceFindin
 int run_data(const Options& options) {
   const unsigned threads = options.learn.threads;
   const bool writes_row_file = options.output.extension() == ".hwd";
-  // The disk that takes a row file is the most likely one to have room for its rows.
+
+  // Rows that do not fit into memory go to a temporary file. The disk that takes a row file is the
+  // most likely one to have room for them.
   const sgd::StorageLimits limits =
       find_storage_limits(writes_row_file ? std::filesystem::absolute(options.output).parent_path()
                                           : temporary_directory());
+
+  // Tables and text are converted by the recipe of --recipe, or else by a newly fitted recipe.
   sgd::SourceOptions reading{.fitting = sgd::resolve_recipe_options(options.learn.job.table),
                              .use = sgd::TableUse::kTrainShare,
                              .finds_names = writes_row_file,
@@ -206,39 +248,43 @@ int run_data(const Options& options) {
   if (!options.learn.recipe.empty()) {
     auto recipe =
         read_with_retries([&] { return sgd::load_recipe(options.learn.recipe.string()); });
-    if (!recipe) {
-      return report_error("data", recipe.error().message(), to_exit_code(recipe.error()));
-    }
+    if (!recipe) return fail_data_command(recipe.error());
     format = format.value_or((*recipe)->format);
     reading.recipe = *recipe;
   }
+
   const auto located = locate_input(options.data, format, sgd::DataSplit::kTrain);
   if (!located) return report_error("data", located.error().message, located.error().exit_code);
   const sgd::DataSource& input = located->source;
+
+  // Open the outputs before the rows are read, so that a wrong path is reported early.
   const bool has_output = options.command != kDataInfoCommand;
   const auto output = OutputFile::open(has_output ? options.output : std::filesystem::path(),
                                        OutputFile::CompressionMode::kByExtension);
   if (!output) return report_error("data", output.error(), kFailed);
-  const auto fit = open_recipe_output(options, input);
-  if (!fit) return report_error("data", fit.error(), kFailed);
+  const auto recipe_output = open_recipe_output(options, input);
+  if (!recipe_output) return report_error("data", recipe_output.error(), kFailed);
 
   const auto source = open_input(*located, reading);
-  if (!source) return report_error("data", source.error().message(), to_exit_code(source.error()));
+  if (!source) return fail_data_command(source.error());
+
+  // `data info` only counts the rows, so it need not keep them.
   if (!has_output) {
     const auto facts = count_rows(**source, input.path, threads);
-    if (!facts) return report_error("data", facts.error().message(), to_exit_code(facts.error()));
+    if (!facts) return fail_data_command(facts.error());
     print_findings((*source)->findings());
     return print_info(input.name(), *facts, options.format == OutputFormat::kJson);
   }
+
+  // `data convert` and `data synth` read all rows, and then write them.
   LoadDisplay display;
   const auto batches = sgd::read_all_rows(**source, input.path, sgd::RowStore(limits),
                                           {threads, display.progress()});
   display.finish();
-  if (!batches) {
-    return report_error("data", batches.error().message(), to_exit_code(batches.error()));
-  }
+  if (!batches) return fail_data_command(batches.error());
   print_findings((*source)->findings());
-  const auto written = write_rows(*batches, (*source)->findings(), options, **output, fit->get());
+  const auto written =
+      write_rows(*batches, (*source)->findings(), options, **output, recipe_output->get());
   return written ? kDone : report_error("data", written.error(), kFailed);
 }
 

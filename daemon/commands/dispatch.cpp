@@ -45,9 +45,12 @@ void reserve_standard_streams() {
 void install_signal_handlers() {
   static_cast<void>(std::signal(SIGPIPE, SIG_IGN));
   static_cast<void>(std::signal(SIGXFSZ, SIG_IGN));
+
   for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
-    const auto end = [](int number) { ::_exit(128 + number); };
-    if (std::signal(signal, end) == SIG_IGN) static_cast<void>(std::signal(signal, SIG_IGN));
+    const auto exit_at_once = [](int number) { ::_exit(128 + number); };
+    // A signal that the parent has set to be ignored, as nohup does, stays ignored.
+    const auto previous_handler = std::signal(signal, exit_at_once);
+    if (previous_handler == SIG_IGN) static_cast<void>(std::signal(signal, SIG_IGN));
   }
 }
 
@@ -64,6 +67,8 @@ std::expected<void, std::string> validate_http_files(const NodeOptions& options)
     if (::access(path.c_str(), R_OK) != 0) return std::unexpected(prefix + std::strerror(errno));
     if (is_directory(path, error)) return std::unexpected(prefix + "a directory, expected a file");
   }
+
+  // All files are readable. Now check their content.
   if (is_regular_file(options.http_token_file, error) && !read_token(options.http_token_file)) {
     return std::unexpected(fmt::format("--http-token-file {}: expected a token in its first line",
                                        options.http_token_file.string()));
@@ -80,8 +85,8 @@ std::expected<void, std::string> validate_http_files(const NodeOptions& options)
   return {};
 }
 
-/// Warns of the options for SGD in a job that has none. They are not refused, so that the first
-/// job and its continuations can share a configuration.
+/// Warns of options for SGD in a job with --init, which runs no SGD. These options are not refused,
+/// so that the first job and its continuations can share a configuration.
 void warn_of_unused_options(const Options& options) {
   for (const char* name : {"epochs", "updates", "min-loss", "rate"}) {
     if (options.learn.init.empty() || !options.sources.contains(name)) continue;
@@ -90,11 +95,13 @@ void warn_of_unused_options(const Options& options) {
   }
 }
 
+/// Runs the command that `options` name, and returns its exit code.
 int run(const Options& options) {
   if (const auto valid = validate_http_files(options); !valid) {
     return report_error(command_name(options.command), valid.error(), kUsage);
   }
   warn_of_unused_options(options);
+
   const auto with_memory_watchdog = [&](auto command) {
     const auto watchdog = start_memory_watchdog();
     return command(options);
@@ -139,17 +146,33 @@ int run(const Options& options) {
 /// Detects `--log-format json` before the options are parsed, so that usage errors are JSON too.
 bool has_json_log_format(const std::vector<std::string>& args) {
   const auto flag = std::ranges::find(args, "--log-format");
-  return std::ranges::find(args, "--log-format=json") != args.end() ||
-         (flag != args.end() && flag + 1 != args.end() && flag[1] == "json") ||
-         http::get_env("HOGWILD_LOG_FORMAT") == "json";
+  const bool is_one_argument = std::ranges::find(args, "--log-format=json") != args.end();
+  const bool is_two_arguments = flag != args.end() && flag + 1 != args.end() && flag[1] == "json";
+  return is_one_argument || is_two_arguments || http::get_env("HOGWILD_LOG_FORMAT") == "json";
 }
 
+/// Flushes standard output after `command` has ended with `exit_code`. Returns that code, or
+/// kFailed if the command has succeeded but its result could not be printed.
+int flush_command_output(Command command, int exit_code) {
+  // These commands deliver their results elsewhere, so a failure of stdout is not an error.
+  const bool prints_result = (command & (kNodeCommand | kTrainCommand | kServeCommand)) == 0;
+  const bool is_printed = std::fflush(stdout) == 0 && std::ferror(stdout) == 0;
+  if (is_printed || !prints_result || exit_code != kDone) return exit_code;
+
+  if (errno == EPIPE) exit_on_broken_pipe();
+  print_to(stderr, "hogwild: cannot write to standard output\n");
+  return kFailed;
+}
+
+/// Parses the arguments of main() and the environment, runs the command, and returns its exit code.
 int run_command_line(int count, char** arguments) {
   const std::vector<std::string> args(arguments + 1, arguments + count);
   use_json_errors = has_json_log_format(args);
   std::vector<std::string> environment;
   for (char** entry = environ; *entry != nullptr; ++entry) environment.emplace_back(*entry);
-  // Validation looks at the files that the options name. It never reads their pipes.
+
+  // Parsing inspects the files that the options name, which can hang on a dead mount. The watchdog
+  // ends a node in that case. A slow pipe cannot trigger it, because parsing reads no data pipes.
   std::optional<StartupWatchdog> watchdog;
   if (!args.empty() && args.front() == command_name(kNodeCommand)) watchdog.emplace();
   const auto options = parse_options(args, environment, available_cpu_count());
@@ -160,16 +183,10 @@ int run_command_line(int count, char** arguments) {
     print_prose(stderr, message);
     return kUsage;
   }
+
   use_json_errors = options->log.format == LogFormat::kJson;
-  const int code = run(*options);
-  // These commands deliver their results elsewhere, so a failure of stdout is not an error.
-  const bool prints_result =
-      (options->command & (kNodeCommand | kTrainCommand | kServeCommand)) == 0;
-  const bool is_printed = std::fflush(stdout) == 0 && std::ferror(stdout) == 0;
-  if (is_printed || !prints_result || code != kDone) return code;
-  if (errno == EPIPE) exit_on_broken_pipe();
-  print_to(stderr, "hogwild: cannot write to standard output\n");
-  return kFailed;
+  const int exit_code = run(*options);
+  return flush_command_output(options->command, exit_code);
 }
 
 }  // namespace

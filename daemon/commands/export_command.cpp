@@ -24,14 +24,16 @@ sgd::WriteResult export_to(OutputFile& file, const sgd::LinearModel& model) {
     }
     return file.commit(sgd::to_weights_csv(model, sgd::make_feature_info(model)));
   }
-  if (file.path().extension() != ".liblinear") {
-    const auto bytes = sgd::serialize_model(model);
-    return bytes ? file.commit(*bytes)
-                 : std::unexpected(file.path().string() + ": " + bytes.error());
+
+  if (file.path().extension() == ".liblinear") {
+    const auto written =
+        sgd::write_liblinear(model, [&](std::string_view text) { return file.write(text); });
+    return written ? file.commit() : written;
   }
-  const auto written =
-      sgd::write_liblinear(model, [&](std::string_view text) { return file.write(text); });
-  return written ? file.commit() : written;
+
+  const auto bytes = sgd::serialize_model(model);
+  if (!bytes) return std::unexpected(file.path().string() + ": " + bytes.error());
+  return file.commit(*bytes);
 }
 
 }  // namespace
@@ -39,6 +41,7 @@ sgd::WriteResult export_to(OutputFile& file, const sgd::LinearModel& model) {
 int run_export(const Options& options) {
   auto model = read_with_retries([&] { return sgd::load_model(options.model.string()); });
   if (!model) return report_error("export", model.error().message(), to_exit_code(model.error()));
+
   if (options.learn.job.threshold) {
     if (!model->can_have_threshold()) {
       return report_error("export", sgd::kThresholdRequirement, kBadData);
@@ -46,6 +49,7 @@ int run_export(const Options& options) {
     model->threshold = options.learn.job.threshold;
   }
   if (!options.keeps_state) model->drop_training_state();
+
   const auto output = OutputFile::open(options.output);
   if (!output) return report_error("export", output.error(), kFailed);
   const auto written = export_to(**output, *model);

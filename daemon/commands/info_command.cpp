@@ -29,6 +29,7 @@ std::string list_first_names(std::span<const std::string> names) {
              : fmt::format("{} and {} more", text, names.size() - shown.size());
 }
 
+/// Says what `model` predicts, such as `"churned": one of no, yes; with probabilities`.
 std::string describe_output(const http::ModelSummary& model, sgd::Loss loss) {
   const std::string target =
       model.label_column ? fmt::format("\"{}\": ", http::to_printable(*model.label_column)) : "";
@@ -39,18 +40,17 @@ std::string describe_output(const http::ModelSummary& model, sgd::Loss loss) {
                      model.has_probabilities ? "; with probabilities" : "");
 }
 
-void add_input(const sgd::LinearModel& model, const http::ModelSummary& interface,
-               http::Summary& summary) {
+/// Says which input `model` expects. The columns of a table are grouped by their kind.
+std::string describe_expected_input(const sgd::LinearModel& model,
+                                    const http::ModelSummary& interface) {
   if (!model.recipe) {
-    return summary.push_back(
-        {"input",
-         model.array_columns > 0
-             ? fmt::format("an array with {} columns", model.array_columns)
-             : fmt::format("svmlight rows with the features 1 to {}", model.feature_count)});
+    if (model.array_columns > 0) {
+      return fmt::format("an array with {} columns", model.array_columns);
+    }
+    return fmt::format("svmlight rows with the features 1 to {}", model.feature_count);
   }
-  if (model.recipe->format == sgd::InputFormat::kText) {
-    return summary.push_back({"input", "lines of text"});
-  }
+  if (model.recipe->format == sgd::InputFormat::kText) return "lines of text";
+
   std::string text = "a table with these columns";
   for (const std::string_view kind : sgd::kColumnKindNames) {
     std::vector<std::string> names;
@@ -59,7 +59,7 @@ void add_input(const sgd::LinearModel& model, const http::ModelSummary& interfac
     }
     if (!names.empty()) text += fmt::format("; {}: {}", kind, list_first_names(names));
   }
-  summary.push_back({"input", text});
+  return text;
 }
 
 /// Returns the options with which the features of `model` were made, unless they are the defaults.
@@ -67,6 +67,8 @@ std::vector<std::string> list_recipe_options(const sgd::LinearModel& model) {
   if (!model.recipe) return {};
   const sgd::Recipe& recipe = *model.recipe;
   std::vector<std::string> options = list_feature_options(recipe);
+
+  // Columns that only training reads, such as sample weights, are not listed as input.
   for (const sgd::Column& column : recipe.columns) {
     const sgd::ColumnTraits& traits = column.traits();
     if (traits.presence == sgd::ColumnTraits::Presence::kWhileFitting) {
@@ -77,10 +79,12 @@ std::vector<std::string> list_recipe_options(const sgd::LinearModel& model) {
   return options;
 }
 
+/// Says on how many rows and with which objective `model` was trained.
 std::string describe_training(const sgd::LinearModel& model) {
   std::string text = model.rows > 0 ? fmt::format("on {} rows, ", model.rows) : "";
   text += fmt::format("with the {} loss", sgd::to_string(model.loss));
   if (!model.settings) return text;
+
   const sgd::ObjectiveSettings& settings = *model.settings;
   text += fmt::format(", lambda {:.3g}{}", settings.lambda,
                       settings.is_lambda_automatic ? " (automatic)" : "");
@@ -91,6 +95,7 @@ std::string describe_training(const sgd::LinearModel& model) {
   return text;
 }
 
+/// Returns the labelled lines that `hogwild info` prints.
 http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSummary& interface) {
   http::Summary summary{{"predicts", describe_output(interface, model.loss)}};
   if (interface.positive_class) {
@@ -98,12 +103,15 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
     if (model.threshold) text += fmt::format(", if its probability exceeds {}", *model.threshold);
     summary.push_back({"positive", text});
   }
-  add_input(model, interface, summary);
+  summary.push_back({"input", describe_expected_input(model, interface)});
+
   summary.push_back({"trained", describe_training(model)});
   if (const auto options = list_recipe_options(model); !options.empty()) {
+    // The tab keeps the options on one line, ready to paste; see wrap_text().
     summary.push_back(
         {"options", '\t' + http::to_printable(fmt::to_string(fmt::join(options, " ")))});
   }
+
   summary.push_back({"weights", fmt::format("{} nonzero; digest {}", model.nonzero_weights(),
                                             *interface.digest)});
   summary.push_back({"state", model.has_training_state()
@@ -113,12 +121,15 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
   return summary;
 }
 
+/// Returns the output of `hogwild info --json`: the fields of GET /v1/model that apply to a file,
+/// and the settings of the training.
 boost::json::object to_model_json(const sgd::LinearModel& model,
                                   const http::ModelSummary& interface) {
   boost::json::object fields = http::to_json(interface).as_object();
-  for (const char* of_server : {"state_digest", "updates", "loaded_at", "reload_error"}) {
-    fields.erase(of_server);
+  for (const char* server_field : {"state_digest", "updates", "loaded_at", "reload_error"}) {
+    fields.erase(server_field);
   }
+
   fields["objective"] = nullptr;
   if (const auto& settings = model.settings) {
     fields["objective"] = {{"lambda", settings->lambda},
@@ -136,6 +147,7 @@ boost::json::object to_model_json(const sgd::LinearModel& model,
 int run_info(const Options& options) {
   const auto model = read_with_retries([&] { return sgd::load_model(options.model.string()); });
   if (!model) return report_error("info", model.error().message(), to_exit_code(model.error()));
+
   const http::ModelSummary interface = describe_model_file(*model, options.model);
   if (options.format == OutputFormat::kJson) {
     print_to(stdout, "{}\n", http::format_json_value(to_model_json(*model, interface)));

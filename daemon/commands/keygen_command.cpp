@@ -15,9 +15,11 @@
 namespace hogwild::daemon {
 namespace {
 
+/// Prints a new key file, and warns if standard output is a file that other users can access.
 void print_new_key() {
   struct stat out {};
-  if (::fstat(STDOUT_FILENO, &out) == 0 && S_ISREG(out.st_mode) && (out.st_mode & 077U) != 0) {
+  const bool is_file = ::fstat(STDOUT_FILENO, &out) == 0 && S_ISREG(out.st_mode);
+  if (is_file && (out.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
     print_prose(
         stderr,
         fmt::format(
@@ -25,6 +27,7 @@ void print_new_key() {
             "hogwild keygen > FILE)",
             static_cast<unsigned>(out.st_mode & 07777U)));
   }
+
   std::fputs(generate_key_file().c_str(), stdout);
 }
 
@@ -35,13 +38,15 @@ int run_keygen(const Options& options) {
       {options.add_to, RotationStep::kAdd},
       {options.promote_in, RotationStep::kPromote},
       {options.retire_in, RotationStep::kRetire}};
-  if (std::ranges::count_if(steps, [](const auto& step) { return !step.first.empty(); }) > 1) {
+  const auto is_requested = [](const auto& step) { return !step.first.empty(); };
+  if (std::ranges::count_if(steps, is_requested) > 1) {
     return report_error(
         "keygen",
         "expected one of --add-to, --promote-in and --retire-in: finish each step on "
         "all nodes before the next",
         kUsage);
   }
+
   for (const auto& [file, step] : steps) {
     if (file.empty()) continue;
     const auto changed = rotate_key_file(file, step);
@@ -49,6 +54,8 @@ int run_keygen(const Options& options) {
     print_prose(stdout, *changed);
     return kDone;
   }
+
+  // No step of a rotation was requested.
   print_new_key();
   return kDone;
 }

@@ -54,6 +54,12 @@ struct NodeFacts {
   std::atomic<bool> has_result;            ///< Set when the node exits.
 };
 
+/// Returns the word that tells the user which termination `signal` has arrived.
+const char* describe_termination(int signal) {
+  if (signal == SIGINT) return "Interrupted";
+  return signal == SIGHUP ? "Hung up" : "Terminated";
+}
+
 std::string format_node_name(std::size_t index) { return fmt::format("node-{}", index + 1); }
 
 /// Returns `path` relative to the working directory if it lies in there, and otherwise unchanged.
@@ -80,26 +86,18 @@ class LocalCluster {
  public:
   explicit LocalCluster(const Options& options) : options_(options), nodes_(options.node_count) {}
 
+  /// Runs the cluster until all nodes have exited or a signal arrives. Returns the exit code.
   int run() {
     if (const auto locked = lock_output_directory(); !locked) {
       return report_error("local", locked.error(), kFailed);
     }
     apply_cluster_defaults();
-    print_prose(
-        stdout,
-        fmt::format("Starting {}, {}, {} each, on {}", format_count(nodes_.size(), "node"),
-                    options_.mode == NodeMode::kSync ? "sync" : "async",
-                    format_count(thread_count(0), "thread"), shorten_path(options_.learn.train)));
-    if (!options_.upload.empty()) {
-      print_prose(stdout, fmt::format("{} will go to {}, unless --upload is none",
-                                      options_.upload_model ? "The model, statistics and logs"
-                                                            : "Statistics and logs",
-                                      options_.upload));
-    }
-    std::fflush(stdout);
+    print_introduction();
+
     if (const auto loaded = load_rows(); !loaded) {
       return report_error("local", loaded.error().message, loaded.error().exit_code);
     }
+
     const int start_code = start_nodes();
     if (start_code == kDone && signal_ == 0) {
       print_nodes();
@@ -107,6 +105,7 @@ class LocalCluster {
       start_watcher();
       while (signal_ == 0 && is_any_running()) wait(seconds(1));
     }
+
     const int signal = stop_nodes();
     return start_code == kDone ? finalize(signal) : start_code;
   }
@@ -134,6 +133,7 @@ class LocalCluster {
       if (!locked.error().is_in_use) return std::unexpected(locked.error().message);
       options_.out = fmt::format("{}-{}", requested.string(), number);
     }
+
     if (options_.out != requested) {
       print_prose(stdout, fmt::format("Another run uses {}; the results of this run go to {}",
                                       requested.string(), options_.out.string()));
@@ -143,28 +143,50 @@ class LocalCluster {
 
   /// Sets the defaults that depend on the number of nodes and on this machine.
   void apply_cluster_defaults() {
-    const auto is_explicit = [this](std::string_view option) {
-      return options_.sources.contains(option);
-    };
-    // Each run gets its own cluster name, so it never merges with another run on the same ports. A
-    // checkpoint is tied to its cluster, so with --state the name must be the same on every start.
-    if (!is_explicit("cluster")) {
-      std::error_code error;
-      const auto first =
-          std::filesystem::absolute(options_.state / "node-1", error).lexically_normal();
-      options_.cluster = "local-" + (options_.state.empty() ? std::to_string(::getpid())
-                                                            : sgd::hash_text(first.string()));
-    }
+    // Each run gets its own cluster name, so it never merges with another run on the same ports.
+    if (!options_.sources.contains("cluster")) options_.cluster = "local-" + make_cluster_suffix();
+
     sgd::JobOptions& job = options_.learn.job;
-    if (!job.expect) {
-      job.expect = static_cast<unsigned>(nodes_.size());  // Each node states the job.
-    }
-    cpus_ = is_explicit("threads") ? 0 : options_.learn.threads;
+    // With --expect, each node states the job itself, instead of adopting it from the first node.
+    if (!job.expect) job.expect = static_cast<unsigned>(nodes_.size());
+    cpus_ = options_.sources.contains("threads") ? 0 : options_.learn.threads;
+
+    // A demo is slowed down, so that the user has time to watch it and to kill nodes.
     if (options_.command == kDemoCommand) {
-      if (!is_explicit("rate")) options_.rate = 20'000.0 / static_cast<double>(nodes_.size());
-      if (!job.epochs && !job.updates && !job.max_time_s && !job.min_loss) job.max_time_s = 60;
+      constexpr double kDemoRowsPerSecond = 20'000;  // For all nodes together.
+      if (!options_.sources.contains("rate")) {
+        options_.rate = kDemoRowsPerSecond / static_cast<double>(nodes_.size());
+      }
+      const bool has_stop_rule = job.epochs || job.updates || job.max_time_s || job.min_loss;
+      if (!has_stop_rule) job.max_time_s = 60;
       options_.on_finish = OnFinish::kServe;
     }
+  }
+
+  /// Returns a text that identifies this cluster. A checkpoint is tied to the name of its cluster,
+  /// so with --state the text must be the same on every start.
+  [[nodiscard]] std::string make_cluster_suffix() const {
+    if (options_.state.empty()) return std::to_string(::getpid());
+    std::error_code error;
+    const auto first_state =
+        std::filesystem::absolute(options_.state / "node-1", error).lexically_normal();
+    return sgd::hash_text(first_state.string());
+  }
+
+  /// Tells the user what is about to start, and where its results will be uploaded.
+  void print_introduction() const {
+    print_prose(
+        stdout,
+        fmt::format("Starting {}, {}, {} each, on {}", format_count(nodes_.size(), "node"),
+                    options_.mode == NodeMode::kSync ? "sync" : "async",
+                    format_count(thread_count(0), "thread"), shorten_path(options_.learn.train)));
+    if (!options_.upload.empty()) {
+      const char* const files =
+          options_.upload_model ? "The model, statistics and logs" : "Statistics and logs";
+      print_prose(stdout,
+                  fmt::format("{} will go to {}, unless --upload is none", files, options_.upload));
+    }
+    std::fflush(stdout);
   }
 
   /// Returns a node's thread count. If the CPUs do not divide evenly, the first nodes get one more.
@@ -187,24 +209,33 @@ class LocalCluster {
     RowLoader loader(options_.learn, *inputs, {display.progress()});
     if (const auto opened = loader.open(); !opened) return std::unexpected(opened.error());
     display.finish();
+
     const auto data = std::make_shared<TrainingData>(loader.take_data());
     data->reading_s =
         std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
+
+    // Print the notes once here, and clear them so that the nodes do not repeat them.
     for (const SensitiveText& note : options_.log.level > 0 ? data->notes : data->warnings) {
       print_prose(stdout, note.text);
     }
     data->notes = data->warnings = {};
-    inputs_ = {inputs->initial, data};
-    ::malloc_trim(0);  // Each node would otherwise inherit the loader's free buffers.
 
-    constexpr std::uint64_t kBaseBytes = 12U << 20U;
-    const std::uint32_t features = data->train->feature_count();
-    const sgd::ModelShape model{{features, data->train->output_count()},
-                                data->description.recipe != nullptr,
-                                inputs->initial != nullptr};
+    inputs_ = {.initial = inputs->initial, .loaded = data};
+    ::malloc_trim(0);  // Each node would otherwise inherit the loader's free buffers.
+    return validate_cluster_memory(*data);
+  }
+
+  /// Checks that all nodes together have enough memory for their models of the shared `data`.
+  DataResult<void> validate_cluster_memory(const TrainingData& data) const {
+    constexpr std::uint64_t kBaseBytes = 12U << 20U;  // An allowance for a node without a model.
+    const std::uint32_t features = data.train->feature_count();
+    const sgd::ModelShape model{.layout = {features, data.train->output_count()},
+                                .has_recipe = data.description.recipe != nullptr,
+                                .is_update = inputs_.initial != nullptr};
     const std::uint64_t bytes_per_node = kBaseBytes + sgd::estimate_joining_bytes(model) +
                                          sgd::estimate_learner_bytes(model, thread_count(0)) +
                                          sgd::estimate_file_bytes(model, options_.optional_files());
+
     const auto valid = validate_memory(
         fmt::format("{} with {} features", format_count(nodes_.size(), "node"), features),
         nodes_.size() * bytes_per_node, available_memory_bytes());
@@ -221,7 +252,9 @@ class LocalCluster {
     ::sigemptyset(&signals_);
     for (const int signal : {SIGCHLD, SIGINT, SIGTERM, SIGHUP}) ::sigaddset(&signals_, signal);
     ::sigprocmask(SIG_BLOCK, &signals_, &previous_mask);
-    for (std::size_t i = 0; i < nodes_.size() && signal_ == 0; ++i) {
+
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      if (signal_ != 0) break;
       nodes_[i].pid = start_child([&] {
         ::sigprocmask(SIG_SETMASK, &previous_mask, nullptr);
         return run_node(make_node_options(i), &inputs_);
@@ -229,17 +262,29 @@ class LocalCluster {
       if (nodes_[i].pid < 0) {
         return report_error("local", "cannot start another process; use fewer nodes", kFailed);
       }
-      if (i > 0 && i + 1 < nodes_.size()) continue;
-      for (const NodeProcess& node : std::span(nodes_).first(i + 1)) {
-        while (node.facts->gossip_port == 0 && signal_ == 0) {
-          if (node.exit_code) return *node.exit_code;  // It has printed why.
-          wait(std::chrono::milliseconds(1));
-        }
+
+      // The other nodes need the port of the first node. They can then start in parallel.
+      const bool is_first_or_last = i == 0 || i + 1 == nodes_.size();
+      if (is_first_or_last) {
+        if (const auto exit_code = wait_until_started(i + 1)) return *exit_code;
       }
     }
     return kDone;
   }
 
+  /// Waits until the first `count` nodes listen, or a termination signal arrives. If a node exits
+  /// instead, returns its exit code; that node has already printed the reason.
+  std::optional<int> wait_until_started(std::size_t count) {
+    for (const NodeProcess& node : std::span(nodes_).first(count)) {
+      while (node.facts->gossip_port == 0 && signal_ == 0) {
+        if (node.exit_code) return node.exit_code;
+        wait(std::chrono::milliseconds(1));
+      }
+    }
+    return std::nullopt;
+  }
+
+  /// Returns the options of the node `index`, with its own name, directories and ports.
   [[nodiscard]] Options make_node_options(std::size_t index) const {
     Options node = options_;
     node.name = format_node_name(index);
@@ -248,12 +293,16 @@ class LocalCluster {
     node.learn.threads = thread_count(index);
     node.log.is_watched = node.log.has_viewer = true;
     node.log.prefix = node.name + " | ";
+
+    // Each node takes two adjacent ports. Port 0 lets the system choose.
     const unsigned first = options_.first_port;
     node.gossip.port = static_cast<std::uint16_t>(first == 0 ? 0 : first + 2 * index);
     node.http.port = static_cast<std::uint16_t>(first == 0 ? 0 : first + 2 * index + 1);
     if (index > 0) node.join = {{"127.0.0.1", nodes_[0].facts->gossip_port.load()}};
     // The first node is already listening, but it competes for the CPUs with all starting nodes.
     node.join_warning_delay = seconds(30);
+
+    // The node communicates with this process through shared memory.
     const auto facts = nodes_[index].facts;
     node.on_start = [facts](const NodeOptions& started) {
       facts->http_port = started.http.port;
@@ -269,13 +318,16 @@ class LocalCluster {
                        node.facts->http_port.load());
   }
 
-  /// Lists the nodes. At log level 0 and on one screen, one address is enough to reach the run.
+  /// Lists the nodes with their addresses. At log level 0, and if the output should fit on one
+  /// screen, it lists only the first node.
   void print_nodes() const {
     constexpr std::size_t kMaxPrintedNodes = 8;
     const bool is_one_screen = options_.log.level == 1 && terminal_width(STDOUT_FILENO);
     if (is_one_screen && options_.rate) return;  // The suggestions have an address.
+
     const std::size_t count = options_.log.level == 0 || is_one_screen ? 1 : nodes_.size();
     for (std::size_t i = 0; i < count; ++i) {
+      // In a long list, skip ahead to the last node.
       if (i == kMaxPrintedNodes && count > kMaxPrintedNodes + 1) {
         print_to(stdout, "...\n");
         i = count - 1;
@@ -285,23 +337,17 @@ class LocalCluster {
     }
   }
 
-  /// Prints commands that interact with the run. They still work after the suggested kill, which
-  /// hits the last node, or in sync mode the coordinator. The oldest node coordinates first.
+  /// Prints commands that interact with the run. They address a node that survives the suggested
+  /// kill. That kill hits the last node, or in sync mode the coordinator, which at first is the
+  /// oldest node.
   void print_suggestions() const {
     const bool is_sync = options_.mode == NodeMode::kSync;
     const NodeProcess& survivor = is_sync ? nodes_.back() : nodes_.front();
-    std::error_code error;
-    const auto program = std::filesystem::read_symlink("/proc/self/exe", error);
-    // The command must work as it is, in any directory, so the new node gets its rows from a peer.
-    NodeOptions shared = options_;
-    shared.learn.job.is_split = false;
-    if (!shared.key_file.empty()) shared.key_file = std::filesystem::absolute(shared.key_file);
-    const auto suggest_join = [&] {
-      suggest_command("Add a node:", http::shell_quote(error ? "hogwild" : program.string()),
-                      format_join_arguments(
-                          shared, fmt::format("127.0.0.1:{}", survivor.facts->gossip_port.load())));
-    };
-    if (!options_.rate) return suggest_join();
+    if (!options_.rate) {
+      suggest_join(survivor);
+      return;
+    }
+
     // With a rate limit, the run is slow enough for the user to interact with it.
     const std::string url = format_url(survivor);
     const std::string curl = options_.http_cert.empty() ? "curl" : "curl --insecure";
@@ -311,8 +357,22 @@ class LocalCluster {
       suggest_command("Classify text:", curl + " -d 'a bird'",
                       http::shell_quote(url + "/v1/predict?from=text"));
     }
-    suggest_join();
+    suggest_join(survivor);
     if (!is_sync) suggest_command("Kill a node:", "kill -9", std::to_string(nodes_.back().pid));
+  }
+
+  /// Prints the command that starts another node, which joins through `seed`.
+  void suggest_join(const NodeProcess& seed) const {
+    // The command must work as it is, in any directory, so the new node gets its rows from a peer.
+    NodeOptions joiner = options_;
+    joiner.learn.job.is_split = false;
+    if (!joiner.key_file.empty()) joiner.key_file = std::filesystem::absolute(joiner.key_file);
+
+    std::error_code error;
+    const auto program = std::filesystem::read_symlink("/proc/self/exe", error);
+    const std::string address = fmt::format("127.0.0.1:{}", seed.facts->gossip_port.load());
+    suggest_command("Add a node:", http::shell_quote(error ? "hogwild" : program.string()),
+                    format_join_arguments(joiner, address));
   }
 
   /// Suggests killing the coordinator `name`, unless the other suggestions depend on that node.
@@ -325,6 +385,7 @@ class LocalCluster {
     }
   }
 
+  /// Starts the thread that prints the progress of the run.
   void start_watcher() {
     std::vector<HostPort> endpoints;
     for (const NodeProcess& node : nodes_) {
@@ -345,15 +406,26 @@ class LocalCluster {
     std::fflush(stdout);
     const timespec time{timeout / seconds(1), (timeout % seconds(1)).count()};
     const int signal = ::sigtimedwait(&signals_, nullptr, &time);
-    if (signal > 0 && signal != SIGCHLD) signal_ = signal;
-    for (std::size_t i = 0; i < nodes_.size() && signal == SIGCHLD; ++i) {
+    if (signal == SIGCHLD) {
+      reap_exited_nodes();
+    } else if (signal > 0) {
+      signal_ = signal;
+    }
+  }
+
+  /// Records the exit code of each node that has exited, and prints unexpected exits.
+  void reap_exited_nodes() {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
       NodeProcess& node = nodes_[i];
       int status = 0;
       if (!node.is_running() || ::waitpid(node.pid, &status, WNOHANG) <= 0) continue;
       node.exit_code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
-      if (node.facts->has_result || *is_stopping_ || !watcher_.valid()) continue;
-      // The watcher reports a killed node when the others notice it.
-      if (node.exit_code > 128 && options_.log.level > 0 && is_any_running()) continue;
+
+      const bool is_run_under_way = !*is_stopping_ && watcher_.valid();
+      if (node.facts->has_result || !is_run_under_way) continue;
+      // The watcher reports a killed node when the other nodes notice its death.
+      const bool was_killed = node.exit_code > 128;
+      if (was_killed && options_.log.level > 0 && is_any_running()) continue;
       print_to(stdout, "node-{} ended without a result, exit code {}\n", i + 1, *node.exit_code);
     }
   }
@@ -365,24 +437,31 @@ class LocalCluster {
     const int signal = std::exchange(signal_, 0);
     if (signal != 0) {
       print_to(stdout, "\n{}: stopping the nodes; an unfinished run saves the model so far\n",
-               signal == SIGINT   ? "Interrupted"
-               : signal == SIGHUP ? "Hung up"
-                                  : "Terminated");
+               describe_termination(signal));
     }
+
     // Signals arrive one by one. Without the flag, the first node could hand the run over to a node
     // that has not got its signal yet, and so write no model.
     *is_stopping_ = true;
-    for (const int request : {SIGTERM, SIGKILL}) {
-      for (const NodeProcess& node : nodes_) {
-        if (node.is_running()) ::kill(node.pid, request);
-      }
-      const auto deadline = std::chrono::steady_clock::now() + kShutdownTimeout;
-      while (is_any_running() && std::exchange(signal_, 0) == 0 &&
-             std::chrono::steady_clock::now() < deadline) {
-        wait(seconds(1));
-      }
-    }
+    signal_nodes_and_wait(SIGTERM);
+    signal_nodes_and_wait(SIGKILL);
     return signal;
+  }
+
+  /// Sends `signal` to the running nodes. Waits until they have exited, kShutdownTimeout has
+  /// passed, or this process gets another termination signal.
+  void signal_nodes_and_wait(int signal) {
+    for (const NodeProcess& node : nodes_) {
+      if (node.is_running()) ::kill(node.pid, signal);
+    }
+
+    const auto deadline = std::chrono::steady_clock::now() + kShutdownTimeout;
+    while (is_any_running()) {
+      const bool is_interrupted = signal_ != 0;
+      signal_ = 0;
+      if (is_interrupted || std::chrono::steady_clock::now() >= deadline) return;
+      wait(seconds(1));
+    }
   }
 
   /// Prints a result that the watcher has missed. Returns the exit code of the most successful
@@ -390,6 +469,8 @@ class LocalCluster {
   /// failure.
   int finalize(int signal) {
     const std::optional<int> watched_code = watcher_.valid() ? watcher_.get() : std::nullopt;
+
+    // The most successful node has a result, and among those nodes the lowest exit code.
     const auto best = std::ranges::min_element(nodes_, {}, [](const NodeProcess& node) {
       return std::pair(!node.facts->has_result, node.exit_code);
     });
@@ -399,9 +480,13 @@ class LocalCluster {
       report.out = options_.out / format_node_name(static_cast<std::size_t>(best - nodes_.begin()));
       static_cast<void>(run_report(report));
     }
-    if (signal != 0 && (signal != SIGTERM || !has_result)) return 128 + signal;
-    // Nodes that were killed while they served have no say.
-    return !has_result && watched_code ? *watched_code : best->exit_code.value_or(kFailed);
+
+    const bool is_terminated_after_run = signal == SIGTERM && has_result;
+    if (signal != 0 && !is_terminated_after_run) return 128 + signal;
+    // If only the watcher has seen a result, the nodes were killed while they served that result,
+    // and their exit codes say nothing about the run.
+    if (!has_result && watched_code) return *watched_code;
+    return best->exit_code.value_or(kFailed);
   }
 
   Options options_;

@@ -47,13 +47,18 @@ std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOpt
   auto file = read_with_retries([&] { return read_checkpoint(path); });
   if (!file) return bad_data(file.error());
   if (!*file) return std::nullopt;
-  if (std::exchange(options.adopts_cluster_name, false)) options.cluster = (*file)->cluster;
+
+  if (options.adopts_cluster_name) {
+    options.cluster = (*file)->cluster;
+    options.adopts_cluster_name = false;
+  }
   if ((*file)->cluster != options.cluster) {
     return data_failure(kRefused,
                         fmt::format("{0} belongs to cluster {1}, but this is cluster {2}; "
                                     "expected --cluster {1}, or another --state",
                                     path.string(), (*file)->cluster, options.cluster));
   }
+
   auto checkpoint = sgd::decode<sgd::Snapshot>((*file)->content);
   if (!checkpoint) {
     return data_failure(
@@ -74,25 +79,30 @@ class TerminalView {
     const LogOptions& log = options.log;
     if (log.is_watched || !log.file.empty() || options.sources.contains("log-format")) return;
     if (!terminal_width(STDOUT_FILENO) || !terminal_width(STDERR_FILENO)) return;
-    const pid_t foreground = ::tcgetpgrp(STDOUT_FILENO);
+
+    // A background job must not draw on the terminal.
+    const pid_t foreground_group = ::tcgetpgrp(STDOUT_FILENO);
+    options.log.has_viewer = foreground_group <= 0 || foreground_group == ::getpgrp();
     options.log.is_watched = true;
-    options.log.has_viewer = foreground <= 0 || foreground == ::getpgrp();
+
     options.on_end = [this](const http::NodeStatus& status) { last_status_ = status; };
     options.on_start = [this, &options](const NodeOptions& started) {
-      print_addresses(started);
-      // A background job must not draw.
-      if (!options.log.has_viewer) return print_to(stdout, "To follow the run: hogwild watch\n");
-      if (started.mode != NodeMode::kIdle) directory_ = started.out;
-      HostPort node = started.http;
-      if (node.is_any_address()) node.host = "127.0.0.1";
-      watcher_ = watch_own_nodes(options, {node}, stop_.get_token());
+      on_node_started(options, started);
     };
   }
+
   /// Prints how the node has ended, unless the watcher has done so. REQUIRES: its ports are closed.
   void finish(int exit_code) {
     stop_.request_stop();
-    if (!watcher_.valid() || watcher_.get()) return;
-    if (last_status_.result) return print_summary(stdout, last_status_.summary);
+    if (!watcher_.valid()) return;
+    const bool has_printed_result = watcher_.get().has_value();
+    if (has_printed_result) return;
+
+    if (last_status_.result) {
+      print_summary(stdout, last_status_.summary);
+      return;
+    }
+
     if (is_failure(exit_code) || !last_status_.run.id || directory_.empty()) return;
     print_prose(stdout,
                 last_status_.node.name + " left before the run was over; any other nodes continue");
@@ -100,20 +110,36 @@ class TerminalView {
   }
 
  private:
+  /// Starts to follow the node, whose actual name and ports are in `started`.
+  void on_node_started(const Options& options, const NodeOptions& started) {
+    print_addresses(started);
+    if (!options.log.has_viewer) {
+      print_to(stdout, "To follow the run: hogwild watch\n");
+      return;
+    }
+
+    if (started.mode != NodeMode::kIdle) directory_ = started.out;
+    HostPort node = started.http;
+    if (node.is_any_address()) node.host = "127.0.0.1";
+    watcher_ = watch_own_nodes(options, {node}, stop_.get_token());
+  }
+
+  /// Prints the URL of the node, and how other nodes can join it.
   static void print_addresses(const NodeOptions& started) {
     print_to(stdout, "{}  {}\n", started.name, started.http_url());
     print_to(stdout, "Add a node: hogwild {}\n",
              format_join_arguments(started, started.advertise->text()));
+
+    const bool is_address_default = !started.sources.contains("gossip");
     if (!started.advertise->is_loopback()) {
       if (!started.key_file.empty()) print_to(stdout, "On another machine, copy the key first.\n");
-    } else if (!started.sources.contains("gossip") && !started.insecure &&
-               started.key_file.empty()) {
+    } else if (is_address_default && !started.insecure && started.key_file.empty()) {
       print_prose(stdout, "To add other machines, start all nodes with the same --key-file.");
     }
-    if (!started.join.empty() || started.sources.contains("gossip") ||
-        started.gossip.port == kDefaultGossipPort) {
-      return;
-    }
+
+    // The first node of a cluster is expected at the default port, so warn if it is elsewhere.
+    const bool has_moved_port = is_address_default && started.gossip.port != kDefaultGossipPort;
+    if (!has_moved_port || !started.join.empty()) return;
     print_prose(
         stdout,
         fmt::format(
@@ -137,11 +163,13 @@ int run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
     if (!read) return report_error("node", read.error(), kUsage);
     keys = std::move(*read);
   }
+
   auto checkpoint = load_checkpoint(options);
   if (!checkpoint) {
     return report_error("node", "--state " + checkpoint.error().message.text,
                         checkpoint.error().exit_code);
   }
+
   std::unique_ptr<Node> node;
   try {
     node = std::make_unique<Node>(options, std::move(keys), std::move(*checkpoint), log,
@@ -152,6 +180,8 @@ int run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
     log.drain();
     return report_error("node", error.what(), kFailed);
   }
+
+  // SIGHUP has a handler only while the node exists.
   set_sighup_blocked(false);
   const int exit_code = node->run();
   set_sighup_blocked(true);
@@ -161,24 +191,28 @@ int run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
 }  // namespace
 
 int run_node(Options options, const JobInputs* loaded) {
-  // Faulting in new pages costs more than the work done on them. So the workers reuse the memory of
-  // the loader's threads, and each sum reuses that of the last. Larger amounts go back to the
-  // system.
+  // Faulting in new pages costs more than the work done on them, so keep freed memory for reuse.
+  // With one arena, the workers reuse the memory of the loader's threads, and each reduction reuses
+  // that of the previous one. Amounts above the thresholds go back to the system.
   mallopt(M_ARENA_MAX, 1);
   mallopt(M_MMAP_THRESHOLD, 32 << 20);
   mallopt(M_TRIM_THRESHOLD, 64 << 20);
+
   // SIGHUP makes a node reopen its log. Block it until the node has installed its handler.
   set_sighup_blocked(true);
   const auto watchdog = start_memory_watchdog();
   if (options.learn.exits_with_parent) exit_with_parent();
+
   TerminalView view(options);
   auto log = Logging::open(options.log);
   if (!log) return report_error("node", log.error(), kUsage);
+
   warn_if_not_private(options.http_token_file, **log);
   warn_if_not_private(options.http_key, **log);
   if (!options.key_file.empty() || !options.http_token_file.empty() || !options.http_key.empty()) {
     protect_secrets();
   }
+
   const auto inputs = loaded != nullptr ? *loaded : load_node_inputs(options);
   if (!inputs) return report_error("node", inputs.error().message, inputs.error().exit_code);
   const int exit_code = run_job(options, **log, *inputs);

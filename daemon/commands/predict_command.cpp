@@ -44,16 +44,30 @@ NodeReport make_prediction_report(const Options& options, const sgd::Predictor& 
   report.link = sgd::to_string(sgd::traits(model.loss).link);
   report.settings = boost::json::object{{"loss", sgd::to_string(model.loss)},
                                         {"threshold", http::to_json(model.threshold)}};
+
   report.result.measures = make_metrics_report(metrics, model.ascending_labels(), classes);
   if (!report.result.measures) return report;
   report.result.test_accuracy = if_finite(metrics.accuracy());
   report.result.test_rmse = report.result.measures->rmse;
+
   report.data = explain_model(model, {}, metrics);
   if (is_html_path(options.report)) explain_terms(model, {}, *report.data);
   report.data->classes = classes;
   report.data->model = options.model;
   report.data->test = options.data;
   return report;
+}
+
+/// Prints the metrics in `report` on standard error, for a person.
+void print_prediction_metrics(const NodeReport& report, std::uint64_t unknown_labels) {
+  http::Summary summary = summarize_result(report, {});
+  if (unknown_labels > 0) {
+    summary.push_back(
+        {"warning",
+         fmt::format("{} labels are unknown to the model and count as wrong", unknown_labels)});
+  }
+  print_summary(stderr, summary);
+  print_prose(stderr, format_details(report));
 }
 
 /// Prints the metrics of the labelled rows on standard error, and writes them to `file` unless that
@@ -66,20 +80,14 @@ int report_metrics(const Options& options, const sgd::Predictor& predictor,
           ? sgd::compute_metrics(std::move(stats.metrics), predictor.model().positive_index())
           : sgd::Metrics();
   const NodeReport report = make_prediction_report(options, predictor, metrics, classes);
-  if (metrics.rows > 0 && !use_json_errors) {
-    http::Summary summary = summarize_result(report, {});
-    if (stats.unknown_labels > 0) {
-      summary.push_back(
-          {"warning", fmt::format("{} labels are unknown to the model and count as wrong",
-                                  stats.unknown_labels)});
-    }
-    print_summary(stderr, summary);
-    print_prose(stderr, format_details(report));
-  }
-  if (const std::string label = options.learn.job.table.label.value_or("");
-      !label.empty() && metrics.rows == 0) {
+
+  if (metrics.rows > 0 && !use_json_errors) print_prediction_metrics(report, stats.unknown_labels);
+  const std::string label = options.learn.job.table.label.value_or("");
+  if (!label.empty() && metrics.rows == 0) {
     report_data_warning(fmt::format("--label: no row has a value in a column \"{}\"", label));
   }
+
+  // Write --report, as a web page or as JSON.
   if (file == nullptr) return kDone;
   const bool is_page = is_html_path(options.report);
   if (is_page && metrics.rows == 0) {
@@ -127,11 +135,14 @@ sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const Lo
   const sgd::DataSource& input = located.source;
   const sgd::LinearModel& model = predictor.model();
   const bool is_converted = !options.learn.recipe.empty();
-  // Text in another format would otherwise be reported as malformed.
+
+  // A file of unknown type is read as svmlight. Check first that the model accepts svmlight,
+  // because text in another format would otherwise be reported as malformed.
   if (const auto valid = sgd::validate_input(model.input(), {}, is_converted);
       !valid && input.kind == sgd::DataSource::Kind::kSvmlight) {
     return sgd::file_error(input.name(), valid.error());
   }
+
   const auto source = open_input(
       located, {.recipe = recipe,
                 .fitting = {.csv = sgd::resolve_recipe_options(options.learn.job.table).csv},
@@ -145,14 +156,18 @@ sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const Lo
   if (table && sgd::read_file_prefix(options.data, 3) == sgd::kByteOrderMark) {
     static_cast<void>(write(sgd::kByteOrderMark));
   }
+
   LoadDisplay display("predicting");
   if (is_terminal(options.output)) display.finish();  // The predictions show the progress.
   const sgd::ReadOptions reading{options.learn.threads, display.progress()};
-  auto stats =
-      sgd::predict_source(**source, input.name(), predictor,
-                          {table, is_converted, reading, select_prediction_format(options)}, write);
+  const sgd::PredictionOptions prediction{.table = table,
+                                          .is_converted = is_converted,
+                                          .reading = reading,
+                                          .format = select_prediction_format(options)};
+  auto stats = sgd::predict_source(**source, input.name(), predictor, prediction, write);
   display.finish();
   if (!stats) return stats;
+
   const sgd::SourceFindings& findings = (*source)->findings();
   for (const std::string& warning : findings.warnings) report_data_warning(warning);
   if (findings.unknown_classes.size() == 1) classes.push_back(findings.unknown_classes.front());
@@ -176,107 +191,178 @@ std::string describe_swapped_arguments(const Options& options) {
   return is_data ? "; the model comes first: hogwild predict MODEL DATA" : "";
 }
 
-}  // namespace
-
-int run_predict(const Options& options) {
+/// Loads the model, and applies --threshold to it.
+DataResult<sgd::LinearModel> load_prediction_model(const Options& options) {
   auto model = read_with_retries([&] { return sgd::load_model(options.model.string()); });
   if (!model) {
-    return report_error("predict", model.error().message() + describe_swapped_arguments(options),
-                        to_exit_code(model.error()));
+    return data_failure(to_exit_code(model.error()),
+                        model.error().message() + describe_swapped_arguments(options));
   }
+
   if (options.learn.job.threshold) {
     if (!model->can_have_threshold()) {
-      return report_error("predict", sgd::kThresholdRequirement, kBadData);
+      return data_failure(kBadData, std::string(sgd::kThresholdRequirement));
     }
     model->threshold = options.learn.job.threshold;
   }
-  const auto recipe = model->recipe ? std::make_shared<sgd::Recipe>(*model->recipe) : nullptr;
+  return std::move(*model);
+}
+
+/// Returns the recipe that converts the input to features: that of `model`, with the label column
+/// of --label. Returns null if the model has no recipe. Fails if --recipe names a different one.
+DataResult<sgd::SharedRecipe> make_prediction_recipe(const Options& options,
+                                                     const sgd::LinearModel& model) {
+  const auto recipe = model.recipe ? std::make_shared<sgd::Recipe>(*model.recipe) : nullptr;
   if (recipe && !options.learn.recipe.empty()) {
     const auto given =
         read_with_retries([&] { return sgd::load_recipe(options.learn.recipe.string()); });
-    if (!given) {
-      return report_error("predict", given.error().message(), to_exit_code(given.error()));
-    }
-    if (sgd::hash_recipe(*given) != sgd::hash_recipe(model->recipe)) {
-      return report_error("predict", "--recipe: the model was trained with another one", kBadData);
+    if (!given) return bad_data(given.error());
+    if (sgd::hash_recipe(*given) != sgd::hash_recipe(model.recipe)) {
+      return data_failure(kBadData, "--recipe: the model was trained with another one");
     }
   }
+
   const std::string label = options.learn.job.table.label.value_or("");
   if (!label.empty()) {
     if (!recipe || recipe->format != sgd::InputFormat::kTable) {
-      return report_error("predict", "--label: the model was not trained on CSV", kUsage);
+      return data_failure(kUsage, "--label: the model was not trained on CSV");
     }
     recipe->label_column = label;
   }
+  return recipe;
+}
+
+/// Finds the rows to predict, and determines their format.
+DataResult<LocatedInput> locate_prediction_input(const Options& options,
+                                                 const sgd::SharedRecipe& recipe) {
   // Standard input has no file extension. If the model was trained on CSV, assume CSV.
+  std::optional<sgd::InputFormat> format = options.learn.job.table.format;
   const bool is_piped_table =
       options.data == "-" && recipe && recipe->format == sgd::InputFormat::kTable;
-  const auto located = locate_input(options.data,
-                                    is_piped_table && !options.learn.job.table.format
-                                        ? sgd::InputFormat::kTable
-                                        : options.learn.job.table.format,
-                                    sgd::DataSplit::kTest);
-  if (!located) return report_error("predict", located.error().message, located.error().exit_code);
-  const sgd::DataSource& source = located->source;
+  if (!format && is_piped_table) format = sgd::InputFormat::kTable;
+  return locate_input(options.data, format, sgd::DataSplit::kTest);
+}
+
+/// Checks that `model` can give the requested --probabilities and --contributions for `source`.
+/// Warns if class weights have shifted the probabilities.
+DataResult<void> validate_prediction_extras(const Options& options, const sgd::LinearModel& model,
+                                            const sgd::DataSource& source) {
   if (options.probabilities) {
-    if (const auto valid = sgd::validate_probability_support(*model); !valid) {
-      return report_error("predict", options.model.string() + ": " + valid.error(), kBadData);
+    if (const auto valid = sgd::validate_probability_support(model); !valid) {
+      return data_failure(kBadData, options.model.string() + ": " + valid.error());
     }
-    if (sgd::has_shifted_probabilities(*model)) {
+    if (sgd::has_shifted_probabilities(model)) {
       report_data_warning(options.model.string() + ": " + sgd::kShiftedProbabilitiesWarning);
     }
   }
+
   if (options.contributions) {
-    if (const auto valid = sgd::validate_contribution_support(*model); !valid) {
-      return report_error("predict", options.model.string() + ": " + valid.error(), kBadData);
+    if (const auto valid = sgd::validate_contribution_support(model); !valid) {
+      return data_failure(kBadData, options.model.string() + ": " + valid.error());
     }
     if (!source.format) {
-      return report_error("predict",
+      return data_failure(kBadData,
                           "--contributions: expected a table or text, but " + source.name() +
-                              " is read as numeric rows; pass the original file, or add --from",
-                          kBadData);
+                              " is read as numeric rows; pass the original file, or add --from");
     }
   }
-  const auto report = OutputFile::open_optional(options.report);
-  if (!report) return report_error("predict", report.error(), kFailed);
-  // predict_source() checks numeric rows as they are read.
-  if (const auto valid =
-          sgd::validate_input(model->input(), {source.format}, /*is_converted=*/true);
-      !valid) {
-    return report_error("predict", source.path + ": " + valid.error(), kBadData);
+  return {};
+}
+
+/// Checks that --output suits what will be written: binary scores need a file or a pipe, and a file
+/// that is named like a table must get a valid table.
+DataResult<void> validate_prediction_output(const Options& options, const sgd::Predictor& predictor,
+                                            bool writes_table) {
+  const bool is_named_as_table = find_table_format(options.output).has_value();
+  if (options.binary_scores && (is_named_as_table || is_terminal(options.output))) {
+    return data_failure(kUsage,
+                        "--binary-scores: expected an --output such as scores.out, or a pipe");
   }
-  std::vector<std::string> classes = source.format ? recipe->classes : model->class_names;
-  const auto table = source.format && sgd::can_predict_table(*model)
+  if (!is_named_as_table || writes_table) return {};
+
+  const bool is_single_column =
+      !options.contributions && writes_single_column(predictor, select_prediction_format(options));
+  if (is_single_column) return {};
+  return data_failure(kUsage, "--output: only the predictions for CSV form a table; use .txt");
+}
+
+/// Returns the message for an `error` in `source`. If the model has a `recipe`, but the source was
+/// read as svmlight, the likely cause is a wrong format, so the message says that.
+std::string explain_prediction_error(const sgd::DataError& error, const sgd::DataSource& source,
+                                     const sgd::SharedRecipe& recipe) {
+  if (source.kind != sgd::DataSource::Kind::kSvmlight || !recipe) return error.message();
+
+  const auto foreign = sgd::describe_foreign_format(sgd::read_file_prefix(source.path, 4096));
+  if (foreign) return source.path + ": " + *foreign;
+  return error.message() + "; for a table add --from csv, for lines of text --from text";
+}
+
+/// Reports `failure` as an error of `hogwild predict`, and returns the exit code.
+int fail_prediction(const DataFailure& failure) {
+  return report_error("predict", failure.message, failure.exit_code);
+}
+
+/// Writes the predictions for `located` to --output, and their metrics to `report` unless that is
+/// null. Returns the exit code. REQUIRES: `model` accepts the format of the input.
+int predict_and_report(const Options& options, const sgd::LinearModel& model,
+                       const sgd::SharedRecipe& recipe, const LocatedInput& located,
+                       OutputFile* report) {
+  const sgd::DataSource& source = located.source;
+  const bool uses_recipe = source.format.has_value();
+  std::vector<std::string> classes = uses_recipe ? recipe->classes : model.class_names;
+  const sgd::Predictor predictor(model, classes);
+
+  // If the input and the output are both tables, the output repeats the input's columns.
+  const auto table = uses_recipe && sgd::can_predict_table(model)
                          ? find_table_format(options.output)
                          : std::nullopt;
-  const sgd::Predictor predictor(*model, classes);
-  if (options.binary_scores && (find_table_format(options.output) || is_terminal(options.output))) {
-    return report_error(
-        "predict", "--binary-scores: expected an --output such as scores.out, or a pipe", kUsage);
-  }
-  if (find_table_format(options.output) && !table &&
-      (options.contributions ||
-       !writes_single_column(predictor, select_prediction_format(options)))) {
-    return report_error("predict", "--output: only the predictions for CSV form a table; use .txt",
-                        kUsage);
+  if (const auto valid = validate_prediction_output(options, predictor, table.has_value());
+      !valid) {
+    return fail_prediction(valid.error());
   }
   const auto output = OutputFile::open(options.output, OutputFile::CompressionMode::kByExtension);
   if (!output) return report_error("predict", output.error(), kFailed);
+
+  // Keep the result of the last write, to tell an error in the output from one in the input.
   sgd::WriteResult written;
-  const auto write = [&](std::string_view lines) { return written = (*output)->write(lines); };
-  auto stats = predict_input(options, *located, predictor, recipe, table, write, classes);
+  const auto write = [&](std::string_view lines) {
+    written = (*output)->write(lines);
+    return written;
+  };
+  auto stats = predict_input(options, located, predictor, recipe, table, write, classes);
   if (stats) written = (*output)->commit();
   if (!written) return report_error("predict", written.error(), kFailed);
   if (!stats) {
-    std::string message = stats.error().message();
-    if (source.kind == sgd::DataSource::Kind::kSvmlight && recipe) {
-      const auto foreign = sgd::describe_foreign_format(sgd::read_file_prefix(source.path, 4096));
-      message = foreign ? source.path + ": " + *foreign
-                        : message + "; for a table add --from csv, for lines of text --from text";
-    }
-    return report_error("predict", message, to_exit_code(stats.error()));
+    return report_error("predict", explain_prediction_error(stats.error(), source, recipe),
+                        to_exit_code(stats.error()));
   }
-  return report_metrics(options, predictor, std::move(*stats), classes, report->get());
+
+  return report_metrics(options, predictor, std::move(*stats), classes, report);
+}
+
+}  // namespace
+
+int run_predict(const Options& options) {
+  const auto model = load_prediction_model(options);
+  if (!model) return fail_prediction(model.error());
+  const auto recipe = make_prediction_recipe(options, *model);
+  if (!recipe) return fail_prediction(recipe.error());
+
+  const auto located = locate_prediction_input(options, *recipe);
+  if (!located) return fail_prediction(located.error());
+  const sgd::DataSource& source = located->source;
+  if (const auto valid = validate_prediction_extras(options, *model, source); !valid) {
+    return fail_prediction(valid.error());
+  }
+
+  const auto report = OutputFile::open_optional(options.report);
+  if (!report) return report_error("predict", report.error(), kFailed);
+
+  // This checks only tables and text. predict_source() checks numeric rows as they are read.
+  const auto accepted = sgd::validate_input(model->input(), {source.format}, /*is_converted=*/true);
+  if (!accepted) return report_error("predict", source.path + ": " + accepted.error(), kBadData);
+
+  return predict_and_report(options, *model, *recipe, *located, report->get());
 }
 
 }  // namespace hogwild::daemon

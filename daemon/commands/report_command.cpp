@@ -14,24 +14,28 @@
 namespace hogwild::daemon {
 namespace {
 
+/// Prints the summary of `report`, with the paths of its files in `directory` and its links.
 void print_report(const NodeReport& report, const std::filesystem::path& directory) {
-  const auto find = [&](const char* name) {
+  const auto path_if_present = [&](const char* name) {
     std::error_code ignored;
     return exists(directory / name, ignored) ? (directory / name).string() : "";
   };
-  http::Summary summary = summarize_result(report, {find("model.bin"), find("report.html")});
+  http::Summary summary = summarize_result(
+      report, {.model = path_if_present("model.bin"), .report = path_if_present("report.html")});
   for (const auto& [name, link] : report.links.value_or(ReportedLinks())) {
     summary.push_back(describe_link(name, link));
   }
   print_summary(stdout, summary);
 }
 
+/// Uploads the files of a finished run, and adds the links to its reports. Returns the exit code.
 int upload_saved_run(const Options& options, NodeReport& report) {
   const auto outcome = upload_results(options, report, [&](UploadPlan& plan) {
     // The upload is all that this command does, so it waits longer than a run.
     plan.destination.unreachable_timeout = std::chrono::seconds(10);
     print_upload_start(options, plan);
   });
+
   print_links(outcome);
   print_upload_errors("report", outcome);
   const int code = rewrite_reports("report", options, report);
@@ -48,11 +52,13 @@ int run_report(const Options& options) {
                         file + " cannot be read: expected the --out directory of a run that ended",
                         kBadData);
   }
+
   const boost::json::value content = http::parse_json(*text);
   if (!http::get_member(content, "node").is_object()) {
     return report_error("report", file + " is not the report of a run", kBadData);
   }
   auto report = http::from_json<NodeReport>(content);
+
   if (!options.report.empty()) {
     const auto written = write_file(options.report, render_report(options.report, report));
     if (!written) return report_error("report", written.error(), kFailed);

@@ -17,13 +17,17 @@
 namespace hogwild::daemon {
 
 int run_serve(const Options& options) {
-  set_sighup_blocked(true);  // until the server has installed its handler
+  // SIGHUP would end the process until the server has installed its handler.
+  set_sighup_blocked(true);
   const auto log = Logging::open(options.log);
   if (!log) return report_error("serve", log.error(), kUsage);
+
   auto model = read_with_retries([&] { return load_served_model(options.model); });
   if (!model) return report_error("serve", model.error().message(), to_exit_code(model.error()));
+
   warn_if_not_private(options.http_key, **log);
   if (!options.http_key.empty()) protect_secrets();
+
   ModelServer server(options, std::move(*model), **log);
   const auto url = server.listen();
   if (!url) {
@@ -31,9 +35,11 @@ int run_serve(const Options& options) {
     return report_error("serve", url.error(), kFailed);
   }
   set_sighup_blocked(false);
+
   if (options.log.format == LogFormat::kText) {
     const std::string greeting = http::format_server_greeting(server.model_summary(), *url);
-    std::string_view rest = greeting;  // It ends with a command, which must not be wrapped.
+    // Only the first line is wrapped, because the rest has a command to paste.
+    std::string_view rest = greeting;
     print_prose(stdout, http::take_until(rest, '\n'));
     print_to(stdout, "{}", rest);
     std::fflush(stdout);

@@ -66,26 +66,34 @@ class Interruption {
   [[nodiscard]] static int cause() { return cause_; }
 
  private:
+  /// Sets the handler of the termination signals, except for those that are being ignored.
   static void set_handlers(void (*handler)(int)) {
     for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
-      if (std::signal(signal, handler) == SIG_IGN) static_cast<void>(std::signal(signal, SIG_IGN));
+      const auto previous_handler = std::signal(signal, handler);
+      if (previous_handler == SIG_IGN) static_cast<void>(std::signal(signal, SIG_IGN));
     }
   }
+
+  /// Requests the interruption. Only the first request sets the exit code.
   static void request(int exit_code) {
     int none = kDone;
     cause_.compare_exchange_strong(none, exit_code);
     is_requested_ = true;
   }
+
   static void on_signal(int signal) {
     if (!is_training_ || (signal == SIGINT && is_requested_)) {
       write_notice("\nInterrupted: nothing was saved\n");
       ::_exit(128 + signal);
     }
+
     request(128 + signal);
     if (signal == SIGINT) {
       write_notice("\nFinishing with the model so far; press Ctrl-C again to abort\n");
     }
   }
+
+  /// Prints `text` in a way that is safe in a signal handler.
   static void write_notice(std::string_view text) {
     if (use_json_errors) return;
     static_cast<void>(!::write(STDERR_FILENO, text.data(), text.size()));
@@ -170,7 +178,7 @@ boost::json::array list_data_warnings(const TrainingData& data, const DataNames&
   return warnings;
 }
 
-/// Returns NodeReport::train.
+/// Returns the part of the report that only `hogwild train` has: NodeReport::train.
 boost::json::object describe_command(const TrainJob& job, const sgd::TrainedModel& trained,
                                      const DataNames& names) {
   const LearnOptions& learn = job.learn;
@@ -185,27 +193,38 @@ boost::json::object describe_command(const TrainJob& job, const sgd::TrainedMode
           {"cross_validation", http::to_json(job.cross_validation)}};
 }
 
+/// Returns the line that gives the size of the training data, the seed and the number of threads.
+std::string describe_job_size(const TrainJob& job) {
+  const sgd::LabelEncoding& labels = job.spec.constants.labels;
+  std::string classes;
+  if (labels.output_count() != 1) {
+    classes =
+        fmt::format(", {} {}", labels.labels.size(), labels.is_multilabel ? "labels" : "classes");
+  }
+
+  const sgd::TrainingRows& rows = *job.data.train;
+  const unsigned workers = sgd::choose_worker_count(rows, job.spec, /*nodes=*/1, job.learn.threads);
+  return fmt::format("{} rows, {} nonzeros, {} features{}; seed {}, {}", rows.row_count(),
+                     rows.nonzero_count(), rows.feature_count(), classes, job.spec.settings.seed,
+                     format_count(workers, "thread"));
+}
+
+/// Returns the name of the positive class. REQUIRES: the job has two classes.
+std::string name_positive_class_of_job(const TrainJob& job) {
+  const sgd::RunConstants& constants = job.spec.constants;
+  return sgd::format_label(constants.labels.labels[constants.positive],
+                           sgd::list_class_names(job.spec.recipe));
+}
+
+/// Tells the user what is about to be trained.
 void print_start(const TrainJob& job) {
   if (!job.prints_text(1)) return;
-  const sgd::TrainingRows& rows = *job.data.train;
-  const sgd::LabelEncoding& labels = job.spec.constants.labels;
-  const std::string classes = labels.output_count() == 1
-                                  ? ""
-                                  : fmt::format(", {} {}", labels.labels.size(),
-                                                labels.is_multilabel ? "labels" : "classes");
-  print_prose(
-      stdout,
-      fmt::format("{} rows, {} nonzeros, {} features{}; seed {}, {}", rows.row_count(),
-                  rows.nonzero_count(), rows.feature_count(), classes, job.spec.settings.seed,
-                  format_count(sgd::choose_worker_count(rows, job.spec,
-                                                        /*nodes=*/1, job.learn.threads),
-                               "thread")));
+  print_prose(stdout, describe_job_size(job));
   print_prose(stdout, describe_objective(job));
+
   if (const auto threshold = job.spec.settings.threshold) {
-    const std::string positive = sgd::format_label(labels.labels[job.spec.constants.positive],
-                                                   sgd::list_class_names(job.spec.recipe));
-    print_prose(stdout,
-                fmt::format("predicts \"{}\" if its probability exceeds {}", positive, *threshold));
+    print_prose(stdout, fmt::format("predicts \"{}\" if its probability exceeds {}",
+                                    name_positive_class_of_job(job), *threshold));
   }
   if (job.data.count_unknown_test_labels() > 0) {
     print_prose(stdout,
@@ -229,15 +248,19 @@ class ProgressPrinter final : public sgd::TrainingObserver {
  public:
   explicit ProgressPrinter(const TrainJob& job) : job_(job) {}
 
-  // After SIGTERM there may be no time for another pass, and after a failure it may fail again.
+  // Only Ctrl-C allows one more pass for the metrics. After SIGTERM there may be no time for that
+  // pass, and after a failure the pass may fail too.
   [[nodiscard]] sgd::Interrupt check_interrupt() const override {
     if (!Interruption::is_requested()) return sgd::Interrupt::kNone;
     return Interruption::cause() == kInterrupted ? sgd::Interrupt::kAfterMetrics
                                                  : sgd::Interrupt::kAtOnce;
   }
+
+  // A terminal shows the evaluations in its status line. A pipe, and log level 2, get a table.
   void on_evaluation(std::span<const sgd::HistoryPoint> history) override {
     log_last_evaluation(job_.spec, history, make_event_sink(job_));
     if (!job_.prints_text(1)) return;
+
     const http::HistoryRow row = make_history_row(job_.spec, history.back());
     if (row.exact_passes > 0) show_status(job_, "");
     if (job_.prints_text(2) || !terminal_width(STDOUT_FILENO)) {
@@ -247,9 +270,11 @@ class ProgressPrinter final : public sgd::TrainingObserver {
       draw_status_line(fmt::format("training  epoch {:.0f}, {}", *row.epoch, format_quality(row)));
     }
   }
+
   void on_pass(std::uint64_t pass) override {
     show_status(job_, fmt::format("finishing  exact pass {}", pass));
   }
+
   void on_failure(const std::exception& error) override { Interruption::fail(error); }
 
  private:
@@ -257,6 +282,7 @@ class ProgressPrinter final : public sgd::TrainingObserver {
   EvaluationTable table_{sgd::is_regression(job_.spec.settings.loss)};
 };
 
+/// Logs the result, and prints as much of it as the log level asks for.
 void print_result(const TrainJob& job, const NodeReport& report, const ResultPaths& paths) {
   if (use_json_errors) {
     for (const boost::json::value& warning : report.train.at("data_warnings").as_array()) {
@@ -266,6 +292,7 @@ void print_result(const TrainJob& job, const NodeReport& report, const ResultPat
       print_json_event(stderr, LogLevel::kMinimal, "advice", {{"hint", *report.result.advice}});
     }
   }
+
   log_result(report, /*directory=*/{}, make_event_sink(job));
   if (job.prints_text(2)) print_prose(stdout, format_details(report));
   if (job.prints_text(1)) print_to(stdout, "\n");
@@ -274,9 +301,11 @@ void print_result(const TrainJob& job, const NodeReport& report, const ResultPat
 
 // ── Before training ──
 
+/// Loads and encodes the rows, and fills in the data and the spec of `job`.
 StageResult load_data(TrainJob& job) {
   auto inputs = load_job_inputs(job.learn);
   if (!inputs) return std::unexpected(inputs.error());
+
   LoadDisplay display;
   RowLoader loader(job.learn, std::move(*inputs),
                    {.progress = display.progress(),
@@ -285,6 +314,7 @@ StageResult load_data(TrainJob& job) {
                     .files = job.options.optional_files()});
   auto spec = loader.open();
   if (!spec) return std::unexpected(spec.error());
+
   job.spec = std::move(spec->value());
   job.data = loader.take_data();
   job.max_row_norm = job.data.description.summary->columns.max_norm;
@@ -295,6 +325,7 @@ StageResult load_data(TrainJob& job) {
 /// Loads the data, validates it against the options, and plans the job.
 StageResult prepare_run(TrainJob& job) {
   if (const StageResult loaded = load_data(job); !loaded) return loaded;
+
   TrainingData& data = job.data;
   if (!data.feature_warning.text.empty() && !use_json_errors && !job.fold) {
     print_prose(stderr,
@@ -303,6 +334,7 @@ StageResult prepare_run(TrainJob& job) {
   for (const SensitiveText& note : job.prints_text(1) ? data.notes : data.warnings) {
     if (job.prints_text(0)) print_prose(stdout, note.text);
   }
+
   auto planned = sgd::plan_job(std::move(job.spec));
   if (!planned) return data_failure(kBadData, planned.error());
   job.spec = std::move(*planned);
@@ -311,18 +343,24 @@ StageResult prepare_run(TrainJob& job) {
 
 // ── Training ──
 
+/// Trains the model of a prepared `job`. Fails on a numeric overflow, or if an interruption has
+/// left no model.
 DataResult<sgd::TrainedModel> train_job(const TrainJob& job) {
   const LearnOptions& learn = job.learn;
   if (!job.fold) Interruption::begin_training();  // The model of a fold is not worth saving.
+
   const unsigned workers =
       sgd::choose_worker_count(*job.data.train, job.spec, /*nodes=*/1, learn.threads);
+  const sgd::TrainingResources resources{.threads = learn.threads,
+                                         .instructions = learn.instructions,
+                                         .set_up_worker = make_pinner(learn.pin, workers),
+                                         .memory_bytes = available_memory_bytes(),
+                                         .read_clock = std::chrono::steady_clock::now};
   ProgressPrinter printer(job);
-  auto trained = sgd::train(job.spec, to_job_rows(job.data),
-                            {learn.threads, learn.instructions, make_pinner(learn.pin, workers),
-                             available_memory_bytes(), std::chrono::steady_clock::now},
-                            printer);
+  auto trained = sgd::train(job.spec, to_job_rows(job.data), resources, printer);
   show_status(job, "");
   if (trained) return std::move(*trained);
+
   if (!trained.error().has_overflowed) {
     return data_failure(Interruption::cause(), "interrupted: nothing was saved");
   }
@@ -337,12 +375,14 @@ DataResult<sgd::EvaluationReport> evaluate_fold(const TrainJob& job, sgd::Fold f
   TrainJob part(job.options);
   part.progress_format = ProgressFormat::kNone;
   part.fold = fold;
-  // Fewer rows might suggest another task, or another positive class.
+
+  // Keep the loss and the positive class of the whole job. From fewer rows, the fold might infer
+  // other ones.
   part.learn.job.loss = job.spec.settings.loss;
-  if (const sgd::RunConstants& all = job.spec.constants; all.labels.is_binary()) {
-    part.learn.job.positive =
-        sgd::format_label(all.labels.labels[all.positive], sgd::list_class_names(job.spec.recipe));
+  if (job.spec.constants.labels.is_binary()) {
+    part.learn.job.positive = name_positive_class_of_job(job);
   }
+
   if (const StageResult done = prepare_run(part); !done) return std::unexpected(done.error());
   auto trained = train_job(part);
   if (!trained) return std::unexpected(trained.error());
@@ -350,6 +390,7 @@ DataResult<sgd::EvaluationReport> evaluate_fold(const TrainJob& job, sgd::Fold f
   if (trained->evaluation.has_diverged) {
     return data_failure(kFailed, std::string(sgd::kDivergedWarning));
   }
+
   trained->evaluation.solution.reset();  // Frees the weights.
   return std::move(trained->evaluation);
 }
@@ -367,6 +408,8 @@ std::vector<std::uint32_t> list_groups(const TrainingData& data) {
 StageResult cross_validate(TrainJob& job) {
   const unsigned count = job.options.folds;
   if (count == 0) return {};
+
+  // The folds divide the groups if the rows have any, and otherwise the single rows.
   const std::vector<std::uint32_t> groups = list_groups(job.data);
   const std::uint64_t units = groups.empty() ? job.spec.constants.rows : groups.size();
   if (units < count) {
@@ -374,6 +417,7 @@ StageResult cross_validate(TrainJob& job) {
         kBadData, fmt::format("{0}: {1} {2} for --cv {3}; expected at least as many {2} as folds",
                               job.learn.train, units, groups.empty() ? "rows" : "groups", count));
   }
+
   std::vector<sgd::EvaluationReport> results;
   for (unsigned index = 0; index < count; ++index) {
     const std::string name = fmt::format("fold {} of {}", index + 1, count);
@@ -385,6 +429,7 @@ StageResult cross_validate(TrainJob& job) {
     }
     results.push_back(std::move(*result));
   }
+
   job.cross_validation = summarize_folds(results);
   return {};
 }
@@ -400,10 +445,12 @@ ResultWriter::FullDiskPolicy wait_briefly_for_room() {
     report_error("train", fmt::format("{}; retrying for {} s", reason, kMaxFullDiskWait.count()),
                  kFailed);
   };
-  return {begin_wait,
-          [deadline] { return !Interruption::is_requested() && Clock::now() < *deadline; }};
+  return {.on_first_wait = begin_wait, .should_wait = [deadline] {
+            return !Interruption::is_requested() && Clock::now() < *deadline;
+          }};
 }
 
+/// Returns the content of report.json and report.html.
 NodeReport make_train_report(const TrainJob& job, const sgd::TrainedModel& trained,
                              const sgd::Outcome& outcome, const SavedResult& saved) {
   NodeReport report = make_job_report(job.spec, trained.progress.updates, trained.evaluation,
@@ -424,17 +471,20 @@ bool upload_if_requested(const TrainJob& job, NodeReport& report) {
   const Options& options = job.options;
   if (options.upload.empty() || Interruption::is_requested()) return true;
   std::fflush(stdout);
-  Interruption::remove_handlers();
+  Interruption::remove_handlers();  // All files are saved, so a signal may now end the process.
+
   const auto outcome = upload_results(options, report, [&](const UploadPlan& plan) {
     log_upload_start(options, plan, make_event_sink(job));
     if (job.prints_text(0)) print_upload_start(options, plan);
   });
+
   log_links(outcome, make_event_sink(job));
   if (job.prints_text(0)) print_links(outcome);
   if (!outcome.first_error.empty()) {
     log_upload_failure(options, outcome, make_event_sink(job, use_json_errors ? stderr : nullptr));
     if (!use_json_errors) print_upload_errors("train", outcome);
   }
+
   return rewrite_reports("train", options, report) == kDone;
 }
 
@@ -445,10 +495,36 @@ std::string describe_refusal(const TrainingData& data) {
   return message;
 }
 
+/// Prints an error for each file that was not written as requested.
+void report_unsaved_files(const SavedResult& result) {
+  for (const std::string& error : result.errors) report_error("train", error, kFailed);
+  for (const std::string& path : result.kept_files) {
+    report_error("train", path + " was not written, because the model is incomplete", kFailed);
+  }
+  if (result.is_rescued) {
+    report_error("train", result.paths.model + " has the model instead", kFailed);
+  }
+}
+
+/// Prints why the job was not done as stated, if it was not. `model_path` may be empty.
+void report_train_shortfall(const TrainJob& job, const sgd::Outcome& outcome,
+                            const std::string& model_path, int exit_code) {
+  if (outcome.shortfall == sgd::Shortfall::kUpdateRefused) {
+    report_error("train", describe_refusal(job.data), exit_code);
+  } else if (outcome.is_incomplete()) {
+    const std::string saved = model_path.empty() ? "the model was not saved, see --model"
+                                                 : model_path + " has the model so far";
+    report_error("train", http::format_outcome(outcome.name(), outcome.reason()) + "; " + saved,
+                 exit_code);
+  }
+}
+
 /// Writes the output files, prints the result, and returns the exit code.
 int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& writer) {
   const sgd::EvaluationReport& evaluation = trained.evaluation;
   const sgd::Outcome outcome = sgd::derive_outcome(job.spec, evaluation, {trained.stop_reason});
+
+  // Write the files, after moving those of an earlier run out of the way.
   if (!job.options.out.empty()) {
     if (const auto moved = archive_earlier_files(job.options.out); !moved) {
       report_error("train", moved.error(), kDone);
@@ -461,31 +537,25 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
   NodeReport report = make_train_report(job, trained, outcome, result);
   writer.write_statistics(report.history);
   writer.write_reports(report);
+  report_unsaved_files(result);
 
-  const std::string& model = result.paths.model;
-  for (const std::string& error : result.errors) report_error("train", error, kFailed);
-  for (const std::string& path : result.kept_files) {
-    report_error("train", path + " was not written, because the model is incomplete", kFailed);
-  }
-  if (result.is_rescued) report_error("train", model + " has the model instead", kFailed);
-  const bool is_refused = outcome.shortfall == sgd::Shortfall::kUpdateRefused;
+  // Print the summary. The advice for a refused update is left out, as it follows as an error.
   NodeReport printed = report;
-  if (is_refused) printed.result.advice.reset();  // It is printed as the error.
-  print_result(job, printed, {model, result.errors.empty() ? result.paths.report : ""});
-  const bool is_written = result.errors.empty() && upload_if_requested(job, report);
+  if (outcome.shortfall == sgd::Shortfall::kUpdateRefused) printed.result.advice.reset();
+  bool is_written = result.errors.empty();
+  print_result(job, printed,
+               {.model = result.paths.model, .report = is_written ? result.paths.report : ""});
+
+  // An upload writes the reports again, with its links, which may fail too.
+  if (is_written) is_written = upload_if_requested(job, report);
+
+  // Choose the exit code, and explain it.
   const int cause = outcome.is_incomplete() ? Interruption::cause() : kDone;
   const int code = choose_exit_code(outcome, is_written ? cause : kFailed);
   if (report.result.diverged && !job.prints_text(0)) {
     report_error("train", sgd::kDivergedWarning, code);
   }
-  if (result.is_rescued) return code;
-  if (is_refused) return report_error("train", describe_refusal(job.data), code);
-  if (outcome.is_incomplete()) {
-    const std::string saved =
-        model.empty() ? "the model was not saved, see --model" : model + " has the model so far";
-    return report_error(
-        "train", http::format_outcome(outcome.name(), outcome.reason()) + "; " + saved, code);
-  }
+  if (!result.is_rescued) report_train_shortfall(job, outcome, result.paths.model, code);
   return code;
 }
 
@@ -497,11 +567,14 @@ int run_train(const Options& options) {
   constexpr int kNever = std::numeric_limits<int>::max();
   mallopt(M_MMAP_THRESHOLD, kNever);
   mallopt(M_TRIM_THRESHOLD, kNever);
+
   Interruption::install_handlers();
   if (options.learn.exits_with_parent) exit_with_parent();
   const auto fail = [](const DataFailure& failure) {
     return report_error("train", failure.message, failure.exit_code);
   };
+
+  // Open the outputs first, so that a wrong path is reported before a long training.
   const auto lock =
       options.out.empty() ? std::nullopt : std::optional(DirectoryLock::acquire(options.out));
   if (lock && !*lock) return fail({kFailed, "--out " + lock->error().message});
@@ -510,16 +583,20 @@ int run_train(const Options& options) {
   }
   ResultWriter writer(options, wait_briefly_for_room());
   if (const auto opened = writer.open(); !opened) return fail({kFailed, opened.error()});
+
   TrainJob job(options);
   if (!options.log.file.empty()) {
     auto log = Logging::open(options.log);
     if (!log) return fail({kUsage, log.error()});
     job.log = std::move(*log);
   }
+
   const auto start = std::chrono::steady_clock::now();
   if (const StageResult done = prepare_run(job); !done) return fail(done.error());
   job.reading_s = std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
+
   if (const StageResult done = cross_validate(job); !done) return fail(done.error());
+
   print_start(job);
   const auto trained = train_job(job);
   if (!trained) return fail(trained.error());

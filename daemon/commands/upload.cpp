@@ -23,10 +23,11 @@ http::UploadOutcome upload_results(const NodeOptions& options, NodeReport& repor
     boost::asio::io_context context;
     const http::Uploader uploader(context, std::move(plan->destination), std::move(plan->files),
                                   [&](http::UploadOutcome ended) { outcome = std::move(ended); });
-    context.run();
+    context.run();  // Returns when the upload has ended.
   } else {
     outcome.first_error = plan.error();
   }
+
   record_upload(outcome, report);
   return outcome;
 }
@@ -58,6 +59,7 @@ int rewrite_reports(std::string_view command, NodeOptions options, const NodeRep
   if (options.report == "-" || !is_regular_file(resolve_trusted_links(options.report), ignored)) {
     options.report.clear();
   }
+
   ResultWriter writer(options);
   writer.write_reports(report);
   const auto& errors = writer.result().errors;

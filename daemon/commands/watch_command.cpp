@@ -67,9 +67,11 @@ std::string describe_departure(const http::MemberStatus& member) {
 std::string format_live_line(const http::NodeStatus& status,
                              std::span<const http::HistoryRow> history) {
   if (status.node.waiting_for) return status.node.name + " waits for " + *status.node.waiting_for;
+
   const http::TrainingInfo& training = status.training;
   std::string text = to_display(status.node.state);
   if (training.finishing) return text + "  " + http::format_finishing(*training.finishing);
+
   if (training.epoch) text += "  epoch " + format_fixed(training.epoch, 2);
   if (training.updates_per_second > 0) {
     text += "  " + http::format_si(*training.updates_per_second) + " rows/s";
@@ -95,26 +97,33 @@ class RunWatcher {
     if (nodes_.empty()) nodes_.push_back(find_local_node());
   }
 
-  /// Returns the exit code for the result that it has printed, or the reason why there is none.
+  /// Follows the nodes in turn, until one of them reports the end of the run. Returns the exit code
+  /// for the result that was printed, or the reason why there is no result.
   std::expected<int, std::string> run() {
-    for (auto last_response = Clock::now();;) {
+    auto last_response = Clock::now();
+    while (true) {
+      // Try each node once. The loop uses an index and a copy, because follow() may add to nodes_.
       bool is_any_node_up = false;
       std::string reason;
-      // follow() may append to nodes_.
-      for (std::size_t i = 0; i < nodes_.size() && !stop_.stop_requested(); ++i) {
+      for (std::size_t i = 0; i < nodes_.size(); ++i) {
+        if (stop_.stop_requested()) break;
         has_responded_ = false;
         const http::FetchError failure = follow(HostPort(nodes_[i]));
-        if (end_) {
+        if (run_end_) {
           follow_upload();
           return print_result(nodes_[i]);
         }
+
         if (has_responded_) last_response = Clock::now();
-        is_any_node_up = is_any_node_up || has_responded_ || !failure.is_node_down;
+        if (has_responded_ || !failure.is_node_down) is_any_node_up = true;
         reason = failure.message;
       }
+
+      // No node has reported a result. Give up, or try again after a pause.
       const bool is_lost = !is_any_node_up || Clock::now() - last_response > kUnreachableTimeout;
-      if (!live_.empty() && is_lost) redraw_line(stdout);
-      if (members_.empty() && !owns_nodes()) {
+      if (!live_line_.empty() && is_lost) redraw_line(stdout);
+      const bool has_never_connected = members_.empty();
+      if (has_never_connected && !owns_nodes()) {
         return std::unexpected(reason + (is_any_node_up ? "" : kNoNodeHint));
       }
       if (is_lost) return std::unexpected("no node of the run can be reached any more: " + reason);
@@ -128,6 +137,7 @@ class RunWatcher {
   /// Returns true if this program has started the nodes. It then follows no others.
   [[nodiscard]] bool owns_nodes() const { return options_.command != kWatchCommand; }
 
+  /// Returns true if `node` passes the health check at `target`, such as /livez.
   [[nodiscard]] bool passes_check(const HostPort& node, const char* target) const {
     const auto response =
         http::fetch(make_request(node, target), {.request_timeout = kEventTimeout});
@@ -151,6 +161,7 @@ class RunWatcher {
                 options_.ca_file.empty() || std::ranges::count(options_.nodes, node) > 0};
   }
 
+  /// Fetches the JSON at `target` from `node`, and decodes it.
   template <typename Value>
   [[nodiscard]] Value get(const HostPort& node, const char* target) const {
     return from_json<Value>(
@@ -161,43 +172,65 @@ class RunWatcher {
   http::FetchError follow(const HostPort& node) {
     http::EventReader events;
     const auto handle = [&](std::string_view type, std::string_view data) {
-      const json::value event = http::parse_json(data);
-      // The stream of a node that has exited is read to its end.
-      if (!end_ && stop_.stop_requested() && passes_check(node, "/livez")) has_ended_ = true;
-      if (event.is_null() || has_ended_) return;
-      const auto width = find_live_terminal();
-      if (width) redraw_line(stdout);
-      if (!std::exchange(has_responded_, true)) catch_up(node);
-      if (width && type == "status" && !end_) {
-        const auto status = from_json<http::NodeStatus>(event);
-        const std::optional<double> loaded = status.node.loaded_ratio;
-        live_ =
-            loaded ? "loading " + format_progress_bar(*loaded) : format_live_line(status, history_);
-        is_waiting_ = status.node.wait_reason.has_value();
-      }
-      if (type == "evaluation" && std::exchange(is_waiting_, false)) live_ = "training";
-      handle_event(node, type, event);
-      if (width && !has_ended_) print_to(stdout, "{:.{}}", live_, *width - 1);
-      if (std::fflush(stdout) != 0 && !owns_nodes()) exit_on_broken_pipe();
+      on_stream_event(node, type, http::parse_json(data));
     };
     auto request = make_request(node, "/v1/events");
     request.accept = "text/event-stream";
     const auto response = http::fetch(
         request, {.request_timeout = kEventTimeout},
-        [&](std::string_view chunk) { return events.read(chunk, handle) && !has_ended_; });
+        [&](std::string_view chunk) { return events.read(chunk, handle) && !is_stream_done_; });
+
     if (!response) return response.error();
     if (response->status != 200) {
       return {node.text() + ": " + http::describe_error_response(*response)};
     }
-    return {node.text() + " has ended", true};
+    return {.message = node.text() + " has ended", .is_node_down = true};
+  }
+
+  /// Handles one event from the stream of `node`. On a terminal, it erases the live line first,
+  /// and draws that line again below any new output.
+  void on_stream_event(const HostPort& node, std::string_view type, const json::value& event) {
+    // A request to stop ends the stream only if the node still runs. The remaining events of a
+    // node that has exited are read, because they may contain the result.
+    if (!run_end_ && stop_.stop_requested() && passes_check(node, "/livez")) is_stream_done_ = true;
+    if (event.is_null() || is_stream_done_) return;
+
+    const auto width = find_live_terminal();
+    if (width) redraw_line(stdout);
+
+    if (!has_responded_) {
+      has_responded_ = true;
+      catch_up(node);
+    }
+    if (width && type == "status" && !run_end_) {
+      update_live_line(from_json<http::NodeStatus>(event));
+    }
+    if (type == "evaluation" && is_waiting_) {  // The wait that the live line shows is over.
+      is_waiting_ = false;
+      live_line_ = "training";
+    }
+    handle_event(node, type, event);
+
+    if (width && !is_stream_done_) print_to(stdout, "{:.{}}", live_line_, *width - 1);
+    const bool is_flushed = std::fflush(stdout) == 0;
+    if (!is_flushed && !owns_nodes()) exit_on_broken_pipe();
+  }
+
+  void update_live_line(const http::NodeStatus& status) {
+    const std::optional<double> loaded = status.node.loaded_ratio;
+    live_line_ =
+        loaded ? "loading " + format_progress_bar(*loaded) : format_live_line(status, history_);
+    is_waiting_ = status.node.wait_reason.has_value();
   }
 
   /// Moves to the node that uploads, if the outcome of its upload is not known yet.
   void follow_upload() {
     if (!awaited_uploader_ || options_.command == kNodeCommand) return;
     const http::MemberStatus uploader = members_[*awaited_uploader_];
-    has_ended_ = false;
+    is_stream_done_ = false;
     if (const auto address = reachable_http_address(uploader)) follow(*address);
+
+    // handle_finished() resets awaited_uploader_ when the uploader reports its outcome.
     if (!awaited_uploader_) return;
     upload_error_ = fmt::format(
         "{} cannot be reached. If its log has no links, run hogwild report DIR --upload URL",
@@ -209,24 +242,28 @@ class RunWatcher {
   int print_result(const HostPort& node) {
     const bool is_live = find_live_terminal().has_value();
     if (is_live) redraw_line(stdout);
-    http::Summary& summary = end_->status.summary;
+    http::Summary& summary = run_end_->status.summary;
     if (upload_error_) summary.push_back({"upload", *upload_error_});
-    // Only level 1 in a pipe has printed the table in one piece.
-    if (upload_error_ && (is_live || options_.log.level != 1)) {
-      EvaluationTable table(http::is_regression_task(end_->status.run.task));
+
+    // Only log level 1 in a pipe has already printed the table of evaluations in one piece.
+    const bool has_printed_table = !is_live && options_.log.level == 1;
+    if (upload_error_ && !has_printed_table) {
+      EvaluationTable table(http::is_regression_task(run_end_->status.run.task));
       print_to(stdout, "{}",
                table.format(is_live ? thin_history(history_, kMaxRowsOnScreen) : history_));
     }
     if (options_.log.level >= 2) {
-      print_prose(stdout, fmt::to_string(fmt::join(end_->report.details, "\n")));
+      print_prose(stdout, fmt::to_string(fmt::join(run_end_->report.details, "\n")));
     }
+
     print_to(stdout, "\n");
     print_summary(stdout, summary);
     if (options_.on_finish == OnFinish::kServe && passes_check(node, "/readyz")) {
       print_to(stdout, "Serving the result; Ctrl-C ends it\n");
     }
     std::fflush(stdout);
-    const auto& result = end_->status.result;
+
+    const auto& result = run_end_->status.result;
     if (!result || result->outcome != "incomplete") return kDone;
     return result->diverged ? kFailed : kIncomplete;
   }
@@ -235,8 +272,9 @@ class RunWatcher {
   void catch_up(const HostPort& node) {
     const bool is_first = members_.empty();
     for (const auto& member : get<http::MemberList>(node, "/v1/members").members) {
-      handle_member(member, !is_first);
+      handle_member(member, /*should_announce=*/!is_first);
     }
+
     const auto rows = get<http::History>(node, "/v1/training/history").points;
     if (is_first && !rows.empty()) {
       print_old_run_notice(get<http::NodeStatus>(node, "/v1/status"), rows.back());
@@ -247,9 +285,12 @@ class RunWatcher {
   /// Warns if the run ended before this command started: the user may mean a different run.
   void print_old_run_notice(const http::NodeStatus& status, const http::HistoryRow& last) const {
     if (status.node.state != http::NodeState::kFinished || !status.run.started_at) return;
+
     using Seconds = std::chrono::duration<double>;
     const double ago = Seconds(wall_now() - *status.run.started_at).count() - last.t_seconds;
-    if (ago < Seconds(Clock::now() - started_).count() + 1) return;
+    const double watched_s = Seconds(Clock::now() - started_).count();
+    if (ago < watched_s + 1) return;
+
     print_prose(
         stdout,
         fmt::format("This run ended {} ago; its nodes serve the result until you run hogwild leave "
@@ -257,9 +298,12 @@ class RunWatcher {
                     http::format_elapsed(ago)));
   }
 
+  /// Decodes `event` by its `type`, and passes it to its handler.
   void handle_event(const HostPort& node, std::string_view type, const json::value& event) {
     if (type == "evaluation") handle_evaluation(node, from_json<http::HistoryRow>(event));
-    if (type == "member") handle_member(from_json<http::MemberStatus>(event), true);
+    if (type == "member") {
+      handle_member(from_json<http::MemberStatus>(event), /*should_announce=*/true);
+    }
     if (type == "coordinator") {
       handle_coordinator(from_json<http::CoordinatorEvent>(event).coordinator);
     }
@@ -269,41 +313,57 @@ class RunWatcher {
     if (type == "status") handle_status(node, from_json<http::NodeStatus>(event));
   }
 
+  /// Prints what is new in the `status` that `node` sends every second.
   void handle_status(const HostPort& node, const http::NodeStatus& status) {
-    if (end_ && status.node.id != awaited_uploader_) {  // Another process has its address.
-      has_ended_ = true;
+    // After the run, only the uploader is of interest. Another process may have taken its address.
+    if (run_end_ && status.node.id != awaited_uploader_) {
+      is_stream_done_ = true;
       return;
     }
+
     has_run_ = status.run.id.has_value();
     announce_resumption(status);
     handle_coordinator(status.cluster.coordinator);
-    if (status.result) {
-      // The summary is not complete until the model is written.
-      if (!status.result->digest && status.node.state == http::NodeState::kFinishing) return;
-      const auto report = get<http::ReportStatus>(node, "/v1/report");
-      if (report.complete || report.upload) handle_finished(node, {status, report});
+    if (!status.result) {
+      announce_wait(status);
       return;
     }
+
+    // The run has ended, but its summary is not complete until the model is written.
+    const bool is_writing_model =
+        !status.result->digest && status.node.state == http::NodeState::kFinishing;
+    if (is_writing_model) return;
+    const auto report = get<http::ReportStatus>(node, "/v1/report");
+    if (report.complete || report.upload) handle_finished(node, {status, report});
+  }
+
+  /// Prints once what the node waits for, if two consecutive statuses report the same wait.
+  void announce_wait(const http::NodeStatus& status) {
     // The live line shows what the node waits for, but is too short to say why a join fails.
-    if (!live_.empty() && status.node.wait_reason != http::WaitReason::kJoin) return;
-    // Print a wait reason once, if two consecutive statuses report it.
+    if (!live_line_.empty() && status.node.wait_reason != http::WaitReason::kJoin) return;
+
     const auto& wait_reason = status.node.waiting_for;
-    const bool is_persistent = wait_reason == std::exchange(last_wait_reason_, wait_reason);
-    if (!is_persistent || !wait_reason ||
-        wait_reason == std::exchange(printed_wait_reason_, *wait_reason)) {
-      return;
-    }
+    const bool is_persistent = wait_reason && wait_reason == last_wait_reason_;
+    last_wait_reason_ = wait_reason;
+    if (!is_persistent || *wait_reason == printed_wait_reason_) return;
+
+    printed_wait_reason_ = *wait_reason;
     print_prose(stdout, format_live_line(status, history_));
   }
 
+  /// Records `row` unless it is known already, and prints it if the output has a table.
   void handle_evaluation(const HostPort& node, const http::HistoryRow& row) {
     const auto progress = [](const http::HistoryRow& each) {
       return std::pair(each.updates, each.exact_passes);
     };
     if (!history_.empty() && progress(row) <= progress(history_.back())) return;
     history_.push_back(row);
+
     if (options_.log.level == 0 || find_live_terminal()) return;
-    if (!table_) table_.emplace(row.test_rmse || (!row.test_accuracy && runs_regression(node)));
+    if (!table_) {
+      const bool is_regression = row.test_rmse || (!row.test_accuracy && runs_regression(node));
+      table_.emplace(is_regression);
+    }
     print_to(stdout, "{}", table_->format({&row, 1}));
   }
 
@@ -311,39 +371,53 @@ class RunWatcher {
     return http::is_regression_task(get<http::NodeStatus>(node, "/v1/status").run.task);
   }
 
+  /// Records the state of `member`, and announces it if the member has come or gone during the run.
   void handle_member(const http::MemberStatus& member, bool should_announce) {
     const bool is_live = is_live_member(member);
+
+    // Remember the member's address, to fail over to it.
     const auto address = reachable_http_address(member);
     if (!owns_nodes() && is_live && address &&
         std::ranges::find(nodes_, *address) == nodes_.end()) {
       nodes_.push_back(*address);
     }
+
     const auto [known, is_new] = members_.try_emplace(member.id, member);
-    const bool was_live = is_live_member(std::exchange(known->second, member));
-    if (end_ || member.change == "finished") return;  // Nodes are expected to leave after the run.
-    if (!should_announce || options_.log.level == 0 || (was_live == is_live && !is_new)) return;
+    const bool has_changed = is_new || is_live_member(known->second) != is_live;
+    known->second = member;
+
+    // Nodes are expected to leave after the run.
+    if (run_end_ || member.change == "finished") return;
     if (is_live && !has_run_) return;  // Do not announce the initial members.
-    const auto live = std::ranges::count_if(
+    if (should_announce && has_changed && options_.log.level != 0) announce_member(member, is_new);
+  }
+
+  /// Prints a line such as "node-3 died; 2 nodes continue".
+  void announce_member(const http::MemberStatus& member, bool is_new) const {
+    const auto live_count = std::ranges::count_if(
         members_, [](const auto& each) { return is_live_member(each.second); });
-    print_prose(stdout,
-                fmt::format("{} {}; {} {}", member.name,
-                            is_live ? (is_new ? "joined" : "is back") : describe_departure(member),
-                            format_count(static_cast<std::uint64_t>(live), "node"),
-                            is_live     ? "now"
-                            : live == 1 ? "continues"
-                                        : "continue"));
+    const std::string nodes = format_count(static_cast<std::uint64_t>(live_count), "node");
+
+    if (is_live_member(member)) {
+      print_prose(stdout,
+                  fmt::format("{} {}; {} now", member.name, is_new ? "joined" : "is back", nodes));
+    } else {
+      print_prose(stdout, fmt::format("{} {}; {} {}", member.name, describe_departure(member),
+                                      nodes, live_count == 1 ? "continues" : "continue"));
+    }
   }
 
   /// Says once that the run has started from a checkpoint, if it has.
   void announce_resumption(const http::NodeStatus& status) {
-    if (!status.run.resumed_updates || std::exchange(has_announced_resumption_, true)) return;
+    if (!status.run.resumed_updates || has_announced_resumption_) return;
+    has_announced_resumption_ = true;
     print_prose(stdout, "Resumed from a checkpoint with " +
                             format_count(*status.run.resumed_updates, "update"));
   }
 
-  /// Announces the result of an election.
+  /// Announces a new coordinator of a synchronous run. In other runs, the coordinator has no term.
   void handle_coordinator(const std::optional<http::CoordinatorInfo>& coordinator) {
-    if (!coordinator || !coordinator->term || end_ || options_.log.level == 0) return;
+    if (!coordinator || !coordinator->term || run_end_ || options_.log.level == 0) return;
     const std::string previous = std::exchange(coordinator_id_, coordinator->id);
     if (previous == coordinator->id) return;
     print_to(stdout, "{} {} the coordinator\n", coordinator->name,
@@ -354,26 +428,30 @@ class RunWatcher {
   /// Keeps the first result, and adds the outcome of the upload as soon as that is known.
   void handle_finished(const HostPort& node, const http::FinishedEvent& end) {
     handle_coordinator(end.status.cluster.coordinator);
-    if (!end_) {
-      end_ = end;
+    if (!run_end_) {
+      run_end_ = end;
       awaited_uploader_ = end.report.uploader;
       announce_resumption(end.status);
       if (!node.is_loopback() && end.report.directory) {
-        end_->status.summary.push_back({"files", "on " + end.status.node.name});
+        run_end_->status.summary.push_back({"files", "on " + end.status.node.name});
       }
     }
+
+    // While the node uploads its files, keep following it.
     const auto upload = end.report.upload.value_or(http::UploadStatus());
     if (!end.report.complete) {
-      live_ = (history_.empty() ? "" : format_quality(history_.back()) + "  ") + "uploading to " +
-              upload.url;
+      live_line_ = (history_.empty() ? "" : format_quality(history_.back()) + "  ") +
+                   "uploading to " + upload.url;
       return;
     }
+
+    // The node is done: add its links, or the error of its upload.
     for (const http::ReportFile& file : end.report.files) {
-      if (file.link) end_->status.summary.push_back(describe_link(file.name, *file.link));
+      if (file.link) run_end_->status.summary.push_back(describe_link(file.name, *file.link));
     }
     if (upload.error) upload_error_ = "failed: " + *upload.error;
     if (awaited_uploader_ == end.status.node.id) awaited_uploader_.reset();
-    has_ended_ = true;
+    is_stream_done_ = true;
   }
 
   const Options& options_;
@@ -385,15 +463,15 @@ class RunWatcher {
   std::string coordinator_id_;  ///< The id of the last coordinator that was announced.
   bool has_run_ = false;
   bool has_announced_resumption_ = false;
-  bool has_responded_ = false;              ///< True once the current node has sent an event.
-  std::optional<http::FinishedEvent> end_;  ///< The result; its upload may continue.
-  bool has_ended_ = false;  ///< True once the current node has nothing more to report.
+  bool has_responded_ = false;                  ///< True once the current node has sent an event.
+  std::optional<http::FinishedEvent> run_end_;  ///< The result; its upload may continue.
+  bool is_stream_done_ = false;  ///< True once the current node has nothing more to report.
   /// The id of the member that uploads, until the outcome of its upload is known.
   std::optional<std::string> awaited_uploader_;
   std::optional<std::string> upload_error_;
   std::vector<http::HistoryRow> history_;
   std::optional<EvaluationTable> table_;  ///< Set once a row is printed.
-  std::string live_;                      ///< The live line of a terminal.
+  std::string live_line_;                 ///< The live line of a terminal.
   bool is_waiting_ = false;               ///< True if the last status had a wait reason.
   std::optional<std::string> last_wait_reason_;
   std::string printed_wait_reason_;
