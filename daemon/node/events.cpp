@@ -27,7 +27,8 @@ bool is_oldest(const membership::MemberTable& members) {
 
 /// Makes the calling thread yield to training and gossip.
 void lower_thread_priority() {
-  static_cast<void>(::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), 10));
+  constexpr int kNiceness = 10;  // The default of nice(1).
+  static_cast<void>(::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), kNiceness));
 }
 
 /// Handles the events of one node. Its jobs refer to it, so it must not move after the first call.
@@ -48,36 +49,25 @@ class EventHandler {
  private:
   std::string name_of(sgd::PeerId peer) const { return context_.members().name(peer.bits); }
 
+  /// Records a change of the membership, and ends this node if the change excludes it.
   void on_member_event(membership::MemberEvent event) {
     using Type = membership::MemberEventType;
-    const auto failure =
-        event.type == Type::kLeft ? find_failure_report(event.member) : std::nullopt;
-    if (failure) event.shard_statistics = failure->describe();
-    const std::string_view name = to_string(event.type);
-    const std::string& member = event.member.profile.name;
-    // At the default log level, only the oldest member logs a join or failure, so it appears once.
-    const bool is_join_or_failure = event.type == Type::kJoined || event.type == Type::kFailed ||
-                                    event.type == Type::kReturned || failure.has_value();
-    const bool logs_by_default = is_join_or_failure && is_oldest(context_.members());
-    context_.log.event(logs_by_default ? LogLevel::kEvaluations : LogLevel::kMembership, name,
-                       {{"name", member},
-                        {"id", membership::to_string(event.member.profile.id)},
-                        {"incarnation", event.member.incarnation},
-                        {"gossip", to_host_port(event.member.profile.gossip).text()},
-                        {"shard_statistics", event.shard_statistics}});
-    services_.results.record_member_change(
-        {http::format_iso_8601(wall_now()), member, std::string(name), event.shard_statistics});
-    if (is_join_or_failure || event.type == Type::kLeft) {
-      services_.timeline.record_event(name.substr(std::string_view("member_").size()), member,
-                                      event.shard_statistics);
-    }
-    const bool has_finished =
-        event.type == Type::kLeft && !failure && context_.run().final_record();
-    backend_.publish_member(event, has_finished ? "finished" : name);
+    // A member that leaves because of an error sends a report of that failure.
+    const bool has_left = event.type == Type::kLeft;
+    const auto failure = has_left ? find_failure_report(event.member) : std::nullopt;
+    if (failure) event.evidence = failure->describe();
+    record_member_event(event, failure.has_value());
+
+    const bool has_finished = has_left && !failure && context_.run().final_record();
+    backend_.publish_member(event, has_finished ? "finished" : to_string(event.type));
     services_.seeds.save_members();
-    if (event.type == Type::kLeft || event.type == Type::kFailed) {
-      last_data_failure_ = failure && failure->exit_code == kBadData ? failure : std::nullopt;
+
+    // If no member with data remains, the last departure may explain why; see DataMissing.
+    if (has_left || event.type == Type::kFailed) {
+      const bool had_bad_data = failure && failure->exit_code == kBadData;
+      last_data_failure_ = had_bad_data ? failure : std::nullopt;
     }
+
     if (event.type == Type::kNameConflict) {
       context_.log.warning(
           "name_in_use",
@@ -90,6 +80,32 @@ class EventHandler {
     }
   }
 
+  /// Adds `event` to the log, to the report and to the timeline.
+  void record_member_event(const membership::MemberEvent& event, bool has_failure_report) {
+    using Type = membership::MemberEventType;
+    const std::string_view name = to_string(event.type);
+    const std::string& member = event.member.profile.name;
+
+    // At the default log level, only the oldest member logs a join or failure, so it appears once.
+    const bool is_join_or_failure = event.type == Type::kJoined || event.type == Type::kFailed ||
+                                    event.type == Type::kReturned || has_failure_report;
+    const bool logs_by_default = is_join_or_failure && is_oldest(context_.members());
+    context_.log.event(logs_by_default ? LogLevel::kEvaluations : LogLevel::kMembership, name,
+                       {{"name", member},
+                        {"id", membership::to_string(event.member.profile.id)},
+                        {"incarnation", event.member.incarnation},
+                        {"gossip", to_host_port(event.member.profile.gossip).text()},
+                        {"evidence", event.evidence}});
+
+    services_.results.record_member_change(
+        {http::format_iso_8601(wall_now()), member, std::string(name), event.evidence});
+    if (is_join_or_failure || event.type == Type::kLeft) {
+      const std::string_view change = name.substr(std::string_view("member_").size());
+      services_.timeline.record_event(change, member, event.evidence);
+    }
+  }
+
+  /// Records that this node has taken the cluster name of its seed.
   void on_adoption(const AdoptionEvent& adoption) {
     context_.options.cluster = adoption.cluster;
     context_.log.event(
@@ -97,6 +113,7 @@ class EventHandler {
         {{"cluster", adoption.cluster}, {"seed", to_host_port(adoption.seed).text()}});
   }
 
+  /// Logs that a peer has refused a message of this node (`is_remote`), or the other way round.
   void on_refusal(const RefusalEvent& refusal) {
     const auto from = to_host_port(refusal.from).text();
     if (refusal.is_remote) {
@@ -111,6 +128,7 @@ class EventHandler {
       }
       return;
     }
+
     const auto index = static_cast<std::size_t>(refusal.reason);
     context_.log.warning("traffic_refused",
                          {{"peer", from},
@@ -137,17 +155,22 @@ class EventHandler {
     services_.results.export_model(services_.loader.feature_order());
   }
 
+  /// Returns this node's rows if they are encoded for the current run, and otherwise null.
   std::shared_ptr<const TrainingData> encoded_data() const {
     return context_.run().joined()->has_encoded_rows() ? services_.loader.loaded() : nullptr;
   }
 
+  /// Returns the threads and the buffers that a pass over the rows may use.
   sgd::PassResources finish_resources() const {
     const LearnOptions& learn = context_.options.learn;
-    return {learn.threads, learn.instructions,
-            [&flag = context_.cancels_finish] { return flag.load(); },
-            context_.run().joined()->pass_vectors()};
+    return {.threads = learn.threads,
+            .instruction_set = learn.instructions,
+            .is_cancelled = [&flag = context_.cancels_finish] { return flag.load(); },
+            .pool = context_.run().joined()->pass_vectors()};
   }
 
+  /// Starts an evaluation in the background. An evaluation during training gets one thread of low
+  /// priority, so that it does not slow down the workers.
   void handle(const sgd::command::Evaluate& command) {
     const sgd::RunContext& run = *context_.run().joined();
     sgd::PassResources resources = finish_resources();
@@ -159,15 +182,19 @@ class EventHandler {
           command.request, *spec, *rule, data ? to_job_rows(*data) : sgd::JobRows(),
           {.resources = resources, .sum = sum, .resume = command.resume.get()});
     };
-    evaluation_ = {std::make_shared<sgd::StepwiseEvaluation>(evaluate), command.request.number,
-                   Clock::now()};
-    advance_evaluation(std::nullopt);
+
+    evaluation_ = {.steps = std::make_shared<sgd::StepwiseEvaluation>(evaluate),
+                   .number = command.request.number,
+                   .started_at = Clock::now()};
+    advance_evaluation(/*total=*/std::nullopt);
   }
 
   void handle(const sgd::command::ContinueEvaluation& command) {
     advance_evaluation(std::move(*command.total));
   }
 
+  /// Runs the evaluation until it needs a reduction over the cluster, or has its report. `total` is
+  /// the result of the previous reduction, if there was one.
   void advance_evaluation(std::optional<sgd::ReduceAnswer> total) {
     const std::uint64_t number = evaluation_.number;
     context_.run_on(
@@ -176,22 +203,31 @@ class EventHandler {
           return steps->advance(std::move(total));
         },
         [this, number](sgd::StepwiseEvaluation::Step step) {
-          if (number != evaluation_.number) return;  // This node has entered another run.
-          if (auto* request = std::get_if<sgd::ReduceRequest>(&step)) {
-            if (request->kind == sgd::ReduceKind::kPass) {
-              context_.log.event(LogLevel::kMembership, "exact_pass",
-                                 {{"pass", request->passes()}});
-            }
-            return context_.run().start_reduction(number, std::move(*request), Clock::now());
-          }
-          backend_.observe_evaluation_duration(
-              sgd::seconds_between(evaluation_.started_at, Clock::now()));
-          evaluation_.steps.reset();
-          on_evaluated(std::get<sgd::EvaluationReport>(step));
+          on_evaluation_step(number, std::move(step));
         },
         /*on_error=*/[this, number] { on_evaluated({.number = number}); });
   }
 
+  /// Starts the reduction that the evaluation `number` asks for, or passes its report to the run.
+  void on_evaluation_step(std::uint64_t number, sgd::StepwiseEvaluation::Step step) {
+    if (number != evaluation_.number) return;  // This node has entered another run.
+
+    if (auto* request = std::get_if<sgd::ReduceRequest>(&step)) {
+      if (request->kind == sgd::ReduceKind::kPass) {
+        context_.log.event(LogLevel::kMembership, "exact_pass", {{"pass", request->passes()}});
+      }
+      context_.run().start_reduction(number, std::move(*request), Clock::now());
+      return;
+    }
+
+    backend_.observe_evaluation_duration(
+        sgd::seconds_between(evaluation_.started_at, Clock::now()));
+    evaluation_.steps.reset();
+    on_evaluated(std::get<sgd::EvaluationReport>(step));
+  }
+
+  /// Computes this node's part of a reduction on the reduce thread. Afterwards, `command.on_done`
+  /// runs on the network thread, even if the computation has failed.
   void handle(const sgd::command::ComputeReduction& command) {
     const auto on_done = [report = command.on_done] { report(Clock::now()); };
     context_.run_on(
@@ -204,12 +240,13 @@ class EventHandler {
         [](const auto& completion) { completion(); }, /*on_error=*/on_done);
   }
 
-  // The evaluation of a node that has failed may lack steps. It must not become the result of the
-  // members that stay, so it is held back until this node has left them.
+  /// Passes `report` to the run. If this node has failed, the report may lack steps, and must not
+  /// become the result of the members that stay. It is then held back until this node has left.
   void on_evaluated(const sgd::EvaluationReport& report) {
     constexpr std::chrono::milliseconds kPollInterval{10};
     if (context_.is_leaving && is_failure(context_.exit_code) && !context_.run().has_left()) {
-      return context_.schedule(kPollInterval, [this, report] { on_evaluated(report); });
+      context_.schedule(kPollInterval, [this, report] { on_evaluated(report); });
+      return;
     }
     context_.call_run(&sgd::Run::on_evaluated, report);
   }
@@ -235,6 +272,7 @@ class EventHandler {
 
   // ── Notices ──
 
+  /// Logs a warning of the run, with the names of peers in place of their ids.
   void handle(const sgd::notice::Warning& warning) {
     auto values = warning.fields;  // LogField does not own its text.
     std::vector<LogField> fields;
@@ -246,10 +284,27 @@ class EventHandler {
     context_.log.warning(warning.name, fields);
   }
 
+  /// Prepares the services for the run that this node has created, resumed or joined.
   void handle(const sgd::notice::RunEntered& notice) {
+    log_run_entered(notice);
+    services_.timeline.start();
+    services_.results.on_run_entered();
+    if (context_.options.mode == NodeMode::kIdle) return;
+
+    if (const auto limit = context_.run_status().rate_limit; limit && !context_.options.rate) {
+      context_.log.event(LogLevel::kEvaluations, "rate_inherited",
+                         {{"rate", *limit}, {"hint", "--rate gives this node a limit of its own"}});
+    }
+    services_.results.open();
+    services_.loader.exchange_rows();
+  }
+
+  /// Logs the origin and the size of the run that this node has entered.
+  void log_run_entered(const sgd::notice::RunEntered& notice) {
     const sgd::RunSpec& spec = *context_.run().spec();
     const sgd::Replica& replica = *context_.run().replica();
     const std::string id = sgd::hex(spec.id);
+
     if (notice.source == sgd::SnapshotSource::kNewRun) {
       context_.log.event(LogLevel::kMembership, "run_created", {{"run", id}});
       services_.wait_monitor.warn_of_other_version();
@@ -260,6 +315,7 @@ class EventHandler {
                           {"updates", replica.sums().updates()},
                           {"digest", sgd::hex(replica.digest())}});
     }
+
     context_.log.event(LogLevel::kMembership, "run_joined",
                        {{"run", id},
                         {"rows", spec.constants.rows},
@@ -270,37 +326,39 @@ class EventHandler {
       context_.log.warning("memory_low", {{"reason", sgd::kMemoryWarning},
                                           {"hint", "one node with enough memory suffices"}});
     }
-    services_.timeline.start();
-    services_.results.on_run_entered();
-    if (context_.options.mode == NodeMode::kIdle) return;
-    if (const auto limit = context_.run_status().rate_limit; limit && !context_.options.rate) {
-      context_.log.event(LogLevel::kEvaluations, "rate_inherited",
-                         {{"rate", *limit}, {"hint", "--rate gives this node a limit of its own"}});
-    }
-    services_.results.open();
-    services_.loader.exchange_rows();
   }
 
+  /// Tells the user that no member has rows that the run needs, and what to do about it.
   void handle(const sgd::notice::DataMissing& notice) {
     const sgd::Run& run = context_.run();
+
+    // The node of a shard is gone, and the run waits for its return.
     if (context_.run_status().rows_missing && run.wait()) {
-      return context_.log.warning(
-          "data_missing", {{"reason", "the run is paused, and waits for " + run.wait()->text},
-                           {"hint", "start that node again, or end the run with hogwild stop"}});
+      context_.log.warning("data_missing",
+                           {{"reason", "the run is paused, and waits for " + run.wait()->text},
+                            {"hint", "start that node again, or end the run with hogwild stop"}});
+      return;
     }
+
+    // The last node with the data found them invalid, so waiting is of no use.
     if (last_data_failure_ && run.options().is_trainer && !run.options().keeps_serving) {
       context_.log.warning("data_unusable",
                            {{"reason", last_data_failure_->reason},
                             {"hint", "the last node with the data found this; see its log"}});
-      return context_.leave(kBadData, last_data_failure_->reason);
+      context_.leave(kBadData, last_data_failure_->reason);
+      return;
     }
-    context_.log.warning(
-        "data_missing",
-        {{"reason", notice.run == 0 ? "no member has training data"
-                                    : "no member has the data of run " + sgd::hex(notice.run)},
-         {"hint", notice.run == 0
-                      ? "start a member that has the data, with --train, --join and --expect"
-                      : "start a member that has the data, with --train and --join"}});
+
+    if (notice.run == 0) {  // No run exists yet.
+      context_.log.warning(
+          "data_missing",
+          {{"reason", "no member has training data"},
+           {"hint", "start a member that has the data, with --train, --join and --expect"}});
+    } else {
+      context_.log.warning("data_missing",
+                           {{"reason", "no member has the data of run " + sgd::hex(notice.run)},
+                            {"hint", "start a member that has the data, with --train and --join"}});
+    }
   }
 
   void handle(const sgd::notice::HistoryChanged&) {
@@ -362,11 +420,14 @@ class EventHandler {
                        {{"name", name_of(notice.coordinator)}, {"why", notice.reason}});
   }
 
+  /// Logs the last point of the history, unless it has been logged already.
   void log_evaluation() {
     const auto& history = context_.run().history();
     if (history.empty()) return;
     const std::pair latest(history.back().updates, history.back().exact_passes);
-    if (latest == std::exchange(logged_evaluation_, latest)) return;
+    if (latest == logged_evaluation_) return;
+
+    logged_evaluation_ = latest;
     log_last_evaluation(*context_.run().spec(), history,
                         [this](auto... event) { context_.log.event(event...); });
   }
@@ -374,7 +435,7 @@ class EventHandler {
   NodeContext& context_;
   NodeServices& services_;
   NodeBackend& backend_;
-  /// The report of the member that went last, if it could not use its data.
+  /// The failure report of the latest member to depart, if that member could not use its data.
   std::optional<FailureReport> last_data_failure_;
   /// The updates and the exact passes of the last logged evaluation.
   std::pair<std::uint64_t, std::uint64_t> logged_evaluation_;

@@ -25,8 +25,8 @@ using std::chrono::seconds;
 
 /// A host that was suspended for longer than this is assumed to have missed messages.
 constexpr seconds kMinSuspendTime{1};
-/// The time that `hogwild watch` has to move from another node to the uploader, however fast the
-/// upload is.
+/// The minimum time for which the uploading node stays up, so that `hogwild watch` can move to it
+/// from another node even if the upload is fast.
 constexpr seconds kWatcherHandoverTime{2};
 
 std::uint64_t random_uint64() {
@@ -40,6 +40,28 @@ std::chrono::nanoseconds total_suspended_time() {
   // Read the boot clock first, so that a delay between the two reads is not taken for a suspend.
   const auto boot = read_clock(CLOCK_BOOTTIME);
   return boot - read_clock(CLOCK_MONOTONIC);
+}
+
+/// Returns true if a default port of this joiner is in the pair of ports of a seed on this machine.
+/// The joiner must not bind such a port: the seed may start a moment later, and would then move to
+/// the next pair, where the joiner does not look for it.
+bool would_displace_seed(const NodeOptions& options) {
+  if (make_run_options(options).states_job() || options.mode == NodeMode::kIdle) return false;
+
+  for (const HostPort& seed : options.join) {
+    if (!seed.is_loopback()) continue;
+    // A pair consists of an even port and the port after it.
+    const auto is_in_pair = [&](const char* option, const HostPort& own) {
+      return own.port / 2 == seed.port / 2 && !options.sources.contains(option);
+    };
+    if (is_in_pair("gossip", options.gossip) || is_in_pair("http", options.http)) return true;
+  }
+  return false;
+}
+
+std::string_view name_exit_signal(int signal) {
+  if (signal == SIGINT) return "SIGINT";
+  return signal == SIGHUP ? "SIGHUP" : "SIGTERM";
 }
 
 }  // namespace
@@ -64,33 +86,23 @@ Node::Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> check
 void Node::open_ports() {
   NodeOptions& options = context_.options;
   const auto requested_http_port = options.http.port;
-  // A joiner must bind neither port of the loopback pair that it is told to join, because the node
-  // that is meant to listen there may start a moment later, and would move to the next pair.
-  const auto is_own_seed = [&](const HostPort& seed) {
-    const auto is_in_pair = [&](const char* option, const HostPort& own) {
-      return own.port / 2 == seed.port / 2 && !options.sources.contains(option);
-    };
-    const bool would_bind =
-        is_in_pair("gossip", options.gossip) || is_in_pair("http", options.http);
-    return seed.is_loopback() && would_bind && !make_run_options(options).states_job() &&
-           options.mode != NodeMode::kIdle;
-  };
-  for (int attempts_left = kMaxPortAttempts;; --attempts_left) {
+
+  for (int attempt = 1; attempt <= kMaxPortAttempts; ++attempt) {
     try {
-      if (std::ranges::any_of(options.join, is_own_seed)) {
+      if (would_displace_seed(options)) {
         throw PortInUse(options.sources.contains("gossip") ? "http" : "gossip", "no port is free");
       }
       services_.transport.open();
       backend_->listen();
       break;
     } catch (const PortInUse& failure) {
-      if (attempts_left == 1 || options.sources.contains(failure.option)) throw;
+      const bool is_user_port = options.sources.contains(failure.option);
+      if (attempt == kMaxPortAttempts || is_user_port) throw;
     }
-    for (const auto& [option, address] :
-         {std::pair("gossip", &options.gossip), std::pair("http", &options.http)}) {
-      if (!options.sources.contains(option)) address->port += 2;
-    }
+    if (!options.sources.contains("gossip")) options.gossip.port += 2;
+    if (!options.sources.contains("http")) options.http.port += 2;
   }
+
   if (requested_http_port != 0 && requested_http_port != options.http.port) {
     options.notices.push_back(fmt::format(
         "the default ports are in use; this node uses {} for other nodes and {} for HTTP",
@@ -98,34 +110,40 @@ void Node::open_ports() {
   }
 }
 
-// The default name and directories depend on the ports, so the ports must be open.
+// Chooses the default name and directories, locks the directories, and checks the outputs.
+// REQUIRES: the ports are open, because the defaults depend on them.
 void Node::init_name_and_directories() {
   NodeOptions& options = context_.options;
   if (options.name.empty()) options.name = default_node_name(host_name(), options.gossip.port);
   if (options.out.empty()) options.out = "hogwild-out/" + options.name;
+
   if (!options.state.empty()) {
     auto lock = DirectoryLock::acquire(options.state);
     if (!lock) throw std::runtime_error("--state " + lock.error().message);
     state_lock_.emplace(std::move(*lock));
   }
-  if (options.mode != NodeMode::kIdle) {  // An idle node seldom writes files.
+  if (options.mode != NodeMode::kIdle) {  // An idle node locks --out only if it has to write.
     if (const auto locked = services_.results.lock_directory(); !locked) {
       context_.log.warning("out_unusable",
                            {{"reason", locked.error()}, {"hint", "give this node another --out"}});
       throw std::runtime_error("--out " + locked.error());
     }
   }
+
+  // Try to open the output files now, so that a wrong path does not fail a finished run.
   if (const auto valid = validate_output_names(options); !valid) {
     throw std::invalid_argument(valid.error());
   }
   if (const auto opened = ResultWriter(options).open(); !opened) {
     throw std::runtime_error(opened.error());
   }
+
   backend_->configure_access();
 }
 
 Node::~Node() = default;
 
+// Creates the protocol state machines, with this node's identity and options.
 void Node::create_core(KeyRing keys) {
   NodeCoreOptions core;
   core.self.id = context_.id;
@@ -133,6 +151,7 @@ void Node::create_core(KeyRing keys) {
   core.self.gossip = services_.transport.address();
   core.self.start_time_unix_ms = static_cast<std::uint64_t>(wall_now().time_since_epoch().count());
   core.self.meta = services_.transport.member_meta(keys);
+
   core.cluster = context_.options.cluster;
   core.adopts_cluster_name = context_.options.adopts_cluster_name;
   core.keys = std::move(keys);
@@ -140,9 +159,12 @@ void Node::create_core(KeyRing keys) {
     core.max_bytes_per_second = static_cast<double>(*bits) / 8;
   }
   core.random_seed = random_uint64();
+
+  // A joiner with its own files delays loading until it knows the job, which says how to read them.
   core.run = make_run_options(context_.options);
   core.run.reads_by_job =
       core.run.brings_rows() && !core.run.states_job() && !services_.loader.inputs().loaded;
+
   context_.core = std::make_unique<NodeCore>(std::move(core), context_.started_at);
 }
 
@@ -154,13 +176,16 @@ int Node::run() {
   services_.loader.start();
   wait_for_signal();
   if (!context_.run().options().reads_by_job) services_.loader.load();
+
   notify_systemd("READY=1\nSTATUS=" + context_.options.http_url());
   feed_watchdog(context_.io);
   services_.checkpointer.start();
+
   // A turn follows every handler, so handlers never have to drain the outbox themselves.
   do {
     run_turn();
   } while (context_.io.run_one() > 0);
+
   // Threads that read data cannot be cancelled, so do not wait for them.
   if (services_.loader.is_loading() || has_detached_reads()) {
     context_.log.drain();
@@ -170,6 +195,7 @@ int Node::run() {
   return context_.exit_code;
 }
 
+// Announces the node's addresses to `on_start` and in the log, with the notices from its startup.
 void Node::log_start() {
   const auto& self = context_.members().self().profile;
   if (context_.options.on_start) {
@@ -177,6 +203,7 @@ void Node::log_start() {
     started.advertise = to_host_port(self.gossip);
     context_.options.on_start(started);
   }
+
   context_.log.event(
       LogLevel::kMinimal, "started",
       {{"name", context_.options.name},
@@ -191,6 +218,7 @@ void Node::log_start() {
                            : "nothing"},
        {"join_with",
         "hogwild " + format_join_arguments(context_.options, to_host_port(self.gossip).text())}});
+
   if (!backend_->generated_token_file().empty()) {
     context_.log.event(LogLevel::kEvaluations, "token_made",
                        {{"file", backend_->generated_token_file().string()}});
@@ -213,36 +241,48 @@ void Node::run_turn() {
     context_.core->outbox().datagrams.clear();
     context_.leave(context_.leave_code(), "signal");
   }
+
+  // Advance the protocols and the workers, and carry out what they ask for.
   const Instant now = Clock::now();
-  const auto suspended = total_suspended_time();
-  if (suspended - suspended_time_ > kMinSuspendTime) {
-    context_.log.event(
-        LogLevel::kMembership, "host_slept",
-        {{"seconds", std::chrono::duration<double>(suspended - suspended_time_).count()}});
-    context_.core->call_swim(now, &membership::Swim::on_host_resumed);
-    suspended_time_ = suspended;
-  }
+  detect_host_suspend(now);
   const bool is_tick_due = now >= context_.run().next_deadline();
   context_.core->on_tick(now);
   services_.trainer.step(now);
   drain_outbox();
+
+  // React to the new state of the run.
   services_.checkpointer.save_if_run_changed();
   if (context_.run().has_left() || context_.run().phase() == sgd::Phase::kDone) {
     context_.cancels_finish = true;
   }
-  end_.resume();
+  end_.resume();  // Continues run_to_end().
   if (is_tick_due) {
     backend_->publish_coordinator();  // This scans all members, so it is rate-limited.
   }
+
   services_.transport.log_traffic(now);
   arm_timer();
+}
+
+void Node::detect_host_suspend(Instant now) {
+  const auto total = total_suspended_time();
+  const auto slept = total - suspended_time_;
+  if (slept <= kMinSuspendTime) return;
+
+  context_.log.event(LogLevel::kMembership, "host_slept",
+                     {{"seconds", std::chrono::duration<double>(slept).count()}});
+  context_.core->call_swim(now, &membership::Swim::on_host_resumed);
+  suspended_time_ = total;
 }
 
 void Node::arm_timer() {
   if (context_.is_closed) return;
   Instant next = std::min(context_.core->next_deadline(), services_.trainer.next_deadline());
+
+  // A leaving node polls, because the last waits of run_to_end() have no timers of their own.
   if (context_.is_leaving) next = std::min(next, Clock::now() + milliseconds(10));
-  // An earlier timer may stay: the turn after it fires arms the timer again.
+
+  // A timer that expires earlier can stay, because the turn that it causes arms the timer again.
   if (timer_deadline_ && *timer_deadline_ <= next) return;
   timer_deadline_ = next;
   timer_.expires_at(next);
@@ -251,11 +291,12 @@ void Node::arm_timer() {
   });
 }
 
-// Handling an event may fill the outbox again.
+// Handling an event may fill the core's outbox again, so each batch is swapped out first.
 void Node::drain_outbox() {
   while (!context_.core->outbox().empty()) {
     std::swap(context_.core->outbox(), spare_outbox_);
     NodeOutbox& outbox = spare_outbox_;
+
     services_.transport.send(outbox);
     handle_events_(outbox);
     for (sgd::RunJob& job : outbox.jobs) {
@@ -281,19 +322,23 @@ void Node::wait_for_signal(bool is_interrupted) {
   signals_.async_wait([this, is_interrupted](const boost::system::error_code& error, int signal) {
     if (error) return;
     if (signal == SIGINT && is_interrupted) ::_exit(kInterrupted);
-    signal == SIGHUP && !terminal_.has_hung_up() ? reload_files() : handle_exit_signal(signal);
+
+    if (signal == SIGHUP && !terminal_.has_hung_up()) {
+      reload_files();
+    } else {
+      handle_exit_signal(signal);
+    }
     wait_for_signal(is_interrupted || signal == SIGINT);
   });
 }
 
 void Node::handle_exit_signal(int signal) {
-  const std::string_view name = signal == SIGINT   ? "SIGINT"
-                                : signal == SIGHUP ? "SIGHUP"
-                                                   : "SIGTERM";
-  context_.log.event(LogLevel::kMinimal, "leaving", {{"signal", name}});
+  context_.log.event(LogLevel::kMinimal, "leaving", {{"signal", name_exit_signal(signal)}});
   context_.leave(signal == SIGINT ? kInterrupted : context_.leave_code(), "signal");
 }
 
+// Takes the node through the end of its life: export, report, upload, linger and leave. run_turn()
+// resumes this coroutine in every turn, so `while (...) co_await kNextTurn` waits for a condition.
 Coroutine Node::run_to_end() {
   using Stage = RunResults::Stage;
   const sgd::Run& run = context_.run();
@@ -308,10 +353,9 @@ Coroutine Node::run_to_end() {
 
   while (run.phase() != sgd::Phase::kDone && !has_left()) co_await kNextTurn;
   if (run.phase() == sgd::Phase::kDone) {
-    // Export. The ExportModel command has started it.
+    // Wait for the export of the model, which the run's ExportModel command has started.
     while (services_.results.stage() != Stage::kExported) co_await kNextTurn;
 
-    // Report.
     services_.results.write_report();
     services_.results.log_outcome();
 
@@ -327,14 +371,16 @@ Coroutine Node::run_to_end() {
     services_.results.complete();
     backend_->publish_result();
 
-    // Linger.
+    // Stay for as long as the result is served, or other members need this node.
     while (!context_.is_leaving && is_needed(Clock::now())) co_await kNextTurn;
     context_.leave(kDone, "finished");
   } else {
+    // This node has left a run that is not over, so it has no model to report.
     services_.results.write_report();
   }
 
-  // Leave. HTTP clients may still fetch the result.
+  // Wait until the node has left and saved its last checkpoint. Then give HTTP clients a moment to
+  // fetch the result.
   while (!has_left() || services_.checkpointer.flush_before_exit()) co_await kNextTurn;
   while (Clock::now() < earliest_exit || backend_->is_page_awaiting_result(Clock::now())) {
     co_await kNextTurn;
@@ -345,11 +391,13 @@ Coroutine Node::run_to_end() {
 void Node::shut_down() {
   context_.is_closed = true;
   services_.trainer.abort();
+
   context_.log.event(LogLevel::kMinimal, "left", {{"exit_code", context_.exit_code}});
   if (services_.results.writes_records()) {
     context_.log.warn_if_failed("log_files_unfinished", context_.log.finish_files());
   }
   if (context_.options.on_end) context_.options.on_end(backend_->status());
+
   signals_.cancel();
   services_.transport.close();
   backend_->close();

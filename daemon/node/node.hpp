@@ -18,7 +18,7 @@
 //   loader      reads a data set, one job at a time
 //   readers     each read one segment for another thread, which can abandon a read that hangs
 //   background  evaluates and writes models
-//   sum         computes this node's part of each sum over all partitions
+//   reduce      computes this node's part of each reduction, a sum over all partitions
 //   serving     computes predictions, and formats models for HTTP
 //   protocol    encodes and decodes large snapshots, and builds the state of a run
 //   disk        writes checkpoints and downloads
@@ -56,8 +56,7 @@ class Node {
  public:
   /// Opens the sockets and locks the --state and --out directories.
   /// `keys` encrypt the traffic between nodes; if empty, it is not encrypted. `checkpoint` is the
-  /// saved run found in --state, if any. `log`
-  /// must outlive the node.
+  /// saved run found in --state, if any. `log` must outlive the node.
   /// Throws std::exception with a message for the user if the node cannot start; for a usage error,
   /// that is std::invalid_argument.
   Node(NodeOptions options, KeyRing keys, std::optional<sgd::Snapshot> checkpoint, Logging& log,
@@ -77,6 +76,8 @@ class Node {
   void log_start();
   /// Ticks the core, steps the trainer and drains the outbox. Runs after every Asio handler.
   void run_turn();
+  /// Tells the failure detector if the host was suspended since the last turn.
+  void detect_host_suspend(Instant now);
   /// Sets the timer to the next deadline of the core or the trainer.
   void arm_timer();
   /// Sends the core's queued messages and dispatches its queued events, until none are left.

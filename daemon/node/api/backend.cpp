@@ -26,10 +26,11 @@ constexpr long kMaxPendingExports = 8;
 /// The minimum length of the id prefix that identifies a member in a request.
 constexpr std::size_t kMinIdDigits = 8;
 
-/// The longest time between two polls of an open page. It waits for a second (http/page/page.js),
-/// and browsers delay the timers of a hidden tab by up to another.
+/// The longest time between two polls of an open page. The page waits for a second
+/// (http/page/page.js), and browsers delay the timers of a hidden tab by up to another second.
 constexpr std::chrono::seconds kMaxPagePollInterval{3};
 
+/// Returns `model` as a file in `format`, or an error if that format cannot hold the model.
 http::ApiResult<std::string> format_model(sgd::LinearModel model, const sgd::RunSpec& spec,
                                           http::ModelFormat format) {
   if (format == http::ModelFormat::kBinary) model.drop_training_state();
@@ -38,9 +39,11 @@ http::ApiResult<std::string> format_model(sgd::LinearModel model, const sgd::Run
     if (!bytes) return api_error(ApiError::kConflict, bytes.error());
     return std::move(*bytes);
   }
+
   if (format != http::ModelFormat::kLiblinear) {
     return sgd::to_weights_csv(model, sgd::make_feature_info(model, spec));
   }
+
   std::string text;
   const auto written = sgd::write_liblinear(model, sgd::make_string_sink(text));
   if (!written) return api_error(ApiError::kConflict, written.error());
@@ -76,6 +79,8 @@ void NodeBackend::close() {
 
 void NodeBackend::configure_access() {
   NodeOptions& options = context_.options;
+
+  // If no token file can be created either, the node runs without a token, and refuses changes.
   if (options.http_token_file.empty()) {
     if (auto token_file = create_token_file(options.state, options.http.port)) {
       options.http_token_file = *token_file;
@@ -87,6 +92,7 @@ void NodeBackend::configure_access() {
   access.hosts.push_back(options.name);
   access.hosts.push_back(options.http.host);
   if (options.advertise) access.hosts.push_back(options.advertise->host);
+
   const auto& file = options.http_token_file;
   if (!file.empty()) access.token = read_token(file);
   if (!file.empty() && !access.token) {
@@ -98,16 +104,18 @@ void NodeBackend::configure_access() {
 
 // ── Queries (see also status.cpp and metrics.cpp) ──
 
-// The page requests the timeline in every poll, whereas probes and the other commands never do.
+// This request reveals an open web page: the page sends it in every poll, whereas probes and the
+// client commands never do.
 http::Timeline NodeBackend::timeline() const {
   page_polled_at_ = Clock::now();
   return services_.timeline.timeline();
 }
 
 bool NodeBackend::is_page_awaiting_result(Instant now) const {
-  return page_polled_at_ && finished_at_ &&
-         *finished_at_ - *page_polled_at_ < kMaxPagePollInterval &&
-         now - *finished_at_ < kMaxPagePollInterval;
+  if (!page_polled_at_ || !finished_at_) return false;
+  const bool was_page_open = *finished_at_ - *page_polled_at_ < kMaxPagePollInterval;
+  const bool may_not_have_polled = now - *finished_at_ < kMaxPagePollInterval;
+  return was_page_open && may_not_have_polled;
 }
 
 http::Logs NodeBackend::logs(const http::LogQuery& query) const {
@@ -120,7 +128,8 @@ http::Config NodeBackend::config() const {
   const sgd::RunSettings settings =
       has_run ? run.spec()->settings : context_.options.learn.settings();
   auto values = settings_to_json(settings);
-  // The rows will choose these.
+
+  // Automatic settings are unknown until a run has derived them from the data.
   if (!has_run && settings.is_loss_automatic) values["loss"] = nullptr;
   if (!has_run && settings.is_lambda_automatic) values["lambda"] = nullptr;
   return make_config_response(context_.options, std::move(values), has_run);
@@ -134,10 +143,13 @@ http::ReportStatus NodeBackend::report() const {
   if (const auto& id = services_.results.uploader_id()) {
     report.uploader = membership::to_string(*id);
   }
+
   const std::string details = format_details(services_.results.build_short_report());
   for (std::string_view rest = details; !rest.empty();) {
     report.details.emplace_back(http::take_until(rest, '\n'));
   }
+
+  // List the output files, each with the link or the error of its upload.
   if (!services_.results.directory()) return report;
   report.directory = services_.results.directory()->string();
   report.files = list_run_files(*report.directory);
@@ -161,8 +173,8 @@ void NodeBackend::with_model(std::move_only_function<void(ModelSource)> use) {
 
 void NodeBackend::export_model(http::ModelFormat format, http::ExportCallback completion) {
   if (export_jobs_.use_count() > kMaxPendingExports) {
-    return completion(
-        api_error(ApiError::kUnavailable, "too many requests are waiting; try again"));
+    completion(api_error(ApiError::kUnavailable, "too many requests are waiting; try again"));
+    return;
   }
   waiting_exports_.push_back({format, export_jobs_, std::move(completion)});
   start_next_export();
@@ -173,44 +185,65 @@ void NodeBackend::export_model(http::ModelFormat format, http::ExportCallback co
 void NodeBackend::start_next_export() {
   if (is_exporting_ || waiting_exports_.empty()) return;
   is_exporting_ = true;
-  with_model([this](ModelSource source) {
-    const http::ModelFormat format = waiting_exports_.front().format;
-    const auto spec = context_.run().joined()->shared_spec();
-    std::vector<ExportRequest> served;
-    for (ExportRequest& request : std::exchange(waiting_exports_, {})) {
-      (request.format == format ? served : waiting_exports_).push_back(std::move(request));
+  with_model([this](ModelSource source) { run_export_job(std::move(source)); });
+}
+
+// Formats the model on the serving thread, in the format of the oldest waiting request.
+void NodeBackend::run_export_job(ModelSource source) {
+  // Take the requests for that format. The other requests keep waiting.
+  const http::ModelFormat format = waiting_exports_.front().format;
+  std::vector<ExportRequest> served;
+  std::vector<ExportRequest> remaining;
+  for (ExportRequest& request : waiting_exports_) {
+    if (request.format == format) {
+      served.push_back(std::move(request));
+    } else {
+      remaining.push_back(std::move(request));
     }
-    context_.run_on(
-        context_.serving_thread,
-        [source = std::move(source), spec, format]() -> http::ApiResult<std::string> {
-          try {
-            return format_model(source(), *spec, format);
-          } catch (const std::exception& error) {  // A request must not end the run.
-            return api_error(ApiError::kUnavailable, describe_exception(error));
-          }
-        },
-        [this, served = std::move(served)](http::ApiResult<std::string> bytes) mutable {
-          const auto body = std::make_shared<std::string>(bytes ? std::move(*bytes) : "");
-          for (ExportRequest& request : served) {
-            // The token lives as long as the response body, so slow clients cannot make models pile
-            // up in memory.
-            const auto held = std::make_shared<std::pair<std::shared_ptr<std::string>, JobToken>>(
-                body, std::move(request.token));
-            request.completion(bytes ? http::ExportResult(http::SharedBytes(held, body.get()))
-                                     : std::unexpected(bytes.error()));
-          }
-          is_exporting_ = false;
-          start_next_export();
-        });
-  });
+  }
+  waiting_exports_ = std::move(remaining);
+
+  const auto spec = context_.run().joined()->shared_spec();
+  auto make_bytes = [source = std::move(source), spec, format]() -> http::ApiResult<std::string> {
+    try {
+      return format_model(source(), *spec, format);
+    } catch (const std::exception& error) {  // A request must not end the run.
+      return api_error(ApiError::kUnavailable, describe_exception(error));
+    }
+  };
+  context_.run_on(context_.serving_thread, std::move(make_bytes),
+                  [this, served = std::move(served)](http::ApiResult<std::string> bytes) mutable {
+                    finish_export(served, std::move(bytes));
+                  });
+}
+
+// Answers all `requests` with one shared copy of `bytes`, or with the error.
+void NodeBackend::finish_export(std::span<ExportRequest> requests,
+                                http::ApiResult<std::string> bytes) {
+  const auto body = std::make_shared<std::string>(bytes ? std::move(*bytes) : "");
+  for (ExportRequest& request : requests) {
+    // The response owns the request's token, so it counts against kMaxPendingExports until it has
+    // been sent. Slow clients therefore cannot make models pile up in memory.
+    const auto owner = std::make_shared<std::pair<std::shared_ptr<std::string>, JobToken>>(
+        body, std::move(request.token));
+    if (bytes) {
+      request.completion(http::SharedBytes(owner, body.get()));
+    } else {
+      request.completion(std::unexpected(bytes.error()));
+    }
+  }
+
+  is_exporting_ = false;
+  start_next_export();
 }
 
 std::string NodeBackend::model_tag() const {
   const sgd::Run& run = context_.run();
   if (run.spec() == nullptr) return "";
   if (run.phase() < sgd::Phase::kConfirmed) return hex(run.replica()->digest());
+
+  // The exact finish changes the model but not the digest of the sums, so the tag gets a suffix.
   const sgd::FinalRecord& record = *run.final_record();
-  // The exact finish changes the model but not the digest, so the tag marks it.
   return hex(record.digest) + (record.result.solution ? "-" + hex(record.id()) : "");
 }
 
@@ -219,14 +252,19 @@ std::string NodeBackend::model_tag() const {
 void NodeBackend::publish_member(const membership::MemberEvent& event, std::string_view name) {
   constexpr std::string_view kPrefix = "member_";
   if (name.starts_with(kPrefix)) name.remove_prefix(kPrefix.size());
+
+  // Count the event for /metrics.
   const auto type = static_cast<std::size_t>(event.type);
   if (type < member_changes_.size()) ++member_changes_[type].second;
+
+  // Remember each member's last change of state for /v1/members, until the member is forgotten.
   const std::uint64_t id = event.member.short_id();
   if (event.type == membership::MemberEventType::kReaped) {
     last_transitions_.erase(id);
   } else if (event.type != membership::MemberEventType::kMetaChanged) {
-    last_transitions_[id] = {std::string(name), event.shard_statistics};
+    last_transitions_[id] = {std::string(name), event.evidence};
   }
+
   http::MemberStatus row = to_member_status(event.member);
   row.change = name;
   server_.publish("member", format_json(row));
@@ -249,7 +287,8 @@ void NodeBackend::publish_result() {
 
 void NodeBackend::publish_coordinator() {
   const sgd::PeerId current = context_.run_status().coordinator;
-  if (current == std::exchange(published_coordinator_, current)) return;
+  if (current == published_coordinator_) return;
+  published_coordinator_ = current;
   server_.publish("coordinator", format_json(http::CoordinatorEvent{cluster().coordinator}));
 }
 
@@ -260,7 +299,6 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
   if (run.spec() == nullptr) {
     return api_error(ApiError::kConflict, "no run is under way");
   }
-  const bool awaits_file = services_.loader.read_monitor().unreadable_file().has_value();
   if (run.final_record()) {
     return api_error(ApiError::kConflict,
                      "the run is over; hogwild leave HOST:PORT ends a node that serves its result");
@@ -268,10 +306,13 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
   if (context_.is_leaving) {
     return api_error(ApiError::kConflict, "this node is leaving; ask another node");
   }
-  if (awaits_file) {  // The final sums would wait for that file again.
+
+  // If the node waits for an unreadable file, the final reductions would wait for that file again.
+  if (services_.loader.read_monitor().unreadable_file()) {
     context_.cancels_finish = true;
     context_.run().give_up_on_rows();
   }
+
   static_assert(http::kMaxStopReasonBytes <= sgd::StopOrder::kMaxNoteBytes);
   context_.call_run(&sgd::Run::request_stop, std::string(reason));
   return {};
@@ -298,6 +339,7 @@ http::ApiResult<void> NodeBackend::remove_member(std::string_view id) {
   if (id.size() < kMinIdDigits) {
     return api_error(ApiError::kNotFound, "expected 8 or more digits of an id; see /v1/members");
   }
+
   const auto& members = context_.members().all();
   const auto matches_id = [&](const membership::Member& candidate) {
     return membership::to_string(candidate.profile.id).starts_with(id);
@@ -310,6 +352,8 @@ http::ApiResult<void> NodeBackend::remove_member(std::string_view id) {
   if (std::ranges::count_if(members, matches_id) > 1) {
     return api_error(ApiError::kConflict, "several member ids have this prefix; give more digits");
   }
+
+  // Only a suspect or dead member can be removed.
   if (!context_.core->remove(member->short_id(), Clock::now())) {
     const bool has_left = member->state == membership::MemberState::kLeft;
     return api_error(ApiError::kConflict,

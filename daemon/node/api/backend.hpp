@@ -135,6 +135,8 @@ class NodeBackend final : public http::Backend {
   http::ApiResult<void> remove_member(std::string_view id) override;
 
  private:
+  struct ExportRequest;
+
   /// Builds the model, once, on another thread.
   using ModelSource = std::function<sgd::LinearModel()>;
   /// Calls `use` with the run's current model once it has been copied.
@@ -142,9 +144,21 @@ class NodeBackend final : public http::Backend {
   void with_model(std::move_only_function<void(ModelSource)> use);
   /// Returns the input and the output of the run's model. REQUIRES: there is a run.
   [[nodiscard]] http::ModelSummary describe_model_interface() const;
+
+  // Downloads of the model (backend.cpp).
   void start_next_export();
+  void run_export_job(ModelSource source);
+  void finish_export(std::span<ExportRequest> requests, http::ApiResult<std::string> bytes);
+
+  // Predictions (predictions.cpp).
+  void warn_of_shifted_probabilities();
+  [[nodiscard]] bool is_cached_model_usable() const;
+  void cache_model_and_predict(ModelSource source);
   void start_predictions();
   void drop_cached_model();
+
+  // The parts of /v1/status and /metrics (status.cpp and metrics.cpp).
+  [[nodiscard]] http::NodeInfo node_info() const;
   [[nodiscard]] http::NodeState state() const;
   [[nodiscard]] std::optional<http::RoundsInfo> rounds_info() const;
   [[nodiscard]] http::RunOverview run_overview() const;
@@ -154,7 +168,10 @@ class NodeBackend final : public http::Backend {
   void add_membership_metrics(http::MetricsWriter& out) const;
   void add_round_metrics(http::MetricsWriter& out) const;
   void add_training_metrics(http::MetricsWriter& out) const;
+  void add_quality_metrics(const http::TrainingInfo& info, http::MetricsWriter& out) const;
   void add_delta_metrics(http::MetricsWriter& out) const;
+  void add_socket_metrics(http::MetricsWriter& out) const;
+  void add_snapshot_metrics(http::MetricsWriter& out) const;
   /// Returns the longest time since the last datagram from any live peer, in seconds.
   [[nodiscard]] double max_staleness_s() const;
   [[nodiscard]] http::HistoryRow to_history_row(const sgd::HistoryPoint& point) const;
@@ -162,6 +179,7 @@ class NodeBackend final : public http::Backend {
 
   NodeContext& context_;
   NodeServices& services_;
+
   /// A change of a member's state, such as "failed", and the evidence for it.
   struct Transition {
     std::string name;
@@ -171,11 +189,13 @@ class NodeBackend final : public http::Backend {
   /// Counts the member events, indexed by their type, up to kLeft.
   LabeledCounts member_changes_{{"joined", 0}, {"suspect", 0},  {"refuted", 0},
                                 {"failed", 0}, {"returned", 0}, {"left", 0}};
-  /// Caches the fingerprint of the test set and the share of its largest class.
+
+  /// Caches the encoding key of the loaded data, and the share of their largest test class.
   mutable std::pair<std::uint64_t, double> majority_accuracy_{0, 0.0};
   std::size_t published_points_ = 0;  ///< History points already sent.
   sgd::PeerId published_coordinator_ = 0;
   std::shared_ptr<CachedModel> cached_model_;  ///< The model that serves predictions.
+
   /// Counts pending jobs: each job holds a copy, so use_count() is the number of jobs plus one.
   using JobToken = std::shared_ptr<std::monostate>;
   JobToken export_jobs_ = std::make_shared<std::monostate>();
@@ -186,6 +206,7 @@ class NodeBackend final : public http::Backend {
   };
   std::vector<ExportRequest> waiting_exports_;
   bool is_exporting_ = false;
+
   struct PredictionRequest {
     http::PredictionQuery query;
     WaitingBytes::Reservation reservation;
@@ -196,6 +217,7 @@ class NodeBackend final : public http::Backend {
   /// Shared with the tasks of the serving thread, which may outlive this object.
   const std::shared_ptr<InputCounters> input_counters_ = std::make_shared<InputCounters>();
   bool has_warned_of_probabilities_ = false;
+
   http::Histogram round_duration_{{0.005, 0.01, 0.02, 0.03, 0.05, 0.1, 0.2, 0.5, 1.0, 3.0}};
   http::Histogram evaluation_duration_{{0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0}};
   mutable std::optional<Instant> page_polled_at_;

@@ -5,6 +5,7 @@
 
 namespace hogwild::daemon {
 
+// Writes the metrics of the members, of the failure detector, and of refused messages.
 void NodeBackend::add_membership_metrics(http::MetricsWriter& out) const {
   const membership::SwimCounters& swim = context_.core->swim().counters();
   const http::MemberCounts members = cluster().members;
@@ -15,6 +16,7 @@ void NodeBackend::add_membership_metrics(http::MetricsWriter& out) const {
                          {"left", members.left}});
   out.counter("hogwild_membership_changes_total", "Membership changes, by event.")
       .samples("event", member_changes_);
+
   out.counter("hogwild_probes_total", "Probes sent, by result.")
       .samples("result", {{"acked", swim.probes_acked_total},
                           {"relayed", swim.probes_relayed_total},
@@ -30,10 +32,12 @@ void NodeBackend::add_membership_metrics(http::MetricsWriter& out) const {
   out.gauge("hogwild_local_health_score",
             "Lifeguard health score, which stretches timeouts; 0 is healthy.")
       .sample(context_.core->swim().view().health().score());
+
   out.counter("hogwild_gossip_sent_bytes_total", "Bytes of membership datagrams sent.")
       .sample(swim.bytes_sent_total);
   out.counter("hogwild_gossip_received_bytes_total", "Bytes of membership datagrams received.")
       .sample(swim.bytes_received_total);
+
   const NodeTraffic& traffic = context_.core->traffic();
   out.counter("hogwild_messages_refused_total",
               "Messages from other nodes that were not accepted, by reason.")
@@ -51,12 +55,14 @@ void NodeBackend::add_round_metrics(http::MetricsWriter& out) const {
   const sgd::Run& run = context_.run();
   const sgd::Rounds* rounds = run.rounds();
   const auto counters = rounds ? rounds->counters() : sgd::RoundCounters();
+
   out.gauge("hogwild_coordinator", "1 if this node is the coordinator.")
       .sample(rounds && rounds->is_coordinator() && !context_.run_status().lacks_coordinator);
   out.gauge("hogwild_coordinator_term", "Term number of the latest coordinator.")
       .sample(rounds ? rounds->last_commit().term : 0);
   out.counter("hogwild_elections_total", "Coordinator elections that this node has seen.")
       .sample(counters.elections_total);
+
   out.counter("hogwild_sync_rounds_total", "Synchronous rounds, by outcome.")
       .samples("outcome", {{"complete", rounds ? run.sync_mode()->complete_total() : 0},
                            {"partial", rounds ? run.sync_mode()->partial_total() : 0}});
@@ -66,10 +72,12 @@ void NodeBackend::add_round_metrics(http::MetricsWriter& out) const {
       .sample(counters.stragglers_total);
 }
 
+// Writes the state of the node, the progress of the run, and the quality of its model.
 void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   const sgd::Run& run = context_.run();
   const sgd::Replica* replica = run.replica();
   const http::TrainingInfo info = training();
+
   out.gauge("hogwild_training_state", "1 for the current state of the node, 0 for the others.");
   for (const std::string_view name : http::kNodeStates) {
     out.sample(name == enum_name(state()), {{"state", name}});
@@ -79,6 +87,7 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
   for (const std::string_view name : {"complete", "incomplete"}) {
     out.sample(outcome && outcome->name() == name, {{"outcome", name}});
   }
+
   out.counter("hogwild_updates_total",
               "Rows processed by this node (local) and by others (remote).")
       .sample(info.node_updates_total, {{"source", "local"}});
@@ -89,6 +98,7 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
       .sample(services_.trainer.nonzeros());
   out.counter("hogwild_epochs_total", "Passes of the whole cluster over the training rows.")
       .sample(info.epoch);
+
   out.gauge("hogwild_rows_missing", "Training rows in shards whose nodes are gone.")
       .sample(context_.run_status().rows_missing);
   out.gauge("hogwild_sampling_blocks", "Blocks of rows that finished epochs missed or repeated.");
@@ -96,21 +106,9 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
     out.samples("outcome", {{"missed", info.sampling->missed_blocks},
                             {"repeated", info.sampling->repeated_blocks}});
   }
-  out.gauge("hogwild_loss", "Latest mean loss, without regularization.")
-      .sample(info.train_loss, {{"set", "train"}})
-      .sample(info.test_loss, {{"set", "test"}});
-  out.gauge("hogwild_accuracy_ratio", "Latest fraction of correct predictions.")
-      .sample(info.test_accuracy, {{"set", "test"}});
-  out.gauge("hogwild_rmse", "Latest root mean squared error of a regression.")
-      .sample(info.test_rmse, {{"set", "test"}});
-  out.gauge("hogwild_r2", "Latest coefficient of determination of a regression.")
-      .sample(info.test_r2, {{"set", "test"}});
-  out.gauge("hogwild_mae", "Mean absolute error of the final regression model.")
-      .sample(
-          status().result.value_or(http::ResultInfo{}).measures.value_or(http::MetricsReport{}).mae,
-          {{"set", "test"}});
-  out.histogram("hogwild_evaluation_duration_seconds", "Durations of evaluations.",
-                evaluation_duration_);
+
+  add_quality_metrics(info, out);
+
   if (replica == nullptr) return;
   out.gauge("hogwild_pending_updates", "Rows that this node has processed and not yet published.")
       .sample(services_.trainer.pending_updates());
@@ -121,6 +119,29 @@ void NodeBackend::add_training_metrics(http::MetricsWriter& out) const {
       .sample(run.joined()->divergence());
 }
 
+// Writes the results of the latest evaluation.
+void NodeBackend::add_quality_metrics(const http::TrainingInfo& info,
+                                      http::MetricsWriter& out) const {
+  out.gauge("hogwild_loss", "Latest mean loss, without regularization.")
+      .sample(info.train_loss, {{"set", "train"}})
+      .sample(info.test_loss, {{"set", "test"}});
+  out.gauge("hogwild_accuracy_ratio", "Latest fraction of correct predictions.")
+      .sample(info.test_accuracy, {{"set", "test"}});
+  out.gauge("hogwild_rmse", "Latest root mean squared error of a regression.")
+      .sample(info.test_rmse, {{"set", "test"}});
+  out.gauge("hogwild_r2", "Latest coefficient of determination of a regression.")
+      .sample(info.test_r2, {{"set", "test"}});
+
+  const auto result = status().result;
+  const auto mae = result && result->measures ? result->measures->mae : std::nullopt;
+  out.gauge("hogwild_mae", "Mean absolute error of the final regression model.")
+      .sample(mae, {{"set", "test"}});
+
+  out.histogram("hogwild_evaluation_duration_seconds", "Durations of evaluations.",
+                evaluation_duration_);
+}
+
+// Writes the metrics of the broadcast of deltas: their volume, their losses and their repair.
 void NodeBackend::add_delta_metrics(http::MetricsWriter& out) const {
   const sgd::Run& run = context_.run();
   const NodeTraffic& traffic = context_.core->traffic();
@@ -130,6 +151,7 @@ void NodeBackend::add_delta_metrics(http::MetricsWriter& out) const {
   out.counter("hogwild_delta_bytes_total", "Bytes of delta datagrams, by direction.")
       .samples("direction", {{"sent", traffic.delta_bytes_sent_total},
                              {"received", traffic.delta_bytes_received_total}});
+
   const sgd::Replica* replica = run.replica();
   const auto counters = replica ? replica->counters() : sgd::ReplicaCounters();
   out.counter("hogwild_delta_lost_total", "Delta datagrams detected as lost.")
@@ -140,6 +162,7 @@ void NodeBackend::add_delta_metrics(http::MetricsWriter& out) const {
       .sample(counters.duplicate_total);
   out.gauge("hogwild_retained_bytes", "Bytes of deltas from all origins kept for retransmission.")
       .sample(replica ? replica->delta_log().bytes() : 0);
+
   out.counter("hogwild_delta_rejected_total", "Delta datagrams rejected as invalid, by reason.")
       .samples("reason", label_by_reason<sgd::Rejection>(run.peers().rejections()));
   if (run.phase() == sgd::Phase::kTraining) {
@@ -147,6 +170,9 @@ void NodeBackend::add_delta_metrics(http::MetricsWriter& out) const {
               "Longest time since the last datagram from a live member.")
         .sample(max_staleness_s());
   }
+}
+
+void NodeBackend::add_socket_metrics(http::MetricsWriter& out) const {
   out.counter("hogwild_udp_receive_drops_total",
               "Datagrams that the kernel dropped because a receive buffer was full.")
       .sample(services_.transport.gossip_socket().counters().receive_drops_total +
@@ -157,13 +183,18 @@ void NodeBackend::add_delta_metrics(http::MetricsWriter& out) const {
   out.gauge("hogwild_send_rate_limit_bytes",
             "Send rate limit set by congestion control, in bytes per second.")
       .sample(context_.core->congestion_control().bytes_per_second());
-  const sgd::SnapshotCounters& snapshots = run.snapshots();
+}
+
+// Writes the metrics of the snapshots that go to other members, or to disk as checkpoints.
+void NodeBackend::add_snapshot_metrics(http::MetricsWriter& out) const {
+  const sgd::SnapshotCounters& snapshots = context_.run().snapshots();
   out.counter("hogwild_snapshot_transfers_total", "Snapshots transferred, by direction and result.")
       .sample(snapshots.received_total, {{"direction", "in"}, {"result", "success"}})
       .sample(snapshots.failed_total, {{"direction", "in"}, {"result", "failure"}})
       .sample(snapshots.sent_total, {{"direction", "out"}, {"result", "success"}});
   out.counter("hogwild_snapshot_bytes_total", "Bytes of snapshots transferred.")
       .sample(snapshots.bytes_total);
+
   if (const auto saved = services_.checkpointer.info()) {
     out.counter("hogwild_checkpoints_total", "Checkpoints written to --state, by result.")
         .samples("result", {{"success", saved->written_total}, {"failure", saved->failed_total}});
@@ -175,10 +206,14 @@ void NodeBackend::add_delta_metrics(http::MetricsWriter& out) const {
 void NodeBackend::metrics(http::MetricsWriter& out) const {
   const std::uint64_t start_ms = context_.members().self().profile.start_time_unix_ms;
   http::add_process_metrics(out, version(), static_cast<double>(start_ms) / 1000);
+
   add_membership_metrics(out);
   add_round_metrics(out);
   add_training_metrics(out);
   add_delta_metrics(out);
+  add_socket_metrics(out);
+  add_snapshot_metrics(out);
+
   const sgd::Run& run = context_.run();
   input_counters_->write_to(out, run.joined() ? run.spec()->recipe.get() : nullptr);
   server_.metrics().write_to(out);

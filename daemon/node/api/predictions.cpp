@@ -29,10 +29,15 @@ struct CachedModel {
 
   http::PredictResult predict(const http::PredictionQuery& query, InputCounters& counters) {
     try {
-      if (build) served = std::make_shared<const ServedModel>(std::exchange(build, nullptr)());
+      if (build) {
+        // The function holds a copy of the run's state, which is freed with it.
+        const auto build_once = std::exchange(build, nullptr);
+        served = std::make_shared<const ServedModel>(build_once());
+      }
     } catch (const std::exception& error) {  // A request must not end the run.
       served = sgd::file_error("the model", describe_exception(error));
     }
+
     if (served) return (*served)->predict(query, counters);
     return api_error(http::ApiError::kUnavailable, served.error().message());
   }
@@ -50,42 +55,64 @@ http::ModelSummary NodeBackend::describe_model_interface() const {
 }
 
 void NodeBackend::predict(http::PredictionQuery query, http::PredictCallback completion) {
-  const std::string tag = model_tag();
-  const sgd::RunSettings& settings = context_.run().spec()->settings;
-  if (query.with_probabilities && sgd::traits(settings.loss).has_probabilities() &&
-      sgd::shifts_probabilities(settings.class_weight) &&
-      !std::exchange(has_warned_of_probabilities_, true)) {
-    context_.log.warning("probabilities_shifted", {{"reason", sgd::kShiftedProbabilitiesWarning}});
-  }
+  if (query.with_probabilities) warn_of_shifted_probabilities();
+
   auto reservation = waiting_bytes_.reserve(query);
-  if (!reservation) return completion(std::unexpected(std::move(reservation.error())));
+  if (!reservation) {
+    completion(std::unexpected(std::move(reservation.error())));
+    return;
+  }
   waiting_predictions_.push_back(
       {std::move(query), std::move(*reservation), std::move(completion)});
-  if (waiting_predictions_.size() > 1) return;  // The first request waits for a copy of the model.
-  const Instant now = Clock::now();
-  const bool is_final = context_.run().phase() >= sgd::Phase::kConfirmed;
-  if (cached_model_ && (cached_model_->tag == tag ||
-                        (!is_final && now - cached_model_->created_at < kMaxCachedModelAge))) {
-    return start_predictions();
-  }
-  drop_cached_model();
-  with_model([this](ModelSource source) {
-    cached_model_ =
-        std::make_shared<CachedModel>(CachedModel{model_tag(), Clock::now(), std::move(source)});
+
+  // If an earlier request is waiting, the model is already being copied, for this request too.
+  if (waiting_predictions_.size() > 1) return;
+  if (is_cached_model_usable()) {
     start_predictions();
-    context_.schedule(kMaxCachedModelAge, [this, cached = std::weak_ptr(cached_model_)] {
-      if (cached_model_ && cached_model_ == cached.lock() && cached_model_->tag != model_tag()) {
-        drop_cached_model();
-      }
-    });
+  } else {
+    drop_cached_model();
+    with_model([this](ModelSource source) { cache_model_and_predict(std::move(source)); });
+  }
+}
+
+// Warns once if the run's class weights distort its probabilities.
+void NodeBackend::warn_of_shifted_probabilities() {
+  const sgd::RunSettings& settings = context_.run().spec()->settings;
+  const bool is_shifted = sgd::traits(settings.loss).has_probabilities() &&
+                          sgd::shifts_probabilities(settings.class_weight);
+  if (!is_shifted || has_warned_of_probabilities_) return;
+
+  has_warned_of_probabilities_ = true;
+  context_.log.warning("probabilities_shifted", {{"reason", sgd::kShiftedProbabilitiesWarning}});
+}
+
+// During training, a slightly stale copy will do. After the run, only the final model may answer.
+bool NodeBackend::is_cached_model_usable() const {
+  if (!cached_model_) return false;
+  if (cached_model_->tag == model_tag()) return true;
+  const bool is_final = context_.run().phase() >= sgd::Phase::kConfirmed;
+  return !is_final && Clock::now() - cached_model_->created_at < kMaxCachedModelAge;
+}
+
+// Caches a new copy of the model, and answers the waiting requests with it.
+void NodeBackend::cache_model_and_predict(ModelSource source) {
+  cached_model_ = std::make_shared<CachedModel>(
+      CachedModel{.tag = model_tag(), .created_at = Clock::now(), .build = std::move(source)});
+  start_predictions();
+
+  // Free the copy once it is too old to be used, even if no further request arrives.
+  context_.schedule(kMaxCachedModelAge, [this, cached = std::weak_ptr(cached_model_)] {
+    const bool is_still_cached = cached_model_ && cached_model_ == cached.lock();
+    if (is_still_cached && cached_model_->tag != model_tag()) drop_cached_model();
   });
 }
 
-// Freeing a large model takes time, too.
+// Freeing a large model takes time, so an empty task takes the model to the serving thread.
 void NodeBackend::drop_cached_model() {
   post_task(context_.serving_thread, [stale = std::move(cached_model_)] {});
 }
 
+// Passes all waiting requests to the serving thread. REQUIRES: there is a cached model.
 void NodeBackend::start_predictions() {
   for (PredictionRequest& waiting : waiting_predictions_) {
     post_task(context_.serving_thread, [cached = cached_model_, counters = input_counters_,

@@ -33,6 +33,8 @@ std::optional<double> estimate_nonzeros(double rows, const DataLoader& loader) {
                    static_cast<double>(set.row_count()));
 }
 
+/// Returns the latest pass of the exact finish, and the members that work on it. Returns nullopt
+/// unless the exact finish is under way.
 std::optional<http::FinishingInfo> describe_finishing(const sgd::Run& run) {
   http::FinishingInfo info;
   const auto add_member = [&](const std::string& name, std::uint64_t pass) {
@@ -43,9 +45,69 @@ std::optional<http::FinishingInfo> describe_finishing(const sgd::Run& run) {
   for (const auto& [id, peer] : run.peers().in_run()) {
     if (const auto& ending = peer.heartbeat.ending) add_member(peer.name, ending->finish_pass);
   }
+
   if (info.pass == 0 || run.final_record()) return std::nullopt;
   std::ranges::sort(info.working_nodes, node_name_less);
   return info;
+}
+
+/// Sets the losses and the test metrics in `training` to the latest values that `run` has.
+void fill_latest_quality(const sgd::Run& run, http::TrainingInfo& training) {
+  // An evaluation may lack either loss, so each value comes from the last point that has it.
+  for (const sgd::HistoryPoint& point : run.history()) {
+    if (if_finite(point.train_loss)) training.train_loss = point.train_loss;
+    if (!if_finite(point.test_loss)) continue;
+    training.test_loss = point.test_loss;
+    training.test_accuracy = if_finite(point.test_accuracy);
+    training.test_rmse = if_finite(point.test_rmse);
+    training.test_r2 = if_finite(point.test_r2);
+    training.best_test_loss =
+        std::min(training.best_test_loss.value_or(point.test_loss), point.test_loss);
+  }
+
+  // After the run, report the metrics of the exported model.
+  if (run.phase() >= sgd::Phase::kConfirmed) {
+    const sgd::EvaluationReport& result = run.final_record()->result;
+    training.test_loss = if_finite(result.test_loss);
+    training.test_accuracy = if_finite(result.test_accuracy);
+    training.test_rmse = if_finite(result.test_rmse);
+    training.test_r2 = if_finite(result.test_r2);
+  }
+}
+
+/// Returns the mode of `run`, or the node's `own_mode` if it has joined no run.
+std::string name_cluster_mode(const sgd::Run& run, NodeMode own_mode) {
+  if (run.spec() != nullptr) return sgd::enum_name(sgd::kModeNames, run.spec()->settings.mode);
+  if (own_mode == NodeMode::kIdle) return "idle";
+  return own_mode == NodeMode::kSync ? "sync" : "async";
+}
+
+/// Counts the members by state. A dead member is left out if a new process has rejoined under the
+/// same name.
+http::MemberCounts count_members_for_status(const membership::MemberTable& members) {
+  const membership::MemberCounts all = members.counts();
+  http::MemberCounts counts{all.alive, all.suspect, all.dead, all.left};
+
+  std::set<std::string_view> live_names;
+  for (const membership::Member& member : members.all()) {
+    if (member.is_live()) live_names.insert(member.profile.name);
+  }
+  for (const membership::Member& member : members.all()) {
+    const bool is_dead = member.state == membership::MemberState::kDead;
+    if (is_dead && live_names.contains(member.profile.name)) --counts.dead;
+  }
+  return counts;
+}
+
+/// Returns why the node does not count as having joined its cluster, or "" if it does.
+const char* describe_pending_join(const NodeContext& context) {
+  const sgd::Run& run = context.run();
+  if (run.spec() != nullptr) return "";
+  if (!context.options.join.empty() && context.is_alone()) return "no other member was found";
+
+  const bool has_peer_in_run = std::ranges::any_of(
+      run.peers(), [](const auto& peer) { return peer.second.heartbeat.run != 0; });
+  return has_peer_in_run ? "the state of the run has not arrived yet" : "";
 }
 
 }  // namespace
@@ -58,6 +120,7 @@ http::HistoryRow NodeBackend::to_history_row(const sgd::HistoryPoint& point) con
   return row;
 }
 
+// Condenses the states of the run and of the services into one word. The first match wins.
 http::NodeState NodeBackend::state() const {
   using State = http::NodeState;
   const sgd::Run& run = context_.run();
@@ -66,32 +129,40 @@ http::NodeState NodeBackend::state() const {
       !run.lifecycle().is_interrupted()) {
     return State::kFinished;
   }
+
   if (run.phase() > sgd::Phase::kTraining) return State::kFinishing;
   if (context_.run_status().lacks_coordinator) return State::kWaiting;
   if (run.stop_order()) return State::kFinishing;
   if (run.is_training()) return State::kTraining;
+
   if (services_.loader.is_loading() || services_.loader.is_fetching()) return State::kLoading;
   return run.joined() == nullptr ? State::kWaiting : State::kFollowing;
 }
 
-// The result is cached, because computing it scans the test labels on the network thread.
+// Returns the test accuracy of always predicting the largest class. The result is cached, because
+// computing it scans the test labels on the network thread.
 std::optional<double> NodeBackend::majority_accuracy() const {
   const auto data = services_.loader.loaded();
   if (!data || !data->test || data->test->labels().is_multilabel()) return std::nullopt;
   if (sgd::is_regression(context_.run().spec()->settings.loss)) return std::nullopt;
-  if (data->test->labels().row_count() == 0) return std::nullopt;  // They are in many segments.
-  const std::uint64_t key = data->description.encoding_key;
-  if (majority_accuracy_.first != key) {
-    majority_accuracy_ = {key, data->test->labels().majority_fraction()};
+  // Test rows that are spread over many segments have no labels in one place.
+  if (data->test->labels().row_count() == 0) return std::nullopt;
+
+  auto& [cached_key, cached_accuracy] = majority_accuracy_;
+  if (cached_key != data->description.encoding_key) {
+    cached_accuracy = data->test->labels().majority_fraction();
+    cached_key = data->description.encoding_key;
   }
-  return majority_accuracy_.second;
+  return cached_accuracy;
 }
 
+// Returns the progress and the speed of the run, the quality of its model, and how it ends.
 http::TrainingInfo NodeBackend::training() const {
   const sgd::Run& run = context_.run();
   http::TrainingInfo training;
   training.node_updates_total = services_.trainer.updates();
   if (run.spec() == nullptr) return training;
+
   if (run.rounds() != nullptr) training.round = run.rounds()->last_commit().round;
   const std::uint64_t updates = run.replica()->sums().updates();
   const sgd::RunStatus figures = context_.run_status();
@@ -99,28 +170,14 @@ http::TrainingInfo NodeBackend::training() const {
   training.epoch = run.spec()->to_epochs(updates);
   training.updates_per_second = figures.cluster_rate;
   training.nonzeros_per_second = estimate_nonzeros(*training.updates_per_second, services_.loader);
-  training.majority_accuracy = majority_accuracy();
   if (run.is_training() && run.rounds() == nullptr) {
     training.waiting_ratio = services_.trainer.waiting_ratio();
   }
-  for (const sgd::HistoryPoint& point : run.history()) {
-    if (if_finite(point.train_loss)) training.train_loss = point.train_loss;
-    if (!if_finite(point.test_loss)) continue;
-    training.test_loss = point.test_loss;
-    training.test_accuracy = if_finite(point.test_accuracy);
-    training.test_rmse = if_finite(point.test_rmse);
-    training.test_r2 = if_finite(point.test_r2);
-    training.best_test_loss =
-        std::min(training.best_test_loss.value_or(point.test_loss), point.test_loss);
-  }
-  if (run.phase() >= sgd::Phase::kConfirmed) {  // Report the metrics of the exported model.
-    const sgd::EvaluationReport& result = run.final_record()->result;
-    training.test_loss = if_finite(result.test_loss);
-    training.test_accuracy = if_finite(result.test_accuracy);
-    training.test_rmse = if_finite(result.test_rmse);
-    training.test_r2 = if_finite(result.test_r2);
-  }
   training.sampling = to_sampling_info(*run.replica());
+
+  training.majority_accuracy = majority_accuracy();
+  fill_latest_quality(run, training);
+
   training.finishing = describe_finishing(run);
   if (run.stop_order()) training.stop_reason = run.stop_order()->text();
   if (run.final_record()) training.stop_reason = run.final_record()->stop.text();
@@ -132,21 +189,10 @@ http::ClusterInfo NodeBackend::cluster() const {
   const sgd::Run& run = context_.run();
   http::ClusterInfo cluster;
   cluster.name = context_.options.cluster;
-  cluster.mode = run.spec() != nullptr ? sgd::enum_name(sgd::kModeNames, run.spec()->settings.mode)
-                 : context_.options.mode == NodeMode::kIdle ? "idle"
-                 : context_.options.mode == NodeMode::kSync ? "sync"
-                                                            : "async";
-  const membership::MemberCounts counts = context_.members().counts();
-  cluster.members = {counts.alive, counts.suspect, counts.dead, counts.left};
-  // A dead member is not counted if a new process has rejoined under the same name.
-  std::set<std::string_view> live;
-  for (const membership::Member& member : context_.members().all()) {
-    if (member.is_live()) live.insert(member.profile.name);
-  }
-  for (const membership::Member& member : context_.members().all()) {
-    const bool is_dead = member.state == membership::MemberState::kDead;
-    if (is_dead && live.contains(member.profile.name)) --cluster.members.dead;
-  }
+  cluster.mode = name_cluster_mode(run, context_.options.mode);
+  cluster.members = count_members_for_status(context_.members());
+
+  // Every run has a coordinator, but only synchronous rounds give it a term.
   const membership::Member* member =
       context_.members().find(context_.run_status().coordinator.bits);
   if (member == nullptr) return cluster;
@@ -164,6 +210,7 @@ std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
   const NodeCore& core = *context_.core;
   const sgd::Rounds* rounds = core.run().rounds();
   if (rounds == nullptr) return std::nullopt;
+
   http::RoundsInfo info;
   info.members = rounds->last_commit().roster.size();
   info.member = rounds->is_member();
@@ -171,6 +218,7 @@ std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
   info.round_seconds = duration<double>(rounds->round_time()).count();
   info.elections_total = rounds->counters().elections_total;
   info.stragglers_total = rounds->counters().stragglers_total;
+
   if (context_.run_status().lacks_coordinator) {
     info.waiting = "coordinator";
   } else if (!rounds->last_commit().has_started) {
@@ -179,10 +227,12 @@ std::optional<http::RoundsInfo> NodeBackend::rounds_info() const {
   return info;
 }
 
+// Describes the task and the data of the run. REQUIRES: the node has joined a run.
 http::RunOverview NodeBackend::run_overview() const {
   assert(context_.run().joined());
   const sgd::Run& run = context_.run();
   const sgd::RunSpec& spec = *run.spec();
+
   http::RunOverview overview;
   overview.id = hex(spec.id);
   overview.task = sgd::name_task(spec.settings.loss, spec.constants.labels.is_multilabel);
@@ -194,38 +244,48 @@ http::RunOverview NodeBackend::run_overview() const {
   overview.has_test_data = spec.has_test_rows();
   overview.seed = std::to_string(spec.settings.seed);
   overview.rows_missing = context_.run_status().rows_missing;
+
   if (const auto& resumed = run.joined()->resumed()) {
     overview.resumed_from = overview.id;
     overview.resumed_updates = resumed->updates;
   }
+
   const Instant now = Clock::now();
-  overview.started_at = to_wall_time(now - std::chrono::duration_cast<Clock::duration>(
-                                               duration<double>(run.joined()->elapsed_s(now))));
+  const duration<double> elapsed(run.joined()->elapsed_s(now));
+  overview.started_at = to_wall_time(now - std::chrono::duration_cast<Clock::duration>(elapsed));
   return overview;
+}
+
+// Returns the identity and the state of this node, and what it waits for.
+http::NodeInfo NodeBackend::node_info() const {
+  const membership::Profile& self = context_.members().self().profile;
+  http::NodeInfo info;
+  info.id = membership::to_string(self.id);
+  info.name = self.name;
+  info.version = version();
+  info.state = state();
+  info.uptime_seconds = sgd::seconds_between(context_.started_at, Clock::now());
+  info.gossip = to_host_port(self.gossip).text();
+  info.http = context_.options.http.text();
+
+  if (const std::optional<WaitStatus> wait = services_.wait_monitor.status()) {
+    info.waiting_for = wait->text;
+    info.wait_reason = wait->reason;
+    info.join_error = wait->join_error;
+  }
+  if (services_.loader.is_loading()) info.loaded_ratio = loaded_ratio(services_.loader.progress());
+  return info;
 }
 
 http::NodeStatus NodeBackend::status() const {
   const NodeCore& core = *context_.core;
   const sgd::Run& run = core.run();
-  const membership::Member& self = context_.members().self();
-  const std::optional<WaitStatus> wait = services_.wait_monitor.status();
   http::NodeStatus status;
-  status.node = {membership::to_string(self.profile.id),
-                 self.profile.name,
-                 std::string(version()),
-                 state(),
-                 wait ? std::optional(wait->text) : std::nullopt,
-                 wait ? std::optional(wait->reason) : std::nullopt,
-                 wait ? wait->join_error : std::nullopt,
-                 sgd::seconds_between(context_.started_at, Clock::now()),
-                 to_host_port(self.profile.gossip).text(),
-                 context_.options.http.text()};
-  if (services_.loader.is_loading()) {
-    status.node.loaded_ratio = loaded_ratio(services_.loader.progress());
-  }
+  status.node = node_info();
   status.cluster = cluster();
   status.rounds = rounds_info();
   status.training = training();
+
   const NodeTraffic& traffic = core.traffic();
   status.network.sent_bytes_total = traffic.sent_bytes_total;
   status.network.received_bytes_total = traffic.received_bytes_total;
@@ -236,6 +296,7 @@ http::NodeStatus NodeBackend::status() const {
   status.checkpoint = services_.checkpointer.info();
   if (run.spec() == nullptr) return status;
 
+  // The node has joined a run.
   status.run = run_overview();
   status.replica = {.state_digest = hex(run.replica()->digest()),
                     .pending_updates = services_.trainer.pending_updates(),
@@ -245,6 +306,7 @@ http::NodeStatus NodeBackend::status() const {
   status.network.datagrams_repaired_total = run.replica()->counters().repaired_total;
   if (!run.outcome()) return status;
 
+  // The run has ended. The status is polled often, so it omits the large tables of the result.
   const NodeReport report = services_.results.build_short_report();
   status.summary = summarize_result(report, services_.results.paths());
   status.result = report.result;
@@ -257,6 +319,7 @@ http::NodeStatus NodeBackend::status() const {
   return status;
 }
 
+// Returns the entry of `member` in /v1/members.
 http::MemberStatus NodeBackend::to_member_status(const membership::Member& member) const {
   http::MemberStatus row;
   row.id = membership::to_string(member.profile.id);
@@ -269,6 +332,8 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
     row.version = meta->version;
     for (const std::uint16_t key : meta->keys) row.keys.push_back(format_key_id(key));
   }
+
+  // The view of the failure detector.
   for (const membership::Accusation& accusation : member.suspected_by) {
     row.suspected_by.push_back(context_.members().name(accusation.accuser));
   }
@@ -283,8 +348,10 @@ http::MemberStatus NodeBackend::to_member_status(const membership::Member& membe
   if (const auto found = last_transitions_.find(member.short_id());
       found != last_transitions_.end()) {
     row.change = found->second.name;
-    row.shard_statistics = found->second.shard_statistics;
+    row.evidence = found->second.evidence;
   }
+
+  // The member's part in the run. A peer's rate comes from its heartbeats.
   const sgd::Run& run = context_.run();
   const sgd::PeerId id(member.short_id());
   const sgd::RunStatus figures = context_.run_status();
@@ -305,8 +372,11 @@ http::MemberList NodeBackend::members() const {
     list.members.push_back(to_member_status(member));
   }
   list.now = wall_now();
+
+  // Sort by name, and members with the same name by id.
   std::ranges::sort(list.members, {}, &http::MemberStatus::id);
   std::ranges::stable_sort(list.members, node_name_less, &http::MemberStatus::name);
+
   list.digest = hex(table.view_digest());
   for (const RefusalEvent& refused : context_.core->refused_by()) {
     list.refused_by.push_back(
@@ -337,22 +407,28 @@ double NodeBackend::max_staleness_s() const {
 http::ModelSummary NodeBackend::model_summary() const {
   const sgd::Run& run = context_.run();
   if (run.spec() == nullptr) return {};
+
   http::ModelSummary summary = describe_model_interface();
   const sgd::Replica& replica = *run.replica();
   summary.state_digest = hex(replica.digest());
   summary.updates = replica.sums().updates();
   summary.features = run.spec()->constants.preconditioner.size();
   if (run.spec()->layout().sum_count() > kMaxSummaryWeights) return summary;
+
+  // Each attempt copies one slice. This model is small enough to take all slices without a pause.
   std::optional<sgd::ModelState> model;
   while (!model) model = context_.run().try_copy_model();
   const sgd::Weights weights = model->weights(*run.spec(), *run.joined()->rule());
+
+  // Count the weights and compute their L2 norm, in the units of the input.
   const sgd::RunConstants& constants = run.spec()->constants;
   double squared_norm = 0;
   std::uint64_t nonzero = 0;
   for (std::size_t i = 0; i < weights.w.size(); ++i) {
-    const double w = weights.w[i] * constants.total_scale(i / weights.output_count());
-    squared_norm += w * w;
-    nonzero += w != 0 ? 1U : 0U;
+    const std::size_t feature = i / weights.output_count();
+    const double weight = weights.w[i] * constants.total_scale(feature);
+    squared_norm += weight * weight;
+    if (weight != 0) ++nonzero;
   }
   summary.nonzero_weights = nonzero;
   summary.norm = std::sqrt(squared_norm);
@@ -365,16 +441,12 @@ http::Health NodeBackend::health() const {
                          context_.options.mode == NodeMode::kIdle;
   const bool is_loading = services_.loader.is_loading() || services_.loader.is_fetching();
   const bool has_data = is_loaded && (!is_loading || run.phase() == sgd::Phase::kDone);
-  const bool awaits_run = !run.spec() && std::ranges::any_of(run.peers(), [](const auto& peer) {
-    return peer.second.heartbeat.run != 0;
-  });
-  const bool is_alone = !run.spec() && !context_.options.join.empty() && context_.is_alone();
+
+  // Each check has a name and the reason why it fails, which is empty if it passes.
   return {.live = {{"not_failed", context_.has_failed ? "this node has had a fatal error" : ""}},
           // A rolling update proceeds to the next node once this node is ready.
           .ready = {{"data_loaded", has_data ? "" : "data is being loaded"},
-                    {"joined", is_alone     ? "no other member was found"
-                               : awaits_run ? "the state of the run has not arrived yet"
-                                            : ""},
+                    {"joined", describe_pending_join(context_)},
                     {"not_leaving", context_.is_leaving ? "this node is leaving the cluster" : ""}},
           .startup = {{"data_loaded", is_loaded ? "" : "data is being loaded"}}};
 }

@@ -25,9 +25,12 @@ std::string FailureReport::describe() const {
 std::vector<std::byte> encode_failure_report(FailureReport failure) {
   constexpr std::size_t kHeadBytes = 40;
   constexpr std::string_view kEllipsis = "...";
-  if (std::string& reason = failure.reason; reason.size() > FailureReport::kMaxReasonBytes) {
-    reason.replace(kHeadBytes, reason.size() - FailureReport::kMaxReasonBytes + kEllipsis.size(),
-                   kEllipsis);
+
+  // Keep the head and as much of the tail as fits.
+  std::string& reason = failure.reason;
+  if (reason.size() > FailureReport::kMaxReasonBytes) {
+    const std::size_t excess = reason.size() - FailureReport::kMaxReasonBytes;
+    reason.replace(kHeadBytes, excess + kEllipsis.size(), kEllipsis);
   }
   return sgd::encode(failure);
 }

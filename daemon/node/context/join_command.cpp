@@ -6,6 +6,7 @@ namespace hogwild::daemon {
 
 std::string format_join_arguments(const NodeOptions& options, std::string_view address) {
   std::string command = "node --join " + http::shell_quote(address);
+
   if (const std::string key = options.key_file.string(); !key.empty()) {
     // A pipe or a descriptor of this process means nothing to another process.
     std::error_code error;
@@ -15,6 +16,7 @@ std::string format_join_arguments(const NodeOptions& options, std::string_view a
   } else if (options.insecure) {
     command += " --insecure";
   }
+
   if (options.learn.settings().is_sharded) command += " --shard --train DATA";
   if (options.learn.settings().is_split) command += " --split --train DATA";
   return command;

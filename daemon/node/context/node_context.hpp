@@ -3,7 +3,7 @@
 // daemon/node/context/ holds the foundation that every service of a node builds on.
 //
 //   NodeContext         the options, the log, the protocol core and its outbox, the event loop
-//                       and the background thread; every component holds a reference to it
+//                       and the helper threads; every component holds a reference to it
 //   Transport           the UDP and TCP sockets to other nodes, and the cluster keys
 //   SeedJoiner          resolves the seed addresses and joins the cluster through them
 //   FailureReport       tells the other members why this node has failed
@@ -38,13 +38,14 @@
 namespace hogwild::daemon {
 
 /// Holds the state that all components of a node share: the options, the log, the protocol core,
-/// the event loop and the background thread.
+/// the event loop and the helper threads.
 ///
 /// Thread safety: use it only on the network thread, except for run_and_post_result().
 struct NodeContext {
   NodeContext(NodeOptions node_options, Logging& node_log, membership::NodeId node_id)
       : options(std::move(node_options)), log(node_log), id(node_id) {}
-  /// Ends the jobs that wait. The threads are declared last, so they are joined first.
+  /// Ends the jobs that poll `is_leaving`, such as a write that waits for disk space. The threads
+  /// are declared last, so they are joined before the other members are destroyed.
   ~NodeContext() { is_leaving = true; }
   NodeContext(const NodeContext&) = delete;
   NodeContext& operator=(const NodeContext&) = delete;
@@ -61,11 +62,12 @@ struct NodeContext {
   bool has_failed = false;  ///< True after fail().
   std::atomic<bool> is_leaving = false;  ///< True after leave(). Any thread may read it.
   bool is_closed = false;                ///< True after shutdown. Scheduled actions no longer run.
-  /// True once sums should make no exact pass and load no rows. Any thread may read it.
+  /// True once reductions should make no exact pass and load no rows. Any thread may read it.
   std::atomic<bool> cancels_finish{false};
+
   // Five threads, so that a long evaluation or a slow disk delays no joiner and no prediction.
   boost::asio::thread_pool background{1};       ///< Evaluates and writes the model.
-  boost::asio::thread_pool reduce_thread{1};    ///< Computes this node's part of each sum.
+  boost::asio::thread_pool reduce_thread{1};    ///< Computes this node's part of reductions.
   boost::asio::thread_pool serving_thread{1};   ///< Answers HTTP requests that need the model.
   boost::asio::thread_pool protocol_thread{1};  ///< Runs the jobs of the core.
   boost::asio::thread_pool disk_thread{1};      ///< Writes checkpoints and downloads.
@@ -87,6 +89,7 @@ struct NodeContext {
         is_leaving || options.mode == NodeMode::kIdle || run().phase() == sgd::Phase::kDone;
     return is_done ? kDone : kTerminated;
   }
+
   /// Starts to leave the cluster gracefully and logs `reason`. The process then exits with `code`,
   /// unless an earlier call has set a failure code. Repeated calls are safe.
   ///
@@ -96,20 +99,25 @@ struct NodeContext {
     if (exit_code == kDone && is_failure(code)) set_failure(code, reason);
     // An earlier failure code is kept. Only Ctrl-C overrides it.
     if (exit_code == kDone || code == kInterrupted) exit_code = code;
-    if (is_leaving.exchange(true)) return;
+
+    const bool was_leaving = is_leaving.exchange(true);
+    if (was_leaving) return;
     log.event(LogLevel::kMembership, "leave_begins", {{"why", reason}});
     notify_systemd("STOPPING=1");
     core->leave(Clock::now());
   }
+
   /// Sets the exit code, and the explanation that the other members receive when this node leaves.
   void set_failure(int code, std::string_view reason) {
     exit_code = code;
     core->set_leave_reason(
         encode_failure_report({static_cast<std::uint8_t>(code), std::string(reason)}));
   }
+
   /// Logs `reason` as a fatal error, and leaves the cluster with the exit code kFailed.
   void fail(const std::string& reason) {
-    if (std::exchange(has_failed, true)) return;
+    if (has_failed) return;
+    has_failed = true;
     log.warning("failed", {{"reason", reason}});
     leave(kFailed, reason);
   }
@@ -120,6 +128,7 @@ struct NodeContext {
   void call_run(auto step, Arguments&&... arguments) {
     core->call_run(Clock::now(), step, std::forward<Arguments>(arguments)...);
   }
+
   /// Calls `action` on the network thread after `delay`, unless the node has shut down by then.
   void schedule(Duration delay, std::function<void()> action) {
     const auto timer = std::make_shared<boost::asio::steady_timer>(io, delay);
@@ -128,22 +137,29 @@ struct NodeContext {
           if (!error && !is_closed) action();
         });
   }
+
   /// Calls `attempt` until it returns a value, and then `on_done(value)`. The first call is made at
   /// once. Other handlers of the network thread run between the calls.
   template <typename Attempt, typename OnDone>
   void repeat_until_done(Attempt attempt, OnDone on_done) {
-    if (auto value = attempt()) return on_done(std::move(*value));
+    if (auto value = attempt()) {
+      on_done(std::move(*value));
+      return;
+    }
     post_task(io, [this, attempt = std::move(attempt), on_done = std::move(on_done)]() mutable {
       repeat_until_done(std::move(attempt), std::move(on_done));
     });
   }
+
   /// Calls `on_done(sgd::ModelState)` with a copy of the model, without blocking the network
   /// thread. REQUIRES: the node has joined a run.
   template <typename OnDone>
   void copy_model(OnDone on_done) {
     repeat_until_done([this] { return run().try_copy_model(); }, std::move(on_done));
   }
-  /// Calls run_and_post_result() on `thread`.
+
+  /// Runs `job` on `thread`, and then `on_done(result)` on the network thread. See
+  /// run_and_post_result() for errors.
   template <typename Job, typename OnDone>
   void run_on(boost::asio::thread_pool& thread, Job job, OnDone on_done, Task on_error = {}) {
     post_task(thread, [this, job = std::move(job), on_done = std::move(on_done),
@@ -151,6 +167,7 @@ struct NodeContext {
       run_and_post_result(job, std::move(on_done), std::move(on_error));
     });
   }
+
   /// Runs `job` on the calling thread, and posts `on_done(result)` to the network thread. If `job`
   /// throws, it posts fail() and `on_error` instead. A job that a leaving node waits for needs an
   /// `on_error` that ends the wait. Any thread may call this.

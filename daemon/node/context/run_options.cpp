@@ -12,6 +12,7 @@ sgd::RunOptions make_run_options(const NodeOptions& options) {
   run.rate_limit = options.rate.value_or(0);
   run.join_timeout = options.join_timeout.value_or(sgd::kDefaultJoinTimeout);
   run.keeps_serving = options.on_finish == OnFinish::kServe;
+
   // A service, or a node without rows, may be started long before its first job.
   run.waits_for_job =
       !options.join_timeout && !run.states_job() && (run.keeps_serving || !run.brings_rows());

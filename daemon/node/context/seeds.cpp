@@ -24,7 +24,8 @@ constexpr milliseconds kInitialRetryDelay{250};
 constexpr milliseconds kMaxRetryDelay{2000};
 constexpr milliseconds kRetryDelayWithPeers{10'000};
 constexpr std::size_t kMaxSeeds = 64;
-/// These lookups take about 10 s, enough for pods that start together to appear in DNS.
+/// The number of lookups that must find only this node before it starts a cluster alone. They take
+/// about 10 s, enough for pods that start together to appear in DNS.
 constexpr int kMinSelfLookups = 8;
 /// Exceeds the time after which the system resolver gives up on unresponsive name servers.
 constexpr std::chrono::minutes kSeedLookupTimeout{5};
@@ -35,9 +36,11 @@ std::expected<std::vector<HostPort>, std::string> read_saved_members(
   const auto path = state / "peers";
   std::error_code error;
   if (state.empty() || (!exists(path, error) && !error)) return {};
+
   const std::string prefix = fmt::format("--state {}: {}", state.string(), path.string());
   const auto content = read_file(path);
   if (!content) return std::unexpected(prefix + " cannot be read");
+
   std::vector<HostPort> members;
   std::string_view text = *content;
   for (std::size_t number = 1; !text.empty(); ++number) {
@@ -52,9 +55,11 @@ std::expected<std::vector<HostPort>, std::string> read_saved_members(
   return members;
 }
 
+/// Returns true unless `address` belongs to an interface of this machine.
 bool is_on_other_machine(const IpAddress& address) {
   const IpAddress plain = to_address(to_endpoint(address, 0));  // Not v4-mapped.
   if (plain.is_loopback() || plain.is_unspecified()) return false;
+
   // The route to a local address starts at that address, or on the loopback interface.
   const std::optional<IpAddress> source = local_address_toward(plain, plain.is_v6());
   return !source || (*source != plain && !source->is_loopback());
@@ -68,9 +73,12 @@ std::optional<HostPort> fetch_gossip_address(const Endpoint& server) {
                                        {.connect_timeout = milliseconds(1000),
                                         .request_timeout = milliseconds(2000),
                                         .max_response_bytes = 1U << 20U});
+
   auto gossip = http::parse_destination(
       http::to_display(http::get_member(http::get_member(status, "node"), "gossip")));
   if (!gossip || !gossip->is_address()) return std::nullopt;
+
+  // A loopback address in the response of another machine means that machine.
   if (gossip->is_loopback() && !http_address.is_loopback()) gossip->host = http_address.host;
   return *gossip;
 }
@@ -80,8 +88,13 @@ std::optional<HostPort> fetch_gossip_address(const Endpoint& server) {
 void SeedJoiner::start() {
   transport_.set_broken_request_handler([this](const Endpoint& to) { ask_for_gossip_address(to); });
   for (const HostPort& address : context_.options.join) contact(address);
+
+  // Also contact the members that an earlier process has saved in --state.
   const auto saved = read_saved_members(context_.options.state);
-  if (!saved) return context_.log.warning("peers_forgotten", {{"reason", saved.error()}});
+  if (!saved) {
+    context_.log.warning("peers_forgotten", {{"reason", saved.error()}});
+    return;
+  }
   for (const HostPort& address : *saved) add(address);
   if (saved->empty()) return;
   context_.log.event(LogLevel::kEvaluations, "peers_remembered",
@@ -99,17 +112,23 @@ bool SeedJoiner::add(const HostPort& address) {
 }
 
 void SeedJoiner::contact(const HostPort& address) {
+  // The first seed starts the retries.
   if (seeds_.empty()) schedule_retry(kInitialRetryDelay);
+
   const auto known = std::ranges::find(seeds_, address, &Seed::address);
   const auto index = static_cast<std::size_t>(known - seeds_.begin());
   if (known == seeds_.end()) seeds_.push_back({address});
-  if (std::exchange(seeds_[index].is_resolving, true)) return;
+
+  if (seeds_[index].is_resolving) return;
+  seeds_[index].is_resolving = true;
   boost::asio::co_spawn(context_.io, http::resolve(address, kSeedLookupTimeout),
                         [this, index](const std::exception_ptr&, const http::ResolveResult& found) {
                           on_resolved(seeds_[index], found);
                         });
 }
 
+// Contacts the seeds again and again. While the node is alone, `delay` doubles with each retry.
+// Once the node has peers, only host names are retried, at a fixed interval.
 void SeedJoiner::schedule_retry(milliseconds delay) {
   const bool had_peers = !context_.is_alone();
   context_.schedule(had_peers ? kRetryDelayWithPeers : delay, [this, had_peers, delay] {
@@ -120,9 +139,12 @@ void SeedJoiner::schedule_retry(milliseconds delay) {
   });
 }
 
+// Records the result of a lookup of `seed`, and joins the nodes at the addresses that were `found`.
 void SeedJoiner::on_resolved(Seed& seed, const http::ResolveResult& found) {
   seed.is_resolving = false;
   error_ = found ? "" : found.error();
+
+  // Track whether the seed leads only to this node, for is_first_node().
   const auto is_local = [this](const auto& endpoint) {
     return to_endpoint(endpoint) == context_.members().self().profile.gossip;
   };
@@ -131,13 +153,15 @@ void SeedJoiner::on_resolved(Seed& seed, const http::ResolveResult& found) {
   seed.self_resolutions = is_self ? seed.self_resolutions + 1 : 0;
   seed.may_resolve_to_others = found && !is_self;
   if (!found) return;
+
   const NodeOptions& options = context_.options;
-  const bool is_confined = options.key_file.empty() && !options.insecure && !options.advertise;
+  const bool listens_only_locally =
+      options.key_file.empty() && !options.insecure && !options.advertise;
   seed.endpoints.clear();
   for (const auto& endpoint : *found) {
     seed.endpoints.push_back(to_endpoint(endpoint));
-    if (is_confined && is_on_other_machine(endpoint.address())) {
-      // Even if the seed accepted this node, it could never reach it.
+    if (listens_only_locally && is_on_other_machine(endpoint.address())) {
+      // Even if the seed accepted this node, it could never connect to this node.
       error_ =
           "it is on another machine, and this node has no key; give all nodes the same --key-file "
           "(see hogwild keygen -h), or --insecure if you trust the network";
@@ -153,10 +177,12 @@ bool SeedJoiner::is_from_join(const HostPort& address) const {
 
 void SeedJoiner::ask_for_gossip_address(const Endpoint& server) {
   if (is_asking_ || !context_.is_alone() || context_.run().spec() != nullptr) return;
-  is_asking_ = std::ranges::any_of(seeds_, [&](const Seed& seed) {
+  const bool is_join_target = std::ranges::any_of(seeds_, [&](const Seed& seed) {
     return is_from_join(seed.address) && std::ranges::count(seed.endpoints, server) > 0;
   });
-  if (!is_asking_) return;
+  if (!is_join_target) return;
+
+  is_asking_ = true;
   context_.run_on(
       context_.background, [server] { return fetch_gossip_address(server); },
       [this](const std::optional<HostPort>& gossip) {
@@ -173,25 +199,31 @@ bool SeedJoiner::is_local_name(const HostPort& address) const {
 
 bool SeedJoiner::is_first_node() const {
   if (seeds_.empty()) return false;
+  if (seeds_.front().self_resolutions >= kMinSelfLookups) return true;
+
+  // A seed that is this node's own address or host name counts after a single lookup.
   const auto is_this_node = [this](const Seed& seed) {
     return seed.self_resolutions > 0 && (seed.address.is_address() || is_local_name(seed.address));
   };
-  return seeds_.front().self_resolutions >= kMinSelfLookups ||
-         (std::ranges::any_of(seeds_, is_this_node) &&
-          std::ranges::none_of(seeds_, &Seed::may_resolve_to_others));
+  return std::ranges::any_of(seeds_, is_this_node) &&
+         std::ranges::none_of(seeds_, &Seed::may_resolve_to_others);
 }
 
 // Dead members are saved too, because they may only be unreachable. Members that left are not.
 void SeedJoiner::save_members() {
   if (context_.options.state.empty() || context_.is_closed) return;
+
+  // Only one write runs at a time. A change during that write causes another write afterwards.
   should_save_again_ = is_saving_;
   if (is_saving_) return;
+
   std::string lines;
   for (const membership::Member& member : context_.members().all()) {
     if (member.is_self || member.state == membership::MemberState::kLeft) continue;
     lines += to_host_port(member.profile.gossip).text() + ' ' + member.profile.name + '\n';
   }
   if (lines.empty()) return;  // Keep the last known members rather than an empty list.
+
   is_saving_ = true;
   context_.run_on(
       context_.background,

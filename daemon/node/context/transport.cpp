@@ -16,7 +16,8 @@ namespace ip = asio::ip;
 
 /// Holds about 2,900 datagrams, which is what 32 nodes send while this node is busy for a turn.
 constexpr int kReceiveBufferBytes = 8 << 20;
-/// Logging a line takes 10 µs, and all_logs.txt must not slow down twenty nodes on one machine.
+/// The minimum time between log lines with traffic totals. Logging a line takes 10 µs, and
+/// all_logs.txt must not slow down twenty nodes on one machine.
 constexpr std::chrono::milliseconds kTrafficTotalsInterval{20};
 
 }  // namespace
@@ -25,30 +26,40 @@ constexpr std::chrono::milliseconds kTrafficTotalsInterval{20};
 // another port is tried.
 void Transport::open() {
   HostPort& address = context_.options.gossip;
-  const ip::address bind = resolve(address, "gossip");
-  const std::optional<double> tcp_rate = context_.options.bandwidth_bits_per_second.transform(
-      [](std::uint64_t bits) { return static_cast<double>(bits) / 8; });
-  for (int attempts_left = address.port == 0 ? kMaxPortAttempts : 1; attempts_left > 0;
-       --attempts_left) {
+  const ip::address host = resolve(address, "gossip");
+  const int max_attempts = address.port == 0 ? kMaxPortAttempts : 1;
+  for (int attempt = 1; attempt <= max_attempts; ++attempt) {
     try {
-      // Only the TCP port keeps another node off the shared UDP port, so it is held for longer.
-      data_socket_.reset();
-      gossip_socket_.reset();
-      tcp_.emplace(context_.io, ip::tcp::endpoint(bind, address.port), tcp_rate);
-      const ip::udp::endpoint udp(bind, tcp_->port());
-      gossip_socket_.emplace(context_.io, udp, kReceiveBufferBytes / 8);
-      data_socket_.emplace(context_.io, udp, kReceiveBufferBytes);
+      bind_sockets(host, address.port);
       break;
     } catch (const boost::system::system_error& error) {
-      if (attempts_left > 1) continue;
+      if (attempt < max_attempts) continue;
       const auto text = fmt::format("--gossip {}: cannot listen there: {}", address.text(),
                                     error.code().message());
       if (error.code() == asio::error::address_in_use) throw PortInUse("gossip", text);
       throw std::runtime_error(text);
     }
   }
+
   address.port = tcp_->port();
   find_advertised_address();
+}
+
+// Binds the TCP socket to `port`, and both UDP sockets to the port that TCP has got.
+void Transport::bind_sockets(const ip::address& host, std::uint16_t port) {
+  // The UDP port is shared, so only the TCP socket keeps other nodes away from it. The UDP sockets
+  // of an earlier attempt must therefore be closed before its TCP socket is.
+  data_socket_.reset();
+  gossip_socket_.reset();
+
+  const std::optional<double> max_bytes_per_second =
+      context_.options.bandwidth_bits_per_second.transform(
+          [](std::uint64_t bits) { return static_cast<double>(bits) / 8; });
+  tcp_.emplace(context_.io, ip::tcp::endpoint(host, port), max_bytes_per_second);
+
+  const ip::udp::endpoint udp(host, tcp_->port());
+  gossip_socket_.emplace(context_.io, udp, kReceiveBufferBytes / 8);
+  data_socket_.emplace(context_.io, udp, kReceiveBufferBytes);
 }
 
 // A node that is bound to all interfaces advertises the interface that routes to a seed. Seeds that
@@ -58,14 +69,17 @@ void Transport::find_advertised_address() {
   const bool is_v6 = gossip_socket_->is_v6();
   if (const auto& advertised = options.advertise) {
     const std::uint16_t port = advertised->port == 0 ? options.gossip.port : advertised->port;
-    address_ = to_endpoint(resolve(*advertised, "advertise", !is_v6), port);
+    address_ = to_endpoint(resolve(*advertised, "advertise", /*prefers_v4=*/!is_v6), port);
     return;
   }
+
   IpAddress local = resolve(options.gossip, "gossip");
   for (const HostPort& seed : options.join) {
     if (!local.is_unspecified() || !seed.is_address()) continue;
     local = local_address_toward(ip::make_address(seed.host), is_v6).value_or(local);
   }
+
+  // Without a route, guess the address. join() corrects it once a seed has been resolved.
   is_address_guessed_ = local.is_unspecified();
   address_ =
       to_endpoint(is_address_guessed_ ? guess_local_address(is_v6) : local, options.gossip.port);
@@ -73,7 +87,8 @@ void Transport::find_advertised_address() {
 
 Bytes Transport::member_meta(const KeyRing& keys) const {
   MemberMeta meta{context_.options.http.text(), std::string(version())};
-  // Clients replace the wildcard by the gossip address.
+
+  // A host name that is too long becomes the wildcard, which clients replace by the gossip address.
   if (meta.http.size() > MemberMeta::kMaxHttpBytes) {
     meta.http = HostPort{"0.0.0.0", context_.options.http.port}.text();
   }
@@ -89,6 +104,8 @@ void Transport::start() {
                        {{"text", "this kernel cannot give probes a receive queue of their own"}});
   }
   context_.core->set_tracing(context_.log.is_enabled(LogLevel::kTraffic));
+
+  // Both UDP sockets pass their datagrams and errors to the core.
   const auto receive = [this](const Endpoint& from, std::span<const std::byte> bytes) {
     received_.add(1, bytes.size());
     context_.core->on_datagram(from, bytes, Clock::now());
@@ -100,16 +117,20 @@ void Transport::start() {
   FaultSpec data_fault = context_.options.fault;
   data_fault.seed ^= 0x9e3779b9U;  // Gives this socket its own random sequence.
   data_socket_->start(data_fault, receive, unreachable);
+
   tcp_->set_keys(context_.core->channel().keys());
   tcp_->start([this](const Endpoint& from, std::span<const std::byte> head, bool has_key) {
     return context_.core->on_tcp_request(from, head, has_key, Clock::now());
   });
+
   if (!context_.options.key_file.empty()) watch_key_file();
 }
 
 void Transport::join(const Endpoint& seed, bool may_adopt_name) {
   if (context_.is_leaving) return;
   const Instant now = Clock::now();
+
+  // If the advertised address was only a guess, replace it by the address that routes to the seed.
   const auto local = is_address_guessed_
                          ? local_address_toward(to_address(seed), gossip_socket_->is_v6())
                          : std::nullopt;
@@ -119,19 +140,30 @@ void Transport::join(const Endpoint& seed, bool may_adopt_name) {
     self.gossip = to_endpoint(*local, address_.port);
     context_.core->call_swim(now, &membership::Swim::set_profile, self);
   }
-  may_adopt_name ? context_.core->join_and_adopt_name(seed, now) : context_.core->join(seed, now);
+
+  if (may_adopt_name) {
+    context_.core->join_and_adopt_name(seed, now);
+  } else {
+    context_.core->join(seed, now);
+  }
 }
 
 void Transport::send(NodeOutbox& outbox) {
   for (const MessageTrace& trace : outbox.traces) log_trace(trace);
+
+  // Each entry holds several datagrams of `segment_bytes` each, of which the last may be shorter.
   for (const OutgoingDatagrams& datagrams : outbox.datagrams) {
     const auto bytes = outbox.datagram_bytes(datagrams);
-    sent_.add((bytes.size() + datagrams.segment_bytes - 1) / datagrams.segment_bytes, bytes.size());
-    tcp_->count_other_traffic(bytes.size());
-    (datagrams.is_data ? data_socket_ : gossip_socket_)
-        ->send(datagrams.to, bytes, datagrams.segment_bytes);
+    const std::size_t count =
+        (bytes.size() + datagrams.segment_bytes - 1) / datagrams.segment_bytes;
+    sent_.add(count, bytes.size());
+    tcp_->count_other_traffic(bytes.size());  // UDP and TCP share the limit of --bandwidth.
+    UdpSocket& socket = datagrams.is_data ? *data_socket_ : *gossip_socket_;
+    socket.send(datagrams.to, bytes, datagrams.segment_bytes);
   }
+
   for (OutgoingRequest& request : outbox.tcp_requests) {
+    // Membership requests, which have no stream, are watched for a port with another protocol.
     const bool is_watched = on_broken_request_ && request.message.rpc_stream.expired();
     const auto on_response = [this, is_watched, token = request.token, to = request.to](auto head) {
       if (is_watched && !head && head.error() == membership::TcpFailure::kClosed) {
@@ -156,6 +188,7 @@ void Transport::log_trace(const MessageTrace& trace) {
 void Transport::log_traffic(Instant now) {
   const bool is_tracing = context_.log.is_enabled(LogLevel::kTraffic);
   context_.core->set_tracing(is_tracing);
+
   if (now < next_traffic_log_at_) return;
   for (const auto& [event, totals] : {std::pair("received", &received_), {"sent", &sent_}}) {
     const auto [datagrams, bytes] = std::exchange(*totals, {});
@@ -169,7 +202,8 @@ void Transport::log_traffic(Instant now) {
 void Transport::watch_key_file() {
   std::error_code error;
   const auto time = last_write_time(context_.options.key_file, error);
-  if (key_file_mtime_ == std::filesystem::file_time_type()) key_file_mtime_ = time;
+  const bool is_first_poll = key_file_mtime_ == std::filesystem::file_time_type();
+  if (is_first_poll) key_file_mtime_ = time;
   if (!error && time != key_file_mtime_) reload_keys();
   context_.schedule(std::chrono::seconds(5), [this] { watch_key_file(); });
 }
@@ -179,16 +213,23 @@ void Transport::reload_keys() {
   if (file.empty()) return;
   std::error_code error;
   key_file_mtime_ = last_write_time(file, error);
+
   // Reading a pipe could block the network thread.
   const auto keys = is_fifo(file, error)
                         ? std::unexpected("--key-file is a pipe, which can only be read at startup")
                         : read_key_file(file);
-  if (!keys) return context_.log.warning("keys_kept", {{"reason", keys.error()}});
+  if (!keys) {
+    context_.log.warning("keys_kept", {{"reason", keys.error()}});
+    return;
+  }
+
   context_.log.event(
       LogLevel::kMinimal, "keys_loaded",
       {{"seals_with", format_key_id(keys->front().id)}, {"accepts", format_key_ids(*keys, ",")}});
   tcp_->set_keys(*keys);
   context_.core->set_keys(*keys);
+
+  // Tell the other members which keys this node now has.
   membership::Profile self = context_.members().self().profile;
   self.meta = member_meta(*keys);
   if (!context_.is_leaving) {

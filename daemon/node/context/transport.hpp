@@ -27,7 +27,9 @@ struct PortInUse : std::runtime_error {
 ///
 /// All traffic uses the --gossip port, so a firewall needs one rule for TCP and one for UDP. Two
 /// UDP sockets share the port, so that a flood of deltas fills other buffers than those of the
-/// probes. Thread safety: network thread only.
+/// probes.
+///
+/// Thread safety: network thread only.
 class Transport {
  public:
   explicit Transport(NodeContext& context) : context_(context) {}
@@ -80,6 +82,8 @@ class Transport {
       bytes += size;
     }
   };
+
+  void bind_sockets(const boost::asio::ip::address& host, std::uint16_t port);
   void log_trace(const MessageTrace& trace);
   void find_advertised_address();
   void watch_key_file();

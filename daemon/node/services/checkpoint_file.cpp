@@ -56,9 +56,40 @@ std::expected<std::size_t, std::string> write_checkpoint(const std::filesystem::
   return header.size() + content.size();
 }
 
+namespace {
+
+/// Verifies and splits `text`, the content of the checkpoint file at `path`.
+sgd::Result<std::optional<CheckpointFile>> parse_checkpoint_file(
+    const std::string& text, const std::filesystem::path& path) {
+  const auto corrupt = [&](std::string_view what) {
+    return sgd::file_error(
+        path.string(),
+        fmt::format("{}; remove it to start a new run, or to join a running one", what));
+  };
+
+  if (text.starts_with(kMagicPrefix) && !text.starts_with(kMagic)) {
+    return corrupt("the checkpoint was written by another version of this program");
+  }
+  if (!text.starts_with(kMagic)) return corrupt("not a checkpoint, or its header is damaged");
+  if (text.size() < kHeaderBytes) return corrupt("the checkpoint is truncated");
+
+  sgd::ByteReader reader(std::as_bytes(std::span(text)).subspan(kMagic.size()));
+  const std::uint64_t checksum = reader.fixed<std::uint64_t>();
+  const std::uint64_t name_bytes = reader.fixed<std::uint64_t>();
+  const auto cluster = reader.raw<std::string>(name_bytes);
+  auto content = reader.raw<sgd::Bytes>(reader.remaining());
+  if (!reader.ok() || checksum != compute_checksum(cluster, content)) {
+    return corrupt(fmt::format("damaged: its {} bytes do not match its checksum", text.size()));
+  }
+  return CheckpointFile{cluster, std::move(content)};
+}
+
+}  // namespace
+
 sgd::Result<std::optional<CheckpointFile>> read_checkpoint(const std::filesystem::path& path) {
   std::error_code error;
   if (!std::filesystem::exists(path, error) && !error) return std::nullopt;
+
   sgd::InputFile file(path.string());
   std::string text;
   for (auto bytes = file.peek(1); !bytes.empty(); bytes = file.peek(1)) {
@@ -66,24 +97,8 @@ sgd::Result<std::optional<CheckpointFile>> read_checkpoint(const std::filesystem
     file.consume(bytes.size());
   }
   if (!file.status()) return std::unexpected(file.status().error());
-  const auto corrupt = [&](std::string_view what) {
-    return sgd::file_error(
-        path.string(),
-        fmt::format("{}; remove it to start a new run, or to join a running one", what));
-  };
-  if (text.starts_with(kMagicPrefix) && !text.starts_with(kMagic)) {
-    return corrupt("the checkpoint was written by another version of this program");
-  }
-  if (!text.starts_with(kMagic)) return corrupt("not a checkpoint, or its header is damaged");
-  if (text.size() < kHeaderBytes) return corrupt("the checkpoint is truncated");
-  sgd::ByteReader reader(std::as_bytes(std::span(text)).subspan(kMagic.size()));
-  const std::uint64_t checksum = reader.fixed<std::uint64_t>();
-  const auto cluster = reader.raw<std::string>(reader.fixed<std::uint64_t>());
-  auto content = reader.raw<sgd::Bytes>(reader.remaining());
-  if (!reader.ok() || checksum != compute_checksum(cluster, content)) {
-    return corrupt(fmt::format("damaged: its {} bytes do not match its checksum", text.size()));
-  }
-  return CheckpointFile{cluster, std::move(content)};
+
+  return parse_checkpoint_file(text, path);
 }
 
 }  // namespace hogwild::daemon

@@ -15,7 +15,8 @@ constexpr std::chrono::minutes kFailureLogInterval{1};
 }  // namespace
 
 void CheckpointPace::add_write(double seconds) {
-  previous_seconds_ = std::exchange(last_seconds_, seconds);
+  previous_seconds_ = last_seconds_;
+  last_seconds_ = seconds;
 }
 
 Duration CheckpointPace::stretch(Duration interval) const {
@@ -44,19 +45,24 @@ bool Checkpointer::save() {
   const bool is_enabled =
       !context_.options.state.empty() && run.replica() != nullptr && !context_.has_failed;
   if (!is_enabled || is_saving_) return false;
+
   const StateKey key(milestone(), run.replica()->digest(), run.joined()->finish().saved_pass());
   if (key == saved_) return false;
+
+  // The state is copied in slices, so that the network thread stays responsive.
   is_saving_ = true;
   context_.repeat_until_done([this] { return context_.run().try_copy_checkpoint(Clock::now()); },
                              [this](sgd::SharedSnapshot snapshot) { write(std::move(snapshot)); });
   return true;
 }
 
+// Encodes and writes `snapshot` on the disk thread, and measures how long that takes.
 void Checkpointer::write(sgd::SharedSnapshot snapshot) {
   attempted_ = milestone();
   const std::uint64_t updates = snapshot.sums->updates();
   const std::uint64_t pass = context_.run().joined()->finish().saved_pass();
   const StateKey key(attempted_, snapshot.state.replica.digest, pass);
+
   context_.run_on(
       context_.disk_thread,
       [snapshot = std::move(snapshot), path = checkpoint_path(context_.options.state),
@@ -67,19 +73,30 @@ void Checkpointer::write(sgd::SharedSnapshot snapshot) {
       },
       [this, key, updates](const auto& result) {
         const auto& [bytes, seconds] = result;
-        is_saving_ = false;
-        counters_.write_seconds = seconds;
-        pace_.add_write(seconds);
-        if (!bytes) return on_write_failed(bytes.error());
-        saved_ = key;
-        ++counters_.written_total;
-        counters_.updates = updates;
-        counters_.bytes = *bytes;
-        written_at_ = Clock::now();
-        context_.log.event(LogLevel::kTraffic, "checkpoint_written",
-                           {{"updates", updates}, {"bytes", *bytes}, {"seconds", seconds}});
+        on_write_ended(key, updates, bytes, seconds);
       },
       /*on_error=*/[this] { is_saving_ = false; });
+}
+
+// Records the outcome of writing the state `key`. `bytes` is the size of the file, or the error.
+void Checkpointer::on_write_ended(const StateKey& key, std::uint64_t updates,
+                                  const std::expected<std::size_t, std::string>& bytes,
+                                  double seconds) {
+  is_saving_ = false;
+  counters_.write_seconds = seconds;
+  pace_.add_write(seconds);
+  if (!bytes) {
+    on_write_failed(bytes.error());
+    return;
+  }
+
+  saved_ = key;
+  ++counters_.written_total;
+  counters_.updates = updates;
+  counters_.bytes = *bytes;
+  written_at_ = Clock::now();
+  context_.log.event(LogLevel::kTraffic, "checkpoint_written",
+                     {{"updates", updates}, {"bytes", *bytes}, {"seconds", seconds}});
 }
 
 // A failed write is not fatal. It only means that a restart of all nodes would lose more work.
@@ -87,6 +104,7 @@ void Checkpointer::on_write_failed(const std::string& reason) {
   ++counters_.failed_total;
   const Instant now = Clock::now();
   if (reason == logged_reason_ && now - logged_at_ < kFailureLogInterval) return;
+
   logged_reason_ = reason;
   logged_at_ = now;
   context_.log.warning("checkpoint_failed",
@@ -102,7 +120,9 @@ std::optional<http::CheckpointInfo> Checkpointer::info() const {
 
 bool Checkpointer::flush_before_exit() {
   if (is_saving_) return true;
-  return !std::exchange(has_started_final_save_, true) && save();
+  if (has_started_final_save_) return false;
+  has_started_final_save_ = true;
+  return save();
 }
 
 }  // namespace hogwild::daemon

@@ -45,7 +45,7 @@ class Checkpointer {
   [[nodiscard]] std::optional<http::CheckpointInfo> info() const;
 
  private:
-  /// The facts about a run that must not wait for the next interval.
+  /// The run and its phase. A change of either is saved at once, instead of at the next interval.
   using Milestone = std::pair<sgd::RunId, sgd::Phase>;
   /// Identifies a state by its milestone, its digest and its last exact pass.
   using StateKey = std::tuple<Milestone, std::uint64_t, std::uint64_t>;
@@ -55,6 +55,8 @@ class Checkpointer {
   /// unchanged.
   bool save();
   void write(sgd::SharedSnapshot snapshot);
+  void on_write_ended(const StateKey& key, std::uint64_t updates,
+                      const std::expected<std::size_t, std::string>& bytes, double seconds);
   void on_write_failed(const std::string& reason);
 
   NodeContext& context_;

@@ -23,6 +23,7 @@ using std::chrono::seconds;
 
 /// The interval between log lines about a slow load.
 constexpr seconds kProgressLogInterval{3};
+/// The number of invalid downloads after which the node gives up.
 constexpr std::uint32_t kMaxBadDownloads = 5;
 constexpr std::array kSplits = {sgd::DataSplit::kTrain, sgd::DataSplit::kTest};
 
@@ -30,12 +31,25 @@ std::string_view split_name(sgd::DataSplit split) {
   return split == sgd::DataSplit::kTrain ? "train" : "test";
 }
 
+/// Returns a response body that reads `image` piece by piece, so the file is never built in memory.
+sgd::Body make_row_file_body(std::shared_ptr<const sgd::RowFileImage> image) {
+  return sgd::Body([image, buffer = sgd::Bytes()](std::uint64_t offset) mutable {
+    constexpr std::uint64_t kMaxReadBytes = 1U << 20U;
+    offset = std::min(offset, image->file_bytes());
+    buffer.resize(std::min(kMaxReadBytes, image->file_bytes() - offset));
+    image->read(offset, buffer);
+    return std::span<const std::byte>(buffer);
+  });
+}
+
 }  // namespace
 
 void DataLoader::load(const sgd::JobOptions& job) {
   assert(!is_loading());
   data_.reset();
-  // With training data, this looks at their files, which the network thread must not do.
+
+  // Creating the RowLoader inspects the training files, if there are any. That may block, so it is
+  // wrapped in a function that the loader thread can run.
   auto create_loader = [this, job, own = context_.options.learn, inputs = inputs_,
                         files = context_.options.optional_files(),
                         handlers = read_monitor_.make_handlers()]() mutable -> DataResult<void> {
@@ -45,11 +59,18 @@ void DataLoader::load(const sgd::JobOptions& job) {
                   LoadContext{.progress = &progress_, .handlers = handlers, .files = files});
     return {};
   };
+
+  // Without training files, there is nothing to load yet. Any test data are loaded later, once the
+  // run's recipe is known.
   if (context_.options.learn.train.empty() || context_.options.mode == NodeMode::kIdle) {
-    if (const auto created = create_loader(); !created) return reject_data(created.error());
-    // Test data without training data are loaded later, once the run's recipe is known.
-    return context_.call_run(&sgd::Run::on_data_loaded, sgd::LocalData{});
+    if (const auto created = create_loader()) {
+      context_.call_run(&sgd::Run::on_data_loaded, sgd::LocalData{});
+    } else {
+      reject_data(created.error());
+    }
+    return;
   }
+
   steps_.emplace_back([this, create_loader]() mutable -> DataResult<void> {
     if (auto created = create_loader(); !created) return created;
     if (const auto opened = rows_->open(); !opened) return std::unexpected(opened.error());
@@ -63,10 +84,13 @@ void DataLoader::start_loading(LoadStep step) {
   run_next_step();
 }
 
+// Starts the oldest queued step on the loader thread, unless a step is running. When the step ends,
+// the network thread receives the data, and starts the next step.
 void DataLoader::run_next_step() {
   if (is_loading() || steps_.empty()) return;
   loading_since_ = Clock::now();
   log_progress(*loading_since_);
+
   load_thread_ = std::jthread([this, step = std::move(steps_.front())] {
     const auto load = [&]() -> DataResult<TrainingData> {
       if (const auto done = step(); !done) return std::unexpected(done.error());
@@ -101,21 +125,24 @@ void DataLoader::reject_data(const DataFailure& failure) {
   context_.leave(failure.exit_code, redact_data_failure(failure));
 }
 
+// Tells the user how the data were interpreted, and what looks wrong about them.
 void DataLoader::log_notes(const TrainingData& data) {
-  // People see the warnings among the notes. This event lets a program tell them apart.
+  // The notes below include these warnings. This separate event lets a program recognize them.
   for (const SensitiveText& warning : data.warnings) {
     context_.log.log_sensitive(LogLevel::kMembership, "data_warning", "reason", warning);
   }
+
   for (const SensitiveText& note : data.notes) {
     if (!context_.options.log.is_watched) {
       context_.log.log_sensitive(LogLevel::kEvaluations, "raw_data", "note", note);
     } else if (context_.options.log.level > 0) {
       // On a terminal, the note overwrites the live status line.
-      if (terminal_width(STDOUT_FILENO)) redraw_line(stdout);  // Erase the live line.
+      if (terminal_width(STDOUT_FILENO)) redraw_line(stdout);
       print_prose(stdout, note.text);
       std::fflush(stdout);  // Another process prints the summary, which must come last.
     }
   }
+
   if (!data.feature_warning.text.empty()) {
     context_.log.log_sensitive(LogLevel::kMinimal, "features_badly_scaled", "reason",
                                data.feature_warning);
@@ -126,32 +153,44 @@ void DataLoader::log_notes(const TrainingData& data) {
   }
 }
 
+// Logs the size of the training rows in `data`, which took `load_s` seconds to load.
+void DataLoader::log_training_rows(const TrainingData& data, double load_s) {
+  const sgd::RunSpec* run = context_.run().spec();
+  const std::uint64_t fingerprint =
+      run != nullptr ? run->constants.train_fingerprint : data.description.summary->fingerprint;
+  const sgd::TrainingRows& rows = *data.train;
+  context_.log.event(LogLevel::kMembership, "data_loaded",
+                     {{"rows", rows.row_count()},
+                      {"nonzeros", rows.nonzero_count()},
+                      {"features", rows.feature_count()},
+                      {"fingerprint", sgd::hex(fingerprint)},
+                      {"seconds", load_s}});
+}
+
+// Receives the result of a loading step, and passes the description of the data on to the run.
 void DataLoader::on_loaded(DataResult<TrainingData> loaded) {
-  const double load_s = sgd::seconds_between(*std::exchange(loading_since_, {}), Clock::now());
+  const double load_s = sgd::seconds_between(*loading_since_, Clock::now());
+  loading_since_.reset();
   context_.reading_s += load_s;
   if (!loaded) {
     if (!retry_download(loaded.error())) reject_data(loaded.error());
     return;
   }
+
   // Data that are loaded after the node has joined a run must still be checked against that run.
   if (const sgd::RunSpec* run = context_.run().spec(); run != nullptr) {
     const auto valid = sgd::validate_test_data(loaded->description.test_fingerprint, *run);
-    if (!valid) return reject_data({kRefused, valid.error()});
+    if (!valid) {
+      reject_data({kRefused, valid.error()});
+      return;
+    }
   }
+
   context_.reading_s += loaded->reading_s;
   log_notes(*loaded);
-  if (loaded->train && !(data_ && data_->train)) {
-    const sgd::RunSpec* run = context_.run().spec();
-    const std::uint64_t fingerprint = run != nullptr ? run->constants.train_fingerprint
-                                                     : loaded->description.summary->fingerprint;
-    const sgd::TrainingRows& rows = *loaded->train;
-    context_.log.event(LogLevel::kMembership, "data_loaded",
-                       {{"rows", rows.row_count()},
-                        {"nonzeros", rows.nonzero_count()},
-                        {"features", rows.feature_count()},
-                        {"fingerprint", sgd::hex(fingerprint)},
-                        {"seconds", load_s}});
-  }
+  const bool had_training_rows = data_ && data_->train;
+  if (loaded->train && !had_training_rows) log_training_rows(*loaded, load_s);
+
   sgd::LocalData description = loaded->description;
   data_ = std::make_shared<const TrainingData>(std::move(*loaded));
   description.memory_bytes = available_memory_bytes();
@@ -160,9 +199,12 @@ void DataLoader::on_loaded(DataResult<TrainingData> loaded) {
 }
 
 void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& command) {
+  // A request is one round of the agreement on the recipe of a table.
   if (command.request) {
-    return start_loading([command](RowLoader& rows) { return rows.answer_round(command.request); });
+    start_loading([command](RowLoader& rows) { return rows.answer_round(command.request); });
+    return;
   }
+
   const std::vector<std::uint32_t>& segments = command.segments;
   context_.log.event(
       LogLevel::kMembership, "statistics_pass_started",
@@ -186,6 +228,7 @@ void DataLoader::encode_rows() {
                          {{"reason", "there are too few files to give all nodes equal shares"},
                           {"hint", "train on a row file, see hogwild data convert"}});
   }
+
   start_loading([spec](RowLoader& rows) { return rows.encode(*spec); });
 }
 
@@ -193,14 +236,16 @@ void DataLoader::encode_rows() {
 
 void DataLoader::obtain_rows() {
   const sgd::RunSpec& spec = *context_.run().spec();
-  if (context_.is_leaving || std::exchange(downloads_run_, spec.id) == spec.id) return;
+  if (context_.is_leaving || downloads_run_ == spec.id) return;
+  downloads_run_ = spec.id;
   downloads_ = {};
   downloads_began_at_ = Clock::now();
+
   if (!data_ || !data_->train) start_download(sgd::DataSplit::kTrain);
   if (context_.options.learn.test.empty() && spec.constants.test_fingerprint != 0) {
     start_download(sgd::DataSplit::kTest);
   }
-  load_downloads();
+  load_downloads();  // A complete file may already be in --state.
 }
 
 bool DataLoader::is_fetching() const {
@@ -208,21 +253,29 @@ bool DataLoader::is_fetching() const {
                        downloads_, [](const auto& split) { return split && split->path.empty(); });
 }
 
+// Starts or resumes the download of the run's training or test rows, unless --state has them.
 void DataLoader::start_download(sgd::DataSplit split) {
   const sgd::RunContext& run = *context_.run().joined();
   const std::uint64_t id = make_download_id(run.spec().constants, run.encoding_key(), split);
   SplitDownload& download = downloads_[static_cast<std::size_t>(split)].emplace(SplitDownload{});
+
+  // In --state, the file has a name, so that a restarted node can reuse it. Otherwise it has none.
   std::string name;
-  if (!context_.options.state.empty()) {  // A restarted node can reuse a file in --state.
+  if (!context_.options.state.empty()) {
     name = fmt::format("{}-{:016x}.hwd", split_name(split), id);
     if (std::filesystem::exists(context_.options.state / name)) {
       download.path = (context_.options.state / name).string();
       return;
     }
   }
+
   auto file = DownloadFile::open(
       context_.options.state.empty() ? context_.options.out : context_.options.state, name);
-  if (!file) return context_.fail(file.error());
+  if (!file) {
+    context_.fail(file.error());
+    return;
+  }
+
   context_.log.event(
       LogLevel::kMembership, "fetching_data",
       {{"part", split_name(split)}, {"id", sgd::hex(id)}, {"have_bytes", (*file)->stored_bytes}});
@@ -234,34 +287,46 @@ void DataLoader::store_chunk(sgd::FetchedRows chunk) {
   const sgd::DataSplit split = chunk.split;
   const auto& download = downloads_[static_cast<std::size_t>(split)];
   if (!download || !download->file) return;
+
   const bool is_last = chunk.is_last;
   context_.run_on(
       context_.disk_thread,
       [file = download->file, chunk = std::move(chunk)] { return file->store(chunk); },
       [this, split, is_last, file = download->file](const auto& stored) {
-        auto& current = downloads_[static_cast<std::size_t>(split)];
+        const auto& current = downloads_[static_cast<std::size_t>(split)];
         if (!current || current->file != file) return;  // The download was restarted.
-        if (!stored) return context_.fail(stored.error());
+        if (!stored) {
+          context_.fail(stored.error());
+          return;
+        }
         context_.run().on_chunk_stored(split, Clock::now());
-        if (!is_last) return;
-        context_.log.event(LogLevel::kMembership, "data_fetched",
-                           {{"part", split_name(split)}, {"bytes", file->stored_bytes}});
-        current->path = file->path();
-        load_downloads();
+        if (is_last) complete_download(split);
       });
 }
 
-// Training does not wait for the test rows, whose only donor may be gone.
+void DataLoader::complete_download(sgd::DataSplit split) {
+  SplitDownload& download = *downloads_[static_cast<std::size_t>(split)];
+  context_.log.event(LogLevel::kMembership, "data_fetched",
+                     {{"part", split_name(split)}, {"bytes", download.file->stored_bytes}});
+  download.path = download.file->path();
+  load_downloads();
+}
+
+// Loads the complete downloads that are not loaded yet. The test rows wait for the training rows.
+// The training rows do not wait for the test rows, whose only donor may be gone.
 void DataLoader::load_downloads() {
   std::vector<std::pair<sgd::DataSplit, std::string>> files;
   for (const sgd::DataSplit split : kSplits) {
     auto& download = downloads_[static_cast<std::size_t>(split)];
     if (!download) continue;
     if (download->path.empty()) break;  // This split is still incomplete.
-    if (!std::exchange(download->is_loaded, true)) files.emplace_back(split, download->path);
+    if (!download->is_loaded) files.emplace_back(split, download->path);
+    download->is_loaded = true;
   }
   if (files.empty()) return;
   if (!data_) context_.reading_s += sgd::seconds_between(downloads_began_at_, Clock::now());
+
+  // A path may refer to a file descriptor, so `open_files` keeps the files open during the step.
   start_loading([files, open_files = downloads_,
                  spec = context_.run().joined()->shared_spec()](RowLoader& rows) {
     DataResult<void> done = rows.encode(*spec);
@@ -278,8 +343,11 @@ bool DataLoader::retry_download(const DataFailure& failure) {
     return download && failure.cause && failure.cause->file == download->path;
   });
   if (invalid == downloads_.end()) return false;
-  if ((*invalid)->file) {
-    if (++bad_downloads_ == kMaxBadDownloads) return false;
+
+  const bool is_from_peer = (*invalid)->file != nullptr;
+  if (is_from_peer) {
+    ++bad_downloads_;
+    if (bad_downloads_ == kMaxBadDownloads) return false;
     context_.log.warning(
         "fetched_data_unusable",
         {{"hint", "the data are downloaded again, from another node if possible"}});
@@ -289,6 +357,8 @@ bool DataLoader::retry_download(const DataFailure& failure) {
   } else {
     context_.log.warning("stored_data_unusable", {{"directory", context_.options.state.string()}});
   }
+
+  // Delete the stored files of both splits, and start over.
   for (const sgd::DataSplit split : kSplits) {
     const auto& download = downloads_[static_cast<std::size_t>(split)];
     std::error_code ignored;
@@ -304,6 +374,8 @@ bool DataLoader::retry_download(const DataFailure& failure) {
 std::shared_ptr<const sgd::FeatureIndex> DataLoader::feature_order() const {
   assert(context_.run().joined());
   if (!context_.run().joined()->has_encoded_rows()) return nullptr;
+
+  // The pointer to the index shares the ownership of the whole encoding.
   return {data_->encoding, &data_->encoding->index};
 }
 
@@ -311,25 +383,28 @@ std::shared_ptr<const sgd::FeatureIndex> DataLoader::feature_order() const {
 void DataLoader::exchange_rows() {
   const sgd::RunContext* run = context_.run().joined();
   if (run == nullptr || !run->has_encoded_rows() || run->spec().settings.is_sharded) return;
+
   if (data_->train && !run->spec().is_read_in_parts()) offer(sgd::DataSplit::kTrain, *data_->train);
-  if (run->spec().constants.test_fingerprint == 0) return;
-  if (data_->test) return offer(sgd::DataSplit::kTest, *data_->test);
-  if (data_->train && !run->final_record()) obtain_rows();
+
+  const bool has_shared_test_rows = run->spec().constants.test_fingerprint != 0;
+  if (!has_shared_test_rows) return;
+  if (data_->test) {
+    offer(sgd::DataSplit::kTest, *data_->test);
+  } else if (data_->train && !run->final_record()) {
+    obtain_rows();
+  }
 }
 
+// Lets other members download `rows` as a row file. The offer is prepared on the protocol thread,
+// and dropped if the node has entered another run by then.
 void DataLoader::offer(sgd::DataSplit split, const sgd::TrainingRows& rows) {
   const auto spec = context_.run().joined()->shared_spec();
   const std::uint64_t id =
       make_download_id(spec->constants, context_.run().joined()->encoding_key(), split);
+
   const auto make_offer = [id, rows, spec] {
-    const auto image = std::make_shared<const sgd::RowFileImage>(rows, spec->constants.labels, id);
-    return sgd::Body([image, buffer = sgd::Bytes()](std::uint64_t offset) mutable {
-      constexpr std::uint64_t kMaxReadBytes = 1U << 20U;
-      offset = std::min(offset, image->file_bytes());
-      buffer.resize(std::min(kMaxReadBytes, image->file_bytes() - offset));
-      image->read(offset, buffer);
-      return std::span<const std::byte>(buffer);
-    });
+    return make_row_file_body(
+        std::make_shared<const sgd::RowFileImage>(rows, spec->constants.labels, id));
   };
   context_.run_on(context_.protocol_thread, make_offer, [this, split, spec](sgd::Body offered) {
     if (context_.run().spec()->id == spec->id) context_.run().offer_data(split, std::move(offered));

@@ -28,8 +28,9 @@ class DataLoader {
 
   /// Starts to watch for reads that hang.
   void start() { read_monitor_.poll(); }
-  /// Starts to load --train and --test, as a joiner by the options of its `job`, and notifies the
-  /// run when they are ready. If the data are invalid, the node leaves. REQUIRES: !is_loading().
+  /// Starts to load --train and --test, and notifies the run when they are ready. A joiner passes
+  /// the run's `job`, whose options say how to read them. If the data are invalid, the node leaves.
+  /// REQUIRES: !is_loading().
   void load(const sgd::JobOptions& job = {});
   /// Starts the statistics pass, which counts the rows and features of this node's share.
   void run_statistics_pass(const sgd::command::ComputeStatistics& command);
@@ -37,7 +38,8 @@ class DataLoader {
   void read(const std::vector<std::uint32_t>& segments);
   /// Starts to encode the local rows for the run.
   void encode_rows();
-  /// Starts to download the run's training and test rows, as far as this node names none.
+  /// Starts to download the run's training and test rows, unless this node has its own. Does
+  /// nothing if it was already called for this run.
   void obtain_rows();
   /// Lets other members download the run's rows from this node, if it has them, and obtains
   /// the test rows if it lacks only those.
@@ -69,12 +71,15 @@ class DataLoader {
   void log_progress(Instant start);
   void on_loaded(DataResult<TrainingData> loaded);
   void log_notes(const TrainingData& data);
+  void log_training_rows(const TrainingData& data, double load_s);
   void offer(sgd::DataSplit split, const sgd::TrainingRows& rows);
   /// Logs why the data cannot be used, and leaves the cluster with the exit code of `failure`.
   void reject_data(const DataFailure& failure);
   void start_download(sgd::DataSplit split);
+  void complete_download(sgd::DataSplit split);
   void load_downloads();
-  /// Discards invalid downloads and fetches them again. Returns false if `failure` is in none.
+  /// If `failure` is about a downloaded file, discards the downloads, fetches them again and
+  /// returns true. Returns false for other failures, and after too many invalid downloads.
   [[nodiscard]] bool retry_download(const DataFailure& failure);
 
   /// The download of the training set or of the test set.

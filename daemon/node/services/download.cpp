@@ -19,10 +19,12 @@ std::expected<std::shared_ptr<DownloadFile>, std::string> DownloadFile::open(
     if (file.is_open()) return download;
     return file_error(directory, "cannot create a file for the run's data");
   }
+
   download->final_path = directory / name;
   const std::string partial = download->final_path + ".partial";
   file.native_handle(::open(partial.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (!file.is_open()) return file_error(partial, "cannot open");
+
   boost::system::error_code error;
   download->stored_bytes = file.size(error);
   return download;
@@ -35,6 +37,7 @@ std::expected<void, std::string> DownloadFile::store(const sgd::FetchedRows& row
     if (!error) stored_bytes += file.write(chunk.data(), chunk.size(), error);
   }
   if (error) return file_error(path(), "cannot write the run's data");
+
   if (!rows.is_last || final_path.empty()) return {};
   const bool is_renamed = ::fsync(file.native_handle()) == 0 &&
                           std::rename((final_path + ".partial").c_str(), final_path.c_str()) == 0;

@@ -23,7 +23,9 @@ ReadHandlers ReadMonitor::make_handlers() {
     throw sgd::UnreadableRows();
   };
   handlers.has_given_up = [flag = has_given_up_] { return flag->load(); };
-  // The reserve is for copies of the model, and for parsing the next segments.
+
+  // If the disk is full, rows stay in memory as long as a third of the memory that is available now
+  // remains free. That reserve is for copies of the model, and for parsing the next segments.
   const std::uint64_t reserve = available_memory_bytes() / 3;
   handlers.on_disk_full = [this, &io, reserve](const std::string& reason, std::uint64_t bytes) {
     const bool is_kept = available_memory_bytes() > reserve + bytes;
@@ -36,18 +38,27 @@ ReadHandlers ReadMonitor::make_handlers() {
 void ReadMonitor::poll() {
   constexpr std::chrono::seconds kMinReportedStall{10};
   context_.schedule(std::chrono::seconds(1), [this] { poll(); });
-  // Nobody waits for a node that has always been alone, so it may wait for a slow pipe.
+
+  // A node that has always been alone keeps no other node waiting, so its reads have no time limit.
   is_member_ |= !context_.is_alone() || context_.run().joined() != nullptr;
   if (!is_member_) return;
+
+  // A leaving node does not wait for a file.
   const auto stall = stalls_.poll();
   if (context_.is_leaving && (stall || unreadable_file_)) *has_given_up_ = true;
-  // A node that has the result needs no rows any more.
-  if (!stall || stall->duration < kMinReportedStall ||
-      context_.run().phase() == sgd::Phase::kDone) {
-    return stalled_file_.reset();
+
+  // Ignore a short stall, and any stall after the run, when the rows are no longer needed.
+  const bool is_stalled = stall && stall->duration >= kMinReportedStall;
+  if (!is_stalled || context_.run().phase() == sgd::Phase::kDone) {
+    stalled_file_.reset();
+    return;
   }
+
+  // Warn once, and fail if the stall lasts.
   const sgd::DataError error = stall->to_error();
-  if (!std::exchange(stalled_file_, error.message())) {
+  const bool is_new_stall = !stalled_file_;
+  stalled_file_ = error.message();
+  if (is_new_stall) {
     context_.log.warning("file_unreadable",
                          {{"reason", *stalled_file_}, {"hint", "this node waits for a minute"}});
   }
@@ -55,18 +66,24 @@ void ReadMonitor::poll() {
 }
 
 void ReadMonitor::on_wait_started(const sgd::DataError& error) {
-  if (waiting_threads_++ > 0) return;
+  ++waiting_threads_;
+  if (waiting_threads_ > 1) return;  // The wait has been reported.
   unreadable_file_ = redact_data_error(error);
   context_.log.warning("file_unreadable",
                        {{"reason", *unreadable_file_}, {"hint", "this node retries for a minute"}});
 }
 
 void ReadMonitor::on_wait_ended() {
-  if (--waiting_threads_ == 0) unreadable_file_.reset();
+  --waiting_threads_;
+  if (waiting_threads_ == 0) unreadable_file_.reset();
 }
 
+// Warns once that the disk is full, and once more if the rows cannot be kept in memory either.
 void ReadMonitor::on_disk_full(const std::string& reason, bool is_kept) {
-  if (std::exchange(is_kept ? has_warned_of_disk_ : has_warned_of_memory_, true)) return;
+  bool& has_warned = is_kept ? has_warned_of_disk_ : has_warned_of_memory_;
+  if (has_warned) return;
+  has_warned = true;
+
   context_.log.warning(
       "tmpdir_full",
       {{"directory", temporary_directory().native()},

@@ -33,11 +33,14 @@ bool is_written_since(const std::filesystem::path& path, std::uint64_t unix_ms) 
   struct stat file {};
   if (::stat(path.c_str(), &file) != 0) return false;
   const auto to_ms = [](timespec time) { return time.tv_sec * 1000 + time.tv_nsec / 1'000'000; };
-  // A copy may keep the modification time of another clock, and chmod sets the change time.
+
+  // Either timestamp alone can be too late: a copied file may have its modification time from
+  // another machine's clock, and chmod updates the change time. So take the earlier one.
   const auto written = std::min(to_ms(file.st_mtim), to_ms(file.st_ctim));
   return std::cmp_greater(written, unix_ms) && written <= wall_now().time_since_epoch().count();
 }
 
+/// Warns that the existing file at `path` was not replaced, and says where the new model is.
 void warn_of_kept_file(const std::filesystem::path& path, const sgd::Outcome& outcome,
                        const std::filesystem::path& out, Logging& log) {
   const std::string reason = fmt::format(
@@ -48,6 +51,61 @@ void warn_of_kept_file(const std::filesystem::path& path, const sgd::Outcome& ou
               {{"file", path.native()}, {"outcome", outcome.name()}, {"reason", reason}});
 }
 
+/// Builds and writes the final model on the background thread. It has its own copy of all that it
+/// needs, because only the network thread may use the run.
+struct FinalModelJob {
+  sgd::ModelState state;
+  std::shared_ptr<const sgd::FeatureIndex> order;  ///< May be null.
+  std::shared_ptr<const sgd::RunSpec> spec;
+  std::shared_ptr<const sgd::UpdateRule> rule;
+  std::vector<sgd::HistoryPoint> history;
+  sgd::Outcome outcome;
+  sgd::EvaluationReport evaluation;
+  NodeOptions options;
+  /// The files that the result may replace, with their modification times.
+  std::map<std::filesystem::path, std::filesystem::file_time_type> earlier_files;
+  sgd::ArrayPool pass_vectors;
+  Logging& log;
+  const std::atomic<bool>& is_leaving;
+
+  /// Writes the model and the statistics. On a full disk, it retries until the node leaves.
+  SavedResult operator()() {
+    // Writing takes the most memory of the run, and its arrays may not fit into the gaps that the
+    // buffers of SGD and the passes have left. So return those buffers to the system first.
+    pass_vectors.release();
+    ::malloc_trim(0);
+    const sgd::LinearModel model =
+        sgd::to_linear_model(std::move(state), *spec, *rule, order.get(), options.learn.threads);
+
+    ResultWriter writer(
+        options, {.on_first_wait = [this](const std::string& reason) { warn_of_full_disk(reason); },
+                  .should_wait = [this] { return !is_leaving; }});
+    writer.write_model(
+        model, *spec, evaluation, outcome,
+        [this](const std::filesystem::path& path) { return is_newer_than_run(path); });
+    writer.write_statistics(make_history_rows(*spec, history));
+
+    for (const std::string& path : writer.result().kept_files) {
+      warn_of_kept_file(path, outcome, options.out, log);
+    }
+    return writer.result();
+  }
+
+  void warn_of_full_disk(const std::string& reason) const {
+    const std::string hint =
+        fmt::format("free some space; this node retries, and serves the model at {}/v1/model.bin",
+                    options.http_url());
+    log.warning("disk_full", {{"reason", reason}, {"hint", hint}});
+  }
+
+  /// Returns true if a file exists at `path`, and is not the one from before the run.
+  bool is_newer_than_run(const std::filesystem::path& path) {
+    std::error_code absent;
+    const auto modified_at = last_write_time(path, absent);
+    return !absent && modified_at != earlier_files[path];
+  }
+};
+
 }  // namespace
 
 NodeReport RunResults::build_short_report() const {
@@ -57,6 +115,7 @@ NodeReport RunResults::build_short_report() const {
   return report;
 }
 
+// Returns the full report: the short report, plus the history, the members and the upload.
 NodeReport RunResults::build_report() const {
   NodeReport report = build_short_report();
   report.node = {context_.options.name, is_failure(context_.exit_code) ? "failed" : "left"};
@@ -64,6 +123,7 @@ NodeReport RunResults::build_report() const {
   if (const sgd::RunSpec* spec = context_.run().spec()) {
     report.history = make_history_rows(*spec, context_.run().history());
   }
+
   for (const membership::Member& member : context_.members().all()) {
     ReportedNode node{membership::to_string(member.profile.id), member.profile.name,
                       std::string(membership::to_string(member.state)),
@@ -76,6 +136,7 @@ NodeReport RunResults::build_report() const {
   }
   report.members = member_changes_;
   report.timeline = timeline_.timeline();
+
   if (saved_.digest) report.links = upload_.links;
   if (is_uploader()) report.upload = {context_.options.upload, list_upload_errors(upload_)};
   return report;
@@ -93,20 +154,25 @@ std::expected<void, std::string> RunResults::lock_directory() {
 void RunResults::open() {
   if (out_) return;
   out_ = context_.options.out;
-  // The logs and reports of the process that trained say more than those of a restart.
+
+  // If this process only restarts a finished run, it keeps the logs and reports of the process that
+  // trained, which say more than its own.
   const sgd::Run& run = context_.run();
   keeps_records_ = is_result_old_ && has_report_of(*out_, sgd::hex(run.replica()->digest()),
                                                    sgd::hex(run.spec()->id));
   if (keeps_records_) return;
+
   context_.log.warn_if_failed("earlier_files_stay", archive_earlier_files(*out_));
   context_.log.warn_if_failed("log_files_unusable", context_.log.open_files(*out_));
 }
 
-// An initial member compares each file only with itself, so no clock matters. For a process that
-// comes later, a file that is already there may be newer than the run.
+// The result must not replace a file that was written after the run began. To detect such a file,
+// this records the modification times, which the export compares for equality, without any clock.
+// Only a node that joins late must ask the clock whether an existing file is already too new.
 void RunResults::on_run_entered() {
   const sgd::RunContext& run = *context_.run().joined();
   is_result_old_ = context_.run().final_record().has_value();
+
   const bool is_late = run.updates() > 0 &&
                        !std::ranges::binary_search(run.spec().initial_members, run.local().id());
   for (const auto& path : {context_.options.model, context_.options.weights}) {
@@ -128,6 +194,7 @@ void RunResults::export_model(std::shared_ptr<const sgd::FeatureIndex> order) {
                       {"updates", run.replica()->sums().updates()}});
   context_.exit_code = choose_exit_code(*run.outcome(), context_.exit_code);
   choose_uploader();
+
   // An idle member writes no files, unless no member that trains is left to write them.
   const auto writes_model = [](const sgd::Peer& peer) {
     const sgd::Heartbeat& heartbeat = peer.heartbeat;
@@ -140,59 +207,42 @@ void RunResults::export_model(std::shared_ptr<const sgd::FeatureIndex> order) {
       fail_export("--out " + locked.error());
     }
   }
+
   context_.copy_model(
       [this, order](sgd::ModelState state) { write_model(std::move(state), order); });
 }
 
 void RunResults::write_model(sgd::ModelState state,
                              std::shared_ptr<const sgd::FeatureIndex> order) {
-  const sgd::RunContext& run = *context_.run().joined();
-  context_.run_on(
-      context_.background,
-      [state = std::move(state), order = std::move(order), spec = run.shared_spec(),
-       history = context_.run().history(), rule = run.rule(), outcome = *context_.run().outcome(),
-       options = context_.options, result = context_.run().final_record()->result,
-       earlier = earlier_files_, has_files = out_.has_value(), pool = run.pass_vectors(),
-       &log = context_.log, &is_leaving = context_.is_leaving]() mutable {
-        // Writing takes the most memory of the run, and its arrays may not fit into the gaps that
-        // the buffers of SGD and the passes have left.
-        pool.release();
-        ::malloc_trim(0);
+  const sgd::Run& run = context_.run();
+  FinalModelJob job{.state = std::move(state),
+                    .order = std::move(order),
+                    .spec = run.joined()->shared_spec(),
+                    .rule = run.joined()->rule(),
+                    .history = run.history(),
+                    .outcome = *run.outcome(),
+                    .evaluation = run.final_record()->result,
+                    .options = context_.options,
+                    .earlier_files = earlier_files_,
+                    .pass_vectors = run.joined()->pass_vectors(),
+                    .log = context_.log,
+                    .is_leaving = context_.is_leaving};
+  // An idle node that has not opened --out builds the model, but writes no files.
+  if (!out_) job.options.out.clear();
 
-        if (!has_files) options.out.clear();  // An idle node has no other outputs.
-        const auto warn = [&](const std::string& reason) {
-          const std::string hint = fmt::format(
-              "free some space; this node retries, and serves the model at {}/v1/model.bin",
-              options.http_url());
-          log.warning("disk_full", {{"reason", reason}, {"hint", hint}});
-        };
-        const auto is_newer = [&](const std::filesystem::path& path) {
-          std::error_code absent;
-          return last_write_time(path, absent) != earlier[path] && !absent;
-        };
-        const sgd::LinearModel model = sgd::to_linear_model(std::move(state), *spec, *rule,
-                                                            order.get(), options.learn.threads);
-        ResultWriter writer(options, {warn, [&] { return !is_leaving; }});
-        writer.write_model(model, *spec, result, outcome, is_newer);
-        writer.write_statistics(make_history_rows(*spec, history));
-        for (const std::string& path : writer.result().kept_files) {
-          warn_of_kept_file(path, outcome, options.out, log);
-        }
-        return writer.result();
-      },
-      [this](SavedResult saved) {
-        saved_ = std::move(saved);
-        for (const std::string& error : saved_.errors) fail_export(error);
-        if (saved_.is_rescued) {
-          context_.log.warning("model_rescued", {{"file", saved_.paths.model}});
-        }
-        stage_ = Stage::kExported;
-      },
-      /*on_error=*/
-      [this] {
-        fail_export("the model could not be built, so it is not saved");
-        stage_ = Stage::kExported;
-      });
+  const auto on_done = [this](SavedResult saved) { on_model_written(std::move(saved)); };
+  const auto on_error = [this] {
+    fail_export("the model could not be built, so it is not saved");
+    stage_ = Stage::kExported;
+  };
+  context_.run_on(context_.background, std::move(job), on_done, on_error);
+}
+
+void RunResults::on_model_written(SavedResult saved) {
+  saved_ = std::move(saved);
+  for (const std::string& error : saved_.errors) fail_export(error);
+  if (saved_.is_rescued) context_.log.warning("model_rescued", {{"file", saved_.paths.model}});
+  stage_ = Stage::kExported;
 }
 
 void RunResults::fail_export(const std::string& reason) {
@@ -202,10 +252,12 @@ void RunResults::fail_export(const std::string& reason) {
 
 // ── Upload ──
 
-// Of the members with --upload, the author of the final record uploads, or else the oldest.
+// Chooses the member that uploads, among the run's members with --upload: the coordinator that
+// wrote the final record, or else the oldest. Each member applies this rule by itself.
 void RunResults::choose_uploader() {
   const sgd::Run& run = context_.run();
   if (run.lifecycle().is_interrupted() || is_result_old_) return;
+
   const auto is_candidate = [&](const membership::Member& member) {
     const auto meta = decode_meta(member.profile.meta);
     if (!meta || !meta->has_upload_url) return false;
@@ -213,9 +265,11 @@ void RunResults::choose_uploader() {
     const sgd::Peer* peer = run.peers().find(sgd::PeerId(member.short_id()));
     return peer != nullptr && run.peers().is_in_run(*peer);
   };
+
+  // The lowest rank wins.
   const auto rank = [&](const membership::Member& member) {
-    return std::tuple(member.short_id() != run.final_record()->coordinator.bits,
-                      member.profile.start_time_unix_ms, member.short_id());
+    const bool is_coordinator = member.short_id() == run.final_record()->coordinator.bits;
+    return std::tuple(!is_coordinator, member.profile.start_time_unix_ms, member.short_id());
   };
   const membership::Member* first = nullptr;
   for (const membership::Member& member : context_.members().all()) {
@@ -225,10 +279,10 @@ void RunResults::choose_uploader() {
 }
 
 bool RunResults::must_outlast_uploader(Instant now) const {
-  if (!uploader_id_ || uploader_id_ == context_.id ||
-      http::get_env("JOB_COMPLETION_INDEX").empty()) {
-    return false;
-  }
+  if (!uploader_id_ || uploader_id_ == context_.id) return false;
+  const bool is_in_kubernetes_job = !http::get_env("JOB_COMPLETION_INDEX").empty();
+  if (!is_in_kubernetes_job) return false;
+
   const membership::Member* uploader = context_.members().find(uploader_id_->short_id());
   return uploader != nullptr && (uploader->is_live() || now - uploader->since < kPodExitTime);
 }
@@ -244,16 +298,19 @@ std::optional<http::UploadStatus> RunResults::upload_status() const {
   return status;
 }
 
-// Files are uploaded from --out. The logs are still being written, so they end at this moment.
+// Files are uploaded from --out. The logs keep growing, so their uploaded copies end at this
+// moment.
 bool RunResults::start_upload() {
   if (!is_uploader()) return false;
   stage_ = Stage::kUploading;
   context_.log.drain();  // The uploaded log must include all lines so far.
+
   auto plan = plan_upload(context_.options, build_report());
   if (!plan) {
     on_upload_finished({.first_error = plan.error()});
     return true;
   }
+
   log_upload_start(context_.options, *plan, [&](auto... event) { context_.log.event(event...); });
   uploader_.emplace(
       context_.io, std::move(plan->destination), std::move(plan->files),
@@ -261,13 +318,17 @@ bool RunResults::start_upload() {
   return true;
 }
 
+// Records the outcome of the upload. After a failure, the evaluations are printed instead.
 void RunResults::on_upload_finished(http::UploadOutcome outcome) {
   if (!outcome.first_error.empty()) {
-    // A viewer prints the failure with the result.
+    // A viewer on the same terminal prints the failure and the evaluations itself.
     const bool has_viewer = context_.options.log.has_viewer;
     log_upload_failure(context_.options, outcome, [&](LogLevel level, auto event, auto fields) {
-      if (level == LogLevel::kMinimal && !has_viewer) return context_.log.warning(event, fields);
-      context_.log.event(level, event, fields);
+      if (level == LogLevel::kMinimal && !has_viewer) {
+        context_.log.warning(event, fields);
+      } else {
+        context_.log.event(level, event, fields);
+      }
     });
     if (!has_viewer) {
       context_.log.drain();
@@ -276,6 +337,7 @@ void RunResults::on_upload_finished(http::UploadOutcome outcome) {
                          EvaluationTable(report.is_regression()).format(report.history));
     }
   }
+
   upload_ = std::move(outcome);
   stage_ = Stage::kUploaded;
 }
@@ -284,18 +346,25 @@ void RunResults::on_upload_finished(http::UploadOutcome outcome) {
 
 void RunResults::write_report() {
   if (!out_) return;
-  NodeOptions options = context_.options;  // A restart keeps the reports of the run itself.
-  if (keeps_records_) options.out.clear();
-  if (std::error_code error; keeps_records_ && exists(options.report, error)) {
-    options.report.clear();
+
+  // A restart of a finished run does not replace the reports of the process that trained.
+  NodeOptions options = context_.options;
+  if (keeps_records_) {
+    options.out.clear();
+    std::error_code error;
+    if (exists(options.report, error)) options.report.clear();
   }
+
   const NodeReport report = build_report();
   ResultWriter writer(options);
-  if (!saved_.digest) writer.write_statistics(report.history);  // They otherwise go with the model.
+  // The statistics are written together with the model, if there is one.
+  const bool has_model = saved_.digest.has_value();
+  if (!has_model) writer.write_statistics(report.history);
   writer.write_reports(report);
+
   for (const std::string& error : writer.result().errors) {
     context_.log.warning("report_failed", {{"reason", error}});
-    if (context_.exit_code == kDone && saved_.digest) context_.set_failure(kFailed, error);
+    if (context_.exit_code == kDone && has_model) context_.set_failure(kFailed, error);
   }
 }
 
@@ -309,6 +378,7 @@ void RunResults::log_outcome() {
     log.event(LogLevel::kEvaluations, "nodes_lost",
               {{"names", fmt::to_string(fmt::join(result.lost, ", "))}});
   }
+
   if (!report.has_test_data()) {
     const std::string_view metric = http::primary_metric_name(report.task);
     log.event(LogLevel::kEvaluations, "advice",
@@ -317,7 +387,9 @@ void RunResults::log_outcome() {
   if (result.advice && !result.diverged) {
     log.event(LogLevel::kMinimal, "advice", {{"hint", *result.advice}});
   }
-  if (context_.options.log.has_viewer) return;  // Its summary has the warnings.
+
+  // A viewer on the same terminal prints these warnings in its summary.
+  if (context_.options.log.has_viewer) return;
   if (result.outcome_reason) {
     const std::string outcome = http::format_outcome(result.outcome, result.outcome_reason);
     log.warning("result_incomplete", {{"reason", "the result is " + outcome}});
@@ -332,6 +404,9 @@ void RunResults::complete() {
   if (stage_ == Stage::kUploading) upload_.first_error = "it was interrupted";
   uploader_.reset();
   stage_ = Stage::kComplete;
+
+  // The uploader adds the links to its reports. Any other node with --upload logs the command that
+  // would upload its own files.
   if (is_uploader()) {
     write_report();
   } else if (out_ && !context_.options.upload.empty()) {
@@ -343,6 +418,7 @@ void RunResults::complete() {
       context_.log.event(LogLevel::kMinimal, "not_uploaded", {{"again", command}});
     }
   }
+
   log_links(upload_, [&](auto... event) { context_.log.event(event...); });
   context_.log.drain();  // Clients may now read the log files.
 }

@@ -82,6 +82,7 @@ class RunResults {
 
  private:
   void write_model(sgd::ModelState state, std::shared_ptr<const sgd::FeatureIndex> order);
+  void on_model_written(SavedResult saved);
   void fail_export(const std::string& reason);
   void choose_uploader();
   void on_upload_finished(http::UploadOutcome outcome);
@@ -100,7 +101,9 @@ class RunResults {
   std::optional<http::Uploader> uploader_;  ///< Set while files are being sent.
   http::UploadOutcome upload_;
   SavedResult saved_;
+  /// True if the run already had its result when this process entered it.
   bool is_result_old_ = false;
+  /// True if --out has the logs and reports of that same result, which must not be replaced.
   bool keeps_records_ = false;
 };
 

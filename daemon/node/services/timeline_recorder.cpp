@@ -19,7 +19,9 @@ constexpr double kMaxSampleSeconds = 3;
 void TimelineRecorder::start() {
   timeline_ = {};
   sampled_at_s_ = context_.run_status().elapsed_s;
-  if (!std::exchange(is_sampling_, true)) schedule_sample();
+  if (is_sampling_) return;
+  is_sampling_ = true;
+  schedule_sample();
 }
 
 void TimelineRecorder::record_event(std::string_view change, std::string name, std::string detail) {
@@ -45,8 +47,11 @@ void TimelineRecorder::sample() {
   sampled_at_s_ = now_s;
 }
 
+// Returns the rows per second of each training member, by name. Without a coordinator, synchronous
+// rounds stand still, so the list is empty.
 std::vector<NodeRate> TimelineRecorder::current_rates(Instant now) const {
   if (context_.run_status().lacks_coordinator) return {};
+
   const sgd::Run& run = context_.run();
   std::vector<NodeRate> rates{{context_.options.name, context_.run_status().local_rate}};
   for (const auto& [id, peer] : run.peers().in_run()) {

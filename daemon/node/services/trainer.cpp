@@ -21,8 +21,15 @@ Trainer::Session::Session(const sgd::TrainingRows& rows, const sgd::RunContext& 
                           const LearnOptions& learn, unsigned workers,
                           const std::function<void()>& wake)
     : channel(run.replica().sums().layout(), workers, run.spec().settings.is_sync(), wake),
-      pool({rows, *run.rule(), run.replica().sums(), channel.pending, channel.queue,
-            channel.control, sgd::get_kernels(learn.instructions), workers, channel.barrier.get()},
+      pool({.rows = rows,
+            .rule = *run.rule(),
+            .shared = run.replica().sums(),
+            .pending = channel.pending,
+            .queue = channel.queue,
+            .control = channel.control,
+            .kernels = sgd::get_kernels(learn.instructions),
+            .workers = workers,
+            .barrier = channel.barrier.get()},
            wake, make_pinner(learn.pin, workers)) {}
 
 Trainer::Trainer(NodeContext& context, const Transport& transport)
@@ -37,13 +44,17 @@ void Trainer::start(std::shared_ptr<const TrainingData> data) {
   assert(context_.run().joined());
   data_ = std::move(data);
   should_stop_ = false;
+
+  // The number of workers depends on how many nodes train.
   const LearnOptions& learn = context_.options.learn;
   const sgd::RunSpec& spec = *context_.run().spec();
-  const auto others = context_.run().peers().filter(
+  const auto peers_with_rows = context_.run().peers().filter(
       [](const sgd::Peer& peer) { return peer.heartbeat.rows != sgd::RowState::kNone; });
   // Some initial members may still be unknown, and other members may have joined since.
-  const std::size_t nodes = std::max(spec.initial_members.size(), others.size() + 1);
+  const std::size_t nodes = std::max(spec.initial_members.size(), peers_with_rows.size() + 1);
   const unsigned workers = sgd::choose_worker_count(*data_->train, spec, nodes, learn.threads);
+
+  // The workers' state is as large as the model, so another thread allocates it.
   context_.run_on(
       context_.protocol_thread,
       [this, &run = *context_.run().joined(), data = data_, learn, workers] {
@@ -54,19 +65,25 @@ void Trainer::start(std::shared_ptr<const TrainingData> data) {
       /*on_error=*/[this] { context_.run().on_workers_not_started(Clock::now()); });
 }
 
+// Starts the threads of a new session, unless stop() was called while it was being created.
 void Trainer::start_session(std::unique_ptr<Session> session, unsigned workers) {
-  if (should_stop_) return context_.call_run(&sgd::Run::on_workers_stopped, session->channel);
-  const sgd::Run& run = context_.run();
+  if (should_stop_) {
+    context_.call_run(&sgd::Run::on_workers_stopped, session->channel);
+    return;
+  }
+
   session_ = std::move(session);
   stepped_at_ = Clock::now();
   waiting_ratio_ = 0;
-  step(stepped_at_);
+  step(stepped_at_);  // Queues the first rows.
   session_->pool.start();
+
   const LearnOptions& learn = context_.options.learn;
   context_.log.event(LogLevel::kMembership, "training_started",
                      {{"threads", workers}, {"instructions", sgd::to_string(learn.instructions)}});
-  if (const std::size_t max_trainers = run.spec()->max_trainers();
-      max_trainers < run.spec()->initial_members.size()) {
+  const sgd::RunSpec& spec = *context_.run().spec();
+  const std::size_t max_trainers = spec.max_trainers();
+  if (max_trainers < spec.initial_members.size()) {
     context_.log.event(LogLevel::kEvaluations, "run_is_short",
                        {{"trainers", max_trainers},
                         {"hint", "the other nodes stand by; more --epochs use more nodes"}});
@@ -90,11 +107,13 @@ void Trainer::update_waiting_ratio(Instant now) {
   const double seconds = sgd::seconds_between(stepped_at_, now);
   stepped_at_ = now;
   const bool is_waiting = context_.run().joined()->mode().is_waiting_for_network();
-  waiting_ratio_ +=
-      ((is_waiting ? 1 : 0) - waiting_ratio_) * (1 - std::exp(-seconds / kWaitingTimeConstantS));
-  if (waiting_ratio_ < kWaitingRatioThreshold || std::exchange(has_logged_saturation_, true)) {
-    return;
-  }
+
+  // An exponential moving average over uneven steps: ratio += (x − ratio) · (1 − exp(−Δt / τ)).
+  const double gain = 1 - std::exp(-seconds / kWaitingTimeConstantS);
+  waiting_ratio_ += ((is_waiting ? 1 : 0) - waiting_ratio_) * gain;
+
+  if (waiting_ratio_ < kWaitingRatioThreshold || has_logged_saturation_) return;
+  has_logged_saturation_ = true;
   context_.log.event(LogLevel::kEvaluations, "network_is_full",
                      {{"waiting_ratio", waiting_ratio_},
                       {"hint", "workers wait for the network: more nodes will not help"}});
@@ -105,6 +124,7 @@ void Trainer::on_workers_exited() {
   past_nonzeros_ += session_->pool.nonzeros();
   past_updates_ += session_->channel.pending.merged_updates();
   context_.log.event(LogLevel::kMembership, "training_stopped", {{"node_updates", past_updates_}});
+
   // The session must outlive this call, which publishes the workers' remaining updates.
   const auto session = std::move(session_);
   context_.call_run(&sgd::Run::on_workers_stopped, session->channel);

@@ -48,11 +48,13 @@ void WaitMonitor::start() {
   context_.schedule(kPollInterval, [this] { poll(); });
 }
 
+// Returns the most specific known reason why this node has not joined its cluster.
 std::string WaitMonitor::describe_join_failure() const {
   if (const auto& refused_by = context_.core->refused_by(); !refused_by.empty()) {
     return describe_refusal(refused_by.back().reason, refused_by.back().version);
   }
   if (!seeds_.error().empty()) return seeds_.error();
+
   const HostPort& seed = context_.options.join.front();
   if (seed.is_loopback()) {
     return "no response; hogwild members lists the gossip addresses of live nodes";
@@ -61,7 +63,8 @@ std::string WaitMonitor::describe_join_failure() const {
          "has no --key-file";
 }
 
-// The run knows whom it waits for. Only the details of this node's files and sockets are added.
+// The run knows which members it waits for. This adds what only the node knows: the state of its
+// files and of its attempts to join.
 std::optional<WaitStatus> WaitMonitor::status() const {
   using Reason = http::WaitReason;
   const sgd::Run& run = context_.run();
@@ -73,15 +76,18 @@ std::optional<WaitStatus> WaitMonitor::status() const {
     return WaitStatus{Reason::kLoading,
                       percent.empty() ? "its data" : "its data (" + percent + " % read)"};
   }
+
   if (!run.wait()) return std::nullopt;
   if (is_joining()) {
     const std::string error = context_.options.join.front().text() + ": " + describe_join_failure();
     return WaitStatus{Reason::kJoin, run.wait()->text + "; " + error, error};
   }
-  // The members of a healthy run often wait for each other for a moment.
+
+  // The members of a healthy run often wait for each other for a moment, which is not reported.
   const sgd::RunStatus figures = context_.run_status();
   const bool is_brief = Clock::now() - figures.waiting_since < kPollInterval;
   if (run.joined() != nullptr && is_brief && !figures.lacks_coordinator) return std::nullopt;
+
   // Both enums have the same order.
   static_assert(static_cast<Reason>(sgd::Wait::Reason::kTrainingRows) == Reason::kTrainingData);
   return WaitStatus{static_cast<Reason>(run.wait()->reason), run.wait()->text};
@@ -92,13 +98,16 @@ bool WaitMonitor::is_joining() const {
   return wait && wait->reason == sgd::Wait::Reason::kCluster;
 }
 
-// A thread that hangs on a dead mount or an empty pipe neither reads nor computes.
+// Tells the run if this node has read or computed anything since the last poll, so that slow work
+// does not time out. A thread that hangs on a dead mount or an empty pipe does neither.
 void WaitMonitor::report_progress(Instant now) {
   const auto cpu_time = cpu_time_of_other_threads();
   const std::uint64_t bytes = loader_.progress().bytes.load();
-  const bool has_computed = cpu_time - std::exchange(cpu_time_, cpu_time) >= kMinBusyTime;
-  const bool has_read =
-      bytes != std::exchange(bytes_read_, bytes) || loader_.read_monitor().has_seen_progress();
+  const bool has_computed = cpu_time - cpu_time_ >= kMinBusyTime;
+  const bool has_read = bytes != bytes_read_ || loader_.read_monitor().has_seen_progress();
+  cpu_time_ = cpu_time;
+  bytes_read_ = bytes;
+
   const bool has_work = loader_.is_loading() || context_.run_status().has_background_work;
   if (has_read || (has_computed && has_work)) context_.run().note_progress(now);
 }
@@ -120,31 +129,49 @@ void WaitMonitor::poll() {
   if (context_.is_leaving) return;
   context_.schedule(kPollInterval, [this] { poll(); });
   report_progress(now);
-  if (is_joining() && seeds_.is_first_node()) return context_.run().allow_start(now);
+
+  // If the seeds lead only to this node, there is no cluster to wait for.
+  if (is_joining() && seeds_.is_first_node()) {
+    context_.run().allow_start(now);
+  } else {
+    log_wait_if_due(now);
+  }
+}
+
+// Logs what the node waits for, if that has changed, or if kWaitLogInterval has passed.
+void WaitMonitor::log_wait_if_due(Instant now) {
   const auto wait = status();
-  const std::string waiting_for = wait ? wait->text : "";
-  // The loading percentage changes constantly, and DataLoader logs it separately.
-  const bool has_changed = waiting_for != logged_text_ && !loader_.is_loading();
+  if (!wait || wait->text.empty()) return;
+
+  // A seed gets some time to respond, but a refusal is logged at once.
   const bool is_in_grace_period = is_joining() && context_.core->refused_by().empty() &&
                                   now - context_.started_at < context_.options.join_warning_delay;
-  if (!waiting_for.empty() && !is_in_grace_period &&
-      (has_changed || now - logged_at_ >= kWaitLogInterval)) {
-    logged_text_ = waiting_for;
-    logged_at_ = now;
-    if (is_joining()) {
-      const auto& refused_by = context_.core->refused_by();
-      const std::string reason = describe_join_failure();
-      const std::string seed = refused_by.empty() ? context_.options.join.front().text()
-                                                  : to_host_port(refused_by.back().from).text();
-      const LogField fields[] = {{"reason", reason}, {"seed", seed}};
-      if (context_.options.log.has_viewer) {  // The viewer prints the reason as a sentence.
-        context_.log.event(LogLevel::kMinimal, "join_fails", fields);
-      } else {
-        context_.log.warning("join_fails", fields);
-      }
-    } else if (!loader_.is_loading()) {
-      context_.log.event(LogLevel::kEvaluations, "waiting", {{"for", waiting_for}});
-    }
+  if (is_in_grace_period) return;
+
+  // The loading percentage changes constantly, and DataLoader logs it separately.
+  const bool has_changed = wait->text != logged_text_ && !loader_.is_loading();
+  if (!has_changed && now - logged_at_ < kWaitLogInterval) return;
+
+  logged_text_ = wait->text;
+  logged_at_ = now;
+  if (is_joining()) {
+    log_join_failure();
+  } else if (!loader_.is_loading()) {
+    context_.log.event(LogLevel::kEvaluations, "waiting", {{"for", wait->text}});
+  }
+}
+
+void WaitMonitor::log_join_failure() const {
+  const auto& refused_by = context_.core->refused_by();
+  const std::string reason = describe_join_failure();
+  const std::string seed = refused_by.empty() ? context_.options.join.front().text()
+                                              : to_host_port(refused_by.back().from).text();
+
+  const LogField fields[] = {{"reason", reason}, {"seed", seed}};
+  if (context_.options.log.has_viewer) {  // The viewer prints the reason as a sentence.
+    context_.log.event(LogLevel::kMinimal, "join_fails", fields);
+  } else {
+    context_.log.warning("join_fails", fields);
   }
 }
 

@@ -43,6 +43,8 @@ class WaitMonitor {
  private:
   void poll();
   void report_progress(Instant now);
+  void log_wait_if_due(Instant now);
+  void log_join_failure() const;
   [[nodiscard]] std::string describe_join_failure() const;
 
   NodeContext& context_;
