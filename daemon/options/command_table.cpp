@@ -13,7 +13,14 @@ constexpr ValueSpec kOutValue{"OUT", ValueKind::kOutputFile};
 /// Returns the OptionSpec for a positional argument.
 constexpr OptionSpec positional(ValueSpec value, std::string_view help, OptionTarget target,
                                 CommandMask required_by = 0, std::optional<ValueRange> range = {}) {
-  return {{}, value, 0, {}, {}, help, target, range, required_by};
+  return {.name = {},
+          .value = value,
+          .default_value = {},
+          .default_description = {},
+          .help = help,
+          .target = target,
+          .range = range,
+          .required_by = required_by};
 }
 
 constexpr OptionSpec kDataArgument =
@@ -52,15 +59,16 @@ constexpr OptionSpec kLeaveArguments[] = {
 constexpr OptionSpec kWatchArguments[] = {positional(
     "HOST:PORT...",
     "HTTP addresses or ports to try [one on this machine]. Other members are discovered.",
-    {add_node, {}, true})};
+    {.set = add_node, .repeatable = true})};
 constexpr std::string_view kTrainingModes[] = {"async", "sync"};
 constexpr OptionSpec kLocalArguments[] = {
     positional("MODE", "async, or sync to train in rounds [async].",
                {set_option<parse_value<NodeMode>, &Options::mode>, kTrainingModes}),
-    positional("NODES", "Number of nodes, 1 to 1000 [4].", member_target<&Options::node_count>(), 0,
-               ValueRange{1, 1000}),
+    positional("NODES", "Number of nodes, 1 to 1000 [4].", member_target<&Options::node_count>(),
+               /*required_by=*/0, ValueRange{1, 1000}),
     positional("LEVEL", "Verbosity, from 0 to 3 [1]. See --log-level.",
-               member_target<&Options::log, &LogOptions::level>(), 0, ValueRange{0, 3})};
+               member_target<&Options::log, &LogOptions::level>(), /*required_by=*/0,
+               ValueRange{0, 3})};
 
 constexpr Shorthand kTrainShorthands[] = {
     {"train", "DATA", "A CSV, Parquet or svmlight file or directory"}};
@@ -74,6 +82,8 @@ constexpr Shorthand kPredictShorthands[] = {{"model", "MODEL", "The model file"}
 constexpr std::string_view kCommonLocalOptions =
     "label test model report out loss solver epochs max-time rate";
 
+/// Columns: command, name, summary, positional arguments, examples, shorthands, and the options
+/// that `-h` shows.
 constexpr CommandSpec kCommands[] = {
     {kTrainCommand,
      "train",

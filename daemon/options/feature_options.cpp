@@ -23,17 +23,19 @@ std::string escape_list_item(std::string_view item) {
 }  // namespace
 
 std::vector<std::string> list_feature_options(const sgd::Recipe& recipe) {
-  const sgd::Recipe defaults;
-  const auto has_words = [](const sgd::Column& column) {
-    return column.find_hashed_role() == sgd::FeatureRole::kWord;
-  };
   std::vector<std::string> options;
   if (recipe.has_splines) options.emplace_back("--splines");
   for (const sgd::Cross& cross : recipe.crosses) {
     const std::string value = escape_list_item(cross.format(recipe.columns));
-    options.push_back((value.starts_with('-') ? "--cross=" : "--cross ") +
-                      http::shell_quote(value));
+    // A value that begins with a dash could be taken for an option, unless it is attached by `=`.
+    const char* const flag = value.starts_with('-') ? "--cross=" : "--cross ";
+    options.push_back(flag + http::shell_quote(value));
   }
+
+  const sgd::Recipe defaults;
+  const auto has_words = [](const sgd::Column& column) {
+    return column.find_hashed_role() == sgd::FeatureRole::kWord;
+  };
   const bool has_text = std::ranges::any_of(recipe.columns, has_words);
   if (has_text && recipe.has_char_ngrams) options.emplace_back("--char-ngrams");
   if (has_text && recipe.ngrams != defaults.ngrams) {

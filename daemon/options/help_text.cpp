@@ -23,7 +23,8 @@ constexpr std::pair<std::string_view, std::string_view> kGroups[] = {
 constexpr CommandMask kMainCommands =
     kLearning | kPredictCommand | kServeCommand | kStatusCommand | kWatchCommand | kStopCommand;
 constexpr std::size_t kHelpColumns = 80;
-/// A bound from here on only guards against overflow, and would not help a reader.
+/// The manual omits a range whose upper bound is at least this large. Such a bound only guards
+/// against overflow, and would not help a reader.
 constexpr double kMinUnlistedBound = 1e6;
 
 constexpr std::string_view kSourcesHelp =
@@ -62,6 +63,7 @@ std::string format_help_line(std::string_view name, std::string_view text) {
   return fmt::format("  {:22}  {}\n", name, text);
 }
 
+/// Returns the line of `option` in the help of `command`.
 std::string format_option_line(const OptionSpec& option, const CommandSpec& command) {
   std::string text(option.summary());
   if (!option.default_value.empty()) text += fmt::format(" [{}]", option.default_value);
@@ -75,12 +77,15 @@ std::string format_option_line(const OptionSpec& option, const CommandSpec& comm
 
 /// Lists all options of `command`, in groups unless they fit on a screen.
 std::string format_option_lines(const CommandSpec& command) {
+  const bool has_headings = !command.common_options.empty();
   std::string text;
-  std::string_view heading;  // Not printed yet, because its group may have no option to show.
+  std::string_view pending_heading;  // Printed only if its group has an option to show.
   for (const OptionSpec& option : option_table()) {
-    if (!command.common_options.empty()) heading = find_heading(option).value_or(heading);
+    if (has_headings) pending_heading = find_heading(option).value_or(pending_heading);
     if (!option.belongs_to(command.command)) continue;
-    if (!heading.empty()) text += fmt::format("\n{}\n", std::exchange(heading, {}));
+
+    if (!pending_heading.empty()) text += fmt::format("\n{}\n", pending_heading);
+    pending_heading = {};
     text += format_option_line(option, command);
   }
   return text;
@@ -96,6 +101,7 @@ std::string format_option_facts(const OptionSpec& option) {
   add("Values", format_choices(option));
   if (option.range && option.range->max < kMinUnlistedBound) add("Range", format_range(option));
   if (option.target.repeatable) text += "Repeat it, or separate values by commas. ";
+
   std::vector<std::string_view> commands;
   for (const CommandSpec& command : command_table()) {
     if (option.belongs_to(command.command)) commands.push_back(command.name);
@@ -114,6 +120,8 @@ std::string format_general_help(HelpLength length) {
       "    hogwild predict my.model new.csv\n"
       "    hogwild serve my.model\n"
       "    hogwild demo\n\n";
+
+  // The short help explains only the main commands, and names the others in the notes.
   std::string notes = "\nOther commands: ";
   for (const CommandSpec& command : command_table()) {
     if (length == HelpLength::kFull || (command.command & kMainCommands) != 0) {
@@ -123,6 +131,7 @@ std::string format_general_help(HelpLength length) {
     }
   }
   notes += "help, version.\n\n";
+
   if (length == HelpLength::kFull) {
     notes += fmt::format("{}\n\nExit codes: {}\n\n", kSourcesHelp, kExitCodesHelp);
   }
@@ -136,12 +145,14 @@ std::string format_command_help(const CommandSpec& command, HelpLength length) {
     text += fmt::format("    {}\n", http::take_until(rest, '\n'));
   }
   text += '\n';
+
   for (const OptionSpec& each : command.positionals) {
     text += format_help_line(each.value.placeholder, each.summary());
   }
   for (const Shorthand& each : command.shorthands) {
     text += format_help_line(each.placeholder, each.help);
   }
+
   if (length == HelpLength::kFull || command.common_options.empty()) {
     return text + format_option_lines(command) + "\n`hogwild help options` explains each option.\n";
   }
@@ -157,6 +168,7 @@ std::string format_manual(const Markup& markup) {
     page += fmt::format(fmt::runtime(element), markup.prepare(text));
   };
   add(markup.paragraph, kSourcesHelp);
+
   add(markup.section, "Commands");
   for (const CommandSpec& command : command_table()) {
     add(markup.subsection, fmt::format("hogwild {}", command.name));
@@ -170,12 +182,14 @@ std::string format_manual(const Markup& markup) {
       add(markup.paragraph, fmt::format("`{}`: {}. The same as --{}.", placeholder, help, option));
     }
   }
+
   for (const OptionSpec& option : option_table()) {
     if (const auto heading = find_heading(option)) add(markup.section, *heading);
     add(markup.subsection, format_flag(option));
     add(markup.paragraph, option.help);
     add(markup.paragraph, format_option_facts(option));
   }
+
   add(markup.section, "Exit codes");
   add(markup.paragraph, kExitCodesHelp);
   return page;
@@ -186,8 +200,13 @@ std::string format_markdown_manual() {
     const std::string lines = wrap_text(text, kHelpColumns, 0);
     return lines.substr(0, lines.size() - 1);
   };
+  const Markup markdown{.section = "\n## {}\n",
+                        .subsection = "\n### `{}`\n",
+                        .paragraph = "\n{}\n",
+                        .example = "\n```text\n{}\n```\n",
+                        .prepare = wrap};
   return "# Commands and options\n\n`hogwild help options` prints this page.\n" +
-         format_manual({"\n## {}\n", "\n### `{}`\n", "\n{}\n", "\n```text\n{}\n```\n", wrap});
+         format_manual(markdown);
 }
 
 }  // namespace hogwild::daemon

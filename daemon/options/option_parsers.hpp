@@ -75,6 +75,7 @@ ParseResult<T> check_range(const OptionSpec& option, std::optional<T> value,
                            const std::string& description) {
   if (!value) return std::unexpected("expected " + description);
   if (!option.range) return *value;
+
   const ValueRange& range = *option.range;
   const double amount = to_range_units(*value);
   const bool is_above_min = range.is_min_exclusive ? amount > range.min : amount >= range.min;
@@ -105,6 +106,7 @@ inline ParseResult<sgd::Interval> parse_interval(const OptionSpec& option, std::
     if (updates > 0U) return sgd::Interval{.in_updates = true, .amount = *updates};
     return std::unexpected("expected a number of updates from 1, such as 1000i");
   }
+
   const auto time = check_range(option, http::parse_duration(text),
                                 "a number of updates such as 1000i, or a time such as 1s");
   if (!time) return std::unexpected(time.error());
@@ -115,17 +117,20 @@ inline ParseResult<sgd::Interval> parse_interval(const OptionSpec& option, std::
 /// Parses `drop=.1,dup=.05,reorder=.1,seed=7`, or any subset of these fields in any order.
 inline ParseResult<FaultSpec> parse_fault(const OptionSpec&, std::string_view text) {
   FaultSpec fault;
-  for (bool has_more = true; has_more;) {
+  bool has_more = true;  // Also true after a trailing comma, whose empty field is an error.
+  while (has_more) {
     has_more = text.contains(',');
     std::string_view value = http::take_until(text, ',');
     const std::string_view key = http::take_until(value, '=');
-    double* const probability = key == "drop"      ? &fault.drop
-                                : key == "dup"     ? &fault.duplicate
-                                : key == "reorder" ? &fault.reorder
-                                                   : nullptr;
     const double number = parse_finite_double(value).value_or(-1);
-    if (probability != nullptr && number >= 0 && number < 1) {
-      *probability = number;
+    const bool is_probability = number >= 0 && number < 1;
+
+    if (key == "drop" && is_probability) {
+      fault.drop = number;
+    } else if (key == "dup" && is_probability) {
+      fault.duplicate = number;
+    } else if (key == "reorder" && is_probability) {
+      fault.reorder = number;
     } else if (const auto seed = parse_count(value); seed && key == "seed") {
       fault.seed = *seed;
     } else {
@@ -165,7 +170,8 @@ ParseResult<T> parse_value(const OptionSpec& option, std::string_view text) {
     return parse_interval(option, text);
   } else if constexpr (std::same_as<T, HostPort>) {
     auto address = parse_host_port(add_default_host(text));
-    if (address && parse_count(text)) address->host.clear();  // See apply_dependent_defaults().
+    // A bare port gets its host later, from apply_dependent_defaults().
+    if (address && parse_count(text)) address->host.clear();
     return address;
   } else {
     if (text.empty()) return std::unexpected("expected a value, not an empty string");
@@ -185,6 +191,8 @@ template <auto kParse, auto... kPath>
 ParseResult<void> set_option(const OptionSpec& option, std::string_view text, Options& values) {
   auto value = kParse(option, text);
   if (!value) return std::unexpected(std::move(value.error()));
+
+  // The fold expands to values.*path1.*path2 and so on.
   auto& member = (values.*....*kPath);
   if constexpr (ListOf<decltype(member), decltype(*value)>) {
     member.push_back(std::move(*value));
@@ -298,12 +306,15 @@ inline ParseResult<void> set_test_data(const OptionSpec& option, std::string_vie
     return std::unexpected("expected a percentage above 0% and below 100%");
   }
   values.learn.job.holdout = percent.transform(percent_to_share);
+
+  // A plain number is a share too, unless a file has that name.
   if (const auto share = parse_finite_double(text); share && !std::filesystem::exists(text)) {
     if (*share <= 0 || *share >= 1) {
       return std::unexpected("expected DATA, or a share of the training rows such as 10% or 0.1");
     }
     values.learn.job.holdout = *share;
   }
+
   return set_option<parse_value<std::string>, &Options::learn, &LearnOptions::test>(option, text,
                                                                                     values);
 }
@@ -334,9 +345,9 @@ inline ParseResult<double> parse_seconds(const OptionSpec& option, std::string_v
 /// Parses one value of --class-weight and adds it to `values`.
 inline ParseResult<void> add_class_weight(const OptionSpec&, std::string_view text,
                                           Options& values) {
-  auto weights = values.learn.job.class_weight.value_or(sgd::ClassWeightSetting());
-  const auto added = weights.add(text);
-  if (added) values.learn.job.class_weight = std::move(weights);
+  auto class_weights = values.learn.job.class_weight.value_or(sgd::ClassWeightSetting());
+  const auto added = class_weights.add(text);
+  if (added) values.learn.job.class_weight = std::move(class_weights);
   return added;
 }
 
@@ -348,17 +359,23 @@ inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Op
     labels = std::move(*numbers);
     return {};
   }
+
   std::vector<std::string> names;
   while (!text.empty()) names.emplace_back(http::take_until(text, ','));
   std::ranges::sort(names);
+
+  // A list of only numbers gets here if it was invalid above, so it must not pass as names.
   const std::set<std::string_view, sgd::KeyLess> distinct(names.begin(), names.end());
   const auto is_number = [](const std::string& name) {
     return sgd::parse_numeric_class(name).has_value();
   };
-  if (names.size() < 2 || names.size() > sgd::kMaxOutputs || distinct.size() < names.size() ||
-      names.front().empty() || std::ranges::all_of(names, is_number)) {
+  const bool has_valid_count = names.size() >= 2 && names.size() <= sgd::kMaxOutputs;
+  const bool has_duplicates = distinct.size() < names.size();
+  if (!has_valid_count || has_duplicates || names.front().empty() ||
+      std::ranges::all_of(names, is_number)) {
     return std::unexpected("expected two or more different classes such as -1,1 or no,yes");
   }
+
   labels.emplace(names.size());
   std::iota(labels->begin(), labels->end(), 1.0F);
   values.learn.job.table.classes = std::move(names);
@@ -369,9 +386,9 @@ inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Op
 inline ParseResult<sgd::InstructionSet> parse_instructions(const OptionSpec&,
                                                            std::string_view text) {
   if (text == "auto") return sgd::best_instruction_set();
-  const auto path = sgd::parse_instruction_set(text);
-  if (!path) return std::unexpected("expected auto, portable or avx2");
-  if (sgd::is_available(*path)) return *path;
+  const auto instructions = sgd::parse_instruction_set(text);
+  if (!instructions) return std::unexpected("expected auto, portable or avx2");
+  if (sgd::is_available(*instructions)) return *instructions;
   return std::unexpected("this CPU does not support it; the best it supports is " +
                          std::string(to_string(sgd::best_instruction_set())));
 }
@@ -386,9 +403,11 @@ inline ParseResult<std::string> parse_name(const OptionSpec&, std::string_view t
 /// Parses --advertise. The port is 0 if omitted. Rejects wildcard addresses such as 0.0.0.0.
 inline ParseResult<HostPort> parse_advertised_address(const OptionSpec&, std::string_view text) {
   if (parse_count(text)) return std::unexpected("expected a host before the port");
+
   // Kubernetes gives a pod's IPv6 address without brackets.
   HostPort bare{std::string(text), 0};
   if (bare.is_address() && !bare.is_any_address()) return bare;
+
   auto address = parse_host_port(text, 0);
   if (!address || !address->is_any_address()) return address;
   return std::unexpected("expected an address that other nodes can reach, not a wildcard address");
@@ -425,24 +444,37 @@ inline ParseResult<std::string> parse_upload_url(const OptionSpec&, std::string_
   return std::string(text.substr(0, text.find_last_not_of('/') + 1));
 }
 
+/// Lists the kinds of columns for a message, in the form "a, b or c".
+inline std::string format_column_kind_choices() {
+  std::string kinds;
+  for (const std::string_view name : sgd::kColumnKindNames) {
+    if (!kinds.empty()) kinds += name == sgd::kColumnKindNames.back() ? " or " : ", ";
+    kinds += name;
+  }
+  return kinds;
+}
+
 /// Parses `NAME=KIND` or `NAME=date[:ORDER[:YEAR]][@ZONE]` for --columns. NAME may contain `=`.
 inline ParseResult<sgd::DeclaredColumn> parse_column_kind(const OptionSpec& option,
                                                           std::string_view text) {
+  // Split off the name and the time zone, which leaves KIND[:ORDER[:YEAR]].
   const std::size_t equals = text.rfind('=');
-  std::string_view zone = text.substr(equals + 1);
-  const bool has_zone = zone.starts_with("date") && zone.contains('@');
-  std::string_view rest = has_zone ? sgd::take_until(zone, '@') : zone;
+  sgd::DeclaredColumn column{.name = std::string(text.substr(0, equals)), .kind = {}};
+  std::string_view rest = text.substr(equals + 1);
+  if (rest.starts_with("date") && rest.contains('@')) {
+    const std::size_t at = rest.find('@');
+    column.zone = rest.substr(at + 1);
+    rest = rest.substr(0, at);
+  }
+
   const auto kind = parse_value<sgd::ColumnKind>(option, sgd::take_until(rest, ':'));
   if (equals == std::string_view::npos || !kind) {
-    std::string kinds;
-    for (const std::string_view name : sgd::kColumnKindNames) {
-      (kinds += kinds.empty() ? "" : name == sgd::kColumnKindNames.back() ? " or " : ", ") += name;
-    }
-    return std::unexpected("expected NAME=KIND, where KIND is " + kinds);
+    return std::unexpected("expected NAME=KIND, where KIND is " + format_column_kind_choices());
   }
-  sgd::DeclaredColumn column{.name = std::string(text.substr(0, equals)), .kind = *kind};
-  if (has_zone) column.zone = zone;
+  column.kind = *kind;
   if (rest.empty()) return column;
+
+  // Only a date may have an order and a year.
   const auto order = parse_value<sgd::DateOrder>(option, sgd::take_until(rest, ':'));
   column.first_year = sgd::parse_number<unsigned>(rest);
   const bool is_year = column.first_year >= 1000U && column.first_year <= sgd::kMaxFirstYear;
@@ -504,10 +536,13 @@ inline ParseResult<OutputFormat> parse_json_switch(const OptionSpec& option,
 /// Sets `values.is_tls` from the scheme.
 inline ParseResult<void> add_node(const OptionSpec&, std::string_view text, Options& values) {
   const http::UrlParts url(text);
+
+  // A URL with another scheme or with a path is passed on whole, so that it fails to parse.
   const bool is_plain = (url.is_http() || url.scheme.empty()) && url.rest.size() <= 1;
   const auto node =
       http::parse_destination(add_default_host(is_plain ? url.authority : text), kDefaultHttpPort);
   if (!node) return std::unexpected(node.error());
+
   values.is_tls = url.is_tls();
   values.nodes.push_back(*node);
   return {};

@@ -25,21 +25,24 @@ constexpr std::pair<std::string_view, std::string_view> kSynonyms[] = {
     {"out", "output"},      {"host", "http"},       {"port", "http"},
     {"port", "first-port"}, {"http", "first-port"}, {"fit", "train"}};
 
-/// Appends `text` to the values. For a repeatable option, splits it at commas first, except at
-/// `\,`.
+/// Appends `text` to the values of `raw`. For a repeatable option, splits it at commas first,
+/// except at `\,`.
 void add_value(std::string_view text, RawOption& raw) {
   const OptionTarget& target = raw.option->target;
   std::string value;
   for (const char c : text) {
     const bool is_comma = c == ',' && target.repeatable;
     if (is_comma && value.ends_with('\\')) {
-      value.back() = c;
+      value.back() = ',';  // The comma replaces its escape character.
     } else if (is_comma && (target.is_whole_value == nullptr || target.is_whole_value(value))) {
-      raw.values.push_back(std::exchange(value, {}));
+      raw.values.push_back(std::move(value));
+      value.clear();
     } else {
       value += c;
     }
   }
+
+  // A trailing comma adds no value. An empty text does, so that the option's parser sees it.
   if (!value.empty() || text.empty()) raw.values.push_back(std::move(value));
 }
 
@@ -50,6 +53,7 @@ std::optional<std::string> toml_to_string(const toml::node& node) {
   if (const auto* number = node.as_integer()) return fmt::to_string(number->get());
   if (const auto* number = node.as_floating_point()) return fmt::to_string(number->get());
   if (const auto* boolean = node.as_boolean()) return boolean->get() ? "true" : "false";
+
   const auto* list = node.as_array();
   if (list == nullptr || list->empty()) return std::nullopt;
   std::string numbers;  // A comma-separated list, as for --labels.
@@ -67,6 +71,7 @@ bool add_toml_value(const toml::node& node, RawOption& raw) {
       return !element.is_array() && add_toml_value(element, raw);
     });
   }
+
   const auto text = toml_to_string(node);
   if (text) add_value(*text, raw);
   return text.has_value();
@@ -90,16 +95,45 @@ bool has_expected_form(const OptionSpec& positional, std::string_view argument) 
   return choices.empty() || std::ranges::count(choices, argument) > 0;
 }
 
-/// Returns true if `argument` is meant for a shorthand of `command`. If the command has positional
-/// arguments of its own, a mere word is taken for one of these, so that `local asnyc` is a typo and
-/// not a missing file.
+/// Returns true if `argument` is meant for a shorthand of `command`, such as DATA. If the command
+/// has positional arguments of its own, the argument must also look like a path. `local asnyc` is
+/// thus reported as a wrong mode, and not as a missing file.
 bool is_for_shorthand(const CommandSpec& command, const std::string& argument) {
   if (command.positionals.empty()) return true;
   const auto fits = [&](const OptionSpec& each) { return has_expected_form(each, argument); };
   if (std::ranges::any_of(command.positionals, fits)) return false;
+
   std::error_code error;
   return argument == "-" || argument.find_first_of("./:*") != std::string::npos ||
          std::filesystem::exists(argument, error);
+}
+
+/// Returns true for a variable that Kubernetes sets to announce a service such as hogwild-http.
+bool is_kubernetes_service_variable(std::string_view key, std::string_view value) {
+  return value.starts_with("tcp://") || value.starts_with("udp://") || key.contains("_SERVICE_") ||
+         key.contains("_PORT_");
+}
+
+/// Reads and parses the TOML file at `path`. On failure, adds to `errors` and returns nullopt.
+std::optional<toml::table> load_config_table(const std::string& path, UsageErrors& errors) {
+  // The file may be a pipe, which has no size. Reading one byte more reveals an oversized file.
+  constexpr std::size_t kMaxLength = 1 << 20;
+  std::string text(kMaxLength + 1, '\0');
+  std::ifstream file(path, std::ios::binary);
+  file.read(text.data(), std::ssize(text));
+  if (!file.eof()) {
+    errors.add("--config {}: {}", path, file ? "larger than 1 MiB" : std::strerror(errno));
+    return std::nullopt;
+  }
+  text.resize(static_cast<std::size_t>(file.gcount()));
+
+  try {
+    return toml::parse(text);
+  } catch (const toml::parse_error& error) {
+    const auto [line, column] = error.source().begin;
+    errors.add("--config {}:{}:{}: {}", path, line, column, error.description());
+    return std::nullopt;
+  }
 }
 
 /// Reads the sources from highest to lowest priority. The first source to set an option wins.
@@ -119,6 +153,7 @@ struct OptionCollector {
       if (option.name == name) return &option;
       names.push_back(option.name);
     }
+
     if (const auto meant = find_intended_name(name, names)) {
       errors.add("{}: unknown, did you mean {}{}?", source, source.starts_with('-') ? "--" : "",
                  *meant);
@@ -129,34 +164,55 @@ struct OptionCollector {
     return nullptr;
   }
 
+  /// Sorts the command line into options and positional arguments.
   void read_arguments(std::span<const std::string> arguments) {
-    for (auto next = arguments.begin(); next != arguments.end();) {
-      std::string_view value = *next++;
-      if (value == "--") return void(positionals.insert(positionals.end(), next, arguments.end()));
-      if (value == "-" || !value.starts_with('-')) {
-        positionals.emplace_back(value);
-        continue;
+    while (!arguments.empty()) {
+      const std::string& argument = arguments.front();
+      arguments = arguments.subspan(1);
+
+      if (argument == "--") {  // No options follow.
+        positionals.insert(positionals.end(), arguments.begin(), arguments.end());
+        return;
       }
-      const bool has_equals = value.contains('=');
-      const std::string flag(http::take_until(value, '='));
-      const std::string name = flag.substr(std::min(flag.find_first_not_of('-'), flag.size()));
-      const OptionSpec* const option = find(name, sanitize_for_message(flag));
-      if (option == nullptr || flag != "--" + name) {
-        errors.add_if(option != nullptr, "{}: expected --{}", flag, name);
-        has_unknown_flag = true;
-        continue;
-      }
-      RawOption& raw = options.try_emplace(option->name, RawOption{option, flag}).first->second;
-      if (!value.empty() || (!has_equals && option->is_switch())) {
-        add_value(has_equals ? value : "true", raw);
-      } else if (!has_equals && next != arguments.end() && !next->starts_with("--")) {
-        add_value(*next++, raw);
+      if (argument == "-" || !argument.starts_with('-')) {
+        positionals.push_back(argument);
       } else {
-        errors.add("{}: its value is missing", flag);
+        read_flag(argument, arguments);
       }
     }
   }
 
+  /// Reads `--name=VALUE`, `--name VALUE` or `--switch`. In the second form, it removes the value
+  /// from the front of the `following` arguments.
+  void read_flag(std::string_view argument, std::span<const std::string>& following) {
+    const bool has_equals = argument.contains('=');
+    std::string_view attached_value = argument;
+    const std::string flag(http::take_until(attached_value, '='));
+    const std::string name = flag.substr(std::min(flag.find_first_not_of('-'), flag.size()));
+
+    // The name must be known, and must follow exactly two dashes.
+    const OptionSpec* const option = find(name, sanitize_for_message(flag));
+    if (option == nullptr || flag != "--" + name) {
+      errors.add_if(option != nullptr, "{}: expected --{}", flag, name);
+      has_unknown_flag = true;
+      return;
+    }
+
+    RawOption& raw = options.try_emplace(option->name, RawOption{option, flag}).first->second;
+    const bool is_value_next = !following.empty() && !following.front().starts_with("--");
+    if (!attached_value.empty()) {
+      add_value(attached_value, raw);
+    } else if (!has_equals && option->is_switch()) {
+      add_value("true", raw);
+    } else if (!has_equals && is_value_next) {
+      add_value(following.front(), raw);
+      following = following.subspan(1);
+    } else {
+      errors.add("{}: its value is missing", flag);
+    }
+  }
+
+  /// Reports each option that has several values but takes only one, and keeps its first value.
   void reject_repeated_options() {
     for (auto& [name, raw] : options) {
       if (raw.values.size() < 2 || raw.option->target.repeatable) continue;
@@ -176,13 +232,21 @@ struct OptionCollector {
     for (const Shorthand& shorthand : command.shorthands) {
       if (!options.contains(shorthand.option)) unset.push_back(find_option(shorthand.option));
     }
+
     std::vector<std::string> taken;
-    for (std::string& argument : std::exchange(positionals, {})) {
-      const bool is_taken = taken.size() < unset.size() && is_for_shorthand(command, argument);
-      (is_taken ? taken : positionals).push_back(std::move(argument));
+    std::vector<std::string> remaining;
+    for (std::string& argument : positionals) {
+      if (taken.size() < unset.size() && is_for_shorthand(command, argument)) {
+        taken.push_back(std::move(argument));
+      } else {
+        remaining.push_back(std::move(argument));
+      }
     }
+    positionals = std::move(remaining);
+
+    const std::size_t skipped = unset.size() - taken.size();
     for (std::size_t i = 0; i < taken.size(); ++i) {
-      const OptionSpec* const option = unset[unset.size() - taken.size() + i];
+      const OptionSpec* const option = unset[skipped + i];
       options[option->name] = {option, fmt::format("--{}", option->name), {taken[i]}};
     }
   }
@@ -199,51 +263,45 @@ struct OptionCollector {
     return overridden;
   }
 
+  /// Reads the HOGWILD_* variables among the `KEY=VALUE` entries of `environment`.
   void read_environment(std::span<const std::string> environment) {
     auto overridden = overriding_options();
     // HOGWILD_CONFIG is meant for the node. It must not affect `hogwild status` or `report` when
     // they run in the node's environment.
-    if (!find_option("model")->belongs_to(command.command)) overridden.insert("config");
+    const bool trains_or_predicts = find_option("model")->belongs_to(command.command);
+    if (!trains_or_predicts) overridden.insert("config");
+
     for (std::string_view value : environment) {
       const std::string key(http::take_until(value, '='));
       // Compose and systemd pass unset variables as empty ones.
       if (!key.starts_with("HOGWILD_") || value.empty()) continue;
+
       const auto option = std::ranges::find(option_table(), key, [](const OptionSpec& each) {
         return environment_variable_name(each.name);
       });
       if (option == option_table().end()) {
-        // Kubernetes sets such variables to announce a service such as hogwild-http.
-        const bool is_service_link = value.starts_with("tcp://") || value.starts_with("udp://") ||
-                                     key.contains("_SERVICE_") || key.contains("_PORT_");
-        errors.add_if(!is_service_link, "{} in the environment: no option has this name",
-                      sanitize_for_message(key));
+        errors.add_if(!is_kubernetes_service_variable(key, value),
+                      "{} in the environment: no option has this name", sanitize_for_message(key));
       } else if (option->belongs_to(command.command) && !overridden.contains(option->name)) {
-        add_value(value, options[option->name] = {&*option, key});
+        RawOption& raw = options[option->name];
+        raw = {.option = &*option, .source = key};
+        add_value(value, raw);
       }
     }
   }
 
+  /// Reads the options in the TOML file at `path`. Overridden options are checked, but not used.
   void read_config_file(const std::string& path) {
-    constexpr std::size_t kMaxLength = 1 << 20;
-    std::string text(kMaxLength + 1, '\0');
-    std::ifstream file(path, std::ios::binary);  // It may be a pipe.
-    if (!file.read(text.data(), std::ssize(text)).eof()) {
-      return errors.add("--config {}: {}", path, file ? "larger than 1 MiB" : std::strerror(errno));
-    }
-    text.resize(static_cast<std::size_t>(file.gcount()));
-    toml::table table;
-    try {
-      table = toml::parse(text);
-    } catch (const toml::parse_error& error) {
-      const auto [line, column] = error.source().begin;
-      return errors.add("--config {}:{}:{}: {}", path, line, column, error.description());
-    }
+    const std::optional<toml::table> table = load_config_table(path, errors);
+    if (!table) return;
+
     const auto overridden = overriding_options();
-    for (const auto& [name, node] : table) {
+    for (const auto& [name, node] : *table) {
       const auto source =
           fmt::format("{} in {}:{}", sanitize_for_message(name), path, node.source().begin.line);
       RawOption raw{find(name, source), source};
       if (raw.option == nullptr) continue;
+
       if (name == "config") {
         errors.add("{}: a configuration file cannot include another one", source);
       } else if (!add_toml_value(node, raw)) {
@@ -254,26 +312,35 @@ struct OptionCollector {
     }
   }
 
+  /// Reports the `surplus` positional arguments, which the command does not take.
+  void reject_surplus(std::span<const std::string> surplus, const std::vector<RawOption>& given) {
+    if (has_unknown_flag) return;
+    for (const std::string& argument : surplus) {
+      if (is_from_unquoted_pattern(argument, given)) {
+        errors.add(
+            "'{}': unexpected argument; to read several files, put the pattern in "
+            "quotes, such as '*.csv', or name their directory",
+            sanitize_for_message(argument));
+        return;  // One message covers all files of the pattern.
+      }
+      // A URL may hold credentials.
+      const std::string shown = argument.contains("://") ? "URL" : sanitize_for_message(argument);
+      errors.add("'{}': unexpected argument", shown);
+    }
+  }
+
   /// Returns the options sorted by name, then the positionals. Reports missing or extra ones. An
   /// argument goes to the first open positional whose form it has, so `local 4` skips MODE.
   std::vector<RawOption> finish() {
     std::vector<RawOption> raw_options;
     for (const auto& [name, each] : options) raw_options.push_back(each);
+
     std::vector<const OptionSpec*> expected;
     for (const OptionSpec& each : command.positionals) expected.push_back(&each);
+    std::vector<std::string> surplus;
     for (const std::string& positional : positionals) {
       if (expected.empty()) {
-        if (is_from_unquoted_pattern(positional, raw_options)) {
-          errors.add_if(!has_unknown_flag,
-                        "'{}': unexpected argument; to read several files, put the pattern in "
-                        "quotes, such as '*.csv', or name their directory",
-                        sanitize_for_message(positional));
-          break;
-        }
-        // A URL may hold credentials.
-        const std::string shown =
-            positional.contains("://") ? "URL" : sanitize_for_message(positional);
-        errors.add_if(!has_unknown_flag, "'{}': unexpected argument", shown);
+        surplus.push_back(positional);
         continue;
       }
       auto match = std::ranges::find_if(
@@ -282,6 +349,8 @@ struct OptionCollector {
       raw_options.push_back({*match, std::string((*match)->value.placeholder), {positional}});
       if (!(*match)->target.repeatable) expected.erase(match);
     }
+
+    reject_surplus(surplus, raw_options);
     for (const OptionSpec* positional : expected) {
       errors.add_if(positional->is_required_by(command.command) && !has_unknown_flag,
                     "{} is missing: {}", positional->value.placeholder, positional->help);
@@ -297,12 +366,17 @@ std::optional<std::string_view> find_intended_name(std::string_view word,
   for (const auto& [synonym, name] : kSynonyms) {
     if (synonym == word && std::ranges::count(names, name) > 0) return name;
   }
+
+  // Do not guess from a very short word, or from a valid option of another command.
   if (word.size() < 3 || find_option(word) != nullptr) return std::nullopt;
+
+  // An abbreviation and swapped letters each count as one mistake.
   const auto distance = [&](std::string_view name) {
     return name.starts_with(word) || std::ranges::is_permutation(word, name)
                ? 1
                : sgd::edit_distance(word.substr(0, 64), name);
   };
+
   // A typo seldom hits the first letter, or more than one letter in four.
   const std::string_view nearest = std::ranges::min(names, {}, distance);
   if (nearest[0] != word[0] || 4 * distance(nearest) > nearest.size()) return std::nullopt;
@@ -322,6 +396,7 @@ std::vector<RawOption> collect_options(const CommandSpec& command,
   collector.read_arguments(arguments);
   collector.reject_repeated_options();
   collector.take_shorthands();
+
   collector.read_environment(environment);
   if (const auto config = collector.options.find("config"); config != collector.options.end()) {
     for (const std::string& path : config->second.values) {

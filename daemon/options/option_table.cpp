@@ -21,7 +21,7 @@ constexpr CommandMask kRecipeFitting = kLearning | kDataInfoCommand | kDataConve
 constexpr CommandMask kThreaded = kLearning | kPredictCommand | kServeCommand | kData;
 
 constexpr double kSecondsPerYear = 365.0 * 24 * 3600;
-constexpr double kNoUpperBound = 1.8446744073709552e19;
+constexpr double kNoUpperBound = 1.8446744073709552e19;  // 2^64.
 
 constexpr ValueSpec kFileValue{"FILE", ValueKind::kFile};
 constexpr ValueSpec kOutputFileValue{"FILE", ValueKind::kOutputFile};
@@ -33,6 +33,7 @@ constexpr auto kLossHelp = [] {
   std::array<char, 1024> text{};
   char* end = text.data();
   const auto append = [&](std::string_view part) { end = std::ranges::copy(part, end).out; };
+
   append("Loss function, such as logistic, hinge or squared.");
   for (const sgd::LossTraits& loss : sgd::kLossTraits) {
     for (const auto part :
@@ -146,7 +147,7 @@ constexpr OptionSpec kOptions[] = {
      "Weight the classes: balanced, or such as no=1,yes=5. The loss of label L is multiplied by W. "
      "Increase W if the recall of a class is too low. balanced gives all classes the same total "
      "weight. Unlike --threshold, this distorts the probabilities.",
-     OptionTarget{add_class_weight, {}, true}},
+     OptionTarget{.set = add_class_weight, .repeatable = true}},
     {"init", {"MODEL", ValueKind::kFile}, kLearning, {}, "zeros",
      "Continue training this model on new rows. The result is about as if its earlier rows were there "
      "too. The model is first tested on the new rows. Only exact passes run, so --epochs has no effect. The model keeps its loss, "
@@ -194,7 +195,7 @@ constexpr OptionSpec kOptions[] = {
     {"epochs", "E", kLearning,
      {}, "from the size of the data; no limit with --updates, or with --solver sgd --max-time",
      "End SGD after E passes over the data. The work of all nodes counts together.",
-     job_target<&JobOptions::epochs>(), ValueRange{0, 1e6, true}},
+     job_target<&JobOptions::epochs>(), ValueRange{0, 1e6, /*is_min_exclusive=*/true}},
     {"updates", "N", kLearning, {}, "no limit",
      "End SGD after N rows, summed over all nodes.",
      job_target<&JobOptions::updates>(), ValueRange{1, kNoUpperBound}},
@@ -281,7 +282,7 @@ constexpr OptionSpec kOptions[] = {
     {"rate", "U", kNodes, {}, "no limit",
      "Limit a node to U rows per second. Without it, a node that joins a run in which all nodes are "
      "limited takes the highest of their limits.",
-     member_target<&Options::rate>(), ValueRange{0, 1e12, true}},
+     member_target<&Options::rate>(), ValueRange{0, 1e12, /*is_min_exclusive=*/true}},
     {"bandwidth", {"RATE", ValueKind::kBandwidth}, kNodes, {}, "no limit for TCP, and 1Gbit for UDP",
      "Limit outgoing bits per second, as in 200Mbit. That leaves room for other traffic. The node "
      "adapts to slower links automatically. Transfers and exact passes (TCP) get the part that the "
@@ -349,7 +350,7 @@ constexpr OptionSpec kOptions[] = {
     {"threshold", "P", kLearning | kPredictCommand | kExportCommand, {}, "the model's, or 0.5",
      "Predict the positive class above probability P. Lower P to find more of that class, or "
      "raise it for the other. The model stores it, and needs the logistic loss.",
-     job_target<&JobOptions::threshold>(), ValueRange{0, 1, true}},
+     job_target<&JobOptions::threshold>(), ValueRange{0, 1, /*is_min_exclusive=*/true}},
     {"keep-state", {}, kExportCommand, {}, "off",
      "Keep the training state, which --init needs. It can reveal training rows.",
      member_target<&Options::keeps_state>()},
@@ -416,6 +417,7 @@ constexpr OptionSpec kOptions[] = {
 };
 // clang-format on
 
+/// Formats one end of the range of `option`, with its unit.
 std::string format_bound(const OptionSpec& option, double bound) {
   const ValueKind kind = option.value.kind;
   if (kind == ValueKind::kBandwidth) {
@@ -424,6 +426,18 @@ std::string format_bound(const OptionSpec& option, double bound) {
   if (kind != ValueKind::kDuration) return http::format_rounded(bound);
   return http::format_duration(
       std::chrono::duration_cast<Duration>(std::chrono::duration<double>(bound)));
+}
+
+/// Returns where the value of the option `name` comes from, as GET /v1/config reports it.
+const char* classify_option_source(const NodeOptions& options, std::string_view name) {
+  const bool is_adopted = name == "cluster" && options.adopts_cluster_name &&
+                          options.cluster != find_option(name)->default_value;
+  if (is_adopted) return "cluster";
+
+  const std::string source = options.option_source(name);
+  if (source.empty()) return "default";
+  if (source == environment_variable_name(name)) return "environment";
+  return source.starts_with("--") ? "flag" : "file";
 }
 
 }  // namespace
@@ -443,25 +457,16 @@ std::string environment_variable_name(std::string_view option_name) {
 
 http::Config make_config_response(const NodeOptions& options,
                                   const boost::json::object& run_settings, bool has_run) {
-  const auto source_kind = [&](std::string_view name) -> const char* {
-    const std::string source = options.option_source(name);
-    const bool is_adopted = name == "cluster" && options.adopts_cluster_name &&
-                            options.cluster != find_option(name)->default_value;
-    if (is_adopted) return "cluster";
-    if (source == environment_variable_name(name)) return "environment";
-    return source.empty() ? "default" : source.starts_with("--") ? "flag" : "file";
-  };
   http::Config config;
   for (const OptionSpec& option : kOptions) {
     const auto to_json = option.target.to_json;
-    if (to_json == nullptr || !option.belongs_to(kNodeCommand) ||
-        run_settings.contains(option.name)) {
-      continue;
-    }
-    config.add(option.name, to_json(option, options), source_kind(option.name));
+    const bool is_reported = to_json != nullptr && option.belongs_to(kNodeCommand);
+    if (!is_reported || run_settings.contains(option.name)) continue;
+    config.add(option.name, to_json(option, options), classify_option_source(options, option.name));
   }
+
   for (const auto& [name, value] : run_settings) {
-    config.add(name, value, has_run ? "cluster" : source_kind(name));
+    config.add(name, value, has_run ? "cluster" : classify_option_source(options, name));
   }
   return config;
 }

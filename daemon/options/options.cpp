@@ -38,6 +38,7 @@ const CommandSpec* take_command(std::span<const std::string>& arguments) {
   return &*found;
 }
 
+/// Joins `errors` into the text for standard error, which refers to the help of `command`.
 std::unexpected<std::string> usage_error(std::span<const std::string> errors,
                                          std::string_view command) {
   if (use_json_errors) return std::unexpected(fmt::format("{}", fmt::join(errors, "\n")));
@@ -76,8 +77,11 @@ std::string describe_refused_url(std::string_view data, const OptionSpec& option
     return "expected only a bucket and a path in the URL; set AWS_ACCESS_KEY_ID, "
            "AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL instead";
   }
+
+  // Parquet cannot be read from a pipe.
   const std::string path(data.substr(0, data.find_first_of("?#")));
   if (sgd::is_parquet(path)) return "cannot read from web servers; download the file first";
+
   const bool is_shown =
       data.find_first_of("@?#'") == std::string_view::npos && sanitize_for_message(data) == data;
   const auto file = sgd::parse_data_source(path);
@@ -93,9 +97,12 @@ std::string describe_refused_url(std::string_view data, const OptionSpec& option
 std::string format_value_for_error(const OptionSpec& option, std::string_view text) {
   std::string value(text);
   if (option.value.kind != ValueKind::kUrl) return sanitize_for_message(value);
-  const auto begin = static_cast<std::size_t>(http::UrlParts(text).authority.data() - text.data());
+
+  // Hide everything between the scheme and the last `@`, even if the URL is malformed.
+  const auto authority_start =
+      static_cast<std::size_t>(http::UrlParts(text).authority.data() - text.data());
   if (const auto at = value.rfind('@'); at != std::string::npos) {
-    const std::size_t first = at < begin ? 0 : begin;
+    const std::size_t first = at < authority_start ? 0 : authority_start;
     value.replace(first, at - first, "...");
   }
   if (value.contains('?')) value.replace(value.find('?'), std::string::npos, "?...");
@@ -107,13 +114,15 @@ std::string format_value_for_error(const OptionSpec& option, std::string_view te
 bool is_same_file(const std::filesystem::path& a, const std::filesystem::path& b) {
   std::error_code error;
   const auto is_present = [&](const std::filesystem::path& path) {
-    const sgd::StorageCall call(path);
+    const sgd::StorageCall call(path);  // Lets a watchdog notice if the storage hangs.
     return std::filesystem::exists(path, error);
   };
   if (is_present(a)) {
     return is_present(b) && std::filesystem::is_regular_file(a, error) &&
            std::filesystem::equivalent(a, b, error);
   }
+
+  // The file does not exist yet, so compare the places where it would be created.
   const auto resolve = [&](const std::filesystem::path& path) {
     return weakly_canonical(absolute(resolve_trusted_links(path), error), error);
   };
@@ -142,16 +151,22 @@ struct FileArgument {
 
 /// Returns true if using one of the files would overwrite or consume the other.
 bool is_conflict(const FileArgument& a, const FileArgument& b) {
+  // "-" is standard input for an input, and standard output for an output.
   if (a.path == "-" && b.path == "-") return a.is_written == b.is_written;
   if (!a.is_written && !b.is_written) return is_same_pipe(a.path, b.path);
   if (a.is_written && b.is_written) return is_same_file(a.path, b.path);
+
+  // An input may stand for several files, each with a file of sample weights beside it.
   const std::filesystem::path& output = a.is_written ? a.path : b.path;
-  return std::ranges::any_of(
-      sgd::list_source_files(a.is_written ? b.path : a.path), [&](const auto& file) {
-        return is_same_file(file, output) ||
-               (output.extension() == sgd::kWeightSuffix &&
-                is_same_file(file + std::string(sgd::kWeightSuffix), output));
-      });
+  const std::filesystem::path& input = a.is_written ? b.path : a.path;
+  const bool may_be_weight_file = output.extension() == sgd::kWeightSuffix;
+  for (const std::string& file : sgd::list_source_files(input)) {
+    if (is_same_file(file, output)) return true;
+    if (may_be_weight_file && is_same_file(file + std::string(sgd::kWeightSuffix), output)) {
+      return true;
+    }
+  }
+  return false;
 }
 
 /// Returns the endings that name a format which `option` writes, with the usual one first. The name
@@ -169,58 +184,93 @@ std::vector<std::string_view> list_output_endings(std::string_view option, const
   return {".svm", ".hwd", ".svmlight", ".libsvm", ".gz"};
 }
 
+/// Returns the ending that names the format of the output `file`. If the output `can_compress`,
+/// that is the ending before any `.gz`.
+std::string find_format_ending(const FileArgument& file, bool can_compress) {
+  std::string ending = file.path.extension();
+  if (ending == ".gz" && can_compress) {
+    ending = file.path.stem().extension();
+    // Only text can be compressed. These double endings are kept, so that they are refused.
+    if (ending == ".hwd" || ending == ".gz") ending += ".gz";
+  }
+
+  // `.gz`, and the endings of positional outputs, select their format only in lower case.
+  const std::string lower = sgd::to_lower(ending);
+  const bool is_case_sensitive = file.option.empty() || lower == ".gz";
+  return is_case_sensitive ? ending : lower;
+}
+
 /// Checks that the ending of the output `file` promises no other format than the file will have.
 void validate_ending(const FileArgument& file, const Options& options, UsageErrors& errors) {
-  // These endings name no format, and get the format that a name without an ending gets.
-  constexpr std::array<std::string_view, 4> kNeutralEndings{".txt", ".out", ".tmp", ".new"};
   const std::vector<std::string_view> endings = list_output_endings(file.option, options);
-  errors.add_if(endings.front() == ".model" && is_terminal(file.path),
+  const bool is_model = endings.front() == ".model";
+  errors.add_if(is_model && is_terminal(file.path),
                 "{}: a model file is binary; write it to a file or a pipe instead of the terminal",
                 file.source);
-  std::string ending = file.path.extension();
-  if (ending == ".gz" && endings.back() == ".gz") {
-    ending = file.path.stem().extension();
-    if (ending == ".hwd" || ending == ".gz") ending += ".gz";  // Only text is compressed.
-  }
-  // Some endings select their format only in lower case.
-  const std::string lower = sgd::to_lower(ending);
-  if (!file.option.empty() && lower != ".gz") ending = lower;
+
+  const std::string ending = find_format_ending(file, /*can_compress=*/endings.back() == ".gz");
+  if (std::ranges::count(endings, ending) > 0) return;
+
+  // These endings name no format, and neither do numbers and dates. Such files get the default one.
+  constexpr std::array<std::string_view, 4> kNeutralEndings{".txt", ".out", ".tmp", ".new"};
   const bool is_number = ending.find_first_not_of(".0123456789-_") == std::string::npos;
+  if (is_number || std::ranges::count(kNeutralEndings, ending) > 0) return;
+
+  // A pipe or a device may have any name.
   std::error_code error;
-  errors.add_if(!is_number && std::ranges::count(kNeutralEndings, ending) == 0 &&
-                    std::ranges::count(endings, ending) == 0 && !is_other(file.path, error),
-                "{}'{}': cannot write this format; use {}",
+  errors.add_if(!is_other(file.path, error), "{}'{}': cannot write this format; use {}",
                 file.option.empty() ? "" : fmt::format("{} ", file.source),
                 sanitize_for_message(file.path.string()),
                 fmt::to_string(fmt::join(endings, " or ")));
 }
 
-/// Checks that no output overwrites an input or another output, and that no pipe is read twice.
-void validate_files(const std::vector<RawOption>& raw_options, const Options& options,
-                    UsageErrors& errors) {
-  const std::size_t earlier_errors = errors.size();
-  std::vector<FileArgument> earlier;
+/// Returns the files among `raw_options` that `command` reads or writes.
+std::vector<FileArgument> list_file_arguments(const std::vector<RawOption>& raw_options,
+                                              Command command) {
+  std::vector<FileArgument> files;
   for (const auto& [option, source, values] : raw_options) {
     const ValueKind kind = option->value.kind;
     const bool is_path =
         kind == ValueKind::kData || kind == ValueKind::kFile || kind == ValueKind::kOutputFile;
     if (values.empty() || !is_path) continue;
-    const bool is_written = kind == ValueKind::kOutputFile ||
-                            (option->name == "model" && options.command != kPredictCommand);
-    const FileArgument file{source, option->name, values[0], is_written};
-    for (const FileArgument& other : earlier) {
-      errors.add_if(is_conflict(other, file), "{} and {} name the same file, '{}'; {}",
-                    other.source, source,
-                    sanitize_for_message((is_written ? file : other).path.string()),
-                    other.option == "init" && file.option == "model"
-                        ? "give the new model its own name, such as one with the date, so that a "
-                          "retry learns no row twice and a bad update can be undone"
-                        : "expected two files");
-    }
-    earlier.push_back(file);
+
+    const bool is_written =
+        kind == ValueKind::kOutputFile || (option->name == "model" && command != kPredictCommand);
+    files.push_back({source, option->name, values[0], is_written});
   }
-  if (errors.size() > earlier_errors) return;  // An output that is an input has its ending, too.
-  for (const FileArgument& file : earlier) {
+  return files;
+}
+
+/// Returns the message for two arguments that name the same file.
+std::string describe_file_conflict(const FileArgument& first, const FileArgument& second) {
+  const bool replaces_initial_model = first.option == "init" && second.option == "model";
+  const char* const advice =
+      replaces_initial_model
+          ? "give the new model its own name, such as one with the date, so that a "
+            "retry learns no row twice and a bad update can be undone"
+          : "expected two files";
+  const std::filesystem::path& shown = second.is_written ? second.path : first.path;
+  return fmt::format("{} and {} name the same file, '{}'; {}", first.source, second.source,
+                     sanitize_for_message(shown.string()), advice);
+}
+
+/// Checks that no output overwrites an input or another output, that no pipe is read twice, and
+/// that each output has a suitable ending.
+void validate_files(const std::vector<RawOption>& raw_options, const Options& options,
+                    UsageErrors& errors) {
+  const std::vector<FileArgument> files = list_file_arguments(raw_options, options.command);
+  bool has_conflict = false;
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    for (std::size_t earlier = 0; earlier < i; ++earlier) {
+      if (!is_conflict(files[earlier], files[i])) continue;
+      errors.push_back(describe_file_conflict(files[earlier], files[i]));
+      has_conflict = true;
+    }
+  }
+
+  // An output that names an input also has the wrong ending, which is not worth a second error.
+  if (has_conflict) return;
+  for (const FileArgument& file : files) {
     if (file.is_written) validate_ending(file, options, errors);
   }
 }
@@ -242,21 +292,28 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
   const auto names = {"model", "hash",    "ngrams",      "label",        "columns",
                       "cross", "splines", "char-ngrams", "auto-features"};
   const auto is_given = [&](const char* name) {
-    return !options.option_source(name).empty() &&
-           (name != std::string_view("model") || options.command == kDataConvertCommand);
+    // --model names a recipe only for `data convert`.
+    if (name == std::string_view("model") && options.command != kDataConvertCommand) return false;
+    return !options.option_source(name).empty();
   };
-  // If a read hung here, the other nodes would never learn of this one, and would wait for it.
+
+  // Inspect the data only if necessary. If a read hung here, before the node has joined, the other
+  // nodes would never learn of this node, and would keep waiting for it.
   if (std::ranges::none_of(names, is_given)) return;
   if (data.empty() || (is_table_or_text(data, learn) && learn.recipe.empty())) return;
+
+  // No recipe will be fitted, so the options are a mistake. Choose the most helpful message.
   if (const auto arrays = sgd::parse_npy_paths(data);
       arrays && !options.option_source("label").empty()) {
-    return errors.add(
+    errors.add(
         "--label: applies only to CSV; name the labels of a NumPy array after a comma: {},y.npy",
         sanitize_for_message(arrays->values));
+    return;
   }
   // For an unsupported file format, the loader gives a more helpful error.
   const std::string prefix = sgd::read_file_prefix(sgd::list_files(data).front(), 512);
   if (!sgd::describe_unsupported_format(prefix).empty()) return;
+
   for (const auto* name : names) {
     // A variable may be meant for an earlier command, such as the one that converted this data.
     const std::string source = options.option_source(name);
@@ -267,6 +324,7 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
   }
 }
 
+/// Rejects the options and the inputs that do not work with --cv.
 void validate_cross_validation(const Options& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
   for (const auto& [name, is_set] :
@@ -275,6 +333,7 @@ void validate_cross_validation(const Options& options, UsageErrors& errors) {
         is_set,
         "--cv and --{}: a model could depend on the rows that test it; use only one of them", name);
   }
+
   const auto is_pipe = [](const std::string& file) {
     std::error_code error;
     return file == "-" || std::filesystem::is_other(file, error);
@@ -284,10 +343,13 @@ void validate_cross_validation(const Options& options, UsageErrors& errors) {
       "--cv reads its input again for each fold; use a file instead of a pipe");
 }
 
+/// Rejects combinations of options that make no sense for a command that trains.
 void validate_learning(const Options& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
   if (options.folds > 0) validate_cross_validation(options, errors);
   validate_recipe(options, learn.train, errors);
+
+  // Options about classes.
   for (const auto& [name, is_set] : {std::pair("threshold", learn.job.threshold.has_value()),
                                      {"positive", learn.job.positive.has_value()},
                                      {"class-weight", learn.job.class_weight.has_value()},
@@ -300,6 +362,8 @@ void validate_learning(const Options& options, UsageErrors& errors) {
   errors.add_if(
       !learn.job.table.classes.empty() && !is_table_or_text(learn.train, learn),
       "--labels: class names need CSV or text input; use numbers from -16777215 to 16777215");
+
+  // Options that need another option.
   errors.add_if(learn.job.holdout && learn.train.empty(),
                 "--test {}: a percentage needs training data; add --train, or use --test DATA",
                 learn.test);
@@ -312,6 +376,7 @@ void validate_learning(const Options& options, UsageErrors& errors) {
                 "--min-loss: it needs a test loss; add --test DATA or --test 10%");
 }
 
+/// Checks that the gossip port is protected, and differs from the HTTP port.
 void validate_network(const Options& options, UsageErrors& errors) {
   const HostPort& gossip = options.gossip;
   const HostPort& http = options.http;
@@ -320,12 +385,14 @@ void validate_network(const Options& options, UsageErrors& errors) {
       "{} '{}': other machines could join without a key; add --key-file, or --insecure if you "
       "trust the network, or use 127.0.0.1:{}",
       options.option_source("gossip"), gossip.text(), gossip.port);
+
   const bool is_same_host =
       gossip.host == http.host || gossip.is_any_address() || http.is_any_address();
   errors.add_if(gossip.port != 0 && gossip.port == http.port && is_same_host,
                 "--http '{}': --gossip uses this port, too; expected another one", http.text());
 }
 
+/// Checks the options of a node with --shard.
 void validate_shard(const Options& options, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
   errors.add_if(
@@ -368,6 +435,8 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
   } else if ((options.command & (kDataConvertCommand | kDataInfoCommand)) != 0) {
     validate_recipe(options, options.data, errors);
   }
+
+  // These rules hold for all commands.
   errors.add_if(options.log.file == "-", "--log-file '-': expected a file, such as run.log");
   errors.add_if(options.http_cert.empty() != options.http_key.empty(),
                 "--http-cert and --http-key: use both or neither");
@@ -377,45 +446,113 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
                 "--scores and --probabilities: use only one of them");
 }
 
-/// Sets the defaults that depend on the command or on other options.
-void apply_dependent_defaults(Options& options) {
-  sgd::JobOptions& job = options.learn.job;
-  // `--mode idle` describes only this node, so it cannot conflict with the mode of a run.
-  if (options.mode == NodeMode::kSync) job.mode = sgd::Mode::kSync;
-  if (options.mode == NodeMode::kAsync && options.sources.contains("mode")) {
-    job.mode = sgd::Mode::kAsync;
+/// Sets the defaults of `local` and `demo`, which train on generated data unless they get others.
+void apply_local_cluster_defaults(Options& options) {
+  LearnOptions& learn = options.learn;
+  // The demo shows plain SGD, without the exact finish. On generated data, it trains an SVM.
+  if (options.command == kDemoCommand && learn.init.empty()) {
+    if (!learn.job.solver) learn.job.solver = sgd::SolverKind::kSgd;
+    if (!learn.job.loss && learn.train.empty()) learn.job.loss = sgd::Loss::kHinge;
   }
-  options.learn.default_seed = std::random_device{}();
+
+  options.gossip.host = "127.0.0.1";
+  if (learn.train.empty()) {
+    learn.train = "synth:rcv1";
+    if (learn.test.empty()) learn.test = "synth:rcv1";
+  }
+}
+
+/// Fills in the hosts and the ports that the user has left out.
+void apply_address_defaults(Options& options) {
   if (options.http.host.empty()) options.http.host = "127.0.0.1";
   if (!options.sources.contains("http")) {
     options.http.port = options.command == kServeCommand ? kDefaultServePort : kDefaultHttpPort;
   }
-  if (options.command == kDemoCommand) {  // It shows the original system: SGD trains an SVM.
-    const LearnOptions& learn = options.learn;
-    if (!job.solver && learn.init.empty()) job.solver = sgd::SolverKind::kSgd;
-    if (!job.loss && learn.train.empty() && learn.init.empty()) job.loss = sgd::Loss::kHinge;
-  }
-  if (options.command == kLocalCommand || options.command == kDemoCommand) {
-    options.gossip.host = "127.0.0.1";
-    if (options.learn.train.empty() && options.learn.test.empty()) {
-      options.learn.test = "synth:rcv1";
+
+  // Gossip listens on all interfaces, unless that would let anyone join.
+  if (options.gossip.host.empty()) {
+    options.gossip.host = "0.0.0.0";
+    if (is_exposed(options)) {
+      options.gossip.host = "127.0.0.1";
+      options.notices.emplace_back(
+          "only nodes on this machine can join (127.0.0.1); --key-file allows others");
     }
-    if (options.learn.train.empty()) options.learn.train = "synth:rcv1";
   }
-  const bool has_default_host = options.gossip.host.empty();
-  if (has_default_host) options.gossip.host = "0.0.0.0";
-  if (has_default_host && is_exposed(options)) {
-    options.gossip.host = "127.0.0.1";
-    options.notices.emplace_back(
-        "only nodes on this machine can join (127.0.0.1); --key-file allows others");
-  }
-  options.adopts_cluster_name = !options.join.empty() && !options.sources.contains("cluster");
+
   // `leave` does not search for a node: which node exits must not depend on which others are up.
   if (options.command == kLeaveCommand && options.nodes.empty()) {
     options.nodes = {{"127.0.0.1", kDefaultHttpPort}};
   }
 }
 
+/// Sets the defaults that depend on the command or on other options.
+void apply_dependent_defaults(Options& options) {
+  // The job has a mode only if the user has asked for one. `--mode idle` describes only this node,
+  // so it cannot conflict with the mode of a run.
+  sgd::JobOptions& job = options.learn.job;
+  if (options.mode == NodeMode::kSync) job.mode = sgd::Mode::kSync;
+  if (options.mode == NodeMode::kAsync && options.sources.contains("mode")) {
+    job.mode = sgd::Mode::kAsync;
+  }
+  options.learn.default_seed = std::random_device{}();
+
+  if (options.command == kLocalCommand || options.command == kDemoCommand) {
+    apply_local_cluster_defaults(options);
+  }
+  apply_address_defaults(options);
+  options.adopts_cluster_name = !options.join.empty() && !options.sources.contains("cluster");
+}
+
+/// Returns the options of `command` with the defaults of the option table. The options of the job
+/// stay unset, so that a default can be told from a value that the user has given.
+Options make_default_command_options(Command command, unsigned cpus) {
+  Options options;
+  options.command = command;
+  options.learn.threads = std::max(cpus, 1U);
+  for (const OptionSpec& option : option_table()) {
+    if (!option.default_value.empty() && !option.target.is_of_job) {
+      option.target.set(option, option.default_value, options).value();
+    }
+  }
+  return options;
+}
+
+/// Parses the values of `raw` into `options`, and records their source. An invalid value adds an
+/// error, and otherwise counts as not given, so that it causes no further errors.
+void apply_raw_option(const RawOption& raw, const CommandSpec& command, Options& options,
+                      UsageErrors& errors) {
+  const OptionSpec& option = *raw.option;
+  const bool is_positional = option.name.empty();
+  for (const std::string& text : raw.values) {
+    if (option.value.kind == ValueKind::kData && is_refused_url(text)) {
+      errors.add("{}: {}", raw.source, describe_refused_url(text, option, command));
+      continue;
+    }
+
+    const NodeMode mode_before = options.mode;
+    if (const auto set = option.target.set(option, text, options); !set) {
+      errors.add("{} '{}': {}", raw.source, format_value_for_error(option, text), set.error());
+    } else if (!is_positional) {
+      options.sources[std::string(option.name)] = raw.source;
+    } else if (options.mode != mode_before && options.option_source("mode") == "--mode") {
+      // The positional MODE contradicts the flag, as in `hogwild local sync --mode async`.
+      errors.add("'{}' and --mode differ; expected one mode", text);
+    }
+  }
+}
+
+/// Reports each shorthand, such as DATA, that `command` requires and `raw_options` lack.
+void validate_required_shorthands(const CommandSpec& command,
+                                  const std::vector<RawOption>& raw_options, UsageErrors& errors) {
+  for (const auto& [name, placeholder, help] : command.shorthands) {
+    const OptionSpec& option = *find_option(name);
+    const bool is_explicit = std::ranges::count(raw_options, &option, &RawOption::option) > 0;
+    errors.add_if(option.is_required_by(command.command) && !is_explicit, "--{} {} is missing: {}",
+                  option.name, option.value.placeholder, help);
+  }
+}
+
+/// Parses and validates the options of `command`. `arguments` are those after the command's name.
 std::expected<Options, std::string> parse_command(const CommandSpec& command,
                                                   std::span<const std::string> arguments,
                                                   std::span<const std::string> environment,
@@ -423,39 +560,13 @@ std::expected<Options, std::string> parse_command(const CommandSpec& command,
   UsageErrors errors;
   const std::vector<RawOption> raw_options =
       collect_options(command, arguments, environment, errors);
-  Options options;
-  options.command = command.command;
-  options.learn.threads = std::max(cpus, 1U);
-  for (const OptionSpec& option : option_table()) {
-    if (!option.default_value.empty() && !option.target.is_of_job) {
-      option.target.set(option, option.default_value, options).value();
-    }
-  }
-  for (const auto& [option, source, values] : raw_options) {
-    for (const std::string& text : values) {
-      if (option->value.kind == ValueKind::kData && is_refused_url(text)) {
-        errors.add("{}: {}", source, describe_refused_url(text, *option, command));
-        continue;
-      }
-      const NodeMode mode_before = options.mode;
-      // An invalid value leaves the default in place, which must not cause further errors.
-      if (const auto set = option->target.set(*option, text, options); !set) {
-        errors.add("{} '{}': {}", source, format_value_for_error(*option, text), set.error());
-      } else if (!option->name.empty()) {
-        options.sources[std::string(option->name)] = source;
-      } else if (options.mode != mode_before && options.option_source("mode") == "--mode") {
-        errors.add("'{}' and --mode differ; expected one mode", text);
-      }
-    }
-  }
-  for (const auto& [name, placeholder, help] : command.shorthands) {
-    const OptionSpec& option = *find_option(name);
-    const bool is_explicit = std::ranges::count(raw_options, &option, &RawOption::option) > 0;
-    errors.add_if(option.is_required_by(command.command) && !is_explicit, "--{} {} is missing: {}",
-                  option.name, option.value.placeholder, help);
-  }
+  Options options = make_default_command_options(command.command, cpus);
+  for (const RawOption& raw : raw_options) apply_raw_option(raw, command, options, errors);
+  validate_required_shorthands(command, raw_options, errors);
+
   // The checks below would mistake a URL for a missing file, or print it.
   if (std::ranges::any_of(raw_options, has_refused_url)) return usage_error(errors, command.name);
+
   validate_files(raw_options, options, errors);
   apply_dependent_defaults(options);
   validate_combinations(options, errors);
@@ -474,12 +585,15 @@ Options make_print_command(std::string text) {
 std::expected<Options, std::string> parse_options(std::span<const std::string> arguments,
                                                   std::span<const std::string> environment,
                                                   unsigned cpus) {
+  // Help is requested by `hogwild help ...`, or by -h or --help anywhere before `--`.
   const auto flags = std::span(arguments.begin(), std::ranges::find(arguments, "--"));
   const bool is_help_command = !arguments.empty() && arguments[0] == "help";
   const bool wants_full_help = is_help_command || std::ranges::count(flags, "--help") > 0;
   const bool wants_help = is_help_command || std::ranges::any_of(flags, is_help);
   const HelpLength length = wants_full_help ? HelpLength::kFull : HelpLength::kShort;
   if (is_help_command) arguments = arguments.subspan(1);
+
+  // Answer the requests that name no command.
   if (arguments.empty() || is_help(arguments[0])) {
     return make_print_command(format_general_help(length));
   }
@@ -490,14 +604,17 @@ std::expected<Options, std::string> parse_options(std::span<const std::string> a
     const std::string built_from = git_commit().empty() ? "" : fmt::format(" ({})", git_commit());
     return make_print_command(fmt::format("hogwild {}{}\n", version(), built_from));
   }
+
   if (const CommandSpec* const command = take_command(arguments)) {
     return wants_help ? make_print_command(format_command_help(*command, length))
                       : parse_command(*command, arguments, environment, cpus);
   }
+
+  // The command is unknown, or is `data` without its second word.
   if (is_help_command || (wants_help && arguments[0] == "data")) {
     return make_print_command(format_general_help(HelpLength::kFull));
   }
-  return usage_error(std::array{describe_unknown_command(arguments[0])}, "");
+  return usage_error(std::array{describe_unknown_command(arguments[0])}, /*command=*/"");
 }
 
 std::string default_node_name(std::string_view host_name, std::uint16_t gossip_port) {

@@ -101,6 +101,7 @@ struct LearnOptions {
   [[nodiscard]] sgd::RunSettings settings() const {
     return sgd::resolve_settings(job, default_seed);
   }
+
   std::string train;  ///< The source of the training data; empty if not given.
   /// The source of the test data, or a percentage of the training rows (`10%`); may be empty.
   std::string test;
@@ -125,6 +126,7 @@ enum class OnFinish { kExit, kServe };
 struct NodeOptions {
   LearnOptions learn;
   LogOptions log;
+
   std::string name;  ///< If empty, default_node_name() is used once the port is known.
   HostPort gossip;   ///< The listen address for other nodes, TCP and UDP.
   std::optional<HostPort> advertise;  ///< Port 0 means the port that `gossip` is bound to.
@@ -137,6 +139,7 @@ struct NodeOptions {
   bool adopts_cluster_name = false;
   std::filesystem::path key_file;  ///< If empty, traffic between nodes is not encrypted.
   bool insecure = false;           ///< True to let other machines join without a key.
+
   NodeMode mode = NodeMode::kAsync;
   /// The maximum number of rows that this node trains on per second.
   std::optional<double> rate;
@@ -144,6 +147,7 @@ struct NodeOptions {
   std::optional<Duration> join_timeout;
   /// How long the node waits for a response from a seed before it warns that it cannot join.
   std::chrono::seconds join_warning_delay{1};
+
   OnFinish on_finish = OnFinish::kExit;
   std::filesystem::path out;      ///< The output directory. If empty, a node chooses one.
   std::filesystem::path model;    ///< An extra path for the model, besides `out`; may be empty.
@@ -154,11 +158,13 @@ struct NodeOptions {
   [[nodiscard]] sgd::OptionalFiles optional_files() const {
     return {.has_checkpoints = !state.empty(), .has_weights_csv = !weights.empty()};
   }
+
   /// The http:// or https:// URL to upload results to, without a trailing slash; may be empty.
   std::string upload;
   bool upload_model = false;  ///< True to upload the model as well as statistics and logs.
   /// A PEM file with the CA certificates to trust for HTTPS. If empty, the system's CAs.
   std::filesystem::path ca_file;
+
   /// The file with the bearer token for mutating HTTP requests. If empty, a token is generated.
   std::filesystem::path http_token_file;
   std::vector<std::string> http_hosts;  ///< Additional names that the Host header may have.
@@ -169,6 +175,7 @@ struct NodeOptions {
   [[nodiscard]] std::string http_url() const {
     return (http_cert.empty() ? "http://" : "https://") + http.text();
   }
+
   FaultSpec fault;
   /// For messages, the place where the user has set each option, by the option's name: `--lambda`,
   /// `HOGWILD_LAMBDA` or `lambda in run.toml:3`.
@@ -179,6 +186,7 @@ struct NodeOptions {
   }
   /// Messages about defaults that were chosen automatically. The node logs them at startup.
   std::vector<std::string> notices;
+
   /// Called once the node is listening, with its actual name, ports and `advertise` filled in.
   std::function<void(const NodeOptions&)> on_start{};
   /// Called with the node's last status, when all its files are written.
@@ -196,6 +204,7 @@ struct Options : NodeOptions {
   std::string text;  ///< The text that kPrintCommand prints.
   /// The TOML file of --config; may be empty.
   std::filesystem::path config;
+
   // train, predict, data, report
   std::string data;              ///< The source of the input data.
   std::filesystem::path output;  ///< Standard output if empty.
@@ -206,13 +215,16 @@ struct Options : NodeOptions {
   bool contributions = false;    ///< True to print each term's part of the scores.
   bool keeps_state = false;      ///< True if `export` keeps the training state.
   OutputFormat format = OutputFormat::kText;
+
   // status, members, stop, leave, watch
   std::vector<HostPort> nodes;  ///< HTTP endpoints. If empty, find_local_node() chooses one.
   bool is_tls = false;          ///< True if the endpoints use HTTPS.
   std::string reason;           ///< The stop reason. If empty, the node uses its default.
+
   // local, demo
   unsigned node_count = 4;  ///< The number of nodes to start.
   unsigned first_port = 0;  ///< The gossip port of the first node, or 0 for any free ports.
+
   // keygen: the key file for each step of a key rotation. At most one may be set.
   /// The key file to append a new key to.
   std::filesystem::path add_to;
@@ -225,8 +237,7 @@ struct Options : NodeOptions {
 /// Parses and validates a command line, together with HOGWILD_* variables and the --config file.
 ///
 /// `arguments` excludes the program name, `environment` holds `KEY=VALUE` entries, and `cpus` is
-/// the default for --threads. On failure, returns the text for
-/// standard error, with all errors.
+/// the default for --threads. On failure, returns the text for standard error, with all errors.
 [[nodiscard]] std::expected<Options, std::string> parse_options(
     std::span<const std::string> arguments, std::span<const std::string> environment,
     unsigned cpus);
