@@ -32,10 +32,34 @@ int reopen_stderr_nonblocking() {
   return reopened >= 0 ? reopened : STDERR_FILENO;
 }
 
-/// Returns the number of UTF-8 characters in `text`.
+/// Returns the number of UTF-8 characters in `text`: all bytes but continuation bytes (10xxxxxx).
 std::size_t count_columns(std::string_view text) {
   return static_cast<std::size_t>(
       std::ranges::count_if(text, [](char c) { return (c & 0xc0) != 0x80; }));
+}
+
+/// Appends one `line` to `wrapped`, broken as wrap_text() describes, without the final newline.
+void append_wrapped_line(std::string_view line, std::size_t columns, std::size_t indent,
+                         std::string& wrapped) {
+  std::size_t column = 0;
+  while (!line.empty()) {
+    // Take the next word, and the gap before it. After a tab, the rest of the line is one word.
+    const std::size_t gap = std::min(line.find_first_not_of(" \t"), line.size());
+    const bool follows_tab = line.substr(0, gap).contains('\t');
+    const std::size_t word_end = follows_tab ? line.size() : line.find_first_of(" \t", gap);
+    const std::string_view word = line.substr(gap, word_end - gap);
+    line.remove_prefix(gap + word.size());
+
+    // Break the line if the word does not fit, unless a new line would have no more room.
+    const std::size_t width = count_columns(word);
+    if (column > indent && column + gap + width > columns) {
+      wrapped.append("\n").append(indent, ' ').append(word);
+      column = indent + width;
+    } else {
+      wrapped.append(gap, ' ').append(word);
+      column += gap + width;
+    }
+  }
 }
 
 }  // namespace
@@ -50,22 +74,7 @@ std::optional<std::size_t> terminal_width(int descriptor) {
 std::string wrap_text(std::string_view text, std::size_t columns, std::size_t indent) {
   std::string wrapped;
   while (!text.empty()) {
-    std::string_view line = http::take_until(text, '\n');
-    for (std::size_t column = 0; !line.empty();) {
-      const std::size_t gap = std::min(line.find_first_not_of(" \t"), line.size());
-      const std::size_t end =
-          line.substr(0, gap).contains('\t') ? line.size() : line.find_first_of(" \t", gap);
-      const std::string_view word = line.substr(gap, end - gap);
-      line.remove_prefix(gap + word.size());
-      const std::size_t width = count_columns(word);
-      if (column > indent && column + gap + width > columns) {
-        wrapped.append("\n").append(indent, ' ').append(word);
-        column = indent + width;
-      } else {
-        wrapped.append(gap, ' ').append(word);
-        column += gap + width;
-      }
-    }
+    append_wrapped_line(http::take_until(text, '\n'), columns, indent, wrapped);
     wrapped += '\n';
   }
   return wrapped;
@@ -100,6 +109,7 @@ std::expected<void, std::string> Console::open() {
   const int opened = ::open(options_.file.c_str(),
                             O_RDWR | O_APPEND | O_CREAT | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0666);
   if (opened < 0) return file_error(options_.file, "cannot open");
+
   const int previous = std::exchange(descriptor_, opened);
   if (previous >= 0) ::close(previous);
   return {};
@@ -108,11 +118,14 @@ std::expected<void, std::string> Console::open() {
 void Console::print(std::string_view line, LogLevel level, bool is_warning) {
   const bool shares_screen = options_.is_watched && options_.file.empty();
   if (shares_screen && !is_warning && level <= LogLevel::kEvaluations) return;
+
   std::string text = options_.prefix + std::string(line);
   if (is_terminal_ && level == LogLevel::kMinimal && get_env("NO_COLOR").empty()) {
     text = fmt::format("{}\x1b[1m{}\x1b[m", is_warning ? "\x1b[33m" : "", text);  // Yellow, bold.
   }
   if (is_terminal_ && options_.is_watched) text.insert(0, "\r\x1b[K");  // Erase the live line.
+
+  // Wait for a stalled reader only once. Further lines are dropped until it reads again.
   is_stalled_ = !write_with_timeout(descriptor_, text + '\n', is_stalled_ ? 0 : kWriteTimeoutMs);
 }
 
@@ -122,12 +135,13 @@ bool write_with_timeout(int descriptor, std::string_view text, int timeout_ms) {
   while (!text.empty()) {
     pollfd ready{.fd = descriptor, .events = POLLOUT, .revents = 0};
     if (::poll(&ready, 1, timeout_ms) <= 0) return false;
+
     const ssize_t written =
         ::write(descriptor, text.data(), std::min<std::size_t>(text.size(), PIPE_BUF));
     if (written > 0) {
       text.remove_prefix(static_cast<std::size_t>(written));
     } else if (errno == EAGAIN && timeout_ms >= kRetryDelayMs) {
-      ::poll(nullptr, 0, kRetryDelayMs);
+      ::poll(nullptr, 0, kRetryDelayMs);  // Sleeps.
       timeout_ms -= kRetryDelayMs;
     } else {
       return false;

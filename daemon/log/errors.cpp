@@ -21,8 +21,11 @@ const char* describe_exception(const std::exception& error) {
 }
 
 void report_data_warning(std::string_view message) {
-  if (!use_json_errors) return print_prose(stderr, message);
-  print_json_event(stderr, LogLevel::kMinimal, "data_warning", {{"reason", message}});
+  if (use_json_errors) {
+    print_json_event(stderr, LogLevel::kMinimal, "data_warning", {{"reason", message}});
+  } else {
+    print_prose(stderr, message);
+  }
 }
 
 int report_error(std::string_view command, std::string_view message, int exit_code) {

@@ -21,7 +21,9 @@ namespace hogwild::daemon {
 bool draw_status_line(std::string_view line) {
   const auto width = terminal_width(STDERR_FILENO);
   const pid_t foreground = ::tcgetpgrp(STDERR_FILENO);
-  if (!width || (foreground > 0 && foreground != ::getpgrp())) return false;
+  const bool is_background_job = foreground > 0 && foreground != ::getpgrp();
+  if (!width || is_background_job) return false;
+
   // A line that wraps could not be erased, so drop its last items.
   while (line.size() >= *width && line.contains(',')) line = line.substr(0, line.rfind(','));
   redraw_line(stderr, line.substr(0, *width - 1));
@@ -52,16 +54,21 @@ std::string format_load_progress(std::string_view activity, const sgd::LoadProgr
   const auto bytes = static_cast<double>(progress.bytes);
   const auto total = static_cast<double>(progress.total_bytes);
   const auto rows = static_cast<double>(progress.rows);
+
+  // After the input has been read, its rows are shuffled.
   if (const auto shuffled = static_cast<double>(progress.laid_out_rows); shuffled > 0) {
     return fmt::format("shuffling {}  {} of {} rows", format_progress_bar(shuffled / rows),
                        format_si(shuffled), format_si(rows));
   }
+
+  // A bar needs the total size, which is unknown for a pipe, and outdated for a file that grows.
   const bool has_bar = bytes > 0 && bytes <= total;
   std::vector<std::string> items;
   if (bytes > 0) {
     items.push_back(format_si(bytes, "B") + (has_bar ? " of " + format_si(total, "B") : ""));
   }
   if (has_bar && bytes < total) {
+    // The remaining time is the remaining bytes, divided by the mean rate so far.
     items.push_back(http::format_elapsed(seconds * (total - bytes) / bytes) + " left");
   } else if (!has_bar && bytes > 0) {
     items.push_back(format_si(bytes / seconds, "B/s"));
@@ -69,26 +76,36 @@ std::string format_load_progress(std::string_view activity, const sgd::LoadProgr
     items.push_back(http::format_elapsed(seconds) + " so far");
   }
   if (rows > 0) items.push_back(format_si(rows) + " rows");  // Last, because it may be cut off.
+
   return fmt::format("{}{}  {}", activity, has_bar ? ' ' + format_progress_bar(bytes / total) : "",
                      fmt::join(items, ", "));
 }
 
 LoadDisplay::LoadDisplay(std::string activity) {
   if (!terminal_width(STDERR_FILENO)) return;
-  thread_ = std::jthread([this, activity = std::move(activity),
-                          start = std::chrono::steady_clock::now()](const std::stop_token& stop) {
-    constexpr std::chrono::milliseconds kRefreshInterval{200};
-    std::mutex mutex;
-    std::unique_lock lock(mutex);
-    std::condition_variable_any sleeper;
-    bool has_line = false;
-    while (!sleeper.wait_for(lock, stop, kRefreshInterval,
-                             [&stop] { return stop.stop_requested(); })) {
-      const std::chrono::duration<double> time = std::chrono::steady_clock::now() - start;
-      has_line = draw_status_line(format_load_progress(activity, progress_, time.count()));
-    }
-    if (has_line) redraw_line(stderr);
-  });
+  const auto start = std::chrono::steady_clock::now();
+  thread_ =
+      std::jthread([this, activity = std::move(activity), start](const std::stop_token& stop) {
+        draw_until_stopped(activity, start, stop);
+      });
+}
+
+void LoadDisplay::draw_until_stopped(std::string_view activity,
+                                     std::chrono::steady_clock::time_point start,
+                                     const std::stop_token& stop) const {
+  constexpr std::chrono::milliseconds kRefreshInterval{200};
+  // The mutex guards nothing. It only serves a sleep that a request to stop ends at once.
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any sleeper;
+  const auto is_stopped = [&stop] { return stop.stop_requested(); };
+
+  bool has_line = false;
+  while (!sleeper.wait_for(lock, stop, kRefreshInterval, is_stopped)) {
+    const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - start;
+    has_line = draw_status_line(format_load_progress(activity, progress_, elapsed.count()));
+  }
+  if (has_line) redraw_line(stderr);
 }
 
 }  // namespace hogwild::daemon

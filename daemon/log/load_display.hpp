@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -18,8 +19,8 @@ bool draw_status_line(std::string_view line);
 /// Returns the percentage of input bytes read, "0" to "100", or "" if the total size is unknown.
 [[nodiscard]] std::string format_percent_loaded(const sgd::LoadProgress& progress);
 
-/// Formats `done`, a fraction from 0 to 1, as a bar and a percentage: "[#######-------------] 35
-/// %".
+/// Formats `done`, a fraction from 0 to 1, as a bar and a percentage:
+/// "[#######-------------] 35 %".
 [[nodiscard]] std::string format_progress_bar(double done);
 
 /// Formats a progress line after `seconds` of `activity`, and omits unknown values. Examples:
@@ -43,6 +44,10 @@ class LoadDisplay {
   void finish() { thread_ = {}; }
 
  private:
+  /// Redraws the line periodically, and erases it once `stop` is requested.
+  void draw_until_stopped(std::string_view activity, std::chrono::steady_clock::time_point start,
+                          const std::stop_token& stop) const;
+
   sgd::LoadProgress progress_;
   std::jthread thread_;  ///< Declared last, because the thread reads progress_.
 };

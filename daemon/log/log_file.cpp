@@ -29,6 +29,7 @@ std::expected<void, std::string> LogFile::open(const std::filesystem::path& path
   descriptor_ =
       ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0666);
   if (!is_open()) return file_error(path, "cannot open");
+
   path_ = path;
   dropped_lines_ += std::exchange(dropped_before_open_, 0);
   flush();
@@ -47,9 +48,11 @@ std::expected<void, std::string> LogFile::finish() {
 
 void LogFile::append(LogLevel level, std::string_view line) {
   if (!has_capacity(level, line.size() + 1)) {
-    ++(is_open() ? dropped_lines_ : dropped_before_open_);
+    std::uint64_t& dropped = is_open() ? dropped_lines_ : dropped_before_open_;
+    ++dropped;
     return;
   }
+
   bytes_ += line.size() + 1;
   pending_.append(line).push_back('\n');
   if (pending_.size() > kMaxBufferedBytes) flush();
@@ -57,6 +60,7 @@ void LogFile::append(LogLevel level, std::string_view line) {
 
 void LogFile::flush() {
   if (!is_open()) return;
+
   std::string_view rest = pending_;
   while (!rest.empty()) {
     const ssize_t written = ::write(descriptor_, rest.data(), rest.size());
@@ -64,6 +68,8 @@ void LogFile::flush() {
     if (written <= 0) break;
     rest.remove_prefix(static_cast<std::size_t>(written));
   }
+
+  // If a write has failed, as on a full disk, cut off the partial line at the end of the file.
   if (!rest.empty()) {
     has_failed_ = true;
     const std::string_view written(pending_.data(), pending_.size() - rest.size());

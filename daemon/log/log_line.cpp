@@ -16,12 +16,17 @@ bool needs_quotes(std::string_view text) {
          http::to_printable(text) != text;
 }
 
+/// Appends `value` to a log line, in the syntax of JSON or of the `key=value` format.
 void append_value(std::string& line, const LogValue& value, bool is_json) {
   std::visit(
       [&](const auto& held) {
         using Held = std::decay_t<decltype(held)>;
         if constexpr (std::same_as<Held, std::string_view>) {
-          is_json || needs_quotes(held) ? http::append_quoted(line, held) : void(line += held);
+          if (is_json || needs_quotes(held)) {
+            http::append_quoted(line, held);
+          } else {
+            line += held;
+          }
         } else if constexpr (std::same_as<Held, double>) {
           const auto six_digits = http::parse_finite_double(fmt::format("{:.6g}", held));
           line += is_json ? http::format_shortest(held) : http::format_rounded(six_digits);
@@ -53,11 +58,13 @@ std::optional<std::string> format_sentence(const LogRecord& record) {
   if (record.fields.empty()) return std::nullopt;
   std::string sentence(record.event);
   std::ranges::replace(sentence, '_', ' ');
+
   std::string_view separator = ": ";
   for (const auto& field : record.fields) {
     const auto* const text = find_message(field);
     if (text == nullptr) return std::nullopt;
-    sentence.append(std::exchange(separator, "; ")).append(http::to_printable(*text));
+    sentence.append(separator).append(http::to_printable(*text));
+    separator = "; ";
   }
   return sentence;
 }
@@ -69,6 +76,8 @@ std::string format_json_line(const LogRecord& record) {
   for (const auto& field : record.fields) {
     line += fmt::format(R"(,"{}":)", field.key);
     append_value(line, field.value, /*is_json=*/true);
+
+    // A message is repeated in parts, so that a calling program can reword it.
     const auto* const text = find_message(field);
     if (text == nullptr) continue;
     if (const auto parts = format_message_parts(*text)) {

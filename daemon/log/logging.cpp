@@ -24,7 +24,8 @@
 namespace hogwild::daemon {
 namespace {
 
-// spdlog's levels warn to trace encode the four LogLevels, so its level err encodes a warning.
+// spdlog's levels warn, info, debug and trace stand for the four LogLevels. That leaves its level
+// err to mark our warnings.
 constexpr auto kWarning = spdlog::level::err;
 
 /// The name of the logger whose lines go only to the console.
@@ -77,33 +78,50 @@ class Logging::Sink final : public spdlog::sinks::sink {
   std::uint64_t last_sequence = 0;
   std::array<std::deque<http::LogLine>, kLogLevelCount> recent;
 
+  /// Writes one line, on the writer thread.
   void log(const spdlog::details::log_msg& message) override {
     const std::scoped_lock lock(mutex);
     const std::string_view text(message.payload.data(), message.payload.size());
     const LogLevel line_level = from_spdlog(message.level);
     const bool is_warning = message.level == kWarning;
     const bool is_sensitive = message.logger_name == kConsoleOnlyLogger;
+
+    // A separate screen repeats the warnings, and takes the sensitive lines from the console.
     if (is_enabled(line_level)) {
       if (screen && (is_warning || is_sensitive)) screen->print(text, line_level, is_warning);
       if (!screen || !is_sensitive) console.print(text, line_level, is_warning);
     }
+
+    // The files may be uploaded, and the ring buffers are served without a token.
     if (!is_sensitive) {
       if (is_enabled(line_level)) filtered.append(line_level, text);
       all.append(line_level, text);
-      const std::scoped_lock recent_lock(recent_mutex);
-      auto& lines = recent[std::to_underlying(line_level)];
-      if (lines.size() == kRingLinesPerLevel) lines.pop_front();
-      lines.push_back({++last_sequence, floor<std::chrono::milliseconds>(message.time),
-                       std::to_underlying(line_level), std::string(text)});
+      remember(line_level, floor<std::chrono::milliseconds>(message.time), text);
     }
+
+    // Tell drain() about the progress.
     ++handled;
     line_handled.notify_all();
   }
+
+  /// Adds a line to the ring buffer of its level.
+  void remember(LogLevel line_level, http::WallTime time, std::string_view text) {
+    const std::scoped_lock lock(recent_mutex);
+    auto& lines = recent[std::to_underlying(line_level)];
+    if (lines.size() == kRingLinesPerLevel) lines.pop_front();
+    ++last_sequence;
+    lines.push_back({.sequence = last_sequence,
+                     .time = time,
+                     .level = std::to_underlying(line_level),
+                     .text = std::string(text)});
+  }
+
   void flush() override {
     const std::scoped_lock lock(mutex);
     filtered.flush();
     all.flush();
   }
+
   // Lines arrive formatted, so the program needs none of spdlog's formatters.
   void set_pattern(const std::string& /*pattern*/) override {}
   void set_formatter(std::unique_ptr<spdlog::formatter> /*formatter*/) override {}
@@ -119,7 +137,7 @@ Logging::Logging(const LogOptions& options)
     : format_(options.format),
       shows_sentences_(options.is_watched && ::isatty(STDERR_FILENO) == 1),
       sink_(std::make_shared<Sink>(options)),
-      pool_(std::make_shared<spdlog::details::thread_pool>(kMaxQueuedLines, 1)) {
+      pool_(std::make_shared<spdlog::details::thread_pool>(kMaxQueuedLines, /*threads_n=*/1)) {
   const auto make_logger = [this](const char* name) {
     auto logger = std::make_shared<spdlog::async_logger>(
         name, sink_, pool_, spdlog::async_overflow_policy::overrun_oldest);
@@ -136,12 +154,15 @@ Logging::~Logging() {
   pool_.reset();  // Join the writer thread first, because queued lines refer to the loggers.
 }
 
+// Formats an event on the calling thread, and queues the line for the writer thread.
 void Logging::log(spdlog::async_logger& logger, LogLevel level, bool is_warning,
                   std::string_view event, std::span<const LogField> fields) {
+  // The last quarter of the queue is reserved for lines that matter more than traffic.
   if (level == LogLevel::kTraffic && pool_->queue_size() > kMaxQueuedLines * 3 / 4) {
     dropped_lines_.fetch_add(1, std::memory_order_relaxed);  // Only a counter.
     return;
   }
+
   const LogRecord record{wall_now(), level, event, fields};
   const auto line =
       format_ == LogFormat::kJson ? format_json_line(record) : format_text_line(record);
@@ -149,11 +170,12 @@ void Logging::log(spdlog::async_logger& logger, LogLevel level, bool is_warning,
     queued_lines_.fetch_add(1, std::memory_order_relaxed);  // Only a counter, for drain().
     to.log(record.time, {}, as_warning ? kWarning : to_spdlog(level), text);
   };
-  // The sentence replaces the line on the screen. The line is then queued as an ordinary event,
-  // which a watched screen hides, but the files keep.
+
+  // A terminal that shows a run's progress gets a warning as a readable sentence. The structured
+  // line is then queued as an ordinary event, which that terminal hides, but the files keep.
   const auto sentence = is_warning && shows_sentences_ ? format_sentence(record) : std::nullopt;
   if (sentence) enqueue(*console_logger_, /*as_warning=*/true, *sentence);
-  enqueue(logger, is_warning && !sentence, line);
+  enqueue(logger, /*as_warning=*/is_warning && !sentence, line);
 }
 
 void Logging::log_sensitive(LogLevel level, std::string_view event, std::string_view key,
@@ -169,11 +191,13 @@ std::vector<http::LogLine> Logging::lines(const http::LogQuery& query) const {
   std::vector<http::LogLine> found;
   const std::scoped_lock lock(sink_->recent_mutex);
   for (const auto& lines : sink_->recent | std::views::take(query.level + 1)) {
-    // The newest `limit` of all levels are among the newest `limit` of each.
+    // Only the newest `limit` lines of each level can be among the newest `limit` lines overall.
     for (auto i = lines.size() - std::min(lines.size(), query.limit); i < lines.size(); ++i) {
       if (lines[i].sequence > query.since) found.push_back(lines[i]);
     }
   }
+
+  // Keep the newest lines, and return them oldest first.
   std::ranges::sort(found, std::greater(), &http::LogLine::sequence);
   found.resize(std::min(found.size(), query.limit));
   std::ranges::reverse(found);
@@ -198,6 +222,7 @@ std::expected<void, std::string> Logging::finish_files() {
     warning("log_lines_dropped", {{"lines", dropped}});
     drain();
   }
+
   const std::scoped_lock lock(sink_->mutex);
   const auto filtered = sink_->filtered.finish();
   const auto all = sink_->all.finish();
@@ -207,10 +232,13 @@ std::expected<void, std::string> Logging::finish_files() {
 bool Logging::drain() {
   const auto queued = queued_lines_.load(std::memory_order_relaxed);
   std::unique_lock lock(sink_->mutex);
+
+  // Each queued line is eventually handled, or overwritten in a full queue.
   const bool is_done = sink_->line_handled.wait_for(lock, std::chrono::seconds(2), [&] {
     return sink_->handled + pool_->overrun_counter() >= queued;
   });
   lock.unlock();
+
   sink_->flush();
   return is_done;
 }

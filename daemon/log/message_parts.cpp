@@ -17,11 +17,14 @@ std::string_view read_word_at(std::string_view text, std::size_t start) {
   return text.substr(0, text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-"));
 }
 
+/// Returns the part for the `--name` that `text` starts with, including its value if one follows.
 boost::json::object read_option_part(std::string_view text) {
   const std::string_view name = read_word_at(text, 2);
   const std::size_t end = 2 + name.size();
   const std::string_view rest = text.substr(end);
-  // The name of a column may contain apostrophes, but its kind does not.
+
+  // Any option may have a value in single quotes. In --columns 'NAME=KIND', the name may contain
+  // apostrophes, so the search for the closing quote starts at the equals sign.
   const std::size_t close = rest.find('\'', name == "columns" ? rest.find('=') : 2);
   if (rest.starts_with(" '") && close != rest.npos) {
     return {{"text", text.substr(0, end + close + 1)},
@@ -29,6 +32,8 @@ boost::json::object read_option_part(std::string_view text) {
             {"value", rest.substr(2, close - 2)}};
   }
 
+  // An unquoted word is a value only if it is valid for one of these options. Otherwise it is
+  // prose.
   const std::string_view value = rest.empty() ? "" : read_word_at(rest, 1);
   if ((name == "loss" && sgd::parse_loss(value)) ||
       (name == "min-count" && sgd::parse_number<std::uint64_t>(value))) {
@@ -40,11 +45,15 @@ boost::json::object read_option_part(std::string_view text) {
 /// Returns the part for the reference that `text` starts with, or an empty object.
 boost::json::object read_reference(std::string_view text) {
   if (text.starts_with("--")) return read_option_part(text);
+
+  // A place, /PATH or /PATH:LINE:COLUMN, without the punctuation that follows it.
   if (text.starts_with('/')) {
     std::string_view place = text.substr(0, text.find_first_of(" ;\n"));
     place = place.substr(0, place.find_last_not_of(":,") + 1);
     return {{"text", place}, {"file", place.substr(0, place.find(':'))}};
   }
+
+  // "line N" or "feature N".
   const std::string_view noun = read_word_at(text, 0);
   if ((noun != "line" && noun != "feature") || noun == text) return {};
   const std::string_view digits = read_word_at(text, noun.size() + 1);
@@ -62,9 +71,11 @@ std::optional<std::string> format_message_parts(std::string_view message) {
     if (end == prose_start) return;
     parts.push_back(boost::json::object{{"text", message.substr(prose_start, end - prose_start)}});
   };
-  // Each step starts at a word.
+
+  // Look for a reference at the start of each word. The text between references is prose.
   for (std::size_t at = 0; at < message.size(); ++at) {
     if (message[at] == '"') {
+      // Skip the user's data, which may look like a reference.
       at = message.find('"', at + 1);
     } else if (boost::json::object part = read_reference(message.substr(at)); !part.empty()) {
       add_prose(at);
@@ -72,8 +83,11 @@ std::optional<std::string> format_message_parts(std::string_view message) {
       prose_start = at;
       parts.push_back(std::move(part));
     }
+
+    // Move to the separator before the next word.
     at = std::min(message.find_first_of(" (\n", at), message.size());
   }
+
   if (parts.empty()) return std::nullopt;
   add_prose(message.size());
   return http::format_json_value(parts);

@@ -10,7 +10,7 @@ namespace hogwild::daemon {
 ///
 /// A program that runs hogwild has its own names for options, files and features, and builds its
 /// message from these parts. Each has a `text`, and together the texts are `message`. All messages
-/// refer to things in these ways, and put the user's data in double quotes, where nothing refers:
+/// refer to things in these ways, and put the user's data in double quotes, which are not searched:
 ///
 ///   --name, --name 'VALUE', --loss VALUE    the part also has `option`, and `value` if it is given
 ///   /PATH, /PATH:LINE:COLUMN                `file`
