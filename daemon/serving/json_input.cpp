@@ -53,6 +53,7 @@ class KeyAudit {
   [[nodiscard]] std::expected<std::vector<std::string>, std::string> finish(
       std::string_view expected) const {
     if (unknown_.empty()) return std::vector<std::string>();
+
     const std::string keys =
         format_keys(std::vector<std::string>(unknown_.begin(), unknown_.end()));
     if (has_known_) {
@@ -71,20 +72,28 @@ class KeyAudit {
 /// Arranges JSON rows by the columns of a recipe, and converts them. Numbers stay text, as in CSV.
 class JsonTable final : public sgd::BatchReader {
  public:
+  /// Sets up a table with one field for each input column of the recipe of `converter`.
   explicit JsonTable(const sgd::RowConverter& converter) : converter_(converter) {
     // The first field of a line of text is its label.
     if (is_text()) file_.names.emplace_back();
+
     for (const sgd::Column& column : recipe_.columns) {
       const std::string_view key = is_text() ? kTextKey : column.name;
-      field_of_key_.emplace(key, column.traits().is_input() ? file_.names.size() : sgd::kNoField);
-      if (!column.traits().is_input()) continue;
+      if (!column.traits().is_input()) {
+        field_of_key_.emplace(key, sgd::kNoField);
+        continue;
+      }
+      field_of_key_.emplace(key, file_.names.size());
       file_.fields.emplace(column.name, file_.names.size());
       file_.names.push_back(column.name);
       keys_.emplace_back(key);
     }
+
+    // A row may include its label, which is ignored without a warning.
     if (!recipe_.label_column.empty()) field_of_key_.emplace(recipe_.label_column, sgd::kNoField);
   }
 
+  /// Converts `rows` to features, and collects the warnings about their keys and values.
   std::expected<JsonInput, std::string> convert(std::span<const JsonRow> rows,
                                                 bool keeps_terms) && {
     if (rows.size() * keys_.size() > kMaxJsonFields) {
@@ -92,15 +101,20 @@ class JsonTable final : public sgd::BatchReader {
           fmt::format("expected {} rows at most, since the model has {} columns; got {}",
                       kMaxJsonFields / keys_.size(), keys_.size(), rows.size()));
     }
-    rows_ = rows.size();
-    values_.resize(rows_ * file_.names.size());
+
+    // Arrange the values by column.
+    row_count_ = rows.size();
+    values_.resize(row_count_ * file_.names.size());
     is_present_.resize(file_.names.size());
     for (std::size_t i = 0; i < rows.size(); ++i) {
       if (const auto added = add_row(rows[i], i); !added) return row_error(i, added.error());
     }
+
     auto warnings = audit_.finish("the keys " + format_keys(keys_));
     if (!warnings) return std::unexpected(std::move(warnings.error()));
     warn_of_absent_columns(*warnings);
+
+    // The converter fetches the columns through read(). Its line numbers are the rows, from 1.
     auto converted = converter_.convert(*this, keeps_terms);
     if (!converted) return row_error(converted.error().line - 1, converted.error().reason);
     for (const auto describe : {sgd::describe_invalid_values, sgd::describe_novel_values}) {
@@ -112,35 +126,44 @@ class JsonTable final : public sgd::BatchReader {
  private:
   const sgd::TableFile& file() const override { return file_; }
 
+  /// Fills `batch` with the requested `fields` of the next rows. Returns false if no rows are left.
   bool read(std::span<const std::size_t> fields, sgd::RecordBatch& batch) override {
-    first_ = end_;
-    const std::size_t rows = std::min(rows_ - first_, batch.choose_row_limit(fields.size()));
-    end_ += rows;
+    batch_begin_ = batch_end_;
+    const std::size_t rows =
+        std::min(row_count_ - batch_begin_, batch.choose_row_limit(fields.size()));
+    batch_end_ += rows;
+
     batch.columns.resize(fields.size());
     for (std::size_t i = 0; i < fields.size(); ++i) {
       batch.columns[i].assign_missing(rows);
       if (fields[i] != sgd::kNoField) {
-        std::copy_n(values_.data() + fields[i] * rows_ + first_, rows,
+        std::copy_n(values_.data() + fields[i] * row_count_ + batch_begin_, rows,
                     batch.columns[i].strings.data());
       }
     }
+
     batch.lines.resize(rows);
-    std::iota(batch.lines.begin(), batch.lines.end(), first_ + 1);
+    std::iota(batch.lines.begin(), batch.lines.end(), batch_begin_ + 1);
     return rows > 0;
   }
 
-  // The client knows rows and not lines. Without a true line, a message names only the file.
+  // The client knows rows, and not lines. So "row N" takes the place of the file's name in
+  // messages.
   sgd::Occurrences locate(std::size_t row, std::size_t /*field*/) const override {
-    return {.file = fmt::format("row {}", first_ + row + 1), .position = {first_ + row + 1}};
+    return {.file = fmt::format("row {}", batch_begin_ + row + 1),
+            .position = {batch_begin_ + row + 1}};
   }
 
   [[nodiscard]] bool is_text() const { return recipe_.format == sgd::InputFormat::kText; }
 
+  /// Stores the values of `row` at position `index` of their columns. Fails if the row or one of
+  /// its values has the wrong JSON type.
   std::expected<void, std::string> add_row(const JsonRow& row, std::size_t index) {
     const bool is_bare_text = is_text() && row.shape == JsonShape::kScalar;
     if (row.shape != JsonShape::kObject && !is_bare_text) {
       return std::unexpected("expected an object with the keys " + format_keys(keys_));
     }
+
     for (const JsonField& field : row.fields) {
       const auto known = field_of_key_.find(is_bare_text ? kTextKey : field.key);
       audit_.add(field.key, known != field_of_key_.end());
@@ -150,12 +173,17 @@ class JsonTable final : public sgd::BatchReader {
             "{} is an array or an object; expected a string, a number, a boolean or null",
             sgd::quote_value(field.key)));
       }
+
       is_present_[known->second] = true;
-      std::string_view& value = values_[known->second * rows_ + index];
+      std::string_view& value = values_[known->second * row_count_ + index];
       value = sgd::trim(field.text);
-      if (field.type != JsonType::kNumber || file_.decimal_separator == '.') continue;
-      std::ranges::replace(rewritten_.emplace_back(value), '.', file_.decimal_separator);
-      value = rewritten_.back();
+
+      // JSON has a decimal point, but the converter expects the separator of the training data.
+      if (field.type == JsonType::kNumber && file_.decimal_separator != '.') {
+        std::string& number = rewritten_.emplace_back(value);
+        std::ranges::replace(number, '.', file_.decimal_separator);
+        value = number;
+      }
     }
     return {};
   }
@@ -175,16 +203,16 @@ class JsonTable final : public sgd::BatchReader {
   sgd::TableFile file_{.format = recipe_.format, .decimal_separator = recipe_.decimal_separator};
   /// Maps each column of the training data to its field, or to kNoField if it gives no features.
   std::unordered_map<std::string_view, std::size_t> field_of_key_;
-  std::vector<std::string> keys_;  ///< Those that give features.
+  std::vector<std::string> keys_;  ///< The keys of the columns that give features.
   // The request.
   KeyAudit audit_;
-  std::size_t rows_ = 0;
+  std::size_t row_count_ = 0;
   std::vector<bool> is_present_;          ///< For each field, true if any row has its key.
   std::vector<std::string_view> values_;  ///< Of shape [fields, rows].
   std::deque<std::string> rewritten_;     ///< Numbers with a decimal comma.
   // The rows of the last batch.
-  std::size_t first_ = 0;
-  std::size_t end_ = 0;
+  std::size_t batch_begin_ = 0;
+  std::size_t batch_end_ = 0;
 };
 
 /// Appends ` ID:VALUE` to `line`, unless the value is null.
@@ -197,6 +225,7 @@ std::expected<void, std::string> append_svmlight_entry(std::string_view id, cons
   if (!is_number && field.type != JsonType::kBoolean) {
     return std::unexpected(fmt::format("feature {}: expected a number, a boolean or null", id));
   }
+
   const std::string_view boolean = field.text == "true" ? "1" : "0";
   line.append(1, ' ').append(id).append(1, ':').append(is_number ? field.text : boolean);
   return {};
@@ -220,9 +249,12 @@ std::expected<void, std::string> append_svmlight_row(const JsonRow& row,
       !valid) {
     return valid;
   }
+
   lines += '0';  // The label keeps a row without features from being skipped as a blank line.
   for (std::size_t i = 0; i < row.fields.size(); ++i) {
     const JsonField& field = row.fields[i];
+
+    // In an array, a feature's id is its position, from 1. In an object, the id is the key.
     const bool is_id =
         is_dense || (!field.key.empty() && std::ranges::all_of(field.key, http::is_digit));
     keys.add(field.key, is_id);
@@ -244,20 +276,23 @@ std::expected<JsonInput, std::string> convert_json_records(std::span<const JsonR
 
 std::expected<JsonInput, std::string> convert_json_features(std::span<const JsonRow> rows,
                                                             const sgd::InputSchema& trained) {
+  // Write the rows as svmlight text, so that they are parsed exactly like those of a file.
   KeyAudit keys;
   std::string lines;
-  std::uint32_t widest = 0;
+  std::uint32_t max_array_columns = 0;
   for (std::size_t i = 0; i < rows.size(); ++i) {
-    widest = std::max(widest, count_array_columns(rows[i]));
+    max_array_columns = std::max(max_array_columns, count_array_columns(rows[i]));
     const auto added = append_svmlight_row(rows[i], trained, keys, lines);
     if (!added) return row_error(i, added.error());
   }
+
   auto warnings = keys.finish(
       R"(feature ids as keys, such as [{"1": 0.5}], because the model has no column names)");
   if (!warnings) return std::unexpected(std::move(warnings.error()));
-  if (auto note = sgd::describe_input_assumption(trained, {.array_columns = widest})) {
+  if (auto note = sgd::describe_input_assumption(trained, {.array_columns = max_array_columns})) {
     warnings->push_back(std::move(*note));
   }
+
   auto batch = sgd::parse_svmlight_lines(sgd::TextBuffer::copy_of(lines), "body");
   if (!batch) return row_error(batch.error().line - 1, batch.error().reason);
   if (auto valid = sgd::validate_input(trained, sgd::InputSchema::from_rows({&*batch, 1}));

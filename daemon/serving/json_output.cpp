@@ -26,6 +26,7 @@ class PredictionWriter {
     for (const float label : model_.labels) names_.push_back(sgd::format_label(label, class_names));
   }
 
+  /// Appends the JSON object for one `row` to `out`.
   void append(const sgd::RowPrediction& row, std::string& out) const {
     const double score = std::ranges::max(row.scores);
     out += R"({"label":)";
@@ -34,6 +35,7 @@ class PredictionWriter {
     } else {
       append_labels(row.labels, out);
     }
+
     out += R"(,"score":)";
     http::append_json(out, score);
     if (row.scores.size() > 1) append_by_class(R"(,"scores":)", row.scores, out);
@@ -43,10 +45,13 @@ class PredictionWriter {
   }
 
  private:
+  /// Appends the predicted class, or an array of classes for a multilabel model.
   void append_labels(std::span<const std::uint32_t> labels, std::string& out) const {
     if (model_.is_multilabel) out += '[';
-    for (std::string_view comma; const std::size_t label : labels) {
-      out += std::exchange(comma, ",");
+    std::string_view separator;
+    for (const std::size_t label : labels) {
+      out += separator;
+      separator = ",";
       if (has_names_) {
         http::append_quoted(out, names_[label]);
       } else {
@@ -69,6 +74,8 @@ class PredictionWriter {
     out += values.empty() ? "null" : "}";
   }
 
+  /// Appends each term's part of the score, by class if the model has several outputs.
+  /// `contributions` has the shape [outputs, terms].
   void append_contributions(std::span<const double> contributions, std::string& out) const {
     std::vector<double> by_class(model_.output_count());
     out += R"(,"contributions":{)";
@@ -76,9 +83,13 @@ class PredictionWriter {
       for (std::size_t c = 0; c < by_class.size(); ++c) {
         by_class[c] = contributions[c * terms_.size() + i];
       }
+
       http::append_key(out, terms_[i]);
-      by_class.size() > 1 ? append_by_class("", by_class, out)
-                          : http::append_json(out, by_class[0]);
+      if (by_class.size() > 1) {
+        append_by_class(/*prefix=*/"", by_class, out);
+      } else {
+        http::append_json(out, by_class[0]);
+      }
     }
     out += '}';
   }
@@ -96,17 +107,21 @@ std::expected<std::string, std::string> predict_as_json(const JsonInput& input,
                                                         std::span<const std::string> class_names) {
   const PredictionWriter writer(predictor, class_names);
   std::string out = R"({"predictions":[)";
+
+  // Rows beyond the size limit are skipped, and then make the request fail.
   std::size_t written = 0;
   predictor.for_each_prediction(input.rows, [&](const sgd::RowPrediction& row) {
     if (out.size() > kMaxJsonResponseBytes) return;
-    if (written++ > 0) out += ',';
+    if (written > 0) out += ',';
     writer.append(row, out);
+    ++written;
   });
   if (written < input.rows.row_count()) {
     return std::unexpected(fmt::format(
         "expected about {} rows at most, since a response is limited to {} bytes; got {}", written,
         kMaxJsonResponseBytes, input.rows.row_count()));
   }
+
   out += ']';
   if (!input.warnings.empty()) out += R"(,"warnings":)" + http::format_json(input.warnings);
   out += "}\n";

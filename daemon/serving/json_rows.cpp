@@ -56,7 +56,10 @@ class JsonRowCollector {
     return true;
   }
 
+  /// Enters an array or an object. At the depth of rows it begins a row, and below it a nested
+  /// value.
   bool open(Shape shape) {
+    // An object at the top level is a single row, without an array around it.
     if (depth_ == 0 && shape == Shape::kObject) row_depth_ = 0;
     if (depth_ == row_depth_) {
       rows_.push_back({.shape = shape});
@@ -72,10 +75,13 @@ class JsonRowCollector {
     return true;
   }
 
+  /// Completes the current value, whose text ends with `rest`. A value at the depth of rows is a
+  /// row of its own, a value one level deeper is a field of the last row, and others are dropped.
   bool add_field(Type type, Text rest) {
     JsonField field = std::exchange(field_, {});
     field.type = type;
     append(field.text, rest);
+
     if (depth_ == row_depth_) rows_.push_back({.shape = Shape::kScalar});
     if (depth_ == row_depth_ || depth_ == row_depth_ + 1) {
       rows_.back().fields.push_back(std::move(field));
@@ -96,6 +102,7 @@ std::expected<std::vector<JsonRow>, std::string> parse_json_rows(std::string_vie
   boost::json::basic_parser<JsonRowCollector> parser{boost::json::parse_options()};
   boost::system::error_code error;
   const std::size_t used = parser.write_some(/*more=*/false, body.data(), body.size(), error);
+
   if (!error && used < body.size()) {
     return std::unexpected(
         fmt::format("the JSON ends after {} bytes, but more text follows; put all rows into one "
@@ -109,6 +116,7 @@ std::expected<std::vector<JsonRow>, std::string> parse_json_rows(std::string_vie
         "the body is not valid JSON: {} after {} bytes{}", error.message(), used,
         is_non_finite ? "; JSON has no NaN or Infinity, so send null for a missing value" : ""));
   }
+
   std::vector<JsonRow> rows = parser.handler().take_rows();
   if (rows.empty()) {
     return std::unexpected("no rows to predict; expected a JSON array with one object per row");

@@ -28,12 +28,15 @@ constexpr std::chrono::seconds kDrainTimeout{10};
 /// Raises the limit on open files as far as is useful, and returns how many connections fit in it.
 std::size_t claim_connections() {
   constexpr rlim_t kMaxConnections = 4096;
-  constexpr rlim_t kOtherFiles = 128;  // includes the connections that are being refused
+  constexpr rlim_t kOtherFiles = 128;  // Includes the connections that are being refused.
   rlimit files{};
   if (::getrlimit(RLIMIT_NOFILE, &files) != 0) return http::ServerOptions().max_connections;
+
   const rlimit raised{std::clamp(kMaxConnections + kOtherFiles, files.rlim_cur, files.rlim_max),
                       files.rlim_max};
   if (::setrlimit(RLIMIT_NOFILE, &raised) == 0) files = raised;
+
+  // Reserve kOtherFiles descriptors, but allow that many connections even under a very low limit.
   return std::min(kMaxConnections, std::max(files.rlim_cur, 2 * kOtherFiles) - kOtherFiles);
 }
 
@@ -103,6 +106,7 @@ int ModelServer::run() {
               {"version", version()},
               {"process", ::getpid()}});
   warn_of_shifted_probabilities();
+
   wait_for_signal();
   notify_systemd("READY=1\nSTATUS=" + options_.http_url());
   feed_watchdog(io_);
@@ -114,10 +118,16 @@ int ModelServer::run() {
 
 void ModelServer::predict(http::PredictionQuery query, http::PredictCallback completion) {
   if (query.rows.size() <= kMaxInlineBytes) {
-    return completion(model_.served->predict(query, input_counters_));
+    completion(model_.served->predict(query, input_counters_));
+    return;
   }
+
+  // A large request waits for a worker thread, and holds its reservation until it is answered.
   auto reservation = waiting_bytes_.reserve(query);
-  if (!reservation) return completion(std::unexpected(std::move(reservation.error())));
+  if (!reservation) {
+    completion(std::unexpected(std::move(reservation.error())));
+    return;
+  }
   post_task(workers_,
             [this, served = model_.served, query = std::move(query),
              completion = std::move(completion), reservation = std::move(*reservation)]() mutable {
@@ -159,9 +169,14 @@ void ModelServer::metrics(http::MetricsWriter& out) const {
 void ModelServer::wait_for_signal() {
   signals_.async_wait([this](const boost::system::error_code& error, int signal) {
     if (error) return;
-    if (signal == SIGINT && exit_code_) ::_exit(kInterrupted);
-    if (!exit_code_) {
-      signal == SIGHUP && !terminal_.has_hung_up() ? reload_files() : shut_down(signal);
+
+    const bool is_shutting_down = exit_code_.has_value();
+    if (is_shutting_down) {
+      if (signal == SIGINT) ::_exit(kInterrupted);
+    } else if (signal == SIGHUP && !terminal_.has_hung_up()) {
+      reload_files();
+    } else {
+      shut_down(signal);
     }
     wait_for_signal();
   });
@@ -180,10 +195,13 @@ void ModelServer::reload_files() {
   start_model_reload();
 }
 
-// The file may have changed after a running reload has read it, so another reload follows that one.
+// Loads the model file on the loader thread. If a reload is running, it may have read the file
+// before the latest change, so another reload follows it.
 void ModelServer::start_model_reload() {
-  is_reload_pending_ = std::exchange(is_reloading_, true);
-  if (is_reload_pending_) return;
+  is_reload_pending_ = is_reloading_;
+  if (is_reloading_) return;
+
+  is_reloading_ = true;
   post_task(loader_, [this, path = options_.model] {
     post_task(io_, [this, loaded = reload_served_model(path)]() mutable {
       finish_model_reload(std::move(loaded));
@@ -191,10 +209,12 @@ void ModelServer::start_model_reload() {
   });
 }
 
+// Switches to the `loaded` model, or keeps the old model if loading has failed.
 void ModelServer::finish_model_reload(sgd::Result<LoadedModel> loaded) {
   if (loaded) {
     ++reloads_total_;
-    // Freeing a large model takes time, too.
+
+    // Freeing a large model takes time, so an empty task takes the old one to the loader thread.
     post_task(loader_, [old = std::exchange(model_, std::move(*loaded))] {});
     log_.event(LogLevel::kMinimal, "model_reloaded", {{"digest", *model_.summary.digest}});
     warn_of_shifted_probabilities();
@@ -205,6 +225,7 @@ void ModelServer::finish_model_reload(sgd::Result<LoadedModel> loaded) {
     log_.warning("model_kept",
                  {{"digest", *model_.summary.digest}, {"reason", loaded.error().message()}});
   }
+
   is_reloading_ = false;
   if (is_reload_pending_) start_model_reload();
 }

@@ -27,17 +27,21 @@ using http::RowFormat;
 /// Bounds the response size: a row of two bytes can produce one score per class.
 constexpr std::size_t kMaxScoresPerRequest = std::size_t{1} << 19U;
 
+/// Describes the columns that a request should have, for GET /v1/model.
 std::vector<http::InputColumn> list_input_columns(const sgd::Recipe& recipe) {
   if (recipe.format == sgd::InputFormat::kText) return {{std::string(kTextKey), "text", {}}};
+
   std::vector<http::InputColumn> columns;
   for (const sgd::Column& column : recipe.columns) {
     const sgd::ColumnTraits& traits = column.traits();
     if (!traits.is_input()) continue;
     const bool has_mean = traits.has_numbers && column.scale() != nullptr;
-    columns.push_back({column.name, std::string(traits.name),
-                       has_mean ? std::optional(column.scale()->mean) : std::nullopt,
-                       column.format_example(),
-                       traits.lists_values ? column.list_levels() : std::vector<std::string>()});
+    columns.push_back(
+        {.name = column.name,
+         .kind = std::string(traits.name),
+         .mean = has_mean ? std::optional(column.scale()->mean) : std::nullopt,
+         .example = column.format_example(),
+         .categories = traits.lists_values ? column.list_levels() : std::vector<std::string>()});
   }
   return columns;
 }
@@ -57,6 +61,8 @@ sgd::Result<sgd::ConvertedChunk> parse_request_rows(
   if (!chunk) return std::unexpected(chunk.error());
   auto converted = converter->convert(*chunk, /*names=*/nullptr, keeps_terms);
   if (!converted) return std::unexpected(converted.error());
+
+  // Keep the text of the rows, because a CSV response repeats the input's columns.
   converted->rows.records = std::make_shared<const sgd::TableChunk>(std::move(*chunk));
   return converted;
 }
@@ -80,6 +86,7 @@ http::ModelSummary describe_interface(const sgd::LinearModel& model) {
   summary.loss = sgd::to_string(model.loss);
   summary.link = sgd::to_string(sgd::traits(model.loss).link);
   summary.has_probabilities = sgd::validate_probability_support(model).has_value();
+
   const std::vector<std::string>& names = recipe != nullptr ? recipe->classes : model.class_names;
   for (const float label : model.ascending_labels()) {
     summary.classes.push_back(sgd::format_label(label, names));
@@ -88,6 +95,7 @@ http::ModelSummary describe_interface(const sgd::LinearModel& model) {
     summary.positive_class = sgd::format_label(model.labels.front(), names);
   }
   summary.threshold = model.threshold;
+
   summary.input_format = "svmlight";
   if (recipe == nullptr) return summary;
   summary.input_format = sgd::enum_name(sgd::kInputFormatNames, recipe->format);
@@ -128,11 +136,13 @@ http::PredictResult ServedModel::predict(const http::PredictionQuery& query,
       return api_error(ApiError::kInvalid, valid.error());
     }
   }
+
   if (query.rows.starts_with("--") && query.rows.contains("\r\nContent-Disposition: form-data")) {
     return api_error(
         ApiError::kInvalid,
         "the body is a multipart form, as curl -F sends it; use curl --data-binary @FILE");
   }
+
   try {
     Answer answer = query.from == RowFormat::kJson ? predict_json(query, counters)
                                                    : predict_lines(query, counters);
@@ -146,6 +156,7 @@ http::PredictResult ServedModel::predict(const http::PredictionQuery& query,
 http::ExportResult ServedModel::weight_table() const {
   const std::lock_guard lock(weight_table_mutex_);
   if (http::SharedBytes table = weight_table_.lock()) return table;
+
   try {
     auto table = std::make_shared<const std::string>(
         sgd::to_weights_csv(model_, sgd::make_feature_info(model_)));
@@ -156,6 +167,7 @@ http::ExportResult ServedModel::weight_table() const {
   }
 }
 
+// Answers a request whose body is JSON.
 ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query,
                                               InputCounters& counters) const {
   const auto rows = parse_json_rows(query.rows);
@@ -163,6 +175,7 @@ ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query
   if (const auto valid = validate_row_count(rows->size(), query); !valid) {
     return std::unexpected(valid.error());
   }
+
   auto input = model_.recipe ? convert_json_records(*rows, *converter_, query.with_contributions)
                              : convert_json_features(*rows, model_.input());
   if (!input) return std::unexpected(input.error());
@@ -175,8 +188,10 @@ ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query
   return predict_as_json(*input, predictor_, class_names());
 }
 
+// Answers a request whose body is CSV, text or svmlight.
 ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& query,
                                                InputCounters& counters) const {
+  // Check that the model accepts the format of the body. A schema without a format means svmlight.
   const sgd::InputSchema trained = model_.input();
   sgd::InputSchema given;
   if (query.from == RowFormat::kCsv) given.format = sgd::InputFormat::kTable;
@@ -190,6 +205,7 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
   if (const auto valid = sgd::validate_text_prefix(query.rows); !valid) {
     return std::unexpected("body: " + valid.error());
   }
+
   const auto input = parse_request_rows(sgd::TextBuffer::copy_of(query.rows), converter_,
                                         query.with_contributions);
   if (!input) return std::unexpected(input.error().message() + suggest_request(query.rows));
@@ -199,10 +215,11 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
   if (const auto valid = validate_row_count(input->rows.row_count(), query); !valid) {
     return std::unexpected(valid.error());
   }
+
   using enum sgd::PredictionFormat;
-  const sgd::PredictionFormat usual = sgd::can_predict_table(model_) ? kLabels : kScores;
+  const sgd::PredictionFormat default_format = sgd::can_predict_table(model_) ? kLabels : kScores;
   auto lines = sgd::predict_batch(input->rows, predictor_,
-                                  query.with_probabilities ? kProbabilities : usual);
+                                  query.with_probabilities ? kProbabilities : default_format);
   if (!lines) return std::unexpected(lines.error().message());
 
   counters.add_rows(input->rows.row_count());
@@ -210,6 +227,7 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
   return std::move(*lines);
 }
 
+// Limits the size of a response, which has rows × outputs × (1 + contributions) scores.
 std::expected<void, std::string> ServedModel::validate_row_count(
     std::size_t rows, const http::PredictionQuery& query) const {
   const std::size_t parts = query.with_contributions ? predictor_.contribution_names().size() : 0;

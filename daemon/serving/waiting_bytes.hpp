@@ -31,6 +31,8 @@ class WaitingBytes {
       return api_error(http::ApiError::kUnavailable,
                        "too many rows are waiting to be predicted; try again");
     }
+
+    // The reservation points to nothing. Only its deleter matters, which gives the bytes back.
     total_->fetch_add(bytes, std::memory_order_relaxed);
     return Reservation(nullptr, [total = total_, bytes](void*) {
       total->fetch_sub(bytes, std::memory_order_relaxed);
