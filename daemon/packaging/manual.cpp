@@ -25,9 +25,13 @@ std::string escape_roff(std::string_view text) {
   return result.starts_with('.') || result.starts_with('\'') ? "\\&" + result : result;
 }
 
+/// Returns the page hogwild(1), in roff.
 std::string render_man_page() {
-  constexpr Markup kRoff{".SH {}\n", ".SS {}\n", ".PP\n{}\n", ".PP\n.RS\n.nf\n{}\n.fi\n.RE\n",
-                         escape_roff};
+  constexpr Markup kRoff{.section = ".SH {}\n",
+                         .subsection = ".SS {}\n",
+                         .paragraph = ".PP\n{}\n",
+                         .example = ".PP\n.RS\n.nf\n{}\n.fi\n.RE\n",
+                         .prepare = escape_roff};
   return fmt::format(
       ".TH HOGWILD 1 \"\" \"hogwild {}\" \"User Commands\"\n.SH NAME\n"
       "hogwild \\- train linear models on one machine or a cluster\n"
@@ -44,25 +48,41 @@ std::string render_man_page() {
       version(), format_manual(kRoff));
 }
 
-std::string render_bash_completion() {
-  std::set<std::string_view> first_words;
+/// Returns the branches of a shell `case` that sets $flags to the options of each command.
+std::string render_flag_cases() {
   std::string cases;
-  std::string data_subcommands;
   for (const CommandSpec& command : command_table()) {
     std::string flags;
     for (const OptionSpec& option : option_table()) {
       if (option.belongs_to(command.command)) flags += fmt::format("--{} ", option.name);
     }
     cases += fmt::format("    '{}') flags='{}--help' ;;\n", command.name, flags);
-    first_words.insert(command.name.substr(0, command.name.find(' ')));
-    if (command.name.starts_with("data ")) data_subcommands += command.name.substr(4);
   }
+  return cases;
+}
+
+/// Returns the branches of a shell `case` that completes the value of each option with choices.
+std::string render_choice_cases() {
   std::string choices;
   for (const OptionSpec& option : option_table()) {
     if (option.target.choices.empty()) continue;
     choices += fmt::format("    --{}) COMPREPLY=($(compgen -W '{}' -- \"$word\")); return ;;\n",
                            option.name, fmt::join(option.target.choices, " "));
   }
+  return choices;
+}
+
+/// Returns a bash script that completes commands, options, and the choices of their values.
+std::string render_bash_completion() {
+  std::set<std::string_view> first_words;
+  std::string data_subcommands;  // Each begins with a space.
+  for (const CommandSpec& command : command_table()) {
+    first_words.insert(command.name.substr(0, command.name.find(' ')));
+    if (command.name.starts_with("data ")) {
+      data_subcommands += command.name.substr(command.name.find(' '));
+    }
+  }
+
   return fmt::format(
       R"(# Completion of hogwild for bash.
 _hogwild_complete() {{
@@ -89,7 +109,7 @@ _hogwild_complete() {{
 }}
 complete -o default -F _hogwild_complete hogwild
 )",
-      fmt::join(first_words, " "), data_subcommands, choices, cases);
+      fmt::join(first_words, " "), data_subcommands, render_choice_cases(), render_flag_cases());
 }
 
 /// Wraps the completion for bash, which zsh can run. The last line answers the first request.
