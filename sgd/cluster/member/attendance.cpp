@@ -7,6 +7,7 @@ Attendance::Attendance(std::string name, const std::vector<RunMember>& members)
   for (const RunMember& member : members) set(member);
 }
 
+/// Adds or replaces the entry of `member`, unless it has this member's name or the list is full.
 void Attendance::set(const RunMember& member) {
   const bool has_room = others_.size() + 1 < kMaxRunMembers || others_.contains(member.name);
   if (has_room && member.name != name_) others_[member.name] = member;
@@ -15,6 +16,7 @@ void Attendance::set(const RunMember& member) {
 void Attendance::note_member(PeerId id, const Peer& peer) {
   const Heartbeat& heartbeat = peer.heartbeat;
   if (!heartbeat.running) return;
+
   const bool has_confirmed = heartbeat.phase >= Phase::kConfirmed;
   set({id, peer.name, has_confirmed ? heartbeat.final_record_id() : 0});
   if (heartbeat.is_leaving && !has_confirmed) others_.erase(peer.name);
@@ -22,10 +24,9 @@ void Attendance::note_member(PeerId id, const Peer& peer) {
 
 void Attendance::drop_departed(const Peers& peers) {
   for (const MemberView& member : peers.gone()) {
-    if (member.has_left && contains(member.id, member.name) &&
-        others_[member.name].confirmed_record == 0) {
-      others_.erase(member.name);
-    }
+    if (!member.has_left || !contains(member.id, member.name)) continue;
+    const bool has_result = others_[member.name].confirmed_record != 0;
+    if (!has_result) others_.erase(member.name);
   }
 }
 

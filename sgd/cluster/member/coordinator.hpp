@@ -9,20 +9,33 @@
 #include "sgd/base/ids.hpp"
 #include "sgd/cluster/member/timeouts.hpp"
 
-// Coordinator selection. One member does each of these tasks for all members: creating the run,
-// coordinating its rounds, evaluating the model, and creating the final record. Every member sorts
-// all members by CoordinatorRank. The first member is the coordinator, and does a task at once. The
-// second takes over if it sees no activity for Timeouts::coordinator_timeout(), the third waits
-// twice as long, and so on.
+// The election of the coordinator, the member that does these tasks for all members: creating the
+// run, committing its rounds, evaluating the model, and creating the final record.
 //
-// There is no election, because doing a task twice is safe. Of two runs or two final records, one
-// wins deterministically, and round commits merge. The only restriction is that a member with less
-// data than the coordinator must not take over early, because its result would be worse.
+// The coordinator is elected by ranking, without votes: every member ranks the members that SWIM
+// reports as alive by the same criteria, and the first is the coordinator. SWIM's view arrives
+// through Run::set_members(), and heartbeats tell which data each member has. RunContext::ranking()
+// combines both into a CoordinatorRank per member.
+//
+// A coordinator is replaced in two ways:
+//
+// * SWIM reports that it has died or left. It drops out of the ranking, and the next member is
+//   first at once.
+// * It stays in SWIM's view, but shows no activity. The second member then takes over after
+//   Timeouts::coordinator_timeout(), the third after twice that time, and so on. TakeoverTimer
+//   does this for single tasks, and Rounds::tick_as_follower() for the synchronous rounds.
+//
+// A coordinator of rounds that is slow or leaving can also hand over, by naming its successor.
+//
+// Members whose views differ, as in a network partition, may elect different coordinators. No
+// quorum has to prevent that, because doing a task twice is safe: of two runs or two final records,
+// one wins deterministically, and round commits merge. The only restriction is that a member with
+// less data than the coordinator must not take over early, because its result would be worse.
 
 namespace hogwild::sgd {
 
-/// The sort key that selects the coordinator. Fields are compared in order, and the member with the
-/// smallest key leads.
+/// The sort key by which the coordinator is elected. Fields are compared in order, and the member
+/// with the smallest key wins. Each flag is therefore a drawback.
 struct CoordinatorRank {
   bool is_not_record_author = false;  ///< True if another member created the final record.
   /// True if the member cannot do the next task: a joiner cannot create a run, and a member without
@@ -33,12 +46,12 @@ struct CoordinatorRank {
   bool is_behind = false;
   bool is_missing_test = false;   ///< True if the member has no test rows.
   bool is_missing_train = false;  ///< True if the member cannot train.
-  /// True if the run has stopped, and the member has delayed its own finish.
+  /// True if the run has stopped, and the member has proved too slow to lead the exact finish.
   bool is_slow = false;
   /// True in a synchronous run unless the member coordinates. The coordinator has the newest state.
   bool is_not_incumbent = false;
   std::uint64_t start_time = 0;  ///< When the member's process started. Older members come first.
-  PeerId id = 0;
+  PeerId id = 0;                 ///< Breaks ties.
 
   friend auto operator<=>(const CoordinatorRank&, const CoordinatorRank&) = default;
 };
@@ -53,7 +66,8 @@ class CoordinatorRanking {
   /// Adds another member with the sort key `rank`. It last reported work on a coordinator's task
   /// (such as an evaluation) at `last_active_at`.
   void add(const CoordinatorRank& rank, Instant last_active_at) {
-    if (local_ < rank) return;
+    if (local_ < rank) return;  // Only the members ahead of this member matter.
+
     ++members_ahead_;
     coordinator_ = std::min(coordinator_, rank);
     last_active_at_ = std::max(last_active_at_, last_active_at);
@@ -94,18 +108,23 @@ class TakeoverTimer {
   [[nodiscard]] bool try_take_task(const CoordinatorRanking& ranking, bool is_capable,
                                    std::chrono::nanoseconds timeout, Instant now) {
     // A gap between calls means that a new task is due, or that this process was suspended.
-    if (now - std::exchange(polled_at_, now) > timeout / 3) due_at_ = now;
-    const Instant last_active_at =
-        std::clamp<Instant>(is_capable ? ranking.last_active_at() : now, due_at_,
-                            due_at_ + ranking.members_ahead() * kTaskTimeout);
+    if (now - polled_at_ > timeout / 3) due_at_ = now;
+    polled_at_ = now;
+
+    // The wait counts from the last activity of the members ahead, but only from activity between
+    // due_at_ and activity_limit. A less capable member treats them as always active.
+    const Instant reported_at = is_capable ? ranking.last_active_at() : now;
+    const Instant activity_limit = due_at_ + ranking.members_ahead() * kTaskTimeout;
+    const Instant last_active_at = std::clamp(reported_at, due_at_, activity_limit);
     return now - last_active_at >= ranking.members_ahead() * timeout;
   }
+
   /// Lets the wait begin no earlier than `time`, at which the previous task was done.
   void restart(Instant time) { due_at_ = std::max(due_at_, time); }
 
  private:
-  Instant due_at_{};
-  Instant polled_at_{};
+  Instant due_at_{};     ///< The time since which the current task has been due.
+  Instant polled_at_{};  ///< The last call of try_take_task().
 };
 
 }  // namespace hogwild::sgd

@@ -23,12 +23,15 @@ bool Evaluator::is_due(std::uint64_t updates, Instant now) const {
 }
 
 void Evaluator::schedule_after(std::uint64_t updates, Instant now) {
-  const Interval& interval = spec_.settings.loss_interval;
   const double epoch = spec_.to_epochs(updates);
   next_milestone_ = next_milestone_epoch(epoch);
   if (spec_.settings.stops_on_test_loss()) {
     next_milestone_ = std::min(next_milestone_, std::floor(epoch) + 1);
   }
+
+  // --loss-interval is either a time or a number of updates. is_due() reads only the matching
+  // field.
+  const Interval& interval = spec_.settings.loss_interval;
   next_at_ = now + std::chrono::milliseconds(interval.in_updates ? 0 : interval.amount);
   next_updates_ = updates + std::min(interval.amount, ByteReader::kMaxCounter);
 }
@@ -36,26 +39,39 @@ void Evaluator::schedule_after(std::uint64_t updates, Instant now) {
 EvaluationRequest Evaluator::begin(EvaluationKind kind, std::shared_ptr<const SumsSnapshot> sums,
                                    double at_s) {
   assert(!pending_);
-  pending_ = {++last_number_, kind, at_s, sums, history_.size()};
-  return {last_number_, kind == EvaluationKind::kFinal, std::move(sums)};
+  ++last_number_;
+  pending_ = {
+      .number = last_number_, .kind = kind, .at_s = at_s, .sums = sums, .rows = history_.size()};
+  return {
+      .number = last_number_, .is_final = kind == EvaluationKind::kFinal, .sums = std::move(sums)};
 }
 
 std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& report) {
   if (!pending_ || report.number != pending_->number) return std::nullopt;
   PendingEvaluation done = std::move(*pending_);
   pending_.reset();
+
   HistoryPoint point = make_history_point(report, done.at_s, done.sums->updates());
-  if (!history_.empty() && !report.solution) {  // These remain if there were no updates.
-    point.train_loss = history_.back().train_loss;
-    point.train_accuracy = history_.back().train_accuracy;
+  if (!report.solution) {
+    // The training metrics of SGD cover the updates since the last row. If there were no updates,
+    // the values of that row remain.
+    if (!history_.empty()) {
+      point.train_loss = history_.back().train_loss;
+      point.train_accuracy = history_.back().train_accuracy;
+    }
+    set_progressive_metrics(spec_, scalars_, done.sums->scalars, point);
   }
-  if (!report.solution) set_progressive_metrics(spec_, scalars_, done.sums->scalars, point);
-  return Outcome{done.kind, point, std::move(done.sums), history_.size() != done.rows};
+
+  return Outcome{.kind = done.kind,
+                 .point = point,
+                 .sums = std::move(done.sums),
+                 .is_superseded = history_.size() != done.rows};
 }
 
 bool Evaluator::append(HistoryPoint point, std::vector<std::int64_t> scalars, RunOutbox& out) {
   if (history_.size() >= kMaxHistoryPoints) return false;
-  // Members that resumed from checkpoints disagree on when the run began.
+
+  // Keep the times ascending. Members that resumed from checkpoints disagree on when the run began.
   if (!history_.empty()) point.t_seconds = std::max(point.t_seconds, history_.back().t_seconds);
   history_.push_back(point);
   scalars_ = std::move(scalars);

@@ -21,17 +21,21 @@ class FinishProgress {
   void note_request(std::shared_ptr<const ReduceRequest> request) {
     if (!request->has_weights()) return;
 
+    // The request for the metrics holds the finished model, which can be saved at once.
     const bool is_pass = request->kind == ReduceKind::kPass;
     if (!is_pass && !request->model->is_cancelled) save(request);
-    if (is_pass && last_ && last_->pass &&
-        request->pass->state.minimizer.accepted_pass == last_->passes()) {
-      // The pairs of the new request include the step to the accepted parameters.
+
+    const bool accepts_last_pass = is_pass && last_ && last_->pass &&
+                                   request->pass->state.minimizer.accepted_pass == last_->passes();
+    if (accepts_last_pass) {
+      // Take the L-BFGS pairs from the new request, because they include the accepted step.
       const SolverPass accepted{last_->pass->request, last_->pass->state, request->pass->pairs};
       save(std::make_shared<ReduceRequest>(
           ReduceRequest{.pass = std::make_shared<const SolverPass>(accepted)}));
     }
     last_ = std::move(request);
   }
+
   /// Saves `request`, unless it is null or the saved request is further on.
   void save(std::shared_ptr<const ReduceRequest> request) {
     if (request && request->passes() > saved_pass()) saved_ = std::move(request);

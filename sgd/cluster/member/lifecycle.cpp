@@ -5,6 +5,7 @@
 
 namespace hogwild::sgd {
 
+/// Enters the state `next`, and announces it in early heartbeats.
 void Lifecycle::become(State next, Instant now) {
   state_ = next;
   state_since_ = now;
@@ -80,6 +81,7 @@ void Lifecycle::enter_run(SnapshotSource source, Instant now, RunOutbox& out) {
     out.warn("run_given_up",
              {{"for", hex(target_run_)}, {"reason", "another run of this job continues"}});
   }
+
   target_run_ = 0;
   stop_order_.reset();
   final_record_.reset();
@@ -112,8 +114,12 @@ void Lifecycle::on_workers_stopped(Instant now) {
 void Lifecycle::adopt_stop(const StopOrder& order, Instant now, RunOutbox& out) {
   assert(state_ >= State::kFollowing);
   if (stop_order_ && !order.is_before(*stop_order_)) return;
+
   ticks_.announce_change(now);
-  if (std::exchange(stop_order_, order)) return;
+  const bool is_first_order = !stop_order_;
+  stop_order_ = order;
+  if (!is_first_order) return;
+
   out.events.push_back(notice::StopOrdered{order.peer, order.text()});
   if (state_ == State::kTraining) stop_workers(now, out);
   if (state_ == State::kFollowing) become(State::kStopped, now);
@@ -151,6 +157,7 @@ void Lifecycle::begin_leave(Instant now, RunOutbox& out) {
   assert(is_staying());
   presence_ = Presence::kLeaving;
   leave_began_at_ = now;
+
   ticks_.announce_change(now);
   drop_target(now);
   if (state_ == State::kTraining) stop_workers(now, out);
@@ -166,10 +173,14 @@ void Lifecycle::complete_leave() {
 void Lifecycle::leave_as_last(const StopOrder& interruption, Instant now, RunOutbox& out) {
   assert(presence_ == Presence::kLeaving && !has_workers());
   assert(state_ >= State::kFollowing && state_ != State::kDone);
+
   presence_ = Presence::kLastOut;
   is_interrupted_ = state_ != State::kConfirmed;
+
+  // Nobody is left to send the state of an unconfirmed record, so this member makes its own record.
   if (!stop_order_) adopt_stop(interruption, now, out);
   if (state_ == State::kStopped && final_record_) abandon_record(now);
+
   ticks_.announce_change(now);
   check_invariants();
 }

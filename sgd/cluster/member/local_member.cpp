@@ -7,7 +7,8 @@
 namespace hogwild::sgd {
 
 void LocalMember::set_data(LocalData data) {
-  // Later descriptions are of rows that were converted for a run, or downloaded from it.
+  // Only the first description defines the job. Later descriptions are of rows that were encoded
+  // for a run, or downloaded from it.
   if (!data_ && data.has_train) {
     settings_.loss = data.loss.value_or(settings_.loss);
     settings_.recipe = data.shares_shard_statistics() ? "" : hash_recipe(data.recipe);
@@ -18,6 +19,7 @@ void LocalMember::set_data(LocalData data) {
                         .recipe = settings_.recipe,
                         .test = data.has_test ? data.test_fingerprint : 0});
   }
+
   data_ = std::make_shared<const LocalData>(std::move(data));
   awaits_data_ = false;
 }
@@ -37,6 +39,7 @@ void LocalMember::load_rows(Job job, RunOutbox& out) {
 }
 
 void LocalMember::start_job(RunJob job, RunOutbox& out) {
+  // The outer function runs `job` on another thread. The inner function runs on the network thread.
   out.jobs.emplace_back([this, job = std::move(job)]() mutable -> JobCompletion {
     return [this, complete = job()](Instant now, RunOutbox& later) mutable {
       ticks_.wake_at(now);
@@ -47,6 +50,7 @@ void LocalMember::start_job(RunJob job, RunOutbox& out) {
 
 void LocalMember::note_progress(Instant now) {
   if (lifecycle_.phase() == Phase::kDone) return;
+
   ++progress_;
   waits_.note_progress(now);
   if (lifecycle_.phase() < Phase::kTraining) {
@@ -56,21 +60,31 @@ void LocalMember::note_progress(Instant now) {
 
 bool LocalMember::try_inherit_job(const Job& job) {
   if (!rows_ || !options_.brings_rows() || job.options.init != options_.job.init) return false;
-  // The options by which the rows were read have what a heartbeat omits.
+
+  // Heartbeats carry an abridged job. Complete its options from the full job by which the rows were
+  // read, and then from the command line.
   const JobOptions options =
       job.options.or_else(read_job_ ? read_job_->options.reading_options() : JobOptions())
           .or_else(options_.job);
+
   Job own = state_job(options, rows_);
   own.reading_key = reading_key().value_or(own.reading_key);
-  // Test rows only measure the model, and may yet return.
+  // Test rows only measure the model, and their node may return. So keep them in the job even if
+  // this member has none.
   if (!data_->has_test) own.rows->test = job.rows ? job.rows->test : std::nullopt;
+
+  // The loss and the recipe were derived from the loaded rows, and stay valid.
   RunSettings settings = resolve_settings(options, options_.default_seed);
   settings.loss = options.loss.value_or(settings_.loss);
   settings.recipe = settings_.recipe;
-  const bool can_stop = !settings.stops_on_test_loss() || data_->has_test || settings.holdout > 0;
-  if (!can_stop || find_conflict(own, job)) return false;
 
-  own_options_ = {std::exchange(options_.job, options), std::exchange(settings_, settings)};
+  const bool can_check_stop_rule =
+      !settings.stops_on_test_loss() || data_->has_test || settings.holdout > 0;
+  if (!can_check_stop_rule || find_conflict(own, job)) return false;
+
+  own_options_ = {std::move(options_.job), std::move(settings_)};  // For drop_inherited_job().
+  options_.job = options;
+  settings_ = settings;
   job_ = std::move(own);
   ticks_.note_change();
   return true;
@@ -78,14 +92,18 @@ bool LocalMember::try_inherit_job(const Job& job) {
 
 void LocalMember::drop_inherited_job() {
   if (!own_options_) return;
-  std::tie(options_.job, settings_) = *std::exchange(own_options_, std::nullopt);
+
+  options_.job = std::move(own_options_->first);
+  settings_ = std::move(own_options_->second);
+  own_options_.reset();
   set_job(rows_);
   ticks_.note_change();
 }
 
+/// Rebuilds job() from the options and from `rows`, which is empty until the rows are loaded.
 void LocalMember::set_job(std::optional<RowIdentity> rows) {
   rows_ = std::move(rows);
-  job_ = (options_.states_job() ? state_job : require_job)(options_.job, rows_);
+  job_ = options_.states_job() ? state_job(options_.job, rows_) : require_job(options_.job, rows_);
 }
 
 }  // namespace hogwild::sgd

@@ -81,7 +81,7 @@ class LocalMember {
   [[nodiscard]] const std::shared_ptr<const LocalData>& data() const { return data_; }
   /// Returns true if this member has training rows, and is allowed to train on them.
   [[nodiscard]] bool will_train() const { return options_.is_trainer && data_ && data_->has_train; }
-  /// Replaces that description. The first one completes settings() and job().
+  /// Replaces the description of the loaded data. The first call completes settings() and job().
   void set_data(LocalData data);
   /// Adds `command`, which the caller of Run answers with new data, to `out`.
   /// REQUIRES: !awaits_data().
@@ -97,12 +97,12 @@ class LocalMember {
   [[nodiscard]] bool awaits_data() const { return awaits_data_; }
   /// Adds `job` to `out`. Its completion is an input, so a tick follows it.
   void start_job(RunJob job, RunOutbox& out);
-  /// Records that a long task is getting on, so that no member gives up its wait for that task.
+  /// Records that a long task makes progress, so that no member gives up its wait for that task.
   void note_progress(Instant now);
   /// Returns the number of calls to note_progress().
   [[nodiscard]] std::uint64_t progress() const { return progress_; }
-  /// Returns the shard of the member `id`, if any. REQUIRES: it is a live peer, or this member with
-  /// data.
+  /// Returns the shard of the member `id`, if it has one.
+  /// REQUIRES: `id` is a live peer, or is this member and its data are loaded.
   [[nodiscard]] std::optional<ShardKey> find_shard(PeerId id) const {
     assert(id == id_ ? data_ != nullptr : peers_.contains(id));
     return id == id_ ? data_->shard : peers_.find(id)->heartbeat.shard;

@@ -5,6 +5,22 @@
 #include <utility>
 
 namespace hogwild::sgd {
+namespace {
+
+/// Moves the `entries` of a heartbeat, which cover only some origins, into the version vector of
+/// `peer`. A full vector takes no new origins, which limits the memory that a faulty peer can
+/// claim.
+void merge_into_version_vector(std::vector<VersionVectorEntry>& entries, Peer& peer) {
+  for (VersionVectorEntry& entry : entries) {
+    const OriginId origin = entry.origin;
+    const bool has_room =
+        peer.version_vector.size() < Replica::kMaxOrigins || peer.version_vector.contains(origin);
+    if (has_room) peer.version_vector.insert_or_assign(origin, std::move(entry));
+  }
+  entries.clear();
+}
+
+}  // namespace
 
 std::uint64_t Peer::cumulative_ack(OriginId origin) const {
   const auto at = version_vector.find(origin);
@@ -28,12 +44,18 @@ bool Peers::is_fresh(const Peer& peer, Instant now) const {
 }
 
 Peers::Changes Peers::set_members(const std::vector<MemberView>& members, Instant now) {
+  // Count all known peers as departed, and then move each peer that is still alive back.
   Changes change{.joined = {}, .departed = std::exchange(live_, {})};
   gone_.clear();
+
   for (const MemberView& member : members) {
     if (member.is_lost || member.has_left) {
       gone_.push_back(member);
-    } else if (auto known = change.departed.extract(member.id); known.empty()) {
+      continue;
+    }
+
+    auto known = change.departed.extract(member.id);
+    if (known.empty()) {
       Peer& peer = live_[member.id];
       peer.start_time = member.start_time;
       peer.name_key = member.name_key;
@@ -44,6 +66,7 @@ Peers::Changes Peers::set_members(const std::vector<MemberView>& members, Instan
       live_.insert(std::move(known));
     }
   }
+
   std::erase_if(owners_, [this](const auto& entry) { return !contains(entry.second); });
   timeouts_.set_member_count(live_.size() + 1);
   return change;
@@ -68,10 +91,13 @@ std::string Peers::format_names(const std::vector<PeerId>& ids) const {
   std::vector<std::string> names;
   for (const PeerId id : ids) names.push_back(live_.at(id).name);
   std::ranges::sort(names);
+
+  // Abbreviate only if that replaces at least two names.
   if (names.size() > kMaxNames + 1) {
     names.resize(kMaxNames);
     names.push_back(std::to_string(ids.size() - kMaxNames) + " others");
   }
+
   std::string phrase = names.empty() ? "another node" : names.front();
   for (std::size_t i = 1; i < names.size(); ++i) {
     phrase += (i + 1 < names.size() ? ", " : " and ") + names[i];
@@ -100,41 +126,49 @@ bool Peers::record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant no
   if (peer.has_heartbeat && heartbeat.number < peer.heartbeat.number && is_fresh(peer, now)) {
     return false;
   }
-  measure_round_trip(peer, heartbeat, now);
-  if (peer.heartbeat.origin() != heartbeat.origin()) {
-    const auto old = owners_.find(peer.heartbeat.origin());
-    if (old != owners_.end() && old->second == from) owners_.erase(old);
-    peer.requested_ack = 0;
-  }
-  if (heartbeat.origin() != 0) owners_.try_emplace(heartbeat.origin(), from);
-  peer.unanswered_requests = 0;
+
+  // These steps compare the new heartbeat with the previous heartbeat.
+  update_origin(from, peer, heartbeat.origin());
   if (peer.heartbeat.run != heartbeat.run) peer.version_vector.clear();
-  if (heartbeat.run != 0 && !peer.first_seen_in_run_at) peer.first_seen_in_run_at = now;
-  peer.has_heartbeat = true;
+
+  // Note the signs of life.
+  measure_round_trip(peer, heartbeat, now);
+  peer.unanswered_requests = 0;
   peer.last_heartbeat_at = now;
+  if (heartbeat.run != 0 && !peer.first_seen_in_run_at) peer.first_seen_in_run_at = now;
   if (heartbeat.has_coordinator_task) peer.last_active_at = now;
+
+  // Store the heartbeat without its lists.
+  peer.has_heartbeat = true;
   peer.heartbeat = heartbeat;
   if (auto& running = peer.heartbeat.running) {
-    for (VersionVectorEntry& entry : running->version_vector) {
-      const OriginId origin = entry.origin;
-      if (peer.version_vector.size() < Replica::kMaxOrigins ||
-          peer.version_vector.contains(origin)) {
-        peer.version_vector.insert_or_assign(origin, std::move(entry));
-      }
-    }
-    running->version_vector.clear();
+    merge_into_version_vector(running->version_vector, peer);
     running->recent_rows.clear();
   }
+
   if (heartbeat.shard && shard_holders_.size() < kMaxRunMembers) {
     shard_holders_[*heartbeat.shard] = peer.name;
   }
   return true;
 }
 
+/// Records that `peer`, the member `id`, now publishes as `origin`, which is 0 if it holds no run.
+void Peers::update_origin(PeerId id, Peer& peer, OriginId origin) {
+  if (peer.heartbeat.origin() != origin) {
+    const auto old = owners_.find(peer.heartbeat.origin());
+    if (old != owners_.end() && old->second == id) owners_.erase(old);
+    peer.requested_ack = 0;
+  }
+  if (origin != 0) owners_.try_emplace(origin, id);
+}
+
+/// Measures the round trip to `peer` as now − Heartbeat::echo_us, and adapts the timeouts to it.
+/// Ignores an echo that is missing, lies in the future, or predates a suspension of this process.
 void Peers::measure_round_trip(Peer& peer, const Heartbeat& heartbeat, Instant now) {
   if (heartbeat.echo_us <= to_timestamp(stalled_until_) || heartbeat.echo_us > to_timestamp(now)) {
     return;
   }
+
   const std::chrono::nanoseconds measured =
       std::chrono::microseconds(static_cast<std::int64_t>(to_timestamp(now) - heartbeat.echo_us));
   peer.best_round_trip = std::min(peer.best_round_trip, measured);
@@ -155,8 +189,8 @@ Peer* Peers::find(PeerId id) { return const_cast<Peer*>(std::as_const(*this).fin
 
 const RunningSection* Peers::find_running(PeerId id) const {
   const Peer* peer = find(id);
-  return peer != nullptr && is_in_run(*peer) && peer->heartbeat.running ? &*peer->heartbeat.running
-                                                                        : nullptr;
+  if (peer == nullptr || !is_in_run(*peer) || !peer->heartbeat.running) return nullptr;
+  return &*peer->heartbeat.running;
 }
 
 bool Peers::is_missing_initial_member(PeerId id, const Peer& peer) const {
@@ -165,8 +199,11 @@ bool Peers::is_missing_initial_member(PeerId id, const Peer& peer) const {
 }
 
 PeerId Peers::choose_source(std::vector<PeerId> candidates, std::mt19937_64& random) const {
+  // The arrival of the newest heartbeat stands in for the current time.
   Instant newest{};
   for (const auto& [id, peer] : live_) newest = std::max(newest, peer.last_heartbeat_at);
+
+  // Narrows the candidates down to the preferred peers, unless that would leave none.
   const auto prefer = [&](auto&& is_preferred) {
     std::vector<PeerId> preferred;
     std::ranges::copy_if(candidates, std::back_inserter(preferred), [&](PeerId id) {
@@ -175,6 +212,7 @@ PeerId Peers::choose_source(std::vector<PeerId> candidates, std::mt19937_64& ran
     });
     if (!preferred.empty()) candidates = std::move(preferred);
   };
+
   prefer([](const Peer& peer) { return !peer.failing_since; });
   prefer([&](const Peer& peer) { return is_fresh(peer, newest); });
   return candidates.empty() ? 0 : candidates[random() % candidates.size()];
@@ -187,6 +225,8 @@ void Peers::record_response(PeerId from, bool is_success, Instant now) {
     peer->failing_since.reset();
     return;
   }
+
+  // A failure long after the previous failure starts a new series.
   const bool is_failure_stale = now - peer->retry_at > kTaskTimeout;
   if (!peer->failing_since || is_failure_stale) peer->failing_since = now;
   peer->retry_at = now + (now - *peer->failing_since) / 4;

@@ -19,7 +19,7 @@
 
 namespace hogwild::sgd {
 
-/// The membership protocol's information about one other member, as passed to Run::set_members().
+/// SWIM's view of one other member, as passed to Run::set_members().
 struct MemberView {
   PeerId id = 0;
   /// The start of the member's process, as Unix time in milliseconds.
@@ -61,7 +61,7 @@ struct Peer {
   /// The number of ack requests sent since the peer's last ack or heartbeat.
   std::uint32_t unanswered_requests = 0;
   /// Limits the deltas per second that are retransmitted to the peer. A correct peer needs fewer.
-  TokenBucket retransmit_limit{10'000, 2'000};
+  TokenBucket retransmit_limit{/*per_second=*/10'000, /*burst=*/2'000};
 
   /// Returns the sequence number up to which the peer is known to have all deltas of `origin`.
   [[nodiscard]] std::uint64_t cumulative_ack(OriginId origin) const;
@@ -94,8 +94,8 @@ class Peers {
   /// Records that this member has entered `run`.
   /// REQUIRES: `initial_members` is sorted.
   void enter_run(RunId run, std::vector<PeerId> initial_members);
-  /// Records that this process has been suspended until `now`. Heartbeats that have waited for it
-  /// say nothing about the network's delays.
+  /// Records that this process has been suspended until `now`. Round trips that span the suspension
+  /// are not measured, because they say nothing about the network.
   void note_stall(Instant now) { stalled_until_ = now; }
   [[nodiscard]] Instant stalled_until() const { return stalled_until_; }
   /// Forgets all live members, because this member has left the cluster.
@@ -152,9 +152,11 @@ class Peers {
                                                auto&& predicate) const {
     std::vector<PeerId> found;
     auto next = live_.upper_bound(id);
-    for (std::size_t seen = 0; seen < live_.size() && found.size() < count; ++seen, ++next) {
+    for (std::size_t seen = 0; seen < live_.size(); ++seen) {
+      if (found.size() == count) break;
       if (next == live_.end()) next = live_.begin();
       if (predicate(next->first, next->second)) found.push_back(next->first);
+      ++next;
     }
     return found;
   }
@@ -193,6 +195,7 @@ class Peers {
 
  private:
   void measure_round_trip(Peer& peer, const Heartbeat& heartbeat, Instant now);
+  void update_origin(PeerId id, Peer& peer, OriginId origin);
 
   std::map<PeerId, Peer> live_;
   /// The live member that announces each origin in its heartbeats.

@@ -16,9 +16,40 @@ bool is_reader(const Heartbeat& heartbeat) {
   return heartbeat.phase >= Phase::kTraining && heartbeat.has_train();
 }
 
+/// The facts about one member from which its CoordinatorRank follows.
+struct CoordinatorCandidate {
+  PeerId id;
+  std::uint64_t start_time;
+  std::uint64_t updates;
+  bool has_test;
+  bool has_train;
+  bool lacks_memory;
+  bool is_slow;
+};
+
+/// Returns the rank of `member` in `run`. `highest_updates` is the most updates that any member
+/// has. Several criteria concern only the exact finish, and so apply only after the stop.
+CoordinatorRank rank_coordinator_candidate(const CoordinatorCandidate& member,
+                                           const RunContext& run, std::uint64_t highest_updates) {
+  const std::optional<PeerId> incumbent = run.mode().coordinator();
+  const std::optional<FinalRecord>& record = run.final_record();
+  const bool has_stopped = run.phase() >= Phase::kStopped;
+  return {.is_not_record_author = record && record->coordinator != member.id,
+          .is_unable = has_stopped && !member.has_train,
+          .lacks_memory = has_stopped && member.lacks_memory,
+          .is_behind = has_stopped && is_clearly_ahead(highest_updates, member.updates),
+          .is_missing_test = !member.has_test,
+          .is_missing_train = !member.has_train,
+          .is_slow = has_stopped && member.is_slow,
+          .is_not_incumbent = incumbent && *incumbent != member.id,
+          .start_time = member.start_time,
+          .id = member.id};
+}
+
 }  // namespace
 
-// --expect only says when a run starts. The fingerprint adds the rows of all shards.
+// The key leaves out --expect, which only says when a run starts. It includes the fingerprint of
+// the training rows, because the job does not cover the rows of all shards.
 std::uint64_t compute_job_key(const RunSpec& spec) {
   Job job = spec.job;
   job.options.expect.reset();
@@ -31,6 +62,8 @@ PreparedRun prepare_run(Snapshot snapshot, OriginId origin, std::size_t delta_lo
       spec->id, origin, spec->layout(), delta_log_bytes,
       spec->settings.is_sync() ? ApplyMode::kOnCommit : ApplyMode::kImmediate,
       BlockCounts(spec->block_count()));
+
+  // Move the sums into the replica. The state keeps a copy of the scalars, for the Evaluator.
   std::vector<std::int64_t> scalars = snapshot.state.replica.sums.scalars;
   const bool is_installed = replica->install(std::exchange(snapshot.state.replica, {}));
   assert(is_installed);
@@ -57,11 +90,12 @@ RunContext::RunContext(LocalMember& local, PreparedRun& run, SnapshotSource sour
       start_(created_at_) {
   StateSnapshot& state = run.state;
   if (source == SnapshotSource::kCheckpoint) {
-    resumed_ = {updates(), state.final_record.has_value(), now};
+    resumed_ = {.updates = updates(), .had_result = state.final_record.has_value(), .at = now};
     // The coordinator may have evaluated a newer state than the checkpoint contains.
     std::erase_if(state.history,
                   [this](const HistoryPoint& point) { return point.updates > updates(); });
   }
+
   evaluator_.set_history(std::move(state.history), state.replica.sums.scalars, now);
   if (!state.final_record) evaluator_.drop_finished_point();
 }
@@ -76,12 +110,14 @@ std::vector<PeerId> RunContext::find_readers() const {
 
 std::vector<ShardKey> RunContext::find_missing_shards() const {
   if (spec_->constants.shards.empty()) return {};
+
   std::vector<ShardKey> present;
   if (can_train()) present.push_back(*local_.data()->shard);
   for (const auto& [id, peer] : peers().in_run()) {
     if (is_reader(peer.heartbeat) && peer.heartbeat.shard) present.push_back(*peer.heartbeat.shard);
   }
   std::ranges::sort(present);
+
   std::vector<ShardKey> missing;
   std::ranges::set_difference(spec_->constants.shards, present, std::back_inserter(missing));
   return missing;
@@ -98,13 +134,18 @@ std::optional<Wait> RunContext::find_wait_for_partitions() const {
   std::vector<ShardKey> missing = find_missing_shards();
   if (missing.empty()) return find_wait_for_rows();
   if (will_train() && !can_train()) return wait_for_own_data();
+
+  // A shard is not really missing if its member is in the run, and is only not ready yet.
   std::vector<PeerId> loading;
   for (const auto& [id, peer] : peers().in_run()) {
-    if (std::erase(missing, peer.heartbeat.shard) > 0) loading.push_back(id);
+    const bool has_missing_shard = std::erase(missing, peer.heartbeat.shard) > 0;
+    if (has_missing_shard) loading.push_back(id);
   }
   if (missing.empty()) {
     return Wait{Wait::Reason::kPeers, peers().format_names(loading) + " to load its data"};
   }
+
+  // Name the first missing shard by its last holder, or else by its size.
   const std::string holder = peers().find_shard_holder(missing.front());
   std::string text = "a node with the shard of " +
                      (holder.empty() ? std::to_string(missing.front().rows) + " rows" : holder);
@@ -115,9 +156,11 @@ std::optional<Wait> RunContext::find_wait_for_partitions() const {
 std::vector<ShardResult> RunContext::list_shards(bool has_given_up) const {
   const std::vector<ShardKey>& shards = spec_->constants.shards;
   if (shards.empty()) return {};
+
   const auto epochs = PartitionSampler::count_epochs(partitions_, replica_->block_counts());
-  const auto gone = has_given_up && !lifecycle().is_interrupted() ? find_missing_shards()
-                                                                  : std::vector<ShardKey>();
+  std::vector<ShardKey> gone;
+  if (has_given_up && !lifecycle().is_interrupted()) gone = find_missing_shards();
+
   std::vector<ShardResult> results;
   for (std::size_t i = 0; i < shards.size(); ++i) {
     const bool is_local = local_.data()->shard == shards[i];
@@ -133,37 +176,35 @@ std::vector<ShardResult> RunContext::list_shards(bool has_given_up) const {
 // ── The coordinator's tasks ──
 
 CoordinatorRanking RunContext::ranking(Instant seen_since) const {
-  std::uint64_t max_seen = updates();
+  std::uint64_t highest_updates = updates();
   for (const auto& [id, peer] : peers().in_run()) {
     if (const auto& running = peer.heartbeat.running) {
-      max_seen = std::max(max_seen, running->updates);
+      highest_updates = std::max(highest_updates, running->updates);
     }
   }
-  const std::optional<PeerId> incumbent = mode_->coordinator();
-  const std::optional<FinalRecord>& record = final_record();
-  const bool has_stopped = phase() >= Phase::kStopped;
-  const auto compute_rank = [&](PeerId id, std::uint64_t start_time, std::uint64_t updates,
-                                bool has_test, bool has_train, bool is_small, bool is_slow) {
-    return CoordinatorRank{.is_not_record_author = record && record->coordinator != id,
-                           .is_unable = has_stopped && !has_train,
-                           .lacks_memory = has_stopped && is_small,
-                           .is_behind = has_stopped && is_clearly_ahead(max_seen, updates),
-                           .is_missing_test = !has_test,
-                           .is_missing_train = !has_train,
-                           .is_slow = has_stopped && is_slow,
-                           .is_not_incumbent = incumbent && *incumbent != id,
-                           .start_time = start_time,
-                           .id = id};
-  };
-  CoordinatorRanking ranking(compute_rank(local_.id(), local_.start_time(), updates(),
-                                          can_evaluate(), can_train(), lacks_memory(), is_slow_));
+
+  const CoordinatorCandidate self{.id = local_.id(),
+                                  .start_time = local_.start_time(),
+                                  .updates = updates(),
+                                  .has_test = can_evaluate(),
+                                  .has_train = can_train(),
+                                  .lacks_memory = lacks_memory(),
+                                  .is_slow = is_slow_};
+  CoordinatorRanking ranking(rank_coordinator_candidate(self, *this, highest_updates));
+
+  // peers() has only the members that SWIM reports as alive, so a dead coordinator drops out here.
   for (const auto& [id, peer] : peers().in_run()) {
     const Heartbeat& heartbeat = peer.heartbeat;
     if (!heartbeat.running || peer.last_heartbeat_at < seen_since) continue;
-    ranking.add(compute_rank(id, peer.start_time, heartbeat.running->updates, heartbeat.has_test,
-                             heartbeat.has_train(), heartbeat.running->lacks_memory,
-                             heartbeat.running->is_slow),
-                peer.last_active_at);
+
+    const CoordinatorCandidate other{.id = id,
+                                     .start_time = peer.start_time,
+                                     .updates = heartbeat.running->updates,
+                                     .has_test = heartbeat.has_test,
+                                     .has_train = heartbeat.has_train(),
+                                     .lacks_memory = heartbeat.running->lacks_memory,
+                                     .is_slow = heartbeat.running->is_slow};
+    ranking.add(rank_coordinator_candidate(other, *this, highest_updates), peer.last_active_at);
   }
   return ranking;
 }
@@ -171,12 +212,13 @@ CoordinatorRanking RunContext::ranking(Instant seen_since) const {
 bool RunContext::try_take_task(Instant now, RunOutbox& out) {
   takeover_timer_.restart(lifecycle().state_since());  // Each state has tasks of its own.
   const CoordinatorRanking current = ranking();
-  if (!takeover_timer_.try_take_task(current, current.has_equal_data(),
-                                     timeouts().coordinator_timeout(), now)) {
-    return false;
-  }
-  if (current.members_ahead() > 0 &&
-      std::exchange(bypassed_coordinator_, current.coordinator()) != current.coordinator()) {
+  const bool is_own_turn = takeover_timer_.try_take_task(
+      current, /*is_capable=*/current.has_equal_data(), timeouts().coordinator_timeout(), now);
+  if (!is_own_turn) return false;
+
+  const bool is_takeover = current.members_ahead() > 0;
+  if (is_takeover && !has_bypassed(current.coordinator())) {
+    bypassed_coordinator_ = current.coordinator();
     out.warn("coordinator_skipped", {{"node", bypassed_coordinator_},
                                      {"reason", "it made no progress, so this node takes over"}});
   }
@@ -200,6 +242,8 @@ void RunContext::check_overflow(Instant now, RunOutbox& out) {
                                          " is too large; scale this feature down"}});
     request_stop(StopReason::kOverflow, now, out);
   }
+
+  // Stop well before the update count grows too large for the messages that carry it.
   if (sums.updates() > ByteReader::kMaxCounter / 2) request_stop(StopReason::kOverflow, now, out);
 }
 
@@ -208,8 +252,10 @@ void RunContext::check_overflow(Instant now, RunOutbox& out) {
 std::shared_ptr<const SumsSnapshot> RunContext::try_copy_sums() {
   SharedSums& sums = replica_->sums();
   if (auto copy = last_copy_.lock(); copy && last_copy_digest_ == sums.digest()) return copy;
+
   auto snapshot = sums.try_snapshot(local_.options().max_inline_bytes);
   if (!snapshot) return nullptr;
+
   auto copy = std::make_shared<const SumsSnapshot>(std::move(*snapshot));
   last_copy_ = copy;
   last_copy_digest_ = sums.digest();
@@ -224,10 +270,15 @@ void RunContext::begin_evaluation(EvaluationKind kind, Instant now, RunOutbox& o
 
 void RunContext::continue_evaluation(Instant now, RunOutbox& out) {
   if (!wanted_evaluation_) return;
+
   const EvaluationKind kind = *wanted_evaluation_;
   auto sums = try_copy_sums();
-  if (!sums) return local_.ticks().wake_at(now);
+  if (!sums) {
+    local_.ticks().wake_at(now);  // The next tick copies another slice.
+    return;
+  }
   wanted_evaluation_.reset();
+
   const double at_s = kind == EvaluationKind::kPeriodic ? elapsed_s(now) : stopped_at_s();
   EvaluationRequest request = evaluator_.begin(kind, std::move(sums), at_s);
   request.skips_finish = lifecycle().is_interrupted();
@@ -237,7 +288,8 @@ void RunContext::continue_evaluation(Instant now, RunOutbox& out) {
 
 std::vector<PeerId> RunContext::find_members_ahead_in_finish() const {
   if (final_record()) return {};
-  // A member with tasks needs no transfer, because its next task will say what to save.
+  // The last pass counts as known too. A member that takes part in the passes needs no transfer,
+  // because its next task tells it which request to save.
   const std::uint64_t known = std::max(finish_.saved_pass(), finish_.last_pass());
   return peers().filter_in_run([&](const Peer& peer) {
     return peer.heartbeat.saved_pass() >= known + FinishProgress::kMaxLag;
@@ -274,6 +326,7 @@ bool RunContext::awaits_download() const {
 std::optional<Wait> RunContext::find_wait_for_rows() const {
   const auto has_train = [](const Peer& peer) { return peer.heartbeat.has_train(); };
   if (will_train() || peers().any_in_run(has_train)) return std::nullopt;
+
   const auto loading = peers().filter([this](const Peer& peer) {
     const RowState rows = peer.heartbeat.rows;
     return rows == RowState::kLoading || (rows == RowState::kEncoding && peers().is_in_run(peer));
@@ -317,6 +370,7 @@ std::uint64_t RunContext::repeated_updates() const {
 }
 
 double RunContext::max_updates() const {
+  // While an epoch must be finished, only --updates limits the run, and --epochs does not.
   const double limit =
       must_finish_epoch() ? static_cast<double>(spec_->settings.updates) : spec_->max_updates();
   return limit > 0.0 ? limit + static_cast<double>(repeated_updates())
@@ -342,6 +396,7 @@ std::uint64_t RunContext::divergence() const {
     const auto has_some = [&](const Peer& peer) {
       return peer.has_any_delta(gap.origin, gap.missing);
     };
+
     const bool is_recoverable = peers().find_owner(gap.origin) != 0 || peers().any_in_run(has_some);
     if (is_recoverable) sum += gap.count;
   }
@@ -349,16 +404,19 @@ std::uint64_t RunContext::divergence() const {
 }
 
 std::uint64_t RunContext::lag() const {
-  std::vector<std::uint64_t> lags;
   const auto knows_this_origin = [this](PeerId, const Peer& peer) {
     return peers().is_in_run(peer) && peer.version_vector.contains(replica_->self());
   };
+
+  // A peer's lag is (deltas published) − (deltas that it has received, with or without a gap).
+  std::vector<std::uint64_t> lags;
   for (const PeerId id : peers().successors(local_.id(), kMaxWitnesses, knows_this_origin)) {
     const VersionVectorEntry& entry = peers().find(id)->version_vector.at(replica_->self());
     std::uint64_t received = entry.cumulative_ack;
     for (const SeqRange& range : entry.selective_acks) received += range.last - range.first + 1;
     lags.push_back(replica_->last_seq() - std::min(received, replica_->last_seq()));
   }
+
   if (lags.empty()) return 0;
   const auto middle = lags.begin() + static_cast<std::ptrdiff_t>(lags.size() / 2);
   std::ranges::nth_element(lags, middle);

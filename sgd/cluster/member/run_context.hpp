@@ -14,8 +14,7 @@
 // * FinishProgress has the state from which the exact finish resumes.
 // * WaitTimer (wait.hpp) has the reason why this member waits, and limits that wait.
 // * timeouts.hpp has every time constant of the protocol.
-// * CoordinatorRanking and TakeoverTimer (coordinator.hpp) choose the member that does a task for
-// all.
+// * CoordinatorRanking and TakeoverTimer (coordinator.hpp) elect the coordinator.
 // * Evaluator has the evaluation history.
 // * TrainingMode is the interface behind which asynchronous and synchronous runs differ.
 // * Donor and Fetcher (transfer.hpp) transfer snapshots and data sets over TCP.
@@ -107,17 +106,18 @@ class RunContext {
   [[nodiscard]] std::vector<PeerId> find_readers() const;
   /// Returns the shards of the run that have no reader.
   [[nodiscard]] std::vector<ShardKey> find_missing_shards() const;
-  /// Returns the number of rows in those shards, or nothing if the run has no shards.
+  /// Returns the number of rows in the missing shards, or nothing if the run has no shards.
   [[nodiscard]] std::optional<std::uint64_t> rows_missing() const;
   /// Returns the wait for a reader, if a partition has none. Training is paused meanwhile.
   [[nodiscard]] std::optional<Wait> find_wait_for_partitions() const;
-  /// Returns the shards for the final record. Those without a reader count as missing only if the
-  /// run `has_given_up` on them.
+  /// Returns the shards for the final record. A shard without a reader counts as missing only if
+  /// the run `has_given_up` waiting for it.
   [[nodiscard]] std::vector<ShardResult> list_shards(bool has_given_up) const;
 
   // ── The coordinator's tasks ──
-  /// Returns this member's position in the order of succession for the coordinator. It considers
-  /// the members that hold the run's state and have sent a heartbeat since `seen_since`.
+  /// Elects the coordinator, and returns this member's position in the order of succession. It
+  /// ranks the members that SWIM reports as alive, if they hold the run's state and have sent a
+  /// heartbeat since `seen_since`.
   [[nodiscard]] CoordinatorRanking ranking(Instant seen_since = {}) const;
   /// Returns true if this member should now do a task that one member does for all, such as an
   /// evaluation. Call it on every tick while the task is due.

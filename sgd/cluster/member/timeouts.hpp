@@ -16,7 +16,8 @@ namespace hogwild::sgd {
 inline constexpr std::chrono::milliseconds kMinHeartbeatInterval{100};
 /// The interval grows by this much per member, so that a member sends at most 100 per second.
 inline constexpr std::chrono::milliseconds kHeartbeatIntervalPerMember{10};
-/// The interval before there is a run, when heartbeats only repeat what early ones have said.
+/// The interval before there is a run. Changes are sent early, so regular heartbeats only repeat
+/// them.
 inline constexpr std::chrono::seconds kIdleHeartbeatInterval{1};
 /// The interval during kWarmUpTime. Heartbeats acknowledge deltas, and so raise the send rate.
 inline constexpr std::chrono::milliseconds kWarmUpHeartbeatInterval{10};
@@ -221,8 +222,8 @@ class Timeouts {
   Samples round_trips_{};
   Samples queueing_delays_{};
   std::size_t next_sample_ = 0;
-  Duration round_trip_{};      ///< the median of round_trips_
-  Duration queueing_delay_{};  ///< the median of queueing_delays_
+  Duration round_trip_{};      ///< The median of `round_trips_`.
+  Duration queueing_delay_{};  ///< The median of `queueing_delays_`.
 };
 
 }  // namespace hogwild::sgd

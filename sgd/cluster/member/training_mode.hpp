@@ -65,8 +65,8 @@ class TrainingMode {
   [[nodiscard]] virtual std::optional<PeerId> coordinator() const = 0;
   /// Returns a member that probably has the newest deltas before its heartbeats say so, or 0.
   [[nodiscard]] virtual PeerId newest_source() const = 0;
-  /// Returns true if the state includes all that it ever will of the deltas of `origin` up to
-  /// `seq`.
+  /// Returns true if the deltas of `origin` up to `seq` have been applied, or never will be because
+  /// the state is final.
   [[nodiscard]] virtual bool has_applied(OriginId origin, std::uint64_t seq) const = 0;
   /// Returns true if the other members no longer need this member for its deltas.
   [[nodiscard]] virtual bool has_handed_over() const = 0;

@@ -18,7 +18,8 @@ inline constexpr std::size_t kTreeDegree = 4;
 struct TransferRequest {
   TransferKind kind = TransferKind::kSnapshot;
   RunId run = 0;
-  std::uint64_t offset = 0;  ///< The first byte to send of a row file, which all donors have alike.
+  /// The first byte to send of a row file. All donors have the same bytes, so any donor can resume.
+  std::uint64_t offset = 0;
 };
 
 /// Encodes or decodes a request, depending on the direction of `codec`.
@@ -99,7 +100,6 @@ class Fetcher {
   }
 
  private:
-  /// Returns the donors that may be asked now.
   [[nodiscard]] std::vector<PeerId> select_donors(const FetchTarget& target, Instant now);
   void start(const FetchTarget& target, Instant now, RunOutbox& out);
 
@@ -108,9 +108,10 @@ class Fetcher {
   PeerId donor_ = 0;
   std::shared_ptr<RpcStream> rpc_stream_;
   Instant next_start_at_{};
+  /// The silence after which another donor is asked for a run report.
   std::chrono::nanoseconds report_patience_ = kMinReportPatience;
-  std::size_t known_donors_ = 0;
-  Instant spread_at_{};  ///< When `known_donors_` last rose.
+  std::size_t known_donors_ = 0;  ///< The most donors that the current object has had.
+  Instant spread_at_{};           ///< When `known_donors_` last rose.
 };
 
 }  // namespace hogwild::sgd

@@ -48,8 +48,12 @@ class WaitTimer {
 
   /// Replaces the current wait. Pass nothing if the member does not wait.
   void set(std::optional<Wait> wait, Instant now) {
-    if (!wait_ || !wait || wait->reason != wait_->reason) since_ = now;
-    if (wait && (!wait_ || wait->ends_by_itself != wait_->ends_by_itself)) note_progress(now);
+    const bool has_same_reason = wait_ && wait && wait->reason == wait_->reason;
+    if (!has_same_reason) since_ = now;
+
+    // A new reason alone is no progress, so it does not restart the timeout.
+    const bool restarts_timeout = wait && (!wait_ || wait->ends_by_itself != wait_->ends_by_itself);
+    if (restarts_timeout) note_progress(now);
     wait_ = std::move(wait);
   }
   /// Restarts the timeout, because the end of the wait has come closer.
