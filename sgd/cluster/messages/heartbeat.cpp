@@ -6,6 +6,7 @@
 namespace hogwild::sgd {
 namespace {
 
+/// The most ranges per origin, and the most history rows, that a datagram may claim to have.
 constexpr std::size_t kMaxRangesPerOrigin = 64;
 constexpr std::size_t kMaxRecentRows = 16;
 
@@ -90,6 +91,8 @@ void code(Codec& codec, Heartbeat& heartbeat) {
   code(codec, heartbeat.job);
   codec.flags(heartbeat.has_test, heartbeat.has_coordinator_task, heartbeat.is_leaving,
               heartbeat.knows_receiver_leaves);
+
+  // One byte says which of the optional parts follow.
   codec.flags(heartbeat.shard, heartbeat.waiting, heartbeat.running, heartbeat.ending);
   if (heartbeat.shard) code(codec, *heartbeat.shard);
   if (heartbeat.waiting) code(codec, *heartbeat.waiting);
@@ -102,11 +105,14 @@ std::vector<Bytes> encode_heartbeat(const Heartbeat& complete) {
   if (Bytes bytes = encode(complete); bytes.size() <= kMaxPayloadBytes || !complete.running) {
     return {std::move(bytes)};
   }
+
+  // Each fragment repeats the whole heartbeat, with as many entries of the version vector as fit.
   Heartbeat heartbeat = complete;
   std::vector<VersionVectorEntry> version_vector =
       std::exchange(heartbeat.running->version_vector, {});
-  const std::size_t header_bytes =
-      encode(heartbeat).size() + 1;  // the count may take a second byte
+  // The number of entries is a varint, which may take one byte more than it does for none.
+  const std::size_t header_bytes = encode(heartbeat).size() + 1;
+
   std::vector<Bytes> fragments;
   std::size_t size = header_bytes;
   for (VersionVectorEntry& entry : version_vector) {

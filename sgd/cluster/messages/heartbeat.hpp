@@ -9,6 +9,7 @@
 // * snapshot.hpp: the large messages that travel over TCP. Snapshot is a whole run, for joiners and
 //   checkpoints. FinalRecord names the result of a run, and RunReport carries it. ReduceTask
 //   asks a member for its part of a sum over all partitions.
+// * rpc_stream.hpp: RpcStream, which carries the bodies of one TCP request and its response.
 // * outbox.hpp: RunOutbox, in which Run returns datagrams, TCP requests and events to its caller.
 // * events.hpp: those events, which are commands and notices.
 //
@@ -184,17 +185,15 @@ struct Heartbeat {
 /// split over several datagrams, each of which decodes as a complete Heartbeat.
 [[nodiscard]] std::vector<Bytes> encode_heartbeat(const Heartbeat& heartbeat);
 
-/// A negative acknowledgement, which asks the receiver to retransmit lost deltas (datagrams of
-/// model changes) of one origin (the process that published them).
+/// A negative acknowledgement, which asks the receiver to retransmit lost deltas of one origin.
 struct Nack {
   RunId run = 0;
   OriginId origin = 0;
   std::vector<SeqRange> missing;  ///< The sequence numbers to retransmit, in ascending order.
 };
 
-/// A cumulative acknowledgement that the sender has all deltas (datagrams of model changes) that
-/// the process `origin` published up to sequence number `seq`, or a request for such an
-/// acknowledgement. SendWindow uses it for flow control.
+/// A cumulative acknowledgement that the sender has all deltas of `origin` up to the sequence
+/// number `seq`, or a request for such an acknowledgement. SendWindow uses it for flow control.
 struct Ack {
   RunId run = 0;
   OriginId origin = 0;

@@ -63,7 +63,7 @@ using RunJob = std::move_only_function<JobCompletion()>;
 /// chunks, handles the events, starts the jobs, and then clears the outbox.
 struct RunOutbox {
   std::vector<PeerDatagram> datagrams;
-  /// New deltas (datagrams of model changes), each of which goes to every member in `broadcast_to`.
+  /// New deltas, each of which goes to every member in `broadcast_to`.
   DatagramBatch broadcasts;
   std::vector<PeerId> broadcast_to;
   std::vector<PeerRequest> requests;

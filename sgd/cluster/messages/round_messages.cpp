@@ -44,7 +44,11 @@ void code(Codec& codec, RoundMessage& message) {
   codec.tag(MessageType::kRound);
   codec.fixed(message.run);
   codec.bounded(message.fragment_count, kMaxCommitFragments);
-  if (message.fragment_count == 0) return code(codec, message.report);
+  if (message.fragment_count == 0) {
+    code(codec, message.report);
+    return;
+  }
+
   codec.bounded(message.fragment_index, message.fragment_count - 1);
   code(codec, message.commit);
   codec.check([&] { return message.commit.roster.size() <= kEntriesPerFragment; });
@@ -55,10 +59,11 @@ std::vector<Bytes> encode_commit(RunId run, const RoundCommit& commit) {
       (commit.roster.size() + kEntriesPerFragment - 1) / kEntriesPerFragment;
   RoundMessage message{
       .run = run, .fragment_count = static_cast<std::uint8_t>(fragment_count), .commit = commit};
+
   std::vector<Bytes> datagrams;
-  for (; message.fragment_index < fragment_count; ++message.fragment_index) {
-    const auto rest =
-        std::span(commit.roster).subspan(message.fragment_index * kEntriesPerFragment);
+  for (std::size_t index = 0; index < fragment_count; ++index) {
+    message.fragment_index = static_cast<std::uint8_t>(index);
+    const auto rest = std::span(commit.roster).subspan(index * kEntriesPerFragment);
     const auto entries = rest.first(std::min(rest.size(), kEntriesPerFragment));
     message.commit.roster.assign(entries.begin(), entries.end());
     datagrams.push_back(encode(message));
@@ -73,16 +78,22 @@ Bytes encode_round_report(RunId run, const RoundReport& report) {
 std::optional<RoundCommit> CommitAssembler::add(PeerId from, const RoundMessage& message) {
   assert(message.fragment_index < message.fragment_count);
   if (message.fragment_count == 1) return message.commit;
+
+  // A fragment of another commit replaces the buffered fragments, unless it was merely reordered.
   const std::pair key(from, message.commit.number);
   if (key != key_ || fragments_.size() != message.fragment_count) {
-    if (from == key_.first && key < key_) return std::nullopt;  // a fragment of an older commit
+    const bool is_older_commit = from == key_.first && key < key_;
+    if (is_older_commit) return std::nullopt;
     key_ = key;
     fragments_.assign(message.fragment_count, std::nullopt);
   }
+
   fragments_[message.fragment_index] = message.commit;
   if (!std::ranges::all_of(fragments_, [](const auto& fragment) { return fragment.has_value(); })) {
-    return {};
+    return std::nullopt;
   }
+
+  // The fragments differ only in their slices of the roster.
   RoundCommit complete = message.commit;
   complete.roster.clear();
   for (const auto& fragment : fragments_) {

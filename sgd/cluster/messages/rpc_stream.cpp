@@ -21,8 +21,12 @@ void RpcStream::send(Body body, std::uint64_t offset) {
 }
 
 void RpcStream::set_capacity(std::uint64_t bytes, Instant now) {
+  // A sender that this end holds back has not stalled.
   if (!has_room()) active_at_ = now;
-  if (std::exchange(capacity_, bytes) < bytes) wake_transport_();
+
+  const bool has_grown = bytes > capacity_;
+  capacity_ = bytes;
+  if (has_grown) wake_transport_();
 }
 
 std::vector<Bytes> RpcStream::take_chunks() {
@@ -36,6 +40,7 @@ Bytes RpcStream::next_chunk(Instant now) {
   Bytes chunk(unsent_.data(), unsent_.data() + std::min(unsent_.size(), kMaxChunkBytes));
   unsent_ = unsent_.subspan(chunk.size());
   offset_ += chunk.size();
+
   active_at_ = now;
   if (chunk.empty()) body_ = make_body({});  // The response may take long, so free the request.
   return chunk;
@@ -44,12 +49,14 @@ Bytes RpcStream::next_chunk(Instant now) {
 void RpcStream::receive(Bytes chunk, Instant now) {
   has_arrived_ = chunk.empty();
   buffered_bytes_ += chunk.size();
-  // Tiny chunks would take much more memory than the capacity accounts for.
+
+  // Merge small chunks, because many tiny vectors would take far more memory than their bytes.
   if (!chunks_.empty() && chunks_.back().size() + chunk.size() <= kMaxChunkBytes) {
     chunks_.back().insert(chunks_.back().end(), chunk.begin(), chunk.end());
   } else {
     chunks_.push_back(std::move(chunk));
   }
+
   active_at_ = now;
   wake_protocol_(now);
 }

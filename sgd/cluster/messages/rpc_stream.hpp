@@ -64,7 +64,7 @@ class RpcStream {
   [[nodiscard]] bool has_room() const { return buffered_bytes_ <= capacity_; }
   /// Returns the next chunk to send. The last chunk is empty. REQUIRES: has_body().
   [[nodiscard]] Bytes next_chunk(Instant now);
-  /// Stores a result of next_chunk() at the other end.
+  /// Stores a chunk that next_chunk() has returned at the other end. An empty chunk ends the body.
   void receive(Bytes chunk, Instant now);
   /// Detaches the transport, after success or failure.
   void close(Instant now);

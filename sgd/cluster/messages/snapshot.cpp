@@ -26,6 +26,8 @@ bool matches_labels(const Metrics& metrics, const RunSpec& spec) {
   if (spec.constants.labels.is_regression()) {
     return metrics.labels.empty() && metrics.unseen.empty() && metrics.confusion.empty();
   }
+
+  // A binary classifier has one output for two labels.
   const std::uint32_t outputs = spec.constants.labels.output_count();
   const std::size_t labels = (outputs == 1 ? 2 : outputs) + metrics.unseen.size();
   return metrics.labels.size() == labels &&
@@ -41,7 +43,7 @@ bool has_valid_size(const std::vector<ProbabilityBin>& bins) {
 struct UnseenCount {
   float label;
   std::uint32_t predicted;
-  double weight;
+  double sample_weight;  ///< The total over the rows with this label and this prediction.
 };
 
 /// Adds up all of `sums`, so that the result is not finite if one of them is not.
@@ -55,7 +57,7 @@ double add_all(const MetricSums& sums) {
   for (const ProbabilityBin& bin : sums.probability_bins) {
     total += bin.rows[0] + bin.rows[1] + bin.probability_sum;
   }
-  for (const auto& [key, weight] : sums.unseen) total += weight;
+  for (const auto& [key, sample_weight] : sums.unseen) total += sample_weight;
   for (const auto& scores : sums.scores) {
     for (const WeightedValue& score : scores) total += score.weight;
   }
@@ -65,6 +67,7 @@ double add_all(const MetricSums& sums) {
 }  // namespace
 
 bool has_finite_sums(const ReduceAnswer& answer) {
+  // An infinity or a NaN survives every addition, so one total shows whether there is any.
   const TrainingSums& training = answer.training;
   double total = add_all(training.metrics) + training.zero_loss + add_all(answer.private_test);
   for (const double sum : training.column_moments) total += sum;
@@ -78,6 +81,8 @@ bool has_finite_sums(const ReduceAnswer& answer) {
 std::uint64_t FinalRecord::id() const {
   const std::uint64_t hash =
       mix64(run.bits ^ mix64(coordinator.bits ^ mix64(applied_hash ^ mix64(digest))));
+
+  // The shift frees the two highest bits for the flags, and the lowest bit makes the id nonzero.
   const bool is_finished = result.solution && !result.solution->is_cancelled;
   return (hash >> 2U) | 1U | (is_finished ? 0 : kUnfinishedBit) |
          (result.is_checked ? 0 : kUncheckedBit);
@@ -96,10 +101,13 @@ static void code(Codec& codec, WeightedValue& score) {
   codec.check([&] { return !std::isnan(score.value) && score.weight > 0; });
 }
 
+/// Encodes or decodes `sums`. The sizes of the per-label arrays are not sent, but follow from the
+/// run's label `encoding`.
 static void code(Codec& codec, MetricSums& sums, const LabelEncoding& encoding) {
   const MetricSums empty = MetricSums::create(encoding.labels.size(), encoding.is_multilabel);
   codec.counter(sums.rows);
   if (sums.rows == 0) return;
+
   if (codec.is_reading()) sums.is_multilabel = empty.is_multilabel;
   codec.fixed(sums.weight, sums.loss, sums.correct, sums.log_loss, sums.log_loss_weight,
               sums.absolute_error, sums.squared_error, sums.target_mean, sums.target_scatter);
@@ -108,18 +116,23 @@ static void code(Codec& codec, MetricSums& sums, const LabelEncoding& encoding) 
     codec.bounded(sums.deviance->loss, kLossNames.size() - 1);
     codec.fixed(sums.deviance->at_zero);
   }
+
   codec.raw(sums.labels, empty.labels.size());
   codec.raw(sums.confusion, empty.confusion.size());
   for (auto& scores : sums.scores) codec.list(scores, MetricSums::kMaxSummaryScores);
   codec.array(sums.probability_bins, kProbabilityBinEdges.size());
   codec.check([&] { return sums.weight > 0 && has_valid_size(sums.probability_bins); });
+
+  // The map of the labels that training has not seen travels as an array.
   std::vector<UnseenCount> unseen;
-  for (const auto& [key, weight] : sums.unseen) unseen.push_back({key.first, key.second, weight});
+  for (const auto& [key, sample_weight] : sums.unseen) {
+    unseen.push_back({.label = key.first, .predicted = key.second, .sample_weight = sample_weight});
+  }
   codec.array(unseen, Codec::kAnySize);
   for (const UnseenCount& count : unseen) {
     codec.check([&] { return std::isfinite(count.label) && count.predicted < sums.labels.size(); });
     if (codec.is_reading() && codec.ok()) {
-      sums.unseen[{count.label, count.predicted}] = count.weight;
+      sums.unseen[{count.label, count.predicted}] = count.sample_weight;
     }
   }
 }
@@ -130,6 +143,7 @@ static void code(Codec& codec, ColumnShare& column) {
   codec.array(column.terms, Codec::kAnySize);
 }
 
+/// Returns true if all numbers in `terms` are finite, and its sizes and indices fit the run `spec`.
 static bool is_valid(const TermStatistics& terms, const RunSpec& spec) {
   const TermLayout layout(*spec.recipe);
   const std::size_t features = spec.constants.feature_ids.size();
@@ -144,9 +158,12 @@ static bool is_valid(const TermStatistics& terms, const RunSpec& spec) {
   const bool has_valid_moments =
       moments == RowMoments() ||
       (fits(moments.features, features) && fits(moments.pairs, layout.pair_moment_count()));
-  return fits(means, layout.slot_count() * spec.constants.labels.output_count()) &&
-         is_sorted_and_unique(unseen) && (unseen.empty() || unseen.back() < features) &&
-         std::ranges::all_of(shares, is_share) && has_valid_moments;
+  const bool has_valid_means =
+      fits(means, layout.slot_count() * spec.constants.labels.output_count());
+  const bool has_valid_unseen =
+      is_sorted_and_unique(unseen) && (unseen.empty() || unseen.back() < features);
+  return has_valid_means && has_valid_unseen && std::ranges::all_of(shares, is_share) &&
+         has_valid_moments;
 }
 
 static void code(Codec& codec, TermStatistics& terms, const RunSpec& spec) {
@@ -158,14 +175,18 @@ static void code(Codec& codec, TermStatistics& terms, const RunSpec& spec) {
   codec.check([&] { return is_valid(terms, spec); });
 }
 
+/// Encodes or decodes `metrics`. The positive class, and whether there is a deviance, are not sent
+/// but follow from `spec`.
 static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
   codec.counter(metrics.rows);
   if (metrics.rows == 0) return;
+
   codec.flags(metrics.is_multilabel);
   if (codec.is_reading()) metrics.positive = spec.constants.positive;
   codec.array(metrics.labels, Codec::kAnySize);
   codec.array(metrics.unseen, Codec::kAnySize);
   codec.array(metrics.confusion, kMaxConfusionClasses * kMaxConfusionClasses);
+
   codec.fixed(metrics.roc_auc, metrics.average_precision, metrics.log_loss, metrics.regression.rmse,
               metrics.regression.mae, metrics.regression.r2, metrics.regression.mean_rmse,
               metrics.weight, metrics.correct, metrics.mean_loss);
@@ -174,6 +195,7 @@ static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
     codec.fixed(deviance.model, deviance.baseline);
     if (codec.is_reading()) metrics.regression.deviance = deviance;
   }
+
   codec.array(metrics.probability_bins, kProbabilityBinEdges.size());
   codec.check([&] { return has_valid_size(metrics.probability_bins); });
   codec.array(metrics.predictions, kMaxSampledPredictions);
@@ -183,6 +205,7 @@ static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
 static void code(Codec& codec, LossExpansion& expansion, const RunSpec& spec) {
   const std::size_t parameters = measure_problem(spec).parameters();
   const bool has_slopes = keeps_slopes(spec);
+
   codec.fixed(expansion.unit, expansion.width, expansion.loss, expansion.squared_slope,
               expansion.head_size);
   code_sparse(codec, expansion.slopes, has_slopes ? parameters : 0);
@@ -190,14 +213,16 @@ static void code(Codec& codec, LossExpansion& expansion, const RunSpec& spec) {
   code_sparse(codec, expansion.centres, parameters);
   codec.array(expansion.head, Codec::kAnySize);
   codec.array(expansion.penalty_scales, kMaxFeatures);
+
   codec.check([&] {
     return has_slopes ? expansion.is_valid(parameters)
                       : expansion.is_valid_except_slopes(parameters);
   });
 }
 
-// The solver of a large model computes floats, and multiplies them by the unit of the targets. Such
-// weights travel as these floats, and any others as doubles, so all arrive with the same bits.
+/// Encodes or decodes `weights` without changing a bit. The solver of a large model computes
+/// floats, and multiplies them by the unit of the targets. Such weights travel as these floats and
+/// their factor, and all other weights as doubles.
 static void code(Codec& codec, Weights& weights, const RunSpec& spec) {
   const SumsLayout layout = spec.layout();
   double factor = spec.target().unit;
@@ -226,22 +251,26 @@ static void code(Codec& codec, Solution& solution, const RunSpec& spec) {
   code(codec, solution.weights, spec);
   codec.fixed(solution.lambda_ratio);
   codec.counter(solution.passes);
+
   codec.flags(solution.gap, solution.has_converged, solution.is_cancelled,
               solution.is_lambda_at_bound, solution.expansion);
   if (solution.expansion) code(codec, *solution.expansion, spec);
   if (solution.gap) codec.fixed(*solution.gap);
+
   codec.check([&] {
     return solution.gap.value_or(0) >= 0 && solution.gap.value_or(0) < 1 &&
            is_storable_lambda(spec.final_lambda(&solution));
   });
 }
 
+/// Encodes the record that `shared` points to, or decodes a new record into it.
 template <typename Record>
 static void code(Codec& codec, std::shared_ptr<const Record>& shared, const auto&... context) {
   if (codec.is_reading()) shared = std::make_shared<Record>();
   code(codec, const_cast<Record&>(*shared), context...);  // A writing Codec only reads it.
 }
 
+/// Encodes or decodes `terms`, which may be null. Only a run with a recipe has terms.
 static void code_terms(Codec& codec, std::shared_ptr<const TermStatistics>& terms,
                        const RunSpec& spec) {
   if (!spec.recipe) return;
@@ -254,6 +283,9 @@ void code(Codec& codec, EvaluationReport& result, const RunSpec& spec,
           const std::shared_ptr<const Solution>& known) {
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.test_rmse,
               result.test_r2, result.train_loss, result.train_accuracy, result.train_rmse);
+
+  // The model is absent, or is `known` to both ends, or is sent in full. Decoding overwrites the
+  // flags.
   bool has_known_model = known && result.solution == known;
   bool has_other_model = result.solution && !has_known_model;
   codec.flags(result.has_diverged, result.is_checked, result.lacks_memory, has_known_model,
@@ -262,6 +294,7 @@ void code(Codec& codec, EvaluationReport& result, const RunSpec& spec,
   codec.check([&] { return !has_known_model || (known && !has_other_model); });
   if (has_known_model && codec.is_reading()) result.solution = known;
   if (has_other_model) code(codec, result.solution, spec);
+
   code(codec, result.metrics, spec);
   code_terms(codec, result.terms, spec);
 }
@@ -291,6 +324,7 @@ static void code(Codec& codec, FinalRecord& record, const RunSpec& spec,
   codec.check([&] { return record.run == spec.id && !record.history.empty(); });
 }
 
+/// Encodes or decodes the replicated `sums`, and checks them against their `digest`.
 static void code(Codec& codec, SumsSnapshot& sums, const RunSpec& spec, std::uint64_t digest) {
   codec.raw(sums.scalars, spec.layout().scalar_count());
 
@@ -308,7 +342,7 @@ static void code(Codec& codec, SumsSnapshot& sums, const RunSpec& spec, std::uin
       [&] { return compute_digest(sums) == digest && sums.updates() <= ByteReader::kMaxCounter; });
 }
 
-// Leaves out the sums, which end the snapshot.
+/// Encodes or decodes `replica` without its sums, which come at the end of the snapshot.
 static void code(Codec& codec, ReplicaSnapshot& replica, const RunSpec& spec) {
   codec.fixed(replica.digest, replica.applied_hash);
   codec.list(replica.version_vector, ByteReader::kMaxCounter, SeqWindow::kSize);
@@ -320,16 +354,20 @@ static void code(Codec& codec, ReplicaSnapshot& replica, const RunSpec& spec) {
   });
 }
 
+/// Encodes or decodes the `saved` request of the exact finish, which may be null.
 static void code_finish(Codec& codec, std::shared_ptr<const ReduceRequest>& saved,
                         const RunSpec& spec) {
   bool is_present = saved != nullptr;
   codec.flags(is_present);
   if (!is_present || !codec.ok()) return;
+
+  // ReduceFormat wants a shared_ptr. This pointer refers to `spec` without owning it.
   const std::shared_ptr<const RunSpec> borrowed(std::shared_ptr<void>(), &spec);
   code(codec, saved, ReduceFormat{borrowed, std::make_shared<const UpdateRule>(spec.rule())});
   codec.check([&] { return saved->has_weights(); });
 }
 
+/// Encodes or decodes `state`, except for the sums of its replica.
 static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
   codec.fixed(state.elapsed_s);
   code(codec, state.replica, spec);
@@ -337,15 +375,20 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
   codec.flags(state.stop, state.final_record, state.commit);
   codec.list(state.members, kMaxRunMembers);
   if (state.stop) code(codec, *state.stop);
+
+  // Unlike a task, a snapshot also carries the L-BFGS pairs of the saved pass.
   code_finish(codec, state.finish, spec);
   if (state.finish && state.finish->pass) {  // A writing Codec only reads the pairs.
     codec.list(const_cast<CorrectionPairs&>(state.finish->pass->pairs), kMaxCorrectionPairs,
                measure_problem(spec).parameters());
   }
+
+  // If the record has the same model as the saved request, that model is sent only once.
   if (state.final_record) {
     code(codec, *state.final_record, spec, state.finish ? state.finish->model : nullptr);
   }
   if (state.commit) code(codec, *state.commit);
+
   codec.check([&] {
     return state.elapsed_s >= 0 && state.elapsed_s < kMaxRunSeconds &&
            (state.commit || !spec.settings.is_sync());
@@ -358,6 +401,7 @@ void code(Codec& codec, RunReport& report, const RunSpec& spec,
   codec.flags(report.final_record);
   if (report.final_record) {
     code(codec, *report.final_record, spec, known);
+    // A hash stands in for an omitted model, so that a receiver with another model notices.
     if (known && report.final_record->result.solution == known) codec.tag(hash_solution(*known));
   }
   code_finish(codec, report.finish, spec);
@@ -366,10 +410,10 @@ void code(Codec& codec, RunReport& report, const RunSpec& spec,
 static void code(Codec& codec, PartitionSet& partitions) {
   std::vector<std::uint32_t>& indices = partitions.indices;
   codec.array(indices, Codec::kAnySize);
-  codec.check([&] {
-    return !indices.empty() &&
-           std::ranges::adjacent_find(indices, std::greater_equal{}) == indices.end();
-  });
+  const auto is_strictly_ascending = [&] {
+    return std::ranges::adjacent_find(indices, std::greater_equal{}) == indices.end();
+  };
+  codec.check([&] { return !indices.empty() && is_strictly_ascending(); });
 }
 
 static void code(Codec& codec, Share& share) {
@@ -384,12 +428,17 @@ void code(Codec& codec, Subtree& shares) {
 
 void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
   codec.bounded(request.kind, ReduceKind::kMetrics);
-  codec.check(
-      [&] { return (request.kind <= ReduceKind::kStatistics) == (format.spec == nullptr); });
+
+  // Reading and statistics are requested before a run, and all other kinds only in a run.
+  const bool is_before_run = request.kind <= ReduceKind::kStatistics;
+  codec.check([&] { return is_before_run == (format.spec == nullptr); });
   if (format.spec == nullptr) {
     codec.array(request.segment_starts, kMaxSegments);
-    return code(codec, request.shard_statistics);
+    code(codec, request.shard_statistics);
+    return;
   }
+
+  // Each kind has its own fields, and is valid only in a run that needs it.
   const RunSpec& spec = *format.spec;
   if (request.kind == ReduceKind::kPass) {
     code(codec, request.pass, measure_problem(spec), format.pool);
@@ -401,7 +450,7 @@ void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
     codec.check([&] { return spec.initial && spec.is_read_in_parts(); });
   } else if (request.kind == ReduceKind::kMoments) {
     codec.check([&] { return spec.recipe != nullptr; });
-  } else {
+  } else {  // kMetrics
     code(codec, request.model, spec);
     code_terms(codec, request.terms, spec);
   }
@@ -437,7 +486,9 @@ void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
         code(codec, answer.private_test, format.spec->constants.labels);
       }
   }
-  // The sender declares an overflow, so that damage on the way never passes for one.
+
+  // The sender declares whether its sums are finite, so that damage on the way is never mistaken
+  // for an overflow.
   codec.tag(static_cast<std::uint8_t>(has_finite_sums(answer)));
 }
 
@@ -467,11 +518,13 @@ void code(Codec& codec, Snapshot& snapshot) {
 }
 
 Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state, const SumsSnapshot& sums) {
-  // Growing the buffer would hold the snapshot in memory twice. It has four constants per feature,
-  // and several vectors of the size of the model: the sums, and those of the finish.
+  // Reserve the estimated size, because growing the buffer would hold the snapshot in memory twice.
+  // A snapshot has four constants per feature, and several vectors of the size of the model. The
+  // sums are one, a finished model adds about four, and a saved pass adds its weights and two per
+  // L-BFGS pair.
   std::size_t vectors = state.finish || state.final_record ? 5 : 1;
   if (state.finish && state.finish->pass) vectors = 2 + 2 * state.finish->pass->pairs.size();
-  if (spec.initial) vectors += 6;  // Its file has the finished model, and two lists of features.
+  if (spec.initial) vectors += 6;  // The --init file has a finished model and two feature lists.
   Bytes bytes;
   ByteWriter(bytes).reserve(
       sizeof(float) * (4 * std::size_t{spec.layout().features()} + vectors * sums.sums.size()));

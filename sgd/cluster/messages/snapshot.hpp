@@ -28,7 +28,8 @@ struct ShardResult {
 /// The agreed outcome of a run. It identifies the final state and holds the metrics of the final
 /// model. The coordinator creates it, and every member obtains it before it exports the model.
 struct FinalRecord {
-  // The lower id wins, so a coordinator that gave up on a step cannot displace a finished model.
+  // The two highest bits of id() mark skipped steps. The lower id wins a tie, so the record of a
+  // coordinator that gave up on a step cannot displace a finished model.
   static constexpr std::uint64_t kUncheckedBit = std::uint64_t{1} << 63U;
   static constexpr std::uint64_t kUnfinishedBit = std::uint64_t{1} << 62U;
 
@@ -52,7 +53,8 @@ struct FinalRecord {
   /// Returns true if another final record of the same run wins over this record. The record with
   /// more updates wins, and the lower id breaks a tie.
   [[nodiscard]] bool is_superseded_by(std::uint64_t other_updates, std::uint64_t other_id) const {
-    return std::pair(other_updates, id()) > std::pair(updates, other_id);
+    if (other_updates != updates) return other_updates > updates;
+    return other_id < id();
   }
 };
 
@@ -142,8 +144,8 @@ struct RunReport {
 };
 
 /// Serializes a run's fixed description `spec` and its changing `state` as one Snapshot, without
-/// copying them.
-/// It has `sums` in place of the sums of `state`.
+/// copying them. `sums` replaces the sums of `state`. Returns no bytes if decoding would reject the
+/// snapshot.
 [[nodiscard]] Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state,
                                     const SumsSnapshot& sums);
 /// Encodes or decodes a message, depending on the direction of `codec`. Decoding fails if the sizes
@@ -159,7 +161,7 @@ void code(Codec& codec, RunReport& report, const RunSpec& spec,
 /// which both ends have, is left out.
 void code(Codec& codec, EvaluationReport& result, const RunSpec& spec,
           const std::shared_ptr<const Solution>& known = nullptr);
-/// Encodes or decodes `shares`. The receiver must check that it reads the partitions of the first.
+/// Encodes or decodes `shares`. The receiver must check that it can read the first share.
 void code(Codec& codec, Subtree& shares);
 /// Encodes or decodes `request`, which must suit `format`.
 void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format);
@@ -170,7 +172,7 @@ void code(Codec& codec, ReduceTask& task, const ReduceFormat& format);
 /// Encodes or decodes `answer`, which must have the shape that `request` asks for.
 void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
           const ReduceFormat& format);
-/// Encodes or decodes `sum`. The receiver must check that it has asked for those partitions.
+/// Encodes or decodes `sum`. The receiver must check that it has asked for the covered partitions.
 void code(Codec& codec, PartialSum& sum, const ReduceRequest& request, const ReduceFormat& format);
 
 }  // namespace hogwild::sgd
