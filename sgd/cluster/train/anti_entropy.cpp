@@ -24,21 +24,27 @@ constexpr std::size_t kMaxStaleEntries = 64;
 void AntiEntropy::on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,
                                RunOutbox& out) {
   Replica& replica = run_.replica();
-  replica.revive(heartbeat.origin);  // its owner may have been unreachable for a long time
+  replica.revive(heartbeat.origin);  // It may have been retired while the sender was unreachable.
+
+  // Learn of the deltas that the sender has received, and then of the deltas that it has published.
   for (const VersionVectorEntry& entry : heartbeat.version_vector) {
     if (replica.is_settled(entry)) continue;
     const std::uint64_t highest =
         entry.selective_acks.empty() ? entry.cumulative_ack : entry.selective_acks.back().last;
-    // Believe only the origin's own heartbeats while they arrive. After the stop, they may be too
-    // infrequent to wait for.
+
+    // Ignore news of a third member's deltas while that member's own heartbeats arrive. After the
+    // stop, any member's word counts, because heartbeats may be too infrequent to wait for.
     const bool is_secondhand = highest > replica.highest_known(entry.origin) &&
                                run_.phase() < Phase::kStopped &&
                                run_.peers().has_fresh_owner(entry.origin, now);
     if (!is_secondhand) replica.note_published(entry.origin, highest, now);
   }
   replica.note_published(heartbeat.origin, heartbeat.last_seq, now);
-  if (heartbeat.applied_hash == replica.applied_hash() && heartbeat.digest != replica.digest() &&
-      !std::exchange(has_mismatch_, true)) {
+
+  const bool is_mismatch =
+      heartbeat.applied_hash == replica.applied_hash() && heartbeat.digest != replica.digest();
+  if (is_mismatch && !has_mismatch_) {
+    has_mismatch_ = true;
     out.warn("digest_mismatch",
              {{"with", from},
               {"hint", "the same deltas gave different sums; this is a bug or a hardware fault"}});
@@ -48,11 +54,15 @@ void AntiEntropy::on_heartbeat(PeerId from, const RunningSection& heartbeat, Ins
 void AntiEntropy::on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox& out) {
   Peer* peer = run_.peers().find(from);
   if (nack.run != run_.spec().id || peer == nullptr) return;
+
+  // A faulty member may name huge ranges, so both the lookups and the datagrams are limited.
   std::size_t sent = 0;
   std::size_t scanned = 0;
   for (const SeqRange& range : nack.missing) {
     for (std::uint64_t seq = range.first; seq <= range.last; ++seq) {
-      if (sent == kMaxRetransmitsPerNack || ++scanned > SeqWindow::kSize) return;
+      ++scanned;
+      if (sent == kMaxRetransmitsPerNack || scanned > SeqWindow::kSize) return;
+
       const auto datagram = run_.replica().find_datagram(nack.origin, seq);
       if (datagram.empty()) continue;
       if (!peer->retransmit_limit.try_spend_one(now)) return;
@@ -65,11 +75,16 @@ void AntiEntropy::on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox&
 void AntiEntropy::on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& out) {
   Peer* peer = run_.peers().find(from);
   if (ack.run != run_.spec().id || peer == nullptr || !run_.peers().is_in_run(*peer)) return;
+
   Replica& replica = run_.replica();
   if (!ack.is_request) {
-    if (ack.origin != replica.self() || ack.seq > replica.last_seq()) return;
-    return peer->acknowledge(ack.origin, ack.seq);
+    const bool is_for_own_delta = ack.origin == replica.self() && ack.seq <= replica.last_seq();
+    if (is_for_own_delta) peer->acknowledge(ack.origin, ack.seq);
+    return;
   }
+
+  // The sender wants an ack for its own deltas. If some are missing, they are repaired first, and
+  // their arrival triggers the ack.
   if (ack.origin != peer->heartbeat.origin()) return;
   peer->requested_ack = ack.seq;
   replica.note_published(ack.origin, ack.seq, now);
@@ -84,68 +99,95 @@ void AntiEntropy::send_requested_ack(OriginId origin, RunOutbox& out) {
   Peer* peer = run_.peers().find(owner);
   const std::uint64_t received = run_.replica().cumulative_ack(origin);
   if (peer == nullptr || peer->requested_ack == 0 || received < peer->requested_ack) return;
+
   peer->requested_ack = 0;
   out.datagrams.push_back({owner, encode(Ack{run_.spec().id, origin, received})});
 }
 
+/// Returns the member to ask for the missing deltas of `request`, or 0 if none is likely to have
+/// them.
 PeerId AntiEntropy::choose_repair_source(const RepairRequest& request, Instant now) {
   const Peers& peers = run_.peers();
+
+  // The first requests go to the member that has published the deltas.
   const PeerId owner = peers.find_owner(request.origin);
   const bool hears_owner = peers.has_fresh_owner(request.origin, now);
   if (request.retries < kTriesAtOrigin && hears_owner) return owner;
+
+  // In a synchronous run, every other request goes to the sender of the newest commit.
   const PeerId newest = run_.mode().newest_source();
   if (request.retries % 2 == 0 && peers.contains(newest)) return newest;
+
+  // Otherwise ask any member whose heartbeats show some of the deltas.
   const auto has_some = [&](const Peer& peer) {
     return peer.has_any_delta(request.origin, request.missing);
   };
   std::vector<PeerId> sources = peers.filter_in_run(has_some);
-  // In a large cluster, heartbeats are too infrequent to show which member has a recent delta.
-  if (sources.empty()) return !hears_owner && peers.contains(newest) ? newest : owner;
-  return peers.choose_source(std::move(sources), run_.local().random());
+  if (!sources.empty()) return peers.choose_source(std::move(sources), run_.local().random());
+
+  // In a large cluster, heartbeats are too infrequent to show who has a recent delta, so guess.
+  return !hears_owner && peers.contains(newest) ? newest : owner;
 }
 
 void AntiEntropy::send_nacks(Instant now, RunOutbox& out) {
   const Timeouts& timeouts = run_.timeouts();
   run_.replica().set_delays(timeouts.round_trip(), timeouts.queueing_delay());
+
   for (RepairRequest& request : run_.replica().take_due_repairs(now)) {
     const PeerId source = choose_repair_source(request, now);
-    if (source == 0) continue;  // no live member has it
+    if (source == 0) continue;
+
     if (request.retries >= kTriesBeforeSnapshot && !needs_snapshot_ && now >= next_snapshot_at_) {
-      // The previous snapshot has helped if it advanced the origin that was stalled then.
-      const bool has_helped = run_.replica().cumulative_ack(stalled_origin_) > stalled_ack_;
-      snapshot_backoff_ =
-          has_helped ? kMinSnapshotBackoff
-                     : std::clamp<std::chrono::nanoseconds>(
-                           2 * snapshot_backoff_, kMinSnapshotBackoff, kMaxSnapshotBackoff);
-      next_snapshot_at_ = now + snapshot_backoff_;
-      stalled_origin_ = request.origin;
-      stalled_ack_ = run_.replica().cumulative_ack(stalled_origin_);
-      fall_back_to_snapshot(source, now, out);
+      give_up_on_retransmission(request.origin, source, now, out);
     }
     out.datagrams.push_back(
         {source, encode(Nack{run_.spec().id, request.origin, std::move(request.missing)})});
   }
 }
 
+/// Falls back to a snapshot, because `source` has not retransmitted the deltas of `origin`. The
+/// delay before a further snapshot doubles for as long as snapshots do not help.
+void AntiEntropy::give_up_on_retransmission(OriginId origin, PeerId source, Instant now,
+                                            RunOutbox& out) {
+  // The previous snapshot has helped if it advanced the origin that was stalled then.
+  const bool has_helped = run_.replica().cumulative_ack(stalled_origin_) > stalled_ack_;
+  if (has_helped) {
+    snapshot_backoff_ = kMinSnapshotBackoff;
+  } else {
+    snapshot_backoff_ = std::clamp<std::chrono::nanoseconds>(
+        2 * snapshot_backoff_, kMinSnapshotBackoff, kMaxSnapshotBackoff);
+  }
+  next_snapshot_at_ = now + snapshot_backoff_;
+
+  stalled_origin_ = origin;
+  stalled_ack_ = run_.replica().cumulative_ack(origin);
+  fall_back_to_snapshot(source, now, out);
+}
+
 void AntiEntropy::collect_garbage(bool should_keep_deltas, Instant now) {
   if (!should_keep_deltas) trim_delta_log(now);
-  run_.replica().drop_unconfirmed_origins([this](OriginId origin) {
+
+  const auto is_available = [this](OriginId origin) {
     const auto knows_origin = [&](const Peer& peer) {
       return peer.version_vector.contains(origin);
     };
     return run_.peers().find_owner(origin) != 0 || run_.peers().any_in_run(knows_origin);
-  });
+  };
+  run_.replica().drop_unconfirmed_origins(is_available);
   retire_origins();
+
   if (behind_since_ && run_.divergence() == 0) behind_since_.reset();
 }
 
-// The peers' version vectors must forget these origins too. They are limited in size, and a full
-// vector could not record the acknowledgements for a new origin.
+/// Retires the oldest origins without a live owner, once there are too many.
 void AntiEntropy::retire_origins() {
   Replica& replica = run_.replica();
   Peers& peers = run_.peers();
   const auto has_owner = [&](OriginId origin) { return peers.find_owner(origin) != 0; };
   replica.retire_ended_origins(run_.local().options().max_ended_origins, has_owner);
+
+  // The peers' version vectors must forget these origins too. They are limited in size, and a full
+  // vector could not record the acknowledgements for a new origin.
   const auto has_stale_entries = [&](const Peer& peer) {
     return peer.version_vector.size() > replica.active_origin_count() + kMaxStaleEntries;
   };
@@ -157,43 +199,58 @@ void AntiEntropy::retire_origins() {
   }
 }
 
-// Drops the deltas that every live member of the run has, unless an absent member may still need
-// them.
-void AntiEntropy::trim_delta_log(Instant now) {
+/// Returns true if a member whose version vector is unknown may still ask for old deltas. It may be
+/// cut off, about to restart, or about to join.
+bool AntiEntropy::may_absent_member_need_deltas(Instant now) const {
   const bool is_recently_resumed = run_.resumed() && now < run_.resumed()->at + kRestartRetention;
-  if (run_.is_lost_member_expected() || is_recently_resumed) return;
-  const bool all_known = std::ranges::all_of(run_.peers(), [&](const auto& entry) {
-    const auto& [id, peer] = entry;
-    return peer.has_heartbeat && !(run_.is_waiting_for_initial_members(now) &&
-                                   run_.peers().is_missing_initial_member(id, peer));
-  });
-  if (!all_known) return;
+  if (run_.is_lost_member_expected() || is_recently_resumed) return true;
+
+  const bool expects_initial_members = run_.is_waiting_for_initial_members(now);
+  for (const auto& [id, peer] : run_.peers()) {
+    if (!peer.has_heartbeat) return true;
+    if (expects_initial_members && run_.peers().is_missing_initial_member(id, peer)) return true;
+  }
+  return false;
+}
+
+/// Drops the logged deltas that every live member of the run has. Successive calls cycle through
+/// the origins.
+void AntiEntropy::trim_delta_log(Instant now) {
+  if (may_absent_member_need_deltas(now)) return;
+
   const std::vector<VersionVectorEntry> version_vector = run_.replica().version_vector();
-  for (std::size_t left = std::min(kOriginsPerPass, version_vector.size()); left > 0; --left) {
-    const VersionVectorEntry& entry = version_vector[next_trim_index_++ % version_vector.size()];
-    std::uint64_t stable = entry.cumulative_ack;
+  const std::size_t origin_count = std::min(kOriginsPerPass, version_vector.size());
+  for (std::size_t i = 0; i < origin_count; ++i) {
+    const VersionVectorEntry& entry = version_vector[next_trim_index_ % version_vector.size()];
+    ++next_trim_index_;
+
+    std::uint64_t received_by_all = entry.cumulative_ack;
     for (const auto& [id, peer] : run_.peers().in_run()) {
-      stable = std::min(stable, peer.cumulative_ack(entry.origin));
+      received_by_all = std::min(received_by_all, peer.cumulative_ack(entry.origin));
     }
-    run_.replica().discard_up_to(entry.origin, stable);
+    run_.replica().discard_up_to(entry.origin, received_by_all);
   }
 }
 
 void AntiEntropy::fall_back_to_snapshot(PeerId source, Instant now, RunOutbox& out) {
-  if (std::exchange(needs_snapshot_, true)) return;
+  if (needs_snapshot_) return;
+
+  needs_snapshot_ = true;
   if (!behind_since_) behind_since_ = now;
   out.events.push_back(notice::FellBehind{source});
 }
 
-// With a final record, only members that hold the final state can help. Before that, prefer the
-// members that have the missing deltas.
 std::vector<PeerId> AntiEntropy::donors() const {
   const Peers& peers = run_.peers();
+
+  // With a final record, only the members that hold the final state can help.
   if (run_.final_record()) {
     if (run_.phase() != Phase::kStopped || run_.has_final_state()) return {};
     return peers.filter_in_run(
         [&](const Peer& peer) { return peer.heartbeat.has_confirmed(run_.final_record()->id()); });
   }
+
+  // Before that, prefer the reachable members that have the missing deltas.
   if (!needs_snapshot_) return {};
   const auto has_state = [](const Peer& peer) { return peer.heartbeat.phase >= Phase::kTraining; };
   const std::vector<PeerId> preferred = peers.filter_in_run([&](const Peer& peer) {
@@ -203,12 +260,25 @@ std::vector<PeerId> AntiEntropy::donors() const {
   return preferred.empty() ? peers.filter_in_run(has_state) : preferred;
 }
 
-// A member whose log still has all deltas that the snapshot is missing ends up with the union of
-// both states. If neither member can do that in time, the member with fewer updates yields.
+/// Returns true if this member should install the `state` of `donor` even though it loses deltas.
+/// If neither of two members can merge the other's state in time, the member with fewer updates
+/// yields.
+bool AntiEntropy::should_accept_loss(const StateSnapshot& state, PeerId donor, Instant now) const {
+  const bool has_timed_out =
+      behind_since_ && now - *behind_since_ > run_.timeouts().extended(kLosslessMergeTimeout);
+  if (!has_timed_out) return false;
+  return std::pair(run_.updates(), run_.local().id()) <
+         std::pair(state.replica.sums.updates(), donor);
+}
+
+// Installing merges two states: the replica takes the snapshot, and then reapplies the deltas from
+// its own log that the snapshot lacks. Only deltas that have left the log can be lost.
 bool AntiEntropy::try_install(StateSnapshot& state, PeerId donor, Instant now, RunOutbox& out) {
   Replica& replica = run_.replica();
   needs_snapshot_ = false;
-  // A final state replaces the local one, unless Termination is going to reject its record.
+
+  // A final state is always installed, unless Termination is going to reject its record. Any other
+  // state must be an improvement.
   const bool is_final =
       run_.final_record() ||
       (state.final_record && !is_clearly_ahead(run_.updates(), state.final_record->updates));
@@ -217,15 +287,12 @@ bool AntiEntropy::try_install(StateSnapshot& state, PeerId donor, Instant now, R
     if (replica.is_frozen() && run_.is_evaluating()) return false;
     // The missing deltas may have arrived in the meantime.
     if (!replica.would_gain_deltas(state.replica)) return false;
-    const bool should_yield =
-        behind_since_ && now - *behind_since_ > run_.timeouts().extended(kLosslessMergeTimeout) &&
-        std::pair(run_.updates(), run_.local().id()) <
-            std::pair(state.replica.sums.updates(), donor);
-    if (!should_yield && replica.would_lose_deltas(state.replica)) {
-      snapshot_backoff_ = {};  // retry soon, because another donor may have more
+    if (!should_accept_loss(state, donor, now) && replica.would_lose_deltas(state.replica)) {
+      snapshot_backoff_ = {};  // Retry soon, because another donor may have more deltas.
       return false;
     }
   }
+
   behind_since_.reset();
   if (!replica.install(std::move(state.replica))) {
     run_.peers().record_rejection(Rejection::kBadSnapshot);
@@ -233,8 +300,9 @@ bool AntiEntropy::try_install(StateSnapshot& state, PeerId donor, Instant now, R
   }
   run_.local().ticks().note_change();
   if (run_.final_record()) return true;
-  // A gap that no member can fill would block all later deltas of this origin, so start a new
-  // origin.
+
+  // If this member has lost deltas of its own, their sequence has a gap that nobody can fill. The
+  // gap would block all later deltas, so continue under a new origin.
   if (const std::uint64_t lost = replica.lost_local_deltas(); lost > 0) {
     out.warn("work_lost", {{"lost", std::to_string(lost) + " deltas that no node can retransmit"},
                            {"reason", "fell behind"}});

@@ -20,9 +20,8 @@ class AntiEntropy {
   explicit AntiEntropy(RunContext& run) : run_(run) {}
 
   // ── Deltas ──
-  /// Learns from a heartbeat which deltas (datagrams of model changes) exist, so that missing ones
-  /// can be requested. Adds a warning to `out`, once, if the sender has the same
-  /// deltas but a different state.
+  /// Learns from a heartbeat which deltas exist, so that missing deltas can be requested. Adds a
+  /// warning to `out`, once, if the sender has the same deltas but a different state.
   void on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now, RunOutbox& out);
   /// Adds the deltas that `nack` requests to `out`, addressed to `from`, if they are still in the
   /// log and within the rate limit for that member.
@@ -36,10 +35,9 @@ class AntiEntropy {
   /// Adds retransmission requests (Nacks) to `out` for the missing deltas whose timers have
   /// expired. Falls back to fetching a snapshot if 25 requests for the same deltas have failed.
   void send_nacks(Instant now, RunOutbox& out);
-  /// Drops the logged deltas that all members have, forgets origins (publishers of deltas) that
-  /// exist only in old heartbeats, and retires origins that ended long ago. Pass
-  /// `should_keep_deltas` while another member is downloading a snapshot and will need the later
-  /// deltas.
+  /// Drops the logged deltas that all members have, forgets origins that exist only in old
+  /// heartbeats, and retires origins that ended long ago. Pass `should_keep_deltas` while another
+  /// member is downloading a snapshot and will need the later deltas.
   void collect_garbage(bool should_keep_deltas, Instant now);
 
   // ── Snapshots ──
@@ -60,11 +58,15 @@ class AntiEntropy {
 
  private:
   [[nodiscard]] PeerId choose_repair_source(const RepairRequest& request, Instant now);
+  void give_up_on_retransmission(OriginId origin, PeerId source, Instant now, RunOutbox& out);
+  [[nodiscard]] bool may_absent_member_need_deltas(Instant now) const;
+  [[nodiscard]] bool should_accept_loss(const StateSnapshot& state, PeerId donor,
+                                        Instant now) const;
   void trim_delta_log(Instant now);
   void retire_origins();
 
   RunContext& run_;
-  bool has_mismatch_ = false;  ///< True once that mismatch has been reported.
+  bool has_mismatch_ = false;  ///< True once `digest_mismatch` has been reported.
   /// The index of the origin at which trim_delta_log() continues.
   std::size_t next_trim_index_ = 0;
   bool needs_snapshot_ = false;

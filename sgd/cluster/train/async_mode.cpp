@@ -29,10 +29,13 @@ constexpr std::uint64_t kRequestsPerWindow = 4;
 constexpr std::uint64_t kMaxBatchesPerWindow = 2;
 /// The time between two deltas grows to this fraction of the run's age.
 constexpr double kBatchingFraction = 0.01;
-/// Members divide the rest of an epoch by the blocks in each other's deltas, so they need several.
+/// Members learn from each other's deltas which blocks of an epoch are left, so each epoch needs
+/// several deltas.
 constexpr double kMinDeltasPerEpoch = 16;
 /// The network thread publishes about this many sums per turn, which takes a few milliseconds.
 constexpr std::size_t kMaxSumsPerTurn = 1 << 18;
+
+std::uint64_t count_queued_blocks(const RowQueue& queue) { return queue.pushed() - queue.popped(); }
 
 std::uint64_t count_unpublished_rows(const PendingDelta& pending) {
   return static_cast<std::uint64_t>(
@@ -59,69 +62,99 @@ std::vector<PeerId> AsyncMode::other_trainers(Instant now) const {
 
 // ── Publishing ──
 
-// If --broadcast-interval is given in updates, this is the time between two checks of their number.
+/// Returns the time between two checks of whether a delta is due. If --broadcast-interval is given
+/// in updates, their number is checked every millisecond, or less often under load.
 std::chrono::nanoseconds AsyncMode::broadcast_interval() const {
   const Interval& interval = run_.spec().settings.broadcast_interval;
   return run_.timeouts().broadcast_interval(
       std::chrono::milliseconds(interval.in_updates ? 1 : interval.amount));
 }
 
-// The model changes ever more slowly, so its updates become less urgent. A delta has one entry for
-// each changed weight, however many rows have changed it, so fewer deltas take fewer bytes.
+/// Returns the time for which updates are collected in one delta, unless the workers must wait.
+///
+/// The time grows with the age of the run, because the model changes ever more slowly. That saves
+/// bandwidth: a delta has one entry per changed weight, however many rows have changed the weight.
 double AsyncMode::batching_time_s(Instant now) const {
   if (trainer_count_ <= 1) return 0;
+
   const double age_s = run_.elapsed_s(now);
   const double epoch_s = age_s / std::max(1.0, run_.spec().to_epochs(run_.updates()));
   return std::min(
       {kBatchingFraction * age_s, epoch_s / kMinDeltasPerEpoch, kMaxBatchingTime.count()});
 }
 
-// Relaxed accesses to WorkerControl suffice, because both sides tolerate stale values.
+/// Returns true if `pending` has collected enough updates, or for long enough, to be published.
+bool AsyncMode::is_batch_complete(const PendingDelta& pending, Instant now) const {
+  const Interval& interval = run_.spec().settings.broadcast_interval;
+  if (interval.in_updates) return count_unpublished_rows(pending) >= interval.amount;
+  return seconds_between(published_at_, now) >= batching_time_s(now);
+}
+
+// One turn of asynchronous training: publishes the workers' updates if they are due, and gives the
+// workers more rows. Returns the time of the next turn.
 Instant AsyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant now,
                          RunOutbox& out) {
+  // Relaxed accesses to WorkerControl suffice, because both sides tolerate stale values.
   const bool wants_rows = workers.control.wants_rows.load(std::memory_order_relaxed);
-  const auto can_continue = [&] { return workers.pending.is_partly_drained() && link.can_send(); };
-  if (can_continue()) {
+  const bool are_workers_starved = is_blocked_ && wants_rows;
+  // The updates of a wide model are published in parts, one part per turn.
+  const auto can_publish_next_part = [&] {
+    return workers.pending.is_partly_drained() && link.can_send();
+  };
+
+  if (can_publish_next_part()) {
     publish(workers.pending, now, out);
     feed(workers, now);
-  } else if (now >= next_publish_at_ || (is_blocked_ && wants_rows)) {
+  } else if (now >= next_publish_at_ || are_workers_starved) {
     next_publish_at_ = now + broadcast_interval();
-    const Interval& interval = run_.spec().settings.broadcast_interval;
-    const bool is_due = interval.in_updates
-                            ? count_unpublished_rows(workers.pending) >= interval.amount
-                            : seconds_between(published_at_, now) >= batching_time_s(now);
-    if ((is_due || is_blocked_) && link.can_send()) publish(workers.pending, now, out);
+    // A member that flow control blocks publishes early, because only published rows get acks.
+    const bool is_due = is_batch_complete(workers.pending, now) || is_blocked_;
+    if (is_due && link.can_send()) publish(workers.pending, now, out);
     update_control(workers.control, link, now);
     feed(workers, now);
   } else if (now >= next_feed_at_ || is_blocked_ || wants_rows) {
     feed(workers, now);
   }
-  const bool awaits_acks = workers.queue.popped() == workers.queue.pushed() &&
-                           count_unpublished_rows(workers.pending) == 0;
-  is_waiting_ = is_blocked_ && (awaits_acks || !link.can_send());
-  return can_continue() ? now : std::min(next_publish_at_, next_feed_at_);
+
+  const bool has_published_all =
+      count_queued_blocks(workers.queue) == 0 && count_unpublished_rows(workers.pending) == 0;
+  is_waiting_ = is_blocked_ && (has_published_all || !link.can_send());
+
+  return can_publish_next_part() ? now : std::min(next_publish_at_, next_feed_at_);
 }
 
 void AsyncMode::publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) {
   is_waiting_ = false;
-  // A drain that is under way has passed stripes that the workers have changed since.
+
+  // Complete the drain that is under way, if there is one.
   while (pending.is_partly_drained()) publish(pending, now, out);
+
+  // Drain once more from the start, because workers may have changed the parts drained earlier.
   do {
     publish(pending, now, out);
   } while (pending.is_partly_drained());
 }
 
+/// Broadcasts the gradients that the workers have accumulated in `pending`.
 void AsyncMode::publish(PendingDelta& pending, Instant now, RunOutbox& out) {
+  // Move the gradients into the local sums, and list the cells that have changed.
   std::vector<CellDelta> entries;
   pending.collect(run_.replica().sums(), entries, kMaxSumsPerTurn);
   feeder_.measure_rate(pending, now);
   if (entries.empty()) return;
+
+  // Send the same changes to all other members.
+  const std::uint64_t rows = feeder_.publish(std::move(entries), queued_blocks_, out);
   published_at_ = now;
-  window_.add_published(feeder_.publish(std::move(entries), queued_blocks_, out));
+
+  // The rows stay in flight until the deltas are acknowledged.
+  window_.add_published(rows);
   request_acks(now, out);
+
   run_.check_overflow(now, out);
 }
 
+/// Updates the workers' look-ahead, which depends on the latency and on the time between deltas.
 void AsyncMode::update_control(WorkerControl& control, const LinkState& link, Instant now) {
   const Interval& interval = run_.spec().settings.broadcast_interval;
   const double interval_s =
@@ -133,52 +166,67 @@ void AsyncMode::update_control(WorkerControl& control, const LinkState& link, In
 
 // ── Flow control ──
 
-// With other members, the queue is kept short, so that they can soon take over a slow member's
-// rows.
+/// Returns the number of rows that the workers train on in kMaxQueuedTime, within the bounds of the
+/// queue. A short queue lets the other members take over a slow member's rows soon.
 std::uint64_t AsyncMode::target_queued_rows(const RowQueue& queue, Instant now) const {
   if (run_.peers().empty()) return kMaxQueuedRows;
+
   double rate = feeder_.rate();
-  if (rate <= 0) {  // not known yet
-    const std::uint64_t waiting = (queue.pushed() - queue.popped()) * feeder_.block_rows();
+  if (rate <= 0) {
+    // No rate has been measured yet, so use (rows taken from the queue) / (time since the start).
+    // The lower bound on the time avoids a division by nearly zero.
+    const std::uint64_t waiting = count_queued_blocks(queue) * feeder_.block_rows();
     const double seconds =
         std::max(seconds_between(feeder_.started_at(), now), kMaxQueuedTime.count() / 20);
     rate = static_cast<double>(fed_rows_ - std::min(fed_rows_, waiting)) / seconds;
   }
+
   const double limit = std::min(rate * kMaxQueuedTime.count(), static_cast<double>(kMaxQueuedRows));
   return std::max(kMinQueuedRows, static_cast<std::uint64_t>(limit));
 }
 
-// All members get equal shares, because only equal shares add up to the limit regardless of what
-// each member knows about the others' speeds. A fast member cycles through its window more often.
+/// Returns the size of this member's send window, in rows.
 std::uint64_t AsyncMode::max_rows_in_flight() const {
   if (trainer_count_ <= 1) return std::numeric_limits<std::uint64_t>::max();
-  const auto known = static_cast<double>(run_.updates());
-  const double cluster_limit =
-      std::min(2 * static_cast<double>(run_.spec().constants.rows),
-               is_regression(run_.spec().settings.loss)
-                   ? max_regression_staleness(known)
-                   : std::max(kMinUpdatesInFlight, kMaxInFlightFraction * known));
+
+  // The limit for the whole cluster grows with the updates so far, up to two epochs.
+  const auto updates = static_cast<double>(run_.updates());
+  const double max_staleness = is_regression(run_.spec().settings.loss)
+                                   ? max_regression_staleness(updates)
+                                   : std::max(kMinUpdatesInFlight, kMaxInFlightFraction * updates);
+  const double two_epochs = 2 * static_cast<double>(run_.spec().constants.rows);
+  const double cluster_limit = std::min(two_epochs, max_staleness);
+
+  // All members get equal shares, because only equal shares add up to the limit regardless of what
+  // each member knows about the others' speeds. A fast member cycles through its window more often.
   const double share = std::min(cluster_limit / static_cast<double>(trainer_count_),
                                 feeder_.max_overshoot(trainer_count_));
+
   // Workers take whole blocks, so up to half of a small window would go unused. It is rounded up,
   // except in the last windows of a run, where the additional rows could exceed the run's limit.
   const double block = feeder_.block_rows();
   const double rounded = std::ceil(share / block) * block;
   const bool is_near_end =
-      known + kFinalWindows * rounded * static_cast<double>(trainer_count_) > run_.max_updates();
+      updates + kFinalWindows * rounded * static_cast<double>(trainer_count_) > run_.max_updates();
   return static_cast<std::uint64_t>(std::max(block, is_near_end ? share : rounded));
 }
 
+/// Returns the number of rows that the workers have got, and whose updates are not acknowledged.
 std::uint64_t AsyncMode::count_rows_in_flight(Instant now) {
-  return fed_rows_ - feeder_.published_rows() + window_.update(now);
+  const std::uint64_t unpublished = fed_rows_ - feeder_.published_rows();
+  const std::uint64_t unacknowledged = window_.update(now);
+  return unpublished + unacknowledged;
 }
 
-// A short run must not finish without them. Also, a snapshot does not say who trained on its
-// blocks, so a member that entered after the first delta would divide the leftover blocks
-// differently.
+/// Returns true if training must not begin yet, because some initial members have not joined.
+///
+/// A short run would otherwise be over before they arrive. Also, a snapshot does not say who
+/// trained on its blocks, so a member that entered after the first delta would divide the leftover
+/// blocks differently.
 bool AsyncMode::is_waiting_for_initial_members(Instant now) const {
-  // An update shows that another member has seen them all, even if their heartbeats were lost here.
+  // An update shows that another member has ended this wait, even if heartbeats were lost here.
   if (run_.updates() > 0 || !run_.is_waiting_for_initial_members(now)) return false;
+
   return std::ranges::any_of(run_.peers(), [this](const auto& entry) {
     return run_.peers().is_missing_initial_member(entry.first, entry.second);
   });
@@ -188,91 +236,132 @@ void AsyncMode::request_acks(Instant now, RunOutbox& out) {
   window_.request_acks(max_rows_in_flight() / kRequestsPerWindow, is_blocked_, now, out);
 }
 
-// Workers request more rows when a full queue is half empty, because fast workers drain it several
-// times between two broadcasts. Under a rate limit, a timer refills the queue instead.
+/// Refills the workers' queue, and arranges for the next refill.
 void AsyncMode::feed(WorkerChannel& workers, Instant now) {
   RowQueue& queue = workers.queue;
   workers.control.wants_rows.store(false, std::memory_order_relaxed);
+
   const bool is_training = run_.lifecycle().state() == Lifecycle::State::kTraining;
   const FeedResult result = is_training ? fill_queue(queue, now) : FeedResult::kPartial;
   is_blocked_ = result == FeedResult::kBlocked;
+
+  // A timer refills a queue that could not be filled, as under a rate limit.
   next_feed_at_ = result == FeedResult::kPartial ? now + kRateLimitedFeedInterval : Instant::max();
+
+  // The workers themselves ask for rows when a full queue is half empty, because fast workers drain
+  // it several times between two broadcasts.
   const std::uint64_t popped = queue.popped();
   const std::uint64_t half_empty = popped + (queue.pushed() - popped) / 2;
   workers.control.refill_at.store(result == FeedResult::kFull ? half_empty : WorkerControl::kNever,
                                   std::memory_order_relaxed);
 }
 
+/// Gives the workers as many rows as flow control, the rate limit and the end of the run allow.
 AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
-  const std::uint32_t block_rows = feeder_.block_rows();
-  const auto has_capacity = [&] {
-    const std::uint64_t window = max_rows_in_flight();
-    const std::uint64_t min_batch =
-        std::max<std::uint64_t>(block_rows, window / kMaxBatchesPerWindow);
-    return count_rows_in_flight(now) + min_batch <= window;
-  };
-  // A blocked member calls this after every message, so this path must not iterate over all
-  // members.
-  if (is_blocked_ && queue.pushed() == queue.popped() && !has_capacity()) {
+  // A blocked member gets here after every message, so this check must not visit all members.
+  if (is_blocked_ && count_queued_blocks(queue) == 0 && !has_room_for_batch(now)) {
     queued_blocks_ = 0;
     return FeedResult::kBlocked;
   }
   if (feeder_.is_waiting_to_meet_members(now) || is_waiting_for_initial_members(now)) {
     return FeedResult::kBlocked;
   }
-  const std::vector<PeerId> ids = feeder_.trainers(now);
-  trainer_count_ = ids.size();
-  if (std::ranges::count(ids, run_.local().id()) == 0 || run_.find_wait_for_partitions()) {
-    return FeedResult::kPartial;
-  }
+
+  const std::vector<PeerId> trainers = feeder_.trainers(now);
+  trainer_count_ = trainers.size();
+  const bool is_trainer = std::ranges::count(trainers, run_.local().id()) > 0;
+  if (!is_trainer || run_.find_wait_for_partitions()) return FeedResult::kPartial;
+
+  // A member that lacks more updates than can be in flight would repeat the others' rows.
   if (trainer_count_ > 1 && feeder_.must_catch_up(trainer_count_ * max_rows_in_flight())) {
     drain_queue(queue);
     queued_blocks_ = 0;
     return FeedResult::kPartial;
   }
-  feeder_.refill_tokens(block_rows, now);
-  if (feeder_.update_partition(now)) drain_queue(queue);
-  const std::uint64_t max_ranges =
-      std::min<std::uint64_t>(target_queued_rows(queue, now) / block_rows, queue.capacity());
-  const std::uint64_t max_in_flight = max_rows_in_flight();
-  const std::uint64_t acknowledged = fed_rows_ - count_rows_in_flight(now);
-  const auto in_flight = [&] { return fed_rows_ - acknowledged; };
-  // Near the end of the run, a member gets at most its share of the remaining updates. The others'
-  // rows in flight are estimated from the local rows in flight and the look-ahead.
-  const double lookahead = feeder_.lookahead(now);
-  const double max_updates = run_.max_updates();
-  const auto updates_left = [&] {
-    const auto known = static_cast<double>(run_.updates() + fed_rows_ - feeder_.published_rows());
-    return max_updates - known - (lookahead - 1) * static_cast<double>(in_flight());
-  };
-  // Take back queued rows that exceed a limit, or that belong to an epoch that this member skips.
-  const bool is_too_full = queue.pushed() - queue.popped() > 2 * max_ranges;
-  const auto later_epoch = feeder_.epoch_to_skip_to();
-  if (is_too_full || later_epoch || in_flight() > max_in_flight ||
-      updates_left() <= -lookahead * block_rows) {
-    drain_queue(queue);
-  }
-  if (later_epoch) feeder_.skip_to(*later_epoch);
-  const auto must_wait = [&] {
-    return in_flight() + block_rows > max_in_flight || updates_left() <= 0;
-  };
-  bool awaits_owners = false;  // They may in turn wait for the unpublished work of this member.
-  while (!must_wait() && queue.pushed() - queue.popped() < max_ranges &&
-         feeder_.tokens() >= block_rows) {
-    const auto range = feeder_.next_block();
-    awaits_owners = !range && run_.spec().settings.divides_rows();
-    if (!range) break;
-    const bool is_pushed = queue.push(*range);
-    assert(is_pushed);
-    feeder_.spend_tokens(range->count);
-    fed_rows_ += range->count;
-    assert(in_flight() <= max_in_flight);
-  }
-  queued_blocks_ = queue.pushed() - queue.popped();
-  if (must_wait() || awaits_owners) return FeedResult::kBlocked;
-  return queued_blocks_ >= max_ranges ? FeedResult::kFull : FeedResult::kPartial;
+
+  feeder_.refill_tokens(feeder_.block_rows(), now);
+  const bool have_owners_changed = feeder_.update_partition(now);
+  if (have_owners_changed) drain_queue(queue);
+
+  const FeedLimits limits = compute_feed_limits(queue, now);
+  take_back_excess_rows(queue, limits);
+  return push_blocks(queue, limits);
 }
 
+/// Returns true if enough of the send window is free for blocked workers to resume.
+bool AsyncMode::has_room_for_batch(Instant now) {
+  const std::uint64_t window = max_rows_in_flight();
+  const std::uint64_t min_batch =
+      std::max<std::uint64_t>(feeder_.block_rows(), window / kMaxBatchesPerWindow);
+  return count_rows_in_flight(now) + min_batch <= window;
+}
+
+AsyncMode::FeedLimits AsyncMode::compute_feed_limits(const RowQueue& queue, Instant now) {
+  const std::uint32_t block_rows = feeder_.block_rows();
+  const std::uint64_t target_blocks = target_queued_rows(queue, now) / block_rows;
+  return {.block_rows = block_rows,
+          .max_queued_blocks = std::min<std::uint64_t>(target_blocks, queue.capacity()),
+          .max_in_flight = max_rows_in_flight(),
+          .acknowledged_rows = fed_rows_ - count_rows_in_flight(now),
+          .lookahead = feeder_.lookahead(now),
+          .max_updates = run_.max_updates()};
+}
+
+/// Returns the number of updates that the run still needs once all rows in flight have arrived. The
+/// other members are assumed to have (look-ahead − 1) rows in flight for each row of this member.
+double AsyncMode::estimate_updates_left(const FeedLimits& limits) const {
+  const std::uint64_t unpublished = fed_rows_ - feeder_.published_rows();
+  const auto known_updates = static_cast<double>(run_.updates() + unpublished);
+  const double in_flight_elsewhere =
+      (limits.lookahead - 1) * static_cast<double>(rows_in_flight(limits));
+  return limits.max_updates - known_updates - in_flight_elsewhere;
+}
+
+/// Returns true if another block would overfill the send window, or the run needs no more updates.
+bool AsyncMode::is_at_limit(const FeedLimits& limits) const {
+  return rows_in_flight(limits) + limits.block_rows > limits.max_in_flight ||
+         estimate_updates_left(limits) <= 0;
+}
+
+/// Empties `queue` if its rows exceed a limit, or belong to an epoch that this member now skips.
+void AsyncMode::take_back_excess_rows(RowQueue& queue, const FeedLimits& limits) {
+  const bool is_too_long = count_queued_blocks(queue) > 2 * limits.max_queued_blocks;
+  const bool exceeds_window = rows_in_flight(limits) > limits.max_in_flight;
+  // Each local block counts as look-ahead × block_rows updates. An excess below that is rounding.
+  const bool exceeds_run = estimate_updates_left(limits) <= -limits.lookahead * limits.block_rows;
+  const auto later_epoch = feeder_.epoch_to_skip_to();
+
+  if (is_too_long || exceeds_window || exceeds_run || later_epoch) drain_queue(queue);
+  if (later_epoch) feeder_.skip_to(*later_epoch);
+}
+
+/// Adds blocks to `queue` until it is full, a limit is reached, or this member has no more blocks.
+AsyncMode::FeedResult AsyncMode::push_blocks(RowQueue& queue, const FeedLimits& limits) {
+  bool is_out_of_blocks = false;
+  while (!is_at_limit(limits) && count_queued_blocks(queue) < limits.max_queued_blocks &&
+         feeder_.tokens() >= limits.block_rows) {
+    const auto block = feeder_.next_block();
+    if (!block) {
+      is_out_of_blocks = true;
+      break;
+    }
+
+    const bool is_pushed = queue.push(*block);
+    assert(is_pushed);
+    feeder_.spend_tokens(block->count);
+    fed_rows_ += block->count;
+    assert(rows_in_flight(limits) <= limits.max_in_flight);
+  }
+  queued_blocks_ = count_queued_blocks(queue);
+
+  // With divided rows, a member without blocks waits for the owners of the other partitions. They
+  // may in turn wait for its unpublished work, and a blocked member publishes without batching.
+  const bool awaits_owners = is_out_of_blocks && run_.spec().settings.divides_rows();
+  if (is_at_limit(limits) || awaits_owners) return FeedResult::kBlocked;
+  return queued_blocks_ >= limits.max_queued_blocks ? FeedResult::kFull : FeedResult::kPartial;
+}
+
+/// Takes all blocks out of `queue`, and returns them to the feeder as untrained.
 void AsyncMode::drain_queue(RowQueue& queue) {
   std::vector<RowRange> taken;
   while (const auto range = queue.pop()) {

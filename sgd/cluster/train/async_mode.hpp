@@ -4,8 +4,13 @@
 // train without waiting for other members. Their updates take effect locally when they are
 // published, and on other members when they arrive.
 //
-// * AsyncMode keeps the workers' queue of rows filled, and publishes their updates at intervals.
-// * SendWindow counts the published rows that the other members have not acknowledged.
+// drive() repeats two steps:
+//
+// 1. publish() drains the gradients that the workers have accumulated, adds them to the local
+//    sums, and broadcasts them as numbered deltas. Receivers add them to their sums in
+//    Run::on_delta(), and AntiEntropy requests lost deltas again.
+// 2. feed() refills the workers' queue of rows, as far as flow control allows. SendWindow counts
+//    the published rows that the other members have not acknowledged.
 
 #include <cstdint>
 #include <vector>
@@ -63,13 +68,33 @@ class AsyncMode final : public TrainingMode {
     kBlocked,
   };
 
+  /// The limits on the workers' queue, which stay fixed while it is refilled.
+  struct FeedLimits {
+    std::uint32_t block_rows;         ///< The maximum number of rows in a block.
+    std::uint64_t max_queued_blocks;  ///< The target length of the queue.
+    std::uint64_t max_in_flight;      ///< See max_rows_in_flight().
+    std::uint64_t acknowledged_rows;  ///< The part of `fed_rows_` that is no longer in flight.
+    double lookahead;                 ///< See RowFeeder::lookahead().
+    double max_updates;               ///< See RunContext::max_updates().
+  };
+
+  // These functions are documented at their definitions.
   [[nodiscard]] std::chrono::nanoseconds broadcast_interval() const;
-  /// Returns the time for which updates are collected in one delta, unless the workers must wait.
   [[nodiscard]] double batching_time_s(Instant now) const;
+  [[nodiscard]] bool is_batch_complete(const PendingDelta& pending, Instant now) const;
   void publish(PendingDelta& pending, Instant now, RunOutbox& out);
   void update_control(WorkerControl& control, const LinkState& link, Instant now);
   void feed(WorkerChannel& workers, Instant now);
   [[nodiscard]] FeedResult fill_queue(RowQueue& queue, Instant now);
+  [[nodiscard]] bool has_room_for_batch(Instant now);
+  [[nodiscard]] FeedLimits compute_feed_limits(const RowQueue& queue, Instant now);
+  [[nodiscard]] std::uint64_t rows_in_flight(const FeedLimits& limits) const {
+    return fed_rows_ - limits.acknowledged_rows;
+  }
+  [[nodiscard]] double estimate_updates_left(const FeedLimits& limits) const;
+  [[nodiscard]] bool is_at_limit(const FeedLimits& limits) const;
+  void take_back_excess_rows(RowQueue& queue, const FeedLimits& limits);
+  [[nodiscard]] FeedResult push_blocks(RowQueue& queue, const FeedLimits& limits);
   void drain_queue(RowQueue& queue);
   void request_acks(Instant now, RunOutbox& out);
   [[nodiscard]] bool is_waiting_for_initial_members(Instant now) const;

@@ -19,9 +19,11 @@ constexpr std::uint64_t kTakeoverNumberJump = 1000;
 constexpr std::uint64_t kMaxMissedCommits = std::uint64_t{1} << 30U;
 /// A member is much faster than the coordinator if its queueing delay is this many times shorter.
 constexpr std::uint64_t kMinSuccessorSpeedup = 8;
-/// Smaller clusters back off less. Their few reports cost little, and repair lost datagrams sooner.
+/// Clusters of this size repeat their reports with the full backoff. Smaller clusters back off
+/// less, because their few reports cost little and repair lost datagrams sooner.
 constexpr std::ptrdiff_t kMembersForFullBackoff = 30;
 
+/// Returns, for each member in the roster, the prefix of its deltas that `commit` includes.
 std::vector<OriginCut> to_cuts(const RoundCommit& commit) {
   std::vector<OriginCut> cuts;
   for (const RosterEntry& entry : commit.roster) cuts.push_back({entry.origin, entry.last_seq});
@@ -49,10 +51,11 @@ Rounds::Rounds(PeerId self, RoundOptions options, Replica& replica, const Timeou
 }
 
 void Rounds::create_run(Instant now, RunOutbox& out) {
-  commit_ = {.number = 1,
-             .term = 1,
-             .round_us = to_microseconds(options_.round_time),
-             .roster = {{replica_.self(), self_, inputs_.is_trainer, 0}}};
+  commit_ = {
+      .number = 1,
+      .term = 1,
+      .round_us = to_microseconds(options_.round_time),
+      .roster = {{.origin = replica_.self(), .peer = self_, .is_trainer = inputs_.is_trainer}}};
   set_coordinator(self_, commit_.term, "created the run", now, out);
 }
 
@@ -63,11 +66,13 @@ void Rounds::resume(const RoundCommit& commit, Instant now, RunOutbox& out) {
 
 void Rounds::follow(const RoundCommit& commit, Instant now) {
   if (commit.is_newer_than(commit_)) {
+    // The round never decreases, even if the newer commit has counted fewer rounds.
     const std::uint64_t round = std::max(commit.round, commit_.round);
     commit_ = commit;
     commit_.round = round;
   }
   if (incoming_ && !incoming_->is_newer_than(commit_)) incoming_.reset();
+
   // Apply any deltas of the commit that are here but were not in the snapshot.
   static_cast<void>(replica_.commit(to_cuts(commit_)));
   next_deadline_ = now;
@@ -84,13 +89,18 @@ void Rounds::set_live_members(std::map<PeerId, OriginId> live, Instant now) {
 void Rounds::on_contributed(std::uint64_t round, Instant now, RunOutbox& out) {
   contribution_.round = std::max(round, contribution_.round);
   contribution_.last_seq = replica_.last_seq();
-  if (!is_coordinator()) return send_report(now, out);
-  update_local_report(now);
-  advance(now, out);
+
+  if (is_coordinator()) {
+    update_local_report(now);
+    commit_round_if_due(now, out);
+  } else {
+    send_report(now, out);
+  }
 }
 
-// All members must get the same limit, so it does not depend on measured delays. An overloaded
-// coordinator would otherwise train for ever longer rounds, while the others wait for it.
+/// Returns the upper limit of round_time(). All members must compute the same limit, so it does not
+/// depend on measured delays. An overloaded coordinator would otherwise train for ever longer
+/// rounds, while the others wait for it.
 Duration Rounds::max_round_time() const {
   return std::max<Duration>(
       {options_.round_time, kMaxRoundTime, 2 * timeouts_.coordinator_heartbeat_interval()});
@@ -105,11 +115,15 @@ bool Rounds::lacks_coordinator(Instant now) const {
   return coordinator_.id == 0 && now - coordinator_.since > kStalledRoundsDelay;
 }
 
-// Also returns false if the member has since switched to another origin.
+/// Returns true if SWIM reports `peer` as alive, unless `peer` is known to have switched from
+/// `origin` to another origin.
 bool Rounds::is_alive(PeerId peer, OriginId origin) const {
   if (peer == self_) return origin == replica_.self();
-  const auto at = live_.find(peer);
-  return at != live_.end() && (at->second == 0 || at->second == origin);
+
+  const auto member = live_.find(peer);
+  if (member == live_.end()) return false;
+  const OriginId known_origin = member->second;
+  return known_origin == 0 || known_origin == origin;
 }
 
 // ── Commits ──
@@ -119,13 +133,15 @@ bool Rounds::on_datagram(PeerId from, std::span<const std::byte> payload, Instan
   const auto message = decode<RoundMessage>(payload);
   if (!message) return false;
   if (message->run != replica_.run()) return true;
-  // After a forged, huge number, the following numbers would soon exceed the decoders' limit.
-  if (message->commit.number > newest().number + kMaxMissedCommits ||
-      std::max(message->commit.round, message->report.contributed_round) >
-          commit_.round + kMaxMissedCommits) {
-    return false;
-  }
-  if (message->fragment_count == 0) {
+
+  // Reject implausible numbers. If a forged, huge number were adopted, the numbers that follow it
+  // would soon exceed the decoders' limit.
+  const std::uint64_t round = std::max(message->commit.round, message->report.contributed_round);
+  if (message->commit.number > newest().number + kMaxMissedCommits) return false;
+  if (round > commit_.round + kMaxMissedCommits) return false;
+
+  const bool is_round_report = message->fragment_count == 0;
+  if (is_round_report) {
     on_report(from, message->report, now, out);
   } else if (auto commit = assembler_.add(from, *message)) {
     on_commit(from, std::move(*commit), now, out);
@@ -133,83 +149,124 @@ bool Rounds::on_datagram(PeerId from, std::span<const std::byte> payload, Instan
   return true;
 }
 
+/// Handles a `commit` that the member `from` has made or relayed. If it is the newest so far, this
+/// member follows its coordinator, and applies it as soon as all of its deltas are here.
 void Rounds::on_commit(PeerId from, RoundCommit commit, Instant now, RunOutbox& out) {
-  // Inform a coordinator that was cut off or paused of its successor.
-  if (commit_.is_newer_than(commit)) return send_commit(std::array{from}, out);
+  if (commit_.is_newer_than(commit)) {
+    // The sender may be an old coordinator that was cut off or paused. Tell it of its successor.
+    send_commit(std::array{from}, out);
+    return;
+  }
   if (!commit.is_newer_than(newest())) return;
+
+  // The new commit replaces any earlier commit that still waits for deltas.
   coordinator_.source = from;
-  // Apply the part of the pending commit that has arrived. A later commit includes the rest.
-  if (incoming_ && !options_.waits_for_all) {
-    for (RosterEntry& entry : incoming_->roster) {
-      entry.last_seq = std::min(entry.last_seq, replica_.cumulative_ack(entry.origin));
-    }
-    static_cast<void>(apply(*incoming_, now, out));
-  }
+  if (incoming_ && !options_.waits_for_all) apply_arrived_part_of_incoming(now, out);
   incoming_ = std::move(commit);
-  const PeerId first = incoming_->coordinator();
-  if (first == self_ || live_.contains(first)) {
+
+  // Follow the coordinator that the commit names, provided that SWIM reports it as alive.
+  const PeerId named_coordinator = incoming_->coordinator();
+  if (named_coordinator == self_ || live_.contains(named_coordinator)) {
     coordinator_.last_commit_at = now;
-    if (coordinator_.id != first) {
-      set_coordinator(first, incoming_->term, "took term " + std::to_string(incoming_->term), now,
-                      out);
+    if (coordinator_.id != named_coordinator) {
+      const std::uint64_t term = incoming_->term;
+      set_coordinator(named_coordinator, term, "took term " + std::to_string(term), now, out);
     }
   }
-  apply_incoming(now, out);
-  // A successor that lacks deltas of the handover must not repeat its predecessor's roster.
-  if (incoming_ && is_coordinator()) return take_over(now, out);
-  // After this member has missed a round, the coordinator waits for it only if it reports again.
-  if (contribution_.round < commit_.round && !is_coordinator()) send_report(now, out);
+
+  apply_incoming_if_complete(now, out);
+
+  if (is_coordinator()) {
+    // The commit hands the rounds over to this member. If it could not be applied, commit_ still
+    // names the predecessor as coordinator, and keep-alives must not repeat that.
+    if (incoming_) take_over(now, out);
+  } else if (contribution_.round < commit_.round) {
+    // This member has missed a round. The coordinator waits for it again only after a new report.
+    send_report(now, out);
+  }
 }
 
-void Rounds::apply_incoming(Instant now, RunOutbox& out) {
-  bool has_all = true;
+/// Applies the waiting commit as far as its deltas have arrived. A later commit includes the rest.
+void Rounds::apply_arrived_part_of_incoming(Instant now, RunOutbox& out) {
+  for (RosterEntry& entry : incoming_->roster) {
+    entry.last_seq = std::min(entry.last_seq, replica_.cumulative_ack(entry.origin));
+  }
+  apply(*incoming_, now, out);
+}
+
+/// Applies the waiting commit if all of its deltas have arrived. Otherwise tells the replica of the
+/// missing deltas, so that they are requested.
+void Rounds::apply_incoming_if_complete(Instant now, RunOutbox& out) {
+  bool has_all_deltas = true;
   for (const RosterEntry& entry : incoming_->roster) {
-    if (replica_.cumulative_ack(entry.origin) >= entry.last_seq) continue;
-    replica_.note_published(entry.origin, entry.last_seq, now);
-    has_all = false;
+    if (replica_.cumulative_ack(entry.origin) < entry.last_seq) {
+      replica_.note_published(entry.origin, entry.last_seq, now);
+      has_all_deltas = false;
+    }
   }
-  if (has_all && apply(*incoming_, now, out)) incoming_.reset();
+  if (!has_all_deltas) return;
+
+  const bool is_applied = apply(*incoming_, now, out);
+  if (is_applied) incoming_.reset();
 }
 
-bool Rounds::apply(RoundCommit commit, Instant now, RunOutbox& out) {
+/// Returns the deltas that `commit` includes, plus all received deltas of origins outside its
+/// roster. No commit would ever include the last deltas of a member that has left the roster.
+std::vector<OriginCut> Rounds::list_cuts_to_apply(const RoundCommit& commit) const {
   std::vector<OriginCut> cuts = to_cuts(commit);
-  // No commit includes the deltas of a member that left the roster, so apply them as they arrive.
   std::ranges::sort(cuts, {}, &OriginCut::origin);
-  std::vector<OriginCut> dropped;
-  std::ranges::set_difference(replica_.uncommitted_cuts(), cuts, std::back_inserter(dropped), {},
-                              &OriginCut::origin, &OriginCut::origin);
-  cuts.insert(cuts.end(), dropped.begin(), dropped.end());
-  if (!replica_.is_frozen() && !replica_.commit(cuts)) {
-    out.events.push_back(notice::FellBehind{coordinator_.id});
-    return false;
+
+  std::vector<OriginCut> outside_roster;
+  std::ranges::set_difference(replica_.uncommitted_cuts(), cuts, std::back_inserter(outside_roster),
+                              {}, &OriginCut::origin, &OriginCut::origin);
+  cuts.insert(cuts.end(), outside_roster.begin(), outside_roster.end());
+  return cuts;
+}
+
+/// Adds the deltas of `commit` to the replica in one step, and makes it the last_commit(). Returns
+/// false, and reports FellBehind, if some of these deltas are no longer in the log.
+bool Rounds::apply(RoundCommit commit, Instant now, RunOutbox& out) {
+  if (!replica_.is_frozen()) {
+    const bool has_all_deltas = replica_.commit(list_cuts_to_apply(commit));
+    if (!has_all_deltas) {
+      out.events.push_back(notice::FellBehind{coordinator_.id});
+      return false;
+    }
   }
-  const bool is_later = commit.round > commit_.round;
+
+  // Keep-alives and takeovers repeat a round that has already ended.
+  const bool ends_new_round = commit.round > commit_.round;
   commit.round = std::max(commit.round, commit_.round);
   commit_ = std::move(commit);
-  // A contribution may consist of no deltas, so the round is compared too.
-  const bool is_committed = commit_.round >= contribution_.round &&
-                            replica_.last_committed_seq(replica_.self()) >= contribution_.last_seq;
-  if (is_member() && is_committed) {
+
+  // Once this member's contribution is committed, its reports no longer back off. A contribution
+  // may consist of no deltas, so the round is compared too.
+  const bool is_own_work_committed =
+      commit_.round >= contribution_.round &&
+      replica_.last_committed_seq(replica_.self()) >= contribution_.last_seq;
+  if (is_member() && is_own_work_committed) {
     contribution_.committed_at = now;
-    contribution_.next_report_at =  // ends the backoff
+    contribution_.next_report_at =
         std::min(contribution_.next_report_at, now + timeouts_.heartbeat_interval());
   }
+
   next_deadline_ = now;
-  if (is_later) out.events.push_back(notice::RoundCommitted{{.round = commit_.round}});
+  if (ends_new_round) out.events.push_back(notice::RoundCommitted{{.round = commit_.round}});
   return true;
 }
 
 void Rounds::on_delta(OriginId origin, Instant now, RunOutbox& out) {
   if (is_coordinator()) {
-    if (has_contribution(origin)) advance(now, out);
+    if (has_contribution(origin)) commit_round_if_due(now, out);
   } else if (incoming_) {
     const RosterEntry* awaited = incoming_->find(origin);
     if (awaited != nullptr && replica_.cumulative_ack(origin) >= awaited->last_seq) {
-      apply_incoming(now, out);
+      apply_incoming_if_complete(now, out);
     }
   }
 }
 
+/// Sends the last applied commit to the members `to`.
 void Rounds::send_commit(std::span<const PeerId> to, RunOutbox& out) const {
   const std::vector<Bytes> fragments = encode_commit(replica_.run(), commit_);
   for (const PeerId peer : to) {
@@ -219,6 +276,8 @@ void Rounds::send_commit(std::span<const PeerId> to, RunOutbox& out) const {
 
 // ── Reports ──
 
+/// Stores this member's current report among the reports of the others, so that a coordinator can
+/// treat its own contribution like any other.
 void Rounds::update_local_report(Instant now) {
   members_[replica_.self()] = {
       .report = {.peer = self_,
@@ -234,99 +293,191 @@ void Rounds::update_local_report(Instant now) {
       .direct_report_at = now};
 }
 
+/// Sends this follower's report to the coordinator, and schedules its repetition. In case the
+/// direct link is broken, copies go to the sender of the newest commit and to a relay.
 void Rounds::send_report(Instant now, RunOutbox& out) {
   update_local_report(now);
-  if (now - std::min(coordinator_.last_commit_at, contribution_.committed_at) > relay_timeout() &&
-      !live_.empty()) {
-    // Each member starts with its successor in the ring, so that whichever member takes over has
-    // already received a report.
-    const auto next = live_.upper_bound(contribution_.relay == 0 ? self_ : contribution_.relay);
-    contribution_.relay = next == live_.end() ? live_.begin()->first : next->first;
-  }
+
+  const Instant answered_at = std::min(coordinator_.last_commit_at, contribution_.committed_at);
+  if (now - answered_at > relay_timeout()) choose_next_relay();
+
   const Bytes report = encode_round_report(replica_.run(), members_[replica_.self()].report);
-  for (const PeerId peer :
-       std::set<PeerId>{newest().coordinator(), coordinator_.source, contribution_.relay}) {
+  const std::set<PeerId> receivers{newest().coordinator(), coordinator_.source,
+                                   contribution_.relay};
+  for (const PeerId peer : receivers) {
     if (live_.contains(peer)) out.datagrams.push_back({peer, report});
   }
+
+  contribution_.next_report_at = now + time_to_next_report(now);
+}
+
+/// Moves the relay to the next live member in the ring of ids. Each member starts with its own
+/// successor, so that whichever member takes over has already received a report.
+void Rounds::choose_next_relay() {
+  if (live_.empty()) return;
+
+  const PeerId previous = contribution_.relay == 0 ? self_ : contribution_.relay;
+  const auto next = live_.upper_bound(previous);
+  contribution_.relay = next == live_.end() ? live_.begin()->first : next->first;
+}
+
+/// Returns the time after which this follower repeats its report.
+Duration Rounds::time_to_next_report(Instant now) const {
+  // An awaited commit may have been lost. Repeat soon, because the response delivers it again.
   const bool is_waiting_for_commit = contribution_.round > commit_.round || incoming_;
-  // If the commit was lost, the response to a repeated report delivers it.
   const Duration interval = is_waiting_for_commit
                                 ? std::max(timeouts_.retry_interval(), round_time() / 4)
                                 : timeouts_.heartbeat_interval();
+
   // The coordinator may instead be overloaded, which the medians of Timeouts do not show. Repeats
-  // would then delay the commit further, so they back off, as far as has_recent_report() allows.
+  // would then delay the commit further, so they back off:
+  //
+  //   backoff = 2 × time waited × min(1, members / kMembersForFullBackoff)
+  //
+  // The cap of half a coordinator timeout keeps has_recent_report() true for this member.
   const Duration waited = now - std::max(contribution_.committed_at, coordinator_.since);
   const auto members = std::min(std::ssize(live_) + 1, kMembersForFullBackoff);
   const Duration backoff =
       std::min(2 * waited * members / kMembersForFullBackoff, timeouts_.coordinator_timeout() / 2);
-  contribution_.next_report_at = now + std::max(interval, backoff);
+  return std::max(interval, backoff);
 }
 
+/// Handles a `report` that the member `from` has made or relayed. Every member stores reports,
+/// because it may have to take over. A follower relays the report, and the coordinator checks
+/// whether it completes the round.
 void Rounds::on_report(PeerId from, const RoundReport& report, Instant now, RunOutbox& out) {
   if (report.peer == self_ || !is_alive(report.peer, report.origin)) return;
   if (members_.size() >= kMaxRosterSize && !members_.contains(report.origin)) return;
+
   MemberReport& member = members_[report.origin];
-  if (from == report.peer) {
+  const bool is_direct = from == report.peer;
+  if (is_direct) {
     member.direct_report_at = now;
-    const bool should_forward =
-        coordinator_.id != 0 && coordinator_.id != from && !is_coordinator();
-    if (should_forward) {
+    const bool should_relay = coordinator_.id != 0 && coordinator_.id != from && !is_coordinator();
+    if (should_relay) {
       out.datagrams.push_back({coordinator_.id, encode_round_report(replica_.run(), report)});
     }
-  } else if (now - member.direct_report_at < relay_timeout()) {
-    return;  // prefer the member's direct reports
   } else {
-    coordinator_.source = from;  // the relay has the deltas too
+    const bool has_direct_link = now - member.direct_report_at < relay_timeout();
+    if (has_direct_link) return;
+    coordinator_.source = from;  // The relay can also retransmit the member's deltas.
   }
   member.reported_at = now;
-  // A member that has contributed to the open round lacks only a keep-alive, and the next one goes
-  // to all members anyway. Relays always respond, because their members may not get keep-alives.
-  const bool has_open_round = is_coordinator() && report.contributed_round == commit_.round + 1;
-  if (commit_.number > report.commit_number && !has_open_round) send_commit(std::array{from}, out);
-  // These numbers never decrease, so smaller values mean that the report was reordered.
-  if (report.contributed_round < member.report.contributed_round ||
-      report.last_seq < member.report.last_seq) {
-    return;
-  }
+
+  // Respond with the last commit if the member has missed it. The coordinator skips a member that
+  // has contributed to the open round: that member has missed only a keep-alive, and the next
+  // commit goes to all members anyway.
+  const bool has_missed_commit = commit_.number > report.commit_number;
+  const bool can_skip = is_coordinator() && report.contributed_round == commit_.round + 1;
+  if (has_missed_commit && !can_skip) send_commit(std::array{from}, out);
+
+  const bool is_reordered = report.contributed_round < member.report.contributed_round ||
+                            report.last_seq < member.report.last_seq;
+  if (is_reordered) return;
+
   member.report = report;
-  member.is_late = member.is_late && report.commit_number < commit_.number;
+  if (!has_missed_commit) member.is_late = false;  // Rounds wait for this member again.
   replica_.note_published(report.origin, report.last_seq, now);
-  if (is_coordinator()) advance(now, out);
+  if (is_coordinator()) commit_round_if_due(now, out);
+}
+
+// ── Timers ──
+
+void Rounds::on_tick(Instant now, RunOutbox& out) {
+  next_deadline_ = now + timeouts_.tick_interval();
+  if (is_coordinator()) {
+    tick_as_coordinator(now, out);
+  } else {
+    tick_as_follower(now, out);
+  }
+}
+
+/// Ends the round if it is due, and shows the followers that the coordinator is alive.
+void Rounds::tick_as_coordinator(Instant now, RunOutbox& out) {
+  update_local_report(now);
+  commit_round_if_due(now, out);
+  if (!is_coordinator()) return;  // The commit has named a successor.
+
+  hand_over_if_slow(now, out);
+  if (!is_coordinator()) return;
+
+  // A keep-alive is the last commit again, with a new number.
+  const bool is_keep_alive_due =
+      now - timing_.broadcast_at >= timeouts_.coordinator_heartbeat_interval();
+  if (is_keep_alive_due) broadcast_commit(commit_, now, out);
+}
+
+/// Runs the election if the coordinator is lost, and otherwise repeats this member's report.
+///
+/// The first member in the ranking takes over at once. Every other member waits one timeout per
+/// member ahead of it, and stays a follower if a commit arrives in that time.
+void Rounds::tick_as_follower(Instant now, RunOutbox& out) {
+  detect_lost_coordinator(now, out);
+
+  const Instant turn_at =
+      coordinator_.since + inputs_.members_ahead * timeouts_.coordinator_timeout();
+  const bool is_own_turn = coordinator_.id == 0 && now >= turn_at;
+  if (is_own_turn && !inputs_.is_leaving && can_reach_others(now)) {
+    take_over(now, out);
+  } else if (now >= contribution_.next_report_at) {
+    send_report(now, out);
+  }
 }
 
 // ── Change of coordinator ──
 
+/// Records that `peer` coordinates from now on, or that the coordinator is lost if `peer` is 0.
+/// Adds the matching notice to `out`.
 void Rounds::set_coordinator(PeerId peer, std::uint64_t term, std::string reason, Instant now,
                              RunOutbox& out) {
   if (peer == 0) {
     out.events.push_back(notice::CoordinatorLost{coordinator_.id, reason});
   } else {
     out.events.push_back(notice::CoordinatorChanged{peer, term, reason});
+    ++counters_.elections_total;
   }
-  if (peer == self_) {
-    timing_.opened_at = timing_.deltas_received_at = now;
-    timing_.half_done_at.reset();
-  }
+
   coordinator_.id = peer;
-  timing_.slow_since.reset();
-  contribution_.relay = 0;
-  contribution_.next_report_at = now;
   coordinator_.since = now;
   coordinator_.reason = std::move(reason);
-  counters_.elections_total += peer == 0 ? 0 : 1;
+
+  // A new coordinator times the open round from now.
+  if (peer == self_) {
+    timing_.opened_at = now;
+    timing_.deltas_received_at = now;
+    timing_.half_done_at.reset();
+  }
+  timing_.slow_since.reset();
+
+  // A follower reports at once, and starts its search for a relay anew.
+  contribution_.relay = 0;
+  contribution_.next_report_at = now;
   next_deadline_ = now;
 }
 
+/// Gives up on the coordinator if SWIM no longer reports it as alive, or if its commits have
+/// stopped.
+void Rounds::detect_lost_coordinator(Instant now, RunOutbox& out) {
+  if (coordinator_.id == 0) return;
+
+  if (!live_.contains(coordinator_.id)) {
+    set_coordinator(/*peer=*/0, commit_.term, "the coordinator is gone", now, out);
+  } else if (now - coordinator_.last_commit_at > timeouts_.coordinator_timeout()) {
+    set_coordinator(/*peer=*/0, commit_.term, "the coordinator is silent", now, out);
+  }
+}
+
 bool Rounds::has_recent_report(OriginId origin, Instant now) const {
-  const MemberReport* member = find(origin);
+  const MemberReport* member = find_member(origin);
   return member != nullptr && now - member->reported_at < timeouts_.coordinator_timeout();
 }
 
-// Returns false if other followers are alive but none of them has reported. This member is then
-// probably the one that is cut off, and would only disrupt the rounds by taking over.
+/// Returns false if other followers are alive but none of them has reported. This member is then
+/// probably the one that is cut off, and would only disrupt the rounds by taking over.
 bool Rounds::can_reach_others(Instant now) const {
   bool is_alone = true;
-  for (const RosterEntry& entry : commit_.roster | std::views::drop(1)) {
+  const auto followers = commit_.roster | std::views::drop(1);
+  for (const RosterEntry& entry : followers) {
     if (entry.peer == self_ || !is_alive(entry.peer, entry.origin)) continue;
     if (has_recent_report(entry.origin, now)) return true;
     is_alone = false;
@@ -334,51 +485,62 @@ bool Rounds::can_reach_others(Instant now) const {
   return is_alone;
 }
 
-// Broadcasts the last commit again, in a new term and with this member first in the roster.
+/// Makes this member the coordinator. Broadcasts the last commit again, in a new term and with this
+/// member first in the roster.
 void Rounds::take_over(Instant now, RunOutbox& out) {
   RoundCommit next = commit_;
   next.number = newest().number + kTakeoverNumberJump;
   ++next.term;
+
   const auto self_entry = std::ranges::find(next.roster, replica_.self(), &RosterEntry::origin);
   if (self_entry == next.roster.end()) {
     // Other members are added when they report.
-    next.roster = {{replica_.self(), self_, inputs_.is_trainer, 0}};
+    next.roster = {{.origin = replica_.self(), .peer = self_, .is_trainer = inputs_.is_trainer}};
   } else {
     std::rotate(next.roster.begin(), self_entry, self_entry + 1);
   }
+
   set_coordinator(self_, next.term, "took term " + std::to_string(next.term), now, out);
   broadcast_commit(std::move(next), now, out);
 }
 
-// Returns the first of the members that are much faster than this one, if they are a majority. A
-// slow member measures long round trips to everyone, which barely move the medians of the others.
-// If the whole cluster is overloaded, all medians are high, and no successor would do better.
+/// Returns the first of the members that are much faster than this one, if they are a majority. A
+/// slow member measures long round trips to everyone, which barely move the medians of the others.
+/// If the whole cluster is overloaded, all medians are high, and no successor would do better.
 std::optional<OriginId> Rounds::find_faster_successor() const {
   if (timeouts_.queueing_delay() <= kMaxCoordinatorDelay) return std::nullopt;
+
   const std::uint64_t max_delay_us =
       to_microseconds(timeouts_.queueing_delay()) / kMinSuccessorSpeedup;
   const auto is_faster = [&](const RosterEntry& entry) {
-    const MemberReport* member = find(entry.origin);
-    // An old report counts too, because heartbeats alone may keep this member from reading newer
-    // ones.
-    return member != nullptr && member->reported_at != Instant() &&
-           is_alive(entry.peer, entry.origin) && !member->report.is_leaving &&
+    const MemberReport* member = find_member(entry.origin);
+    // A report of any age counts, because this member may be too overloaded to read newer reports.
+    const bool has_reported = member != nullptr && member->reported_at != Instant();
+    return has_reported && is_alive(entry.peer, entry.origin) && !member->report.is_leaving &&
            member->report.queueing_delay_us <= max_delay_us;
   };
-  if (2 * std::ranges::count_if(commit_.roster, is_faster) <= std::ssize(commit_.roster)) {
-    return std::nullopt;
-  }
+
+  const auto faster_count = std::ranges::count_if(commit_.roster, is_faster);
+  if (2 * faster_count <= std::ssize(commit_.roster)) return std::nullopt;
   return std::ranges::find_if(commit_.roster, is_faster)->origin;
 }
 
-// Every round waits for the coordinator, but none waits long for another member. Rounds that wait
-// for all members would gain nothing, and neither would a run that is stopping.
+/// Names a successor if most members have been much faster than this coordinator for
+/// kSlowCoordinatorTimeout. A slow coordinator delays every round, whereas a slow follower is only
+/// a straggler.
 void Rounds::hand_over_if_slow(Instant now, RunOutbox& out) {
-  const bool can_gain = commit_.has_started && !inputs_.is_stopping && !options_.waits_for_all;
+  // Rounds that wait for all members would be as slow under any coordinator.
+  const bool can_gain = is_training() && !options_.waits_for_all;
   const auto successor = can_gain ? find_faster_successor() : std::nullopt;
-  if (!successor) return timing_.slow_since.reset();
+  if (!successor) {
+    timing_.slow_since.reset();
+    return;
+  }
+
   if (!timing_.slow_since) timing_.slow_since = now;
   if (now - *timing_.slow_since < kSlowCoordinatorTimeout) return;
+
+  // Repeat the last commit in a new term, with the successor first in the roster.
   RoundCommit next = commit_;
   ++next.term;
   std::ranges::rotate(next.roster,
@@ -389,37 +551,10 @@ void Rounds::hand_over_if_slow(Instant now, RunOutbox& out) {
   }
 }
 
-void Rounds::on_tick(Instant now, RunOutbox& out) {
-  next_deadline_ = now + timeouts_.tick_interval();
-  if (is_coordinator()) {
-    update_local_report(now);
-    advance(now, out);
-    if (is_coordinator()) hand_over_if_slow(now, out);
-    if (is_coordinator() &&
-        now - timing_.broadcast_at >= timeouts_.coordinator_heartbeat_interval()) {
-      broadcast_commit(commit_, now, out);
-    }
-    return;
-  }
-  if (coordinator_.id != 0 && !live_.contains(coordinator_.id)) {
-    set_coordinator(0, commit_.term, "the coordinator is gone", now, out);
-  } else if (coordinator_.id != 0 &&
-             now - coordinator_.last_commit_at > timeouts_.coordinator_timeout()) {
-    set_coordinator(0, commit_.term, "the coordinator is silent", now, out);
-  }
-  const bool should_take_over =
-      coordinator_.id == 0 &&
-      now >= coordinator_.since + inputs_.members_ahead * timeouts_.coordinator_timeout();
-  if (should_take_over && !inputs_.is_leaving && can_reach_others(now)) {
-    take_over(now, out);
-  } else if (now >= contribution_.next_report_at) {
-    send_report(now, out);
-  }
-}
-
 // ── The coordinator ──
 
-const Rounds::MemberReport* Rounds::find(OriginId origin) const {
+/// Returns the newest report of the member that publishes as `origin`, or null if there is none.
+const Rounds::MemberReport* Rounds::find_member(OriginId origin) const {
   const auto at = members_.find(origin);
   return at == members_.end() ? nullptr : &at->second;
 }
@@ -428,163 +563,247 @@ const Rounds::MemberReport* Rounds::find(OriginId origin) const {
 /// that missed the previous round counts for this round, because its member does not train until
 /// the contribution is committed.
 bool Rounds::has_contribution(OriginId origin) const {
-  const MemberReport* member = find(origin);
+  const MemberReport* member = find_member(origin);
   if (member == nullptr || replica_.cumulative_ack(origin) < member->report.last_seq) return false;
+
   const bool is_uncommitted = member->report.last_seq > replica_.last_committed_seq(origin);
   return member->report.contributed_round > commit_.round || (is_uncommitted && !inputs_.is_final);
 }
 
-// Returns the minimum time between commits outside of training. Each commit lists all members and
-// goes to all members, so members that join or stop at about the same time should share a commit.
+/// Returns the minimum time between commits outside of training. Each commit lists all members and
+/// goes to all members, so members that join or stop at about the same time should share a commit.
 Duration Rounds::min_commit_interval() const { return timeouts_.broadcast_interval(Duration(0)); }
 
-// Returns true if the round should end without its stragglers. Only a minority can be stragglers.
-// If most contributions are late, the cluster is overloaded, and more commits would add to the
-// load. Members without a recent report are not counted.
+/// Returns true if at least half of the trainers have contributed to the open round. Trainers
+/// without a recent report are not counted.
+bool Rounds::has_half_of_contributions(Instant now) const {
+  int trainers = 0;
+  int contributions = 0;
+  for (const RosterEntry& entry : commit_.roster) {
+    if (!entry.is_trainer || !has_recent_report(entry.origin, now)) continue;
+    ++trainers;
+    if (has_contribution(entry.origin)) ++contributions;
+  }
+  return 2 * contributions >= trainers;
+}
+
+/// Returns true if the open round should end without its stragglers. That is a grace period after
+/// its training time is over and half of the contributions have arrived.
 bool Rounds::is_round_expired(Instant now) {
   if (options_.waits_for_all) return false;
+
+  // If most contributions are late, the cluster is overloaded, and more commits would add to the
+  // load. The round then waits for up to a coordinator timeout.
   if (!timing_.half_done_at) {
-    int balance = 0;  // arrived contributions minus missing contributions
-    for (const RosterEntry& entry : commit_.roster) {
-      if (entry.is_trainer && has_recent_report(entry.origin, now)) {
-        balance += has_contribution(entry.origin) ? 1 : -1;
-      }
-    }
-    if (balance < 0 && now - timing_.opened_at < timeouts_.coordinator_timeout()) return false;
+    const bool has_timed_out = now - timing_.opened_at >= timeouts_.coordinator_timeout();
+    if (!has_half_of_contributions(now) && !has_timed_out) return false;
     timing_.half_done_at = now;
   }
+
+  // The grace period grows with the measured delays, so that a usual delay makes no straggler.
   const Duration grace = std::max<Duration>({kMinStragglerGrace, 2 * timing_.message_delay,
                                              round_time() / 4, 2 * timeouts_.queueing_delay()});
-  return now > std::max(timing_.opened_at + round_time(), *timing_.half_done_at) + grace;
+  const Instant training_ends_at = timing_.opened_at + round_time();
+  return now > std::max(training_ends_at, *timing_.half_done_at) + grace;
 }
 
+/// Returns true if the open round still waits for a contribution from the member of `entry`.
 bool Rounds::is_awaited(const RosterEntry& entry) const {
-  if (!entry.is_trainer || !is_alive(entry.peer, entry.origin) || has_contribution(entry.origin)) {
-    return false;
-  }
-  const MemberReport* member = find(entry.origin);
-  return member == nullptr ||
-         (!member->report.is_leaving && (options_.waits_for_all || !member->is_late));
+  if (!entry.is_trainer || !is_alive(entry.peer, entry.origin)) return false;
+  if (has_contribution(entry.origin)) return false;
+
+  const MemberReport* member = find_member(entry.origin);
+  if (member == nullptr) return true;
+  if (member->report.is_leaving) return false;
+  return options_.waits_for_all || !member->is_late;
 }
 
-/// Returns the commit that would end the current round. Its roster adds new members and drops dead
-/// and leaving members. It includes a contribution only if all of its deltas have arrived.
+/// Returns true if the open round is complete or has expired. Before and after training, a round
+/// awaits no contributions, and only lasts for min_commit_interval().
+bool Rounds::can_end_round(Instant now) {
+  if (!is_training()) {
+    // A keep-alive must not restart this wait, which on a slow network would then never end.
+    const Instant committed_at = std::min(timing_.opened_at, timing_.broadcast_at);
+    return now - committed_at >= min_commit_interval();
+  }
+
+  if (is_round_expired(now)) return true;
+  return std::ranges::none_of(commit_.roster,
+                              [this](const RosterEntry& entry) { return is_awaited(entry); });
+}
+
+/// Updates `entry` from its member's newest report, and appends it to the roster of `next`. The
+/// entry includes the member's contribution only if all of its deltas have arrived. A leaving
+/// member is left out once all of its deltas have arrived.
+void Rounds::add_to_roster(RosterEntry entry, RoundCommit& next) const {
+  entry.last_seq = replica_.last_committed_seq(entry.origin);
+
+  if (const MemberReport* member = find_member(entry.origin)) {
+    const RoundReport& report = member->report;
+    // A member that was partitioned for a while may have completed more rounds than the others.
+    next.round = std::max(next.round, report.contributed_round);
+    entry.is_trainer = report.is_trainer;
+
+    const bool has_all_deltas = replica_.cumulative_ack(entry.origin) >= report.last_seq;
+    if (has_all_deltas) {
+      if (report.is_leaving) return;
+      if (!inputs_.is_final) entry.last_seq = std::max(entry.last_seq, report.last_seq);
+    }
+  }
+
+  if (next.roster.size() < kMaxRosterSize) next.roster.push_back(entry);
+}
+
+/// Returns the commit that would end the open round. Its roster adds new members, and drops dead
+/// and leaving members.
 RoundCommit Rounds::build_next_commit() const {
   RoundCommit next{.term = commit_.term, .round = commit_.round + 1, .roster = {}};
   std::set<OriginId> listed;
-  const auto add = [&](OriginId origin, PeerId peer, bool is_trainer) {
-    if (!is_alive(peer, origin) || !listed.insert(origin).second) return;
-    RosterEntry entry{origin, peer, is_trainer, replica_.last_committed_seq(origin)};
-    if (const MemberReport* member = find(origin)) {
-      const RoundReport& report = member->report;
-      // A member that was partitioned for a while may have completed more rounds than the others.
-      next.round = std::max(next.round, report.contributed_round);
-      const bool has_all = replica_.cumulative_ack(origin) >= report.last_seq;
-      if (has_all && report.is_leaving) return;
-      entry.is_trainer = report.is_trainer;
-      if (has_all && !inputs_.is_final) entry.last_seq = std::max(entry.last_seq, report.last_seq);
-    }
-    if (next.roster.size() < kMaxRosterSize) next.roster.push_back(entry);
+  const auto add_once_if_alive = [&](const RosterEntry& entry) {
+    if (!is_alive(entry.peer, entry.origin)) return;
+    const bool is_new = listed.insert(entry.origin).second;
+    if (is_new) add_to_roster(entry, next);
   };
-  for (const RosterEntry& entry : commit_.roster) add(entry.origin, entry.peer, entry.is_trainer);
+
+  // The current members keep their order, so that the coordinator stays first unless it leaves.
+  for (const RosterEntry& entry : commit_.roster) add_once_if_alive(entry);
   for (const auto& [origin, member] : members_) {
-    add(origin, member.report.peer, member.report.is_trainer);
+    add_once_if_alive(
+        {.origin = origin, .peer = member.report.peer, .is_trainer = member.report.is_trainer});
   }
-  if (next.roster.empty()) next.roster = commit_.roster;  // the last member keeps the old roster
+
+  // A roster is never empty, so the last member to leave keeps the old roster.
+  if (next.roster.empty()) next.roster = commit_.roster;
   return next;
 }
 
-// Commits the current round if it is complete or has expired, and if there is anything to commit.
-void Rounds::advance(Instant now, RunOutbox& out) {
-  if (inputs_.is_paused || replica_.is_frozen()) return;
-  const bool is_training = commit_.has_started && !inputs_.is_stopping;
-  // Repeating a commit must not restart this wait, which on a slow network would then never end.
-  const Instant committed_at = std::min(timing_.opened_at, timing_.broadcast_at);
-  if (!is_training && now - committed_at < min_commit_interval()) return;
-  // This function runs for every arriving contribution, so check before the costly
-  // build_next_commit().
-  const auto is_missing = [this](const RosterEntry& entry) { return is_awaited(entry); };
-  if (is_training && !is_round_expired(now) && std::ranges::any_of(commit_.roster, is_missing)) {
-    return;
-  }
-
-  RoundCommit next = build_next_commit();
-  const auto identity = [](const RosterEntry& entry) {
-    return std::pair(entry.origin, entry.is_trainer);
+/// Returns true if `next` changes the roster, includes new work, or starts the training.
+bool Rounds::is_worth_committing(const RoundCommit& next) const {
+  const auto is_same_role = [](const RosterEntry& a, const RosterEntry& b) {
+    return a.origin == b.origin && a.is_trainer == b.is_trainer;
   };
-  const bool has_change = !std::ranges::equal(next.roster, commit_.roster, {}, identity, identity);
-  const bool has_work = std::ranges::any_of(next.roster, [this](const RosterEntry& entry) {
+  const auto has_new_work = [this](const RosterEntry& entry) {
     return entry.last_seq > replica_.last_committed_seq(entry.origin) ||
            has_contribution(entry.origin);
-  });
-  const auto trainers = std::ranges::count(next.roster, true, &RosterEntry::is_trainer);
-  next.has_started = commit_.has_started ||
-                     static_cast<std::size_t>(trainers) >= inputs_.initial_members ||
-                     now - timing_.opened_at > timeouts_.extended(kFirstRoundTimeout);
-  const bool is_starting = next.has_started && !commit_.has_started && !inputs_.is_stopping;
-  if (has_change || has_work || is_starting) commit_round(std::move(next), now, out);
+  };
+
+  const bool changes_roster = !std::ranges::equal(next.roster, commit_.roster, is_same_role);
+  const bool starts_training = next.has_started && !commit_.has_started && !inputs_.is_stopping;
+  return changes_roster || starts_training || std::ranges::any_of(next.roster, has_new_work);
 }
 
-void Rounds::commit_round(RoundCommit next, Instant now, RunOutbox& out) {
-  const bool is_training = commit_.has_started && !inputs_.is_stopping;
-  bool has_stragglers = false;
+/// Commits the open round if it can end, and if there is anything to commit. The coordinator calls
+/// this on every tick, and for every report and contribution that arrives.
+void Rounds::commit_round_if_due(Instant now, RunOutbox& out) {
+  if (inputs_.is_paused || replica_.is_frozen()) return;
+  if (!can_end_round(now)) return;
+
+  RoundCommit next = build_next_commit();
+
+  // Training starts when all initial members are in the roster, or the wait for them times out.
+  const auto trainers = std::ranges::count(next.roster, true, &RosterEntry::is_trainer);
+  const bool has_initial_members = static_cast<std::size_t>(trainers) >= inputs_.initial_members;
+  const bool has_timed_out = now - timing_.opened_at > timeouts_.extended(kFirstRoundTimeout);
+  next.has_started = commit_.has_started || has_initial_members || has_timed_out;
+
+  if (is_worth_committing(next)) commit_round(std::move(next), now, out);
+}
+
+/// Marks the live trainers that have missed the open round as late, so that the next round does not
+/// wait for them. Returns their number.
+std::uint64_t Rounds::mark_stragglers() {
+  std::uint64_t stragglers = 0;
   for (const RosterEntry& entry : commit_.roster) {
     if (!is_alive(entry.peer, entry.origin)) continue;
-    const bool is_late = is_training && entry.is_trainer && !has_contribution(entry.origin);
+    const bool is_late = is_training() && entry.is_trainer && !has_contribution(entry.origin);
+    if (is_late) ++stragglers;
+
     // A new coordinator may not have a report from this member yet.
     const RoundReport placeholder{
         .peer = entry.peer, .origin = entry.origin, .is_trainer = entry.is_trainer};
-    members_.try_emplace(entry.origin, MemberReport{.report = placeholder}).first->second.is_late =
-        is_late;
-    if (!is_late) continue;
-    ++counters_.stragglers_total;
-    has_stragglers = true;
+    const auto member =
+        members_.try_emplace(entry.origin, MemberReport{.report = placeholder}).first;
+    member->second.is_late = is_late;
   }
-  // A round lasts at least four times as long as its messages take, not counting stragglers.
-  Duration time = round_time();
-  if (is_training && !options_.waits_for_all) {
-    const Instant done_at = has_stragglers ? timing_.half_done_at.value_or(now) : now;
-    const Duration delay =
-        std::clamp<Duration>(done_at - timing_.opened_at - time, {}, max_round_time());
-    timing_.message_delay += (delay - timing_.message_delay) / 8;
-    time = std::min(
-        std::max(4 * timing_.message_delay, timeouts_.broadcast_interval(options_.round_time)),
-        max_round_time());
+  return stragglers;
+}
+
+/// Measures how long the messages of the ending round took, and returns the training time for the
+/// next round. Members train at least four times as long as they wait for messages, up to
+/// max_round_time().
+Duration Rounds::adapt_round_time(bool has_stragglers, Instant now) {
+  if (!is_training() || options_.waits_for_all) return round_time();
+
+  // delay = length of the round − training time. The wait for stragglers does not count.
+  const Instant done_at = has_stragglers ? timing_.half_done_at.value_or(now) : now;
+  const Duration delay = std::clamp<Duration>(done_at - timing_.opened_at - round_time(),
+                                              Duration(0), max_round_time());
+
+  // This is a moving average with the gain 1/8, like TCP's smoothed round-trip time.
+  timing_.message_delay += (delay - timing_.message_delay) / 8;
+
+  const Duration min_time = timeouts_.broadcast_interval(options_.round_time);
+  return std::min(std::max(4 * timing_.message_delay, min_time), max_round_time());
+}
+
+/// Returns true if `next` includes new deltas of another member, or no reported delta is missing.
+bool Rounds::are_deltas_arriving(const RoundCommit& next) const {
+  for (const RosterEntry& entry : next.roster) {
+    const bool has_new_deltas = entry.last_seq > replica_.last_committed_seq(entry.origin);
+    if (entry.peer != self_ && has_new_deltas) return true;
   }
-  next.round_us = to_microseconds(time);
+  for (const auto& [origin, member] : members_) {
+    if (replica_.cumulative_ack(origin) < member.report.last_seq) return false;
+  }
+  return true;
+}
+
+/// Ends the open round with the commit `next`, and opens the next round.
+void Rounds::commit_round(RoundCommit next, Instant now, RunOutbox& out) {
+  const std::uint64_t stragglers = mark_stragglers();
+  counters_.stragglers_total += stragglers;
+
+  next.round_us = to_microseconds(adapt_round_time(/*has_stragglers=*/stragglers > 0, now));
   timing_.opened_at = now;
   timing_.half_done_at.reset();
-  // If reports arrive but deltas do not, the path to this member may be dropping large packets. The
-  // next member in the roster then becomes the coordinator.
-  const bool has_remote_deltas = std::ranges::any_of(next.roster, [this](const RosterEntry& entry) {
-    return entry.peer != self_ && entry.last_seq > replica_.last_committed_seq(entry.origin);
-  });
-  const bool is_missing_deltas = std::ranges::any_of(members_, [this](const auto& entry) {
-    return replica_.cumulative_ack(entry.first) < entry.second.report.last_seq;
-  });
-  if (has_remote_deltas || !is_missing_deltas) timing_.deltas_received_at = now;
+
+  // If reports arrive but deltas do not, the path to this member may be dropping large packets.
+  // This member then moves from the front of the roster to its back.
+  if (are_deltas_arriving(next)) timing_.deltas_received_at = now;
   if (now - timing_.deltas_received_at > timeouts_.coordinator_timeout()) {
     std::rotate(next.roster.begin(), next.roster.begin() + 1, next.roster.end());
   }
-  const PeerId first = next.coordinator();
-  if (first != self_) ++next.term;
-  if (!broadcast_commit(std::move(next), now, out)) return;
-  if (first != self_) {
-    set_coordinator(first, commit_.term, "the previous coordinator handed over", now, out);
+
+  // The first member of the roster coordinates. After that move, or if this member is leaving, the
+  // commit therefore hands the rounds over.
+  const PeerId next_coordinator = next.coordinator();
+  const bool hands_over = next_coordinator != self_;
+  if (hands_over) ++next.term;
+
+  const bool is_sent = broadcast_commit(std::move(next), now, out);
+  if (is_sent && hands_over) {
+    set_coordinator(next_coordinator, commit_.term, "the previous coordinator handed over", now,
+                    out);
   }
 }
 
+/// Numbers `commit`, applies it, and sends it to all live members. Returns false, and sends
+/// nothing, if apply() fails.
 bool Rounds::broadcast_commit(RoundCommit commit, Instant now, RunOutbox& out) {
   commit.number = std::max(commit.number, newest().number) + 1;
-  // This member may have applied more under another coordinator, and the others must catch up.
+
+  // This member may have applied more deltas under another coordinator. Include these deltas, so
+  // that the others catch up.
   for (RosterEntry& entry : commit.roster) {
     entry.last_seq = std::max(entry.last_seq, replica_.last_committed_seq(entry.origin));
   }
+
   incoming_.reset();
   timing_.broadcast_at = now;
   coordinator_.last_commit_at = now;
   coordinator_.source = 0;
   if (!apply(std::move(commit), now, out)) return false;
+
   const auto peers = std::views::keys(live_);
   send_commit(std::vector<PeerId>(peers.begin(), peers.end()), out);
   return true;

@@ -48,11 +48,18 @@ struct RoundCounters {
 
 /// One member's state machine for the synchronous rounds of a run. It does no I/O.
 ///
-/// All members train from the same state, broadcast their deltas, and report to the coordinator.
-/// The coordinator then broadcasts a RoundCommit, which lists the deltas that make up the next
-/// state. If the coordinator is silent for Timeouts::coordinator_timeout(), the next member in the
-/// ranking takes over. There is no voting, because commits merge and two simultaneous coordinators
-/// are harmless. A coordinator that is much slower than most members hands over by itself.
+/// A round has three steps:
+///
+/// 1. Every member trains from the same state, broadcasts its deltas (its *contribution*), and
+///    sends a RoundReport to the coordinator: on_contributed().
+/// 2. When all contributions have arrived, or only stragglers are missing, the coordinator
+///    broadcasts a RoundCommit, which lists the deltas of the next state: commit_round_if_due().
+/// 3. Every member applies these deltas in one step, and can start the next round: on_commit().
+///
+/// The coordinator is elected by ranking, without votes (sgd/cluster/member/coordinator.hpp). If
+/// SWIM reports it dead, or it is silent for Timeouts::coordinator_timeout(), the next member in
+/// the ranking takes over: tick_as_follower(). Two simultaneous coordinators are harmless, because
+/// their commits merge. A coordinator that is much slower than most members hands over by itself.
 ///
 /// Members route around broken links. A member that receives an outdated commit responds with its
 /// newest commit. A member whose contribution stays uncommitted also sends its report to the other
@@ -83,8 +90,8 @@ class Rounds {
   /// Adopts `commit` as a follower, after the replica has received the state of that commit from a
   /// snapshot.
   void follow(const RoundCommit& commit, Instant now);
-  /// Sets the other live members of the cluster, each with its origin (the id under which it
-  /// publishes deltas). An origin is 0 if it is unknown.
+  /// Sets the other members that SWIM reports as alive, each with its origin, or with 0 if the
+  /// origin is unknown.
   void set_live_members(std::map<PeerId, OriginId> live, Instant now);
   /// Sets the state of the run and of this member on which later decisions are based.
   void set_inputs(const RoundInputs& inputs) { inputs_ = inputs; }
@@ -134,7 +141,7 @@ class Rounds {
   struct MemberReport {
     RoundReport report;
     Instant reported_at{};
-    /// The last report that was not relayed.
+    /// The arrival of the last report that was not relayed.
     Instant direct_report_at{};
     bool is_late = false;  ///< True if the member missed the last round and has not reported since.
   };
@@ -161,7 +168,7 @@ class Rounds {
     Instant opened_at{};  ///< The start of the current round.
     /// The time at which half of this round's contributions had arrived.
     std::optional<Instant> half_done_at{};
-    Instant broadcast_at{};
+    Instant broadcast_at{};  ///< The last broadcast of a commit, which may have been a keep-alive.
     /// The last commit that included deltas of other members, or at which none were missing.
     Instant deltas_received_at{};
     /// The moving average of the time from a round's deadline to its last contribution.
@@ -170,23 +177,34 @@ class Rounds {
     std::optional<Instant> slow_since{};
   };
 
+  // The functions without a comment here are documented at their definitions.
+
   // Used by every member.
+  /// Returns the newest commit that this member knows, whether or not it has been applied.
   [[nodiscard]] const RoundCommit& newest() const { return incoming_ ? *incoming_ : commit_; }
   /// Returns the time without a commit after which reports are also sent through a relay.
   [[nodiscard]] Duration relay_timeout() const { return timeouts_.coordinator_timeout() / 6; }
   [[nodiscard]] bool is_alive(PeerId peer, OriginId origin) const;
   void on_commit(PeerId from, RoundCommit commit, Instant now, RunOutbox& out);
-  void apply_incoming(Instant now, RunOutbox& out);
-  /// Applies `commit` to the replica. Returns false if some of its deltas are no longer in the log.
+  void apply_arrived_part_of_incoming(Instant now, RunOutbox& out);
+  void apply_incoming_if_complete(Instant now, RunOutbox& out);
+  [[nodiscard]] std::vector<OriginCut> list_cuts_to_apply(const RoundCommit& commit) const;
   bool apply(RoundCommit commit, Instant now, RunOutbox& out);
   void update_local_report(Instant now);
   void send_report(Instant now, RunOutbox& out);
+  void choose_next_relay();
+  [[nodiscard]] Duration time_to_next_report(Instant now) const;
   void send_commit(std::span<const PeerId> to, RunOutbox& out) const;
   void on_report(PeerId from, const RoundReport& report, Instant now, RunOutbox& out);
+
+  // The timers of the two roles.
+  void tick_as_coordinator(Instant now, RunOutbox& out);
+  void tick_as_follower(Instant now, RunOutbox& out);
 
   // Change of coordinator.
   void set_coordinator(PeerId peer, std::uint64_t term, std::string reason, Instant now,
                        RunOutbox& out);
+  void detect_lost_coordinator(Instant now, RunOutbox& out);
   [[nodiscard]] bool has_recent_report(OriginId origin, Instant now) const;
   [[nodiscard]] bool can_reach_others(Instant now) const;
   void take_over(Instant now, RunOutbox& out);
@@ -194,17 +212,24 @@ class Rounds {
   void hand_over_if_slow(Instant now, RunOutbox& out);
 
   // Used by the coordinator.
-  [[nodiscard]] const MemberReport* find(OriginId origin) const;
+  [[nodiscard]] const MemberReport* find_member(OriginId origin) const;
+  /// Returns true from the start of the first round until the stop order.
+  [[nodiscard]] bool is_training() const { return commit_.has_started && !inputs_.is_stopping; }
   [[nodiscard]] bool has_contribution(OriginId origin) const;
   [[nodiscard]] Duration min_commit_interval() const;
   [[nodiscard]] Duration max_round_time() const;
+  [[nodiscard]] bool has_half_of_contributions(Instant now) const;
   [[nodiscard]] bool is_round_expired(Instant now);
   [[nodiscard]] bool is_awaited(const RosterEntry& entry) const;
+  [[nodiscard]] bool can_end_round(Instant now);
+  void add_to_roster(RosterEntry entry, RoundCommit& next) const;
   [[nodiscard]] RoundCommit build_next_commit() const;
-  void advance(Instant now, RunOutbox& out);
+  [[nodiscard]] bool is_worth_committing(const RoundCommit& next) const;
+  void commit_round_if_due(Instant now, RunOutbox& out);
+  [[nodiscard]] std::uint64_t mark_stragglers();
+  [[nodiscard]] Duration adapt_round_time(bool has_stragglers, Instant now);
+  [[nodiscard]] bool are_deltas_arriving(const RoundCommit& next) const;
   void commit_round(RoundCommit next, Instant now, RunOutbox& out);
-  /// Numbers `commit`, applies it, and sends it to all live members. Returns false if apply()
-  /// fails.
   bool broadcast_commit(RoundCommit commit, Instant now, RunOutbox& out);
 
   // Fixed after construction.
@@ -212,14 +237,16 @@ class Rounds {
   RoundOptions options_;
   Replica& replica_;
   const Timeouts& timeouts_;
+
   // The state of this member.
   RoundInputs inputs_;
   Contribution contribution_;
+
   // This member's view of the run.
-  std::map<PeerId, OriginId> live_;
+  std::map<PeerId, OriginId> live_;  ///< See set_live_members().
   /// The live members that have reported, including this member.
   std::map<OriginId, MemberReport> members_;
-  RoundCommit commit_;
+  RoundCommit commit_;  ///< The newest commit that has been applied.
   /// A commit that is newer than commit_ and still waits for some of its deltas.
   std::optional<RoundCommit> incoming_;
   CommitAssembler assembler_;

@@ -16,6 +16,23 @@ constexpr double kMaxOvershoot = 0.04;
 constexpr double kMaxLeadEpochs = 1.0 / 32;
 constexpr double kMinLeadRows = 1'000;
 constexpr double kNoRateLimit = std::numeric_limits<double>::infinity();
+/// The look-ahead is at most this many times the number of trainers, however slow this member is.
+constexpr double kMaxLookaheadPerTrainer = 4;
+
+/// Returns the updates per second of all `trainers` together: this member's `local_rate`, the
+/// `peer_rates` that are known, and their median for each remaining trainer.
+///
+/// REQUIRES: `peer_rates` is not empty.
+double estimate_total_update_rate(double local_rate, std::vector<double> peer_rates,
+                                  double trainers) {
+  double total = local_rate;
+  for (const double rate : peer_rates) total += rate;
+
+  const auto middle = peer_rates.begin() + static_cast<std::ptrdiff_t>(peer_rates.size() / 2);
+  std::nth_element(peer_rates.begin(), middle, peer_rates.end());
+  const double unknown_count = trainers - 1 - static_cast<double>(peer_rates.size());
+  return total + *middle * unknown_count;
+}
 
 }  // namespace
 
@@ -34,6 +51,7 @@ RowFeeder::RowFeeder(RunContext& run, bool is_late_joiner)
 void RowFeeder::start(Instant now) {
   started_at_ = refilled_at_ = now;
   if (rate_limit()) tokens_ = 0;
+
   const RunSpec& spec = run_.spec();
   if (!spec.settings.divides_rows()) return;
   partition_sampler_.emplace(run_.partitions(), run_.local().data()->shard,
@@ -44,8 +62,9 @@ void RowFeeder::start(Instant now) {
 
 // ── Partitioning the rows ──
 
-// Reproducible runs key members by name, because ids differ from run to run. Other runs cannot:
-// their rounds go on while the roster lists a dead member whose name some members have forgotten.
+/// Returns the key that selects the rows of `peer`. Reproducible runs use the name, because ids
+/// differ from run to run. Other runs use the id, because their rounds go on while the roster lists
+/// a dead member whose name some members have forgotten.
 std::uint64_t RowFeeder::sampling_key(PeerId peer) const {
   if (!run_.is_reproducible()) return peer.bits;
   if (peer == run_.local().id()) return run_.local().options().name_key;
@@ -53,25 +72,29 @@ std::uint64_t RowFeeder::sampling_key(PeerId peer) const {
   return found == nullptr ? 0 : found->name_key;
 }
 
-// An initial or resumed member starts in the current epoch, and a late joiner in the next.
 bool RowFeeder::update_partition(Instant now) {
   const BlockCounts& counts = run_.replica().block_counts();
   if (partition_sampler_) return partition_sampler_->update(list_readers(now), counts, now);
+
   if (!block_sampler_.has_started()) {
-    const std::uint64_t end = counts.end_epoch();
-    block_sampler_.start(!is_late_joiner_ && end > 0 ? end - 1 : end, participants(now));
-    run_.local().ticks().note_change();  // first_epoch() has changed
-  } else {
-    block_sampler_.set_participants(participants(now));
-    // In a synchronous run, a late contribution is not in the block counts yet, but all members
-    // must redistribute the same blocks.
-    const Replica& replica = run_.replica();
-    block_sampler_.claim_leftovers(
-        counts, [this](std::uint64_t epoch) { return compute_share(epoch); },
-        run_.mode().has_applied(replica.self(), replica.last_seq())
-            ? std::nullopt
-            : std::optional(replica.origin_epoch(replica.self())));
+    // An initial or resumed member starts in the current epoch, and a late joiner in the next.
+    const std::uint64_t next_epoch = counts.end_epoch();
+    const bool joins_current_epoch = !is_late_joiner_ && next_epoch > 0;
+    block_sampler_.start(joins_current_epoch ? next_epoch - 1 : next_epoch, participants(now));
+    run_.local().ticks().note_change();  // Heartbeats carry first_epoch().
+    return false;
   }
+  block_sampler_.set_participants(participants(now));
+
+  // Take a share of the blocks that past epochs have left untrained. All members must divide the
+  // same blocks, so an epoch has to wait while the counts lack an uncommitted contribution to it.
+  const Replica& replica = run_.replica();
+  std::optional<std::uint64_t> first_uncounted_epoch;
+  if (!run_.mode().has_applied(replica.self(), replica.last_seq())) {
+    first_uncounted_epoch = replica.origin_epoch(replica.self());
+  }
+  block_sampler_.claim_leftovers(
+      counts, [this](std::uint64_t epoch) { return compute_share(epoch); }, first_uncounted_epoch);
   return false;
 }
 
@@ -82,8 +105,11 @@ std::optional<RowRange> RowFeeder::next_block() {
 }
 
 void RowFeeder::return_blocks(const std::vector<RowRange>& blocks) {
-  if (partition_sampler_) return partition_sampler_->requeue(blocks);
-  block_sampler_.requeue(blocks);
+  if (partition_sampler_) {
+    partition_sampler_->requeue(blocks);
+  } else {
+    block_sampler_.requeue(blocks);
+  }
 }
 
 std::uint32_t RowFeeder::block_rows() const {
@@ -96,30 +122,34 @@ std::optional<double> RowFeeder::fixed_share() const {
   return static_cast<double>(shard->rows) / static_cast<double>(run_.spec().constants.rows);
 }
 
-// Reproducible rounds keep the members in step by themselves, so the lead must not shorten them.
 std::optional<double> RowFeeder::max_lead() const {
   const RunSpec& spec = run_.spec();
   if (spec.constants.shards.size() < 2) return std::nullopt;
+
   const double lead =
       std::max(kMinLeadRows, kMaxLeadEpochs * static_cast<double>(spec.constants.rows));
   if (!run_.is_reproducible()) return lead;
+
+  // Reproducible rounds keep the members in step by themselves. Add the updates of one round, so
+  // that the limit never shortens a round.
   return lead + static_cast<double>(spec.settings.broadcast_interval.amount) *
                     static_cast<double>(spec.constants.shards.size());
 }
 
-// Returns all readers of this member's partitions, including itself. Their keys come from names,
-// so a restarted node owns the same partitions. A member that is still encoding its rows counts,
-// because the others would otherwise read its segments in the meantime.
+/// Returns all readers of this member's partitions, including itself. Their keys come from names,
+/// so a restarted node owns the same partitions. A member that is still encoding its rows counts,
+/// because the others would otherwise read its segments in the meantime.
 MemberKeys RowFeeder::list_readers(Instant now) const {
   const std::optional<ShardKey> shard = run_.local().data()->shard;
   MemberKeys readers{run_.local().options().name_key};
   for (const auto& [id, peer] : run_.peers()) {
     if (peer.heartbeat.shard != shard) continue;
-    const bool has_text = run_.peers().is_in_run(peer) && run_.spec().is_read_in_parts() &&
-                          peer.heartbeat.rows >= RowState::kEncoding &&
-                          (peer.heartbeat.phase == Phase::kTraining ||
-                           run_.peers().is_missing_initial_member(id, peer));
-    if (has_text || run_.is_trainer(id, peer, now)) readers.insert(peer.name_key);
+
+    const bool has_input = run_.peers().is_in_run(peer) && run_.spec().is_read_in_parts() &&
+                           peer.heartbeat.rows >= RowState::kEncoding;
+    const bool will_read = has_input && (peer.heartbeat.phase == Phase::kTraining ||
+                                         run_.peers().is_missing_initial_member(id, peer));
+    if (will_read || run_.is_trainer(id, peer, now)) readers.insert(peer.name_key);
   }
   return readers;
 }
@@ -127,6 +157,8 @@ MemberKeys RowFeeder::list_readers(Instant now) const {
 std::vector<PeerId> RowFeeder::trainers(Instant now) const {
   std::vector<PeerId> ids = run_.mode().other_trainers(now);
   if (run_.can_train()) ids.push_back(run_.local().id());
+
+  // If the run limits the number of trainers, all members choose the same trainers by their keys.
   if (const std::size_t limit = run_.spec().max_trainers(); ids.size() > limit) {
     std::ranges::sort(ids, {}, [this](PeerId id) { return sampling_key(id); });
     ids.resize(limit);
@@ -144,6 +176,7 @@ bool RowFeeder::is_trainer(Instant now) const {
   return std::ranges::count(trainers(now), run_.local().id()) > 0;
 }
 
+/// Returns the other trainers, each with its first epoch and the epoch that it has reached.
 BlockSampler::Participants RowFeeder::participants(Instant now) const {
   BlockSampler::Participants participants;
   for (const PeerId id : other_trainers(now)) {
@@ -158,12 +191,15 @@ BlockSampler::Participants RowFeeder::participants(Instant now) const {
   return participants;
 }
 
-// Returns this member's share of the untrained blocks of `epoch`, which is proportional to the
-// number of blocks that it trained in that epoch.
+/// Returns this member's share of the untrained blocks of `epoch`, which is proportional to the
+/// number of blocks that it trained in that epoch.
 BlockSampler::WorkShare RowFeeder::compute_share(std::uint64_t epoch) const {
   BlockSampler::WorkShare share{
       .count = run_.replica().assigned_blocks_trained(run_.replica().self(), epoch)};
   share.total = share.count;
+
+  // The shares lie side by side in the order of the ids, so this member's share begins after the
+  // blocks of all members with lower ids.
   for (const auto& [id, peer] : run_.peers().in_run()) {
     const std::uint64_t blocks =
         run_.replica().assigned_blocks_trained(peer.heartbeat.origin(), epoch);
@@ -175,15 +211,22 @@ BlockSampler::WorkShare RowFeeder::compute_share(std::uint64_t epoch) const {
 
 std::optional<std::uint64_t> RowFeeder::epoch_to_skip_to() const {
   if (partition_sampler_ || run_.is_reproducible()) return std::nullopt;
-  return block_sampler_.epoch_to_skip_to(kMaxRemainingTime.count() * rate() / block_rows());
+  const double max_remaining_blocks = kMaxRemainingTime.count() * rate() / block_rows();
+  return block_sampler_.epoch_to_skip_to(max_remaining_blocks);
 }
 
 void RowFeeder::close_passed_epochs(Instant now) {
   BlockCounts& counts = run_.replica().block_counts();
-  if (run_.spec().settings.divides_rows()) return counts.advance_to(counts.progress().epoch);
-  std::uint64_t past = is_trainer(now) ? block_sampler_.epoch() : counts.end_epoch();
-  for (const auto& [key, participant] : participants(now)) past = std::min(past, participant.epoch);
-  counts.advance_to(past);
+  if (run_.spec().settings.divides_rows()) {
+    counts.advance_to(counts.progress().epoch);
+    return;
+  }
+
+  std::uint64_t slowest_epoch = is_trainer(now) ? block_sampler_.epoch() : counts.end_epoch();
+  for (const auto& [key, participant] : participants(now)) {
+    slowest_epoch = std::min(slowest_epoch, participant.epoch);
+  }
+  counts.advance_to(slowest_epoch);
 }
 
 // ── Publishing ──
@@ -192,12 +235,17 @@ std::uint64_t RowFeeder::publish(std::vector<CellDelta> entries, std::uint64_t w
                                  RunOutbox& out) {
   const std::uint64_t rows = count_updates(entries);
   published_rows_ += rows;
+
+  // Tell the other members which blocks are done. A block travels as one more entry, whose index
+  // lies beyond the last cell.
   const auto finished = partition_sampler_ ? partition_sampler_->take_finished(rows)
                                            : block_sampler_.take_finished(waiting_blocks);
   const std::uint32_t cells = run_.replica().sums().layout().cell_count();
   for (const BlockSampler::FinishedBlock& block : finished) {
     entries.push_back({static_cast<std::uint32_t>(cells + block.index), block.increment});
   }
+
+  // Encode, number and log the deltas, and address them to all members whose state is not final.
   run_.replica().publish(entries, out.broadcasts);
   out.broadcast_to = run_.peers().filter_in_run(
       [](const Peer& peer) { return peer.heartbeat.phase < Phase::kConfirmed; });
@@ -216,7 +264,8 @@ std::optional<double> RowFeeder::rate_limit() const {
   return rate_limit_ == kNoRateLimit ? std::nullopt : std::optional(rate_limit_);
 }
 
-// Counts the members that have entered the run, and that have rows to train on or a limit.
+/// Returns the highest rate limit among the other members of the run that have rows or a limit. A
+/// trainer without a limit counts as infinity. Returns nothing if there is no such member.
 std::optional<double> RowFeeder::highest_peer_limit() const {
   std::optional<double> highest;
   for (const auto& [id, peer] : run_.local().peers()) {
@@ -228,17 +277,20 @@ std::optional<double> RowFeeder::highest_peer_limit() const {
   return highest;
 }
 
-// The cap on the bucket keeps a process that was paused from catching up in one burst.
 void RowFeeder::refill_tokens(std::uint64_t max_rows, Instant now) {
   // A joiner may have heard only from the slowest member at first, so an inherited limit can rise.
-  if (rate_limit() && run_.local().options().rate_limit == 0) {
+  const bool is_limit_inherited = rate_limit() && run_.local().options().rate_limit == 0;
+  if (is_limit_inherited) {
     rate_limit_ = std::max(rate_limit_, highest_peer_limit().value_or(0));
   }
   if (!rate_limit()) {
     tokens_ = kNoRateLimit;
     return;
   }
-  const double seconds = seconds_between(std::exchange(refilled_at_, now), now);
+
+  // The cap on the bucket keeps a process that was paused from catching up in one burst.
+  const double seconds = seconds_between(refilled_at_, now);
+  refilled_at_ = now;
   const double max_burst = rate_limit_ * kMaxQueuedTime.count() + static_cast<double>(max_rows);
   tokens_ = std::min(tokens_ + rate_limit_ * seconds, max_burst);
 }
@@ -267,31 +319,33 @@ bool RowFeeder::is_waiting_to_meet_members(Instant now) {
   return !has_met_members_;
 }
 
-// A member with an unknown rate counts as the median of the known rates. All members count equally
-// before any rate is known, and in reproducible runs, which must not depend on a clock.
+// look-ahead = update rate of the cluster / update rate of this member.
 double RowFeeder::lookahead(Instant now) const {
-  std::vector<double> known;
+  std::vector<double> peer_rates;
   double trainers = 1;
   for (const PeerId id : other_trainers(now)) {
     ++trainers;
     const RunningSection* running = run_.peers().find_running(id);
     if (running != nullptr && running->rate > 0) {
-      known.push_back(static_cast<double>(running->rate));
+      peer_rates.push_back(static_cast<double>(running->rate));
     }
   }
-  if (const auto share = fixed_share()) return std::min(1 / *share, 4 * trainers);
+
+  // With shards, a member's share of the updates is its share of the rows, whatever its speed.
+  const double max_lookahead = kMaxLookaheadPerTrainer * trainers;
+  if (const auto share = fixed_share()) return std::min(1 / *share, max_lookahead);
+
+  // All members count as equally fast until rates are known, and in reproducible runs, which must
+  // not depend on a clock.
   const double local_rate = rate();
-  if (local_rate <= 0 || known.empty() || run_.is_reproducible()) return trainers;
-  double sum = local_rate;
-  for (const double rate : known) sum += rate;
-  const auto middle = known.begin() + static_cast<std::ptrdiff_t>(known.size() / 2);
-  std::nth_element(known.begin(), middle, known.end());
-  sum += *middle * (trainers - 1 - static_cast<double>(known.size()));
-  // In a large cluster, most heartbeats are seconds old. While all members speed up, each would
-  // take itself for the fastest, and their steps would overshoot. The applied updates are current,
-  // but they only bound the estimate, because they come in bursts.
-  const double observed = std::clamp(cluster_rate_.per_second() / local_rate, 1.0, trainers);
-  return std::clamp(sum / local_rate, observed, 4 * trainers);
+  if (local_rate <= 0 || peer_rates.empty() || run_.is_reproducible()) return trainers;
+
+  // In a large cluster, most rates from heartbeats are seconds old. While all members speed up,
+  // each would take itself for the fastest, and their steps would overshoot. The rate of the
+  // applied updates is current, but serves only as a lower bound, because they come in bursts.
+  const double total_rate = estimate_total_update_rate(local_rate, std::move(peer_rates), trainers);
+  const double min_lookahead = std::clamp(cluster_rate_.per_second() / local_rate, 1.0, trainers);
+  return std::clamp(total_rate / local_rate, min_lookahead, max_lookahead);
 }
 
 // Relaxed stores suffice, because workers tolerate stale values (see WorkerControl).
@@ -300,8 +354,10 @@ void RowFeeder::update_control(WorkerControl& control, double latency_s, double 
   const double ratio = lookahead(now);
   control.lookahead.store(static_cast<float>(lookahead_with_latency(ratio, latency_s, interval_s)),
                           std::memory_order_relaxed);
-  // However slow this member is, no other trainer may have more rows in flight than it may. A
-  // higher estimate would down-weight rows long before the end of the run.
+
+  // Workers also use the look-ahead to estimate the progress of the run. There it is capped at the
+  // number of trainers, because all trainers may have equally many rows in flight. A slow member
+  // would otherwise overestimate the progress, and decay its steps too early.
   const double pace = fixed_share() ? ratio : static_cast<double>(other_trainers(now).size() + 1);
   control.max_progress_lookahead.store(static_cast<float>(pace), std::memory_order_relaxed);
   control.repeated_updates.store(run_.repeated_updates(), std::memory_order_relaxed);

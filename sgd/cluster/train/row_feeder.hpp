@@ -39,13 +39,14 @@ class RowFeeder {
   /// Returns true while this member has not met all initial members, and would therefore divide the
   /// rows differently than they do. It waits for Timeouts::coordinator_timeout() at most.
   [[nodiscard]] bool is_waiting_to_meet_members(Instant now);
-  /// Returns true from the time at which this member lacks more than `max_in_flight` updates of
-  /// another trainer until it has them all. It must not take rows meanwhile.
+  /// Returns true if this member must take no rows, because its replica is far behind. That begins
+  /// when another trainer has over `max_in_flight` updates more, and ends when no trainer has more.
   [[nodiscard]] bool must_catch_up(std::uint64_t max_in_flight);
   /// Returns this member's share of all updates if that does not depend on its speed, because no
   /// other member can read its rows.
   [[nodiscard]] std::optional<double> fixed_share() const;
-  /// Returns the number of the cluster's updates by which such a member may be ahead of the others.
+  /// Returns the number of the cluster's updates by which one shard may be ahead of the others, or
+  /// nothing unless the run has several shards.
   [[nodiscard]] std::optional<double> max_lead() const;
   /// Divides the rows among the current trainers. Returns true if blocks that were taken but not
   /// trained on may now belong to another member.
@@ -68,8 +69,8 @@ class RowFeeder {
 
   // ── The rate limit (--rate) ──
   /// Returns this member's maximum number of rows per second, if it has one. A late joiner without
-  /// --rate is as fast as the fastest other trainer may be, so that it does not end a run at once
-  /// that was slowed down on purpose. The limit is no part of the job or of a checkpoint.
+  /// --rate inherits the highest limit of the other trainers. It would otherwise rush through a run
+  /// that was slowed down on purpose. The limit is not part of the job or of a checkpoint.
   [[nodiscard]] std::optional<double> rate_limit() const;
   /// Refills the token bucket. It holds at most `max_rows` plus kMaxQueuedTime's worth of rows.
   void refill_tokens(std::uint64_t max_rows, Instant now);
@@ -97,9 +98,9 @@ class RowFeeder {
   /// Returns the look-ahead, the estimated number of cluster-wide updates per update of this
   /// member. It is at least 1, and is computed from the rates in heartbeats.
   [[nodiscard]] double lookahead(Instant now) const;
-  /// Sets the look-ahead and the progress in `control`. Deltas take
-  /// `latency_s` to arrive, and are sent every `interval_s`; pass zeros if the workers wait for
-  /// them.
+  /// Sets the look-ahead and the progress in `control`. Deltas take `latency_s` to arrive, and are
+  /// sent every `interval_s`. Pass zeros in a synchronous run, where the workers wait for all
+  /// deltas.
   void update_control(WorkerControl& control, double latency_s, double interval_s, Instant now);
 
   // ── Accessors ──
@@ -127,7 +128,7 @@ class RowFeeder {
   bool is_catching_up_ = false;                        ///< See must_catch_up().
   bool has_met_members_ = false;                       ///< See is_waiting_to_meet_members().
   RateMeter rate_;
-  RateMeter cluster_rate_;  ///< Of the applied updates, over the same time as `rate_`.
+  RateMeter cluster_rate_;  ///< Measures all applied updates, over the same time as `rate_`.
   Instant started_at_{};
   double rate_limit_ = std::numeric_limits<double>::infinity();
   double tokens_ = std::numeric_limits<double>::infinity();

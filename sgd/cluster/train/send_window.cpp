@@ -14,21 +14,25 @@ constexpr std::uint32_t kRequestsBeforeSilent = 3;
 
 }  // namespace
 
+/// Returns the next kMaxWitnesses trainers in the ring of member ids, skipping silent members.
 std::vector<PeerId> SendWindow::witnesses(Instant now) const {
   const auto timeout = run_.timeouts().coordinator_timeout();
-  return run_.peers().successors(
-      run_.local().id(), kMaxWitnesses, [&](PeerId id, const Peer& peer) {
-        const bool is_silent = peer.unanswered_requests >= kRequestsBeforeSilent &&
-                               now - std::max(peer.last_heartbeat_at, peer.joined_at) > timeout;
-        return !is_silent && run_.is_trainer(id, peer, now);
-      });
+  const auto can_witness = [&](PeerId id, const Peer& peer) {
+    const bool is_silent = peer.unanswered_requests >= kRequestsBeforeSilent &&
+                           now - std::max(peer.last_heartbeat_at, peer.joined_at) > timeout;
+    return !is_silent && run_.is_trainer(id, peer, now);
+  };
+  return run_.peers().successors(run_.local().id(), kMaxWitnesses, can_witness);
 }
 
 void SendWindow::add_published(std::uint64_t rows) {
-  if (std::exchange(origin_, run_.replica().self()) != run_.replica().self()) {
-    unacknowledged_.clear();  // see Replica::switch_origin()
+  // After Replica::switch_origin(), the deltas of the old origin no longer count.
+  if (origin_ != run_.replica().self()) {
+    origin_ = run_.replica().self();
+    unacknowledged_.clear();
     rows_ = 0;
   }
+
   unacknowledged_.push_back({run_.replica().last_seq(), rows});
   rows_ += rows;
   unrequested_rows_ += rows;
@@ -36,15 +40,19 @@ void SendWindow::add_published(std::uint64_t rows) {
 
 std::uint64_t SendWindow::update(Instant now) {
   if (unacknowledged_.empty()) return 0;
-  // This member has all of its own deltas.
+
+  // List how far this member and each witness have received the deltas. This member has them all.
   std::vector<std::uint64_t> received{std::numeric_limits<std::uint64_t>::max()};
   if (origin_ == run_.replica().self()) {
     for (const PeerId id : witnesses(now)) {
       received.push_back(run_.peers().find(id)->cumulative_ack(origin_));
     }
   }
+
+  // In descending order, the middle element is the highest number that a majority has reached.
   std::ranges::sort(received, std::greater());
   const std::uint64_t acknowledged = received[received.size() / 2];
+
   while (!unacknowledged_.empty() && unacknowledged_.front().last_seq <= acknowledged) {
     rows_ -= unacknowledged_.front().rows;
     unacknowledged_.pop_front();
@@ -54,13 +62,17 @@ std::uint64_t SendWindow::update(Instant now) {
 
 void SendWindow::request_acks(std::uint64_t min_rows, bool is_blocked, Instant now,
                               RunOutbox& out) {
-  if (update(now) == 0) return;
+  const std::uint64_t unacknowledged_rows = update(now);
+  if (unacknowledged_rows == 0) return;
+
   const bool is_overdue = now - requested_at_ >= run_.timeouts().retry_interval();
   const bool is_due =
       is_blocked ? unrequested_rows_ > 0 || is_overdue : unrequested_rows_ >= min_rows;
   if (!is_due) return;
   unrequested_rows_ = 0;
   requested_at_ = now;
+
+  // Acks are cumulative, so one request for the latest delta covers the whole window.
   const std::uint64_t seq = unacknowledged_.back().last_seq;
   const Bytes request =
       encode(Ack{.run = run_.spec().id, .origin = origin_, .seq = seq, .is_request = true});

@@ -30,14 +30,13 @@ class SendWindow {
   void add_published(std::uint64_t rows);
   /// Removes the deltas that are now acknowledged. Returns the number of unacknowledged rows.
   std::uint64_t update(Instant now);
-  /// Adds requests to `out` that ask the witnesses (the few peers used for flow control) to
-  /// acknowledge the latest delta, if at least `min_rows` rows were published since the last
-  /// request. If `is_blocked` is true, the workers are waiting, so it ignores `min_rows` and also
-  /// repeats unanswered requests.
+  /// Adds requests to `out` that ask the witnesses to acknowledge the latest delta, if at least
+  /// `min_rows` rows were published since the last request. If `is_blocked` is true, the workers
+  /// are waiting, so it ignores `min_rows` and also repeats unanswered requests.
   void request_acks(std::uint64_t min_rows, bool is_blocked, Instant now, RunOutbox& out);
 
  private:
-  /// The deltas of one flush.
+  /// The deltas of one call to add_published().
   struct Batch {
     std::uint64_t last_seq = 0;
     std::uint64_t rows = 0;

@@ -10,6 +10,8 @@ namespace {
 
 /// The assumed speed of the workers until it has been measured.
 constexpr double kInitialRowsPerSecond = 1e6;
+/// The limit on a classifier's updates per round starts here, like an asynchronous send window.
+constexpr double kMinUpdatesPerRound = 2000;
 
 /// Rounds `quota` up in some rounds and down in others, so that the mean over the rounds is exact.
 double round_quota(double quota, std::uint64_t round) {
@@ -44,10 +46,18 @@ void SyncMode::step_rounds(Instant now, RunOutbox& out, const auto& step) {
 void SyncMode::start(const StateSnapshot& state, SnapshotSource source, Instant now,
                      RunOutbox& out) {
   on_members_changed(now);
-  if (source == SnapshotSource::kDonor) return on_snapshot_installed(state, now);
+  if (source == SnapshotSource::kDonor) {
+    on_snapshot_installed(state, now);
+    return;
+  }
+
+  // A member that creates or resumes a run begins as its coordinator.
   step_rounds(now, out, [&](RunOutbox& round_outbox) {
-    if (source == SnapshotSource::kNewRun) return rounds_.create_run(now, round_outbox);
-    rounds_.resume(*state.commit, now, round_outbox);
+    if (source == SnapshotSource::kNewRun) {
+      rounds_.create_run(now, round_outbox);
+    } else {
+      rounds_.resume(*state.commit, now, round_outbox);
+    }
   });
 }
 
@@ -83,57 +93,83 @@ bool SyncMode::has_handed_over() const {
 
 // ── The workers ──
 
-// Early rounds change the model a lot, so one round of all members adds at most half of the updates
-// so far. Late rounds add at most the rest of the run. If rounds do not wait for all members, the
-// contributions of late or crashed members may arrive after the others have finished the run.
-SyncMode::BatchLimit SyncMode::compute_batch_limit(Instant now) const {
+/// Returns the most rows that this member may train on in the next round, however fast it is.
+double SyncMode::max_batch_rows(Instant now) const {
   const std::size_t trainers = std::max<std::size_t>(1, feeder_.trainers(now).size());
   const auto nodes = static_cast<double>(trainers);
   const auto rows = static_cast<double>(run_.spec().constants.rows);
   const auto updates = static_cast<double>(run_.updates());
+
+  // Members do not see each other's work during a round, and early rounds change the model a lot.
+  // For stability, a round of all members has at most half an epoch, and at most a fraction of the
+  // updates so far.
   const double max_uncommitted = is_regression(run_.spec().settings.loss)
                                      ? max_regression_staleness(updates)
-                                     : std::max(2000.0, updates / 2);
+                                     : std::max(kMinUpdatesPerRound, updates / 2);
   const double stability_limit = std::min(rows / 2, max_uncommitted) / nodes;
-  const double left = std::ceil(std::max(0.0, run_.max_updates() - updates) / nodes);
-  double max_rows = std::min(std::max(1.0, std::floor(stability_limit)), left);
+
+  // The last round has only the updates that the run still needs.
+  const double share_of_rest = std::ceil(std::max(0.0, run_.max_updates() - updates) / nodes);
+  double max_rows = std::min(std::max(1.0, std::floor(stability_limit)), share_of_rest);
+
   const Interval& interval = run_.spec().settings.broadcast_interval;
   if (interval.in_updates) {
     max_rows = std::min(max_rows, static_cast<double>(interval.amount));
   } else if (trainers > 1) {
+    // Timed rounds go on without stragglers, whose work may arrive after the run's limit.
     max_rows = std::min(max_rows, feeder_.max_overshoot(trainers));
   }
+
+  // Shards divide the updates of the round in proportion to their sizes, instead of equally.
   if (const auto lead = feeder_.max_lead()) {
     const double quota = std::min(max_rows * nodes, *lead) * *feeder_.fixed_share();
     max_rows = round_quota(quota, rounds_.last_commit().round);
   }
-  if (interval.in_updates) return {static_cast<std::uint64_t>(max_rows), true};
+  return max_rows;
+}
+
+/// Returns the size of the next batch: max_batch_rows(), or fewer rows if the workers could not
+/// nearly train on that many before the round's deadline.
+SyncMode::BatchLimit SyncMode::compute_batch_limit(Instant now) const {
+  const double max_rows = max_batch_rows(now);
+  if (run_.spec().settings.broadcast_interval.in_updates) {
+    return {.rows = static_cast<std::uint64_t>(max_rows), .is_capped = true};
+  }
+
+  // Offer twice the expected rows and some spare rows, so that the workers do not run dry if they
+  // speed up. Untrained rows return to the next batch.
+  constexpr double kSpareRows = 256;
   const double seconds = std::chrono::duration<double>(rounds_.round_time()).count();
-  const double time_limit =
-      2 * (rows_per_second_ > 0 ? rows_per_second_ : kInitialRowsPerSecond) * seconds + 256;
-  return {static_cast<std::uint64_t>(std::min(max_rows, time_limit)), max_rows <= time_limit};
+  const double speed = rows_per_second_ > 0 ? rows_per_second_ : kInitialRowsPerSecond;
+  const double offered_rows = 2 * speed * seconds + kSpareRows;
+  return {.rows = static_cast<std::uint64_t>(std::min(max_rows, offered_rows)),
+          .is_capped = max_rows <= offered_rows};
 }
 
-// Further work on the same stale state would be added all at once when it is finally committed.
+/// Returns true if this member may train in the next round. Its last contribution must be committed
+/// first. Otherwise work on the same stale state would pile up, and be added all at once.
 bool SyncMode::can_start() const {
-  return rounds_.last_commit().has_started &&
-         rounds_.contributed_round() <= rounds_.last_commit().round && !has_uncommitted_work() &&
-         rounds_.is_member();
+  const RoundCommit& commit = rounds_.last_commit();
+  const bool is_committed = rounds_.contributed_round() <= commit.round && !has_uncommitted_work();
+  return commit.has_started && is_committed && rounds_.is_member();
 }
 
+/// Gives the workers their batch for the next round, unless training must wait.
 void SyncMode::start_round(RoundBarrier& barrier, Instant now) {
   if (feeder_.is_waiting_to_meet_members(now) || run_.find_wait_for_partitions()) return;
-  const std::uint64_t next = rounds_.last_commit().round + 1;
   if (static_cast<double>(run_.updates()) >= run_.max_updates()) return;  // A stop order follows.
+
+  // Size the batch, and shrink it to the rows that --rate allows.
   BatchLimit batch = compute_batch_limit(now);
   feeder_.refill_tokens(batch.rows, now);
   const double tokens = feeder_.tokens();
   if (static_cast<double>(batch.rows) > tokens) {
-    if (run_.is_reproducible()) return;  // wait, because the batch size must not depend on time
-    batch = {static_cast<std::uint64_t>(std::max(0.0, tokens)), false};
+    if (run_.is_reproducible()) return;  // Wait, because the batch size must not depend on time.
+    batch = {.rows = static_cast<std::uint64_t>(std::max(0.0, tokens)), .is_capped = false};
   }
+
   const std::vector<RowRange> rows = take_rows(batch.rows, now);
-  active_ = {.round = next,
+  active_ = {.round = rounds_.last_commit().round + 1,
              .is_capped = batch.is_capped,
              .started_at = now,
              .deadline = run_.is_reproducible() ? Instant::max() : now + rounds_.round_time()};
@@ -141,15 +177,20 @@ void SyncMode::start_round(RoundBarrier& barrier, Instant now) {
   barrier.open(rows);
 }
 
+/// Returns up to `max_rows` rows for a batch: first the rows that earlier rounds have left over,
+/// and then new blocks from the feeder.
 std::vector<RowRange> SyncMode::take_rows(std::uint64_t max_rows, Instant now) {
   assert(!has_uncommitted_work());
   if (!feeder_.is_trainer(now)) return {};
-  // A member that has woken may coordinate rounds of its own until it has the others' deltas.
-  if (rounds_.is_coordinator() && feeder_.must_catch_up((run_.peers().size() + 1) * max_rows)) {
-    return {};
-  }
+
+  // A member that wakes from a pause may coordinate rounds of its own before it has the others'
+  // deltas. If it is more than a round behind, it would repeat their rows, so it takes none.
+  const std::uint64_t updates_per_round = (run_.peers().size() + 1) * max_rows;
+  if (rounds_.is_coordinator() && feeder_.must_catch_up(updates_per_round)) return {};
+
   feeder_.update_partition(now);
   if (const auto later_epoch = feeder_.epoch_to_skip_to()) feeder_.skip_to(*later_epoch);
+
   std::vector<RowRange> rows;
   while (max_rows > 0) {
     if (requeued_.empty()) {
@@ -164,42 +205,58 @@ std::vector<RowRange> SyncMode::take_rows(std::uint64_t max_rows, Instant now) {
   return rows;
 }
 
-// Requeues the rows that the parked workers did not reach, and measures the workers' speed.
-void SyncMode::collect(RoundBarrier& barrier, Instant now) {
-  const std::vector<RowRange> left = barrier.untrained_rows();
-  requeued_.insert(requeued_.begin(), left.begin(), left.end());
-  std::uint64_t done = active_->rows;
-  for (const RowRange& range : left) {
+/// Requeues the rows that the parked workers did not reach, and measures the workers' speed.
+void SyncMode::collect_batch(RoundBarrier& barrier, Instant now) {
+  active_->is_collected = true;
+
+  const std::vector<RowRange> untrained = barrier.untrained_rows();
+  requeued_.insert(requeued_.begin(), untrained.begin(), untrained.end());
+  std::uint64_t trained_rows = active_->rows;
+  for (const RowRange& range : untrained) {
     feeder_.refund_tokens(range.count);
-    done -= range.count;
+    trained_rows -= range.count;
   }
-  if (const double seconds = seconds_between(active_->started_at, now); seconds > 0 && done > 0) {
-    const double speed = static_cast<double>(done) / seconds;
+
+  // The speed is an exponential moving average, which starts at the first measurement.
+  const double seconds = seconds_between(active_->started_at, now);
+  if (seconds > 0 && trained_rows > 0) {
+    const double speed = static_cast<double>(trained_rows) / seconds;
     rows_per_second_ = rows_per_second_ > 0 ? 0.7 * rows_per_second_ + 0.3 * speed : speed;
   }
 }
 
+// Takes the workers through the cycle of a round: train, contribute, await the commit, start again.
+// Returns the deadline of the active round, if that lies ahead.
 Instant SyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant now,
                         RunOutbox& out) {
   RoundBarrier& barrier = *workers.barrier;
-  const bool is_training = run_.lifecycle().state() == Lifecycle::State::kTraining;
+  const auto is_training = [this] {
+    return run_.lifecycle().state() == Lifecycle::State::kTraining;
+  };
+
   // A reproducible round is never cut short by a stop order, whose arrival depends on time.
-  const bool must_end = !is_training && !(run_.is_reproducible() && run_.stop_order());
-  const bool is_over = must_end || (active_ && now >= active_->deadline);
+  const bool must_complete_batch = run_.is_reproducible() && run_.stop_order();
+  const bool is_cut_short = !is_training() && !must_complete_batch;
+  const bool is_time_up = is_cut_short || (active_ && now >= active_->deadline);
+
   if (barrier.is_running()) {
-    if (is_over) barrier.close();
+    // 1. The workers train until their batch is done, or the time is up.
+    if (is_time_up) barrier.close();
   } else {
-    if (active_ && !std::exchange(active_->is_collected, true)) collect(barrier, now);
-    // A batch that has its maximum size need not wait for the round's deadline.
-    if (active_ && (is_over || active_->is_capped) && link.can_send()) {
-      contribute(workers.pending, active_->round, now, out);
+    // 2. Publish their work. A batch of the maximum size need not wait for the deadline.
+    if (active_) {
+      if (!active_->is_collected) collect_batch(barrier, now);
+      const bool is_due = is_time_up || active_->is_capped;
+      if (is_due && link.can_send()) contribute(workers.pending, active_->round, now, out);
     }
-    if (!active_ && run_.lifecycle().state() == Lifecycle::State::kTraining && can_start()) {
-      // The look-ahead changes only between rounds, so it is constant while the workers run.
+
+    // 3. Once that work is committed, start the next round from the new state.
+    if (!active_ && is_training() && can_start()) {
       feeder_.update_control(workers.control, /*latency_s=*/0, /*interval_s=*/0, now);
       start_round(barrier, now);
     }
   }
+
   return active_ && active_->deadline > now ? active_->deadline : Instant::max();
 }
 
@@ -207,13 +264,16 @@ void SyncMode::publish_rest(PendingDelta& pending, Instant now, RunOutbox& out) 
   contribute(pending, rounds_.last_commit().round + 1, now, out);
 }
 
-// If this member coordinates, the round's commit may follow at once.
+/// Broadcasts the workers' gradients as this member's contribution to `round`, and reports it. The
+/// local sums change only with the commit, which may follow at once if this member coordinates.
 void SyncMode::contribute(PendingDelta& pending, std::uint64_t round, Instant now, RunOutbox& out) {
   active_.reset();
+
   std::vector<CellDelta> entries;
   pending.take(entries);
   feeder_.measure_rate(pending, now);
   if (!entries.empty()) feeder_.publish(std::move(entries), requeued_.size(), out);
+
   step_rounds(now, out,
               [&](RunOutbox& round_outbox) { rounds_.on_contributed(round, now, round_outbox); });
 }
@@ -248,12 +308,19 @@ void SyncMode::on_members_changed(Instant now) {
   rounds_.set_live_members(std::move(live), now);
 }
 
+/// Passes the current state of the run and of this member to the rounds.
 void SyncMode::update_inputs(Instant now) {
   const auto initial_members = std::ranges::count_if(
       run_.spec().initial_members,
       [this](PeerId id) { return id == run_.local().id() || run_.peers().contains(id); });
+
   // Reproducible rounds also wait for a member that is still converting its rows.
   const bool is_trainer = run_.is_reproducible() ? run_.will_train() : run_.can_train();
+
+  // A takeover does not wait for silent members, even if SWIM has not declared them dead yet.
+  const CoordinatorRanking ranking =
+      run_.ranking(/*seen_since=*/now - run_.timeouts().coordinator_timeout());
+
   const Lifecycle& lifecycle = run_.lifecycle();
   rounds_.set_inputs(
       {.is_trainer = is_trainer && lifecycle.is_staying(),
@@ -262,8 +329,7 @@ void SyncMode::update_inputs(Instant now) {
        .is_final = is_at_reproducible_end(),
        .is_paused = run_.is_reproducible() && run_.is_evaluating(),
        .initial_members = std::max<std::size_t>(1, static_cast<std::size_t>(initial_members)),
-       .members_ahead = run_.ranking(/*seen_since=*/now - run_.timeouts().coordinator_timeout())
-                            .members_ahead()});
+       .members_ahead = ranking.members_ahead()});
 }
 
 void SyncMode::on_tick(Instant now, RunOutbox& out) {
@@ -272,27 +338,34 @@ void SyncMode::on_tick(Instant now, RunOutbox& out) {
   step_rounds(now, out, [&](RunOutbox& round_outbox) { rounds_.on_tick(now, round_outbox); });
 }
 
+/// Forwards the datagrams of one step of the rounds to `out`, and acts on the events of that step.
 void SyncMode::dispatch(RunOutbox& round_outbox, Instant now, RunOutbox& out) {
   std::ranges::move(round_outbox.datagrams, std::back_inserter(out.datagrams));
+
   for (const RunEvent& event : round_outbox.events) {
     if (std::holds_alternative<notice::RoundCommitted>(event)) {
       anti_entropy_.on_caught_up();
       on_round_committed(now, out);
       run_.check_overflow(now, out);
-      stop_rules_.on_tick(now, out);  // before the next round changes the state
+      stop_rules_.on_tick(now, out);  // Check this state, before the next round changes it.
       update_inputs(now);
     } else if (const auto* behind = std::get_if<notice::FellBehind>(&event)) {
       anti_entropy_.fall_back_to_snapshot(behind->source, now, out);
     } else {
+      // The coordinator has changed or is lost.
       run_.local().ticks().note_change();
       out.events.push_back(event);
     }
   }
+
   run_.local().ticks().wake_at(rounds_.next_deadline());
 }
 
+/// Updates the statistics of the rounds after a commit, and adds a RoundCommitted notice to `out`.
 void SyncMode::on_round_committed(Instant now, RunOutbox& out) {
   run_.local().ticks().wake_at(now);
+
+  // A member has contributed if its committed sequence number has grown since the last commit.
   RoundSummary summary{.round = rounds_.last_commit().round};
   auto previous_seqs = std::exchange(committed_seqs_, {});
   for (const RosterEntry& entry : rounds_.last_commit().roster) {
@@ -302,13 +375,19 @@ void SyncMode::on_round_committed(Instant now, RunOutbox& out) {
   }
   summary.updates = run_.updates() - std::min(run_.updates(), updates_);
   updates_ = run_.updates();
-  const Instant before = std::exchange(last_at_, now);
+
   // Skip the first commit that this member applies, because it also covers all earlier rounds.
-  if (summary.contributors == 0 || before == Instant{}) return;
-  summary.seconds = seconds_between(before, now);
+  const Instant previous_commit_at = std::exchange(last_at_, now);
+  if (summary.contributors == 0 || previous_commit_at == Instant{}) return;
+
+  summary.seconds = seconds_between(previous_commit_at, now);
   last_ = summary;
   out.events.push_back(notice::RoundCommitted{summary});
-  ++(summary.contributors < feeder_.trainers(now).size() ? partial_total_ : complete_total_);
+  if (summary.contributors < feeder_.trainers(now).size()) {
+    ++partial_total_;
+  } else {
+    ++complete_total_;
+  }
 }
 
 }  // namespace hogwild::sgd

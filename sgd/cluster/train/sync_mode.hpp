@@ -70,6 +70,7 @@ class SyncMode final : public TrainingMode {
     /// True if more time would not allow more rows, so the round may end early.
     bool is_capped = false;
   };
+
   /// Calls `step(RunOutbox&)` on the rounds, then handles the resulting events and forwards the
   /// datagrams to `out`. Does nothing once this member has confirmed the final state, or has left.
   void step_rounds(Instant now, RunOutbox& out, const auto& step);
@@ -79,10 +80,11 @@ class SyncMode final : public TrainingMode {
   [[nodiscard]] bool has_uncommitted_work() const;
   [[nodiscard]] std::vector<RowRange> take_rows(std::uint64_t max_rows, Instant now);
   void contribute(PendingDelta& pending, std::uint64_t round, Instant now, RunOutbox& out);
+  [[nodiscard]] double max_batch_rows(Instant now) const;
   [[nodiscard]] BatchLimit compute_batch_limit(Instant now) const;
   [[nodiscard]] bool can_start() const;
   void start_round(RoundBarrier& barrier, Instant now);
-  void collect(RoundBarrier& barrier, Instant now);
+  void collect_batch(RoundBarrier& barrier, Instant now);
   void update_inputs(Instant now);
   void dispatch(RunOutbox& round_outbox, Instant now, RunOutbox& out);
   void on_round_committed(Instant now, RunOutbox& out);
