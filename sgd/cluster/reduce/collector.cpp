@@ -9,42 +9,57 @@
 namespace hogwild::sgd {
 namespace {
 
+/// A member is a straggler if it takes this many times as long as usual. The factor exceeds 2,
+/// because the faster half of the members would need twice the time for the work of all.
+constexpr int kReduceStragglerFactor = 3;
+
 /// Checks the answers that reach the coordinator in one reduction.
 struct AnswerValidator {
   std::shared_ptr<const ReduceRequest> request;
   std::vector<Partition> partitions;
   std::map<std::uint32_t, int> overflows{};  ///< By partition, the answers that were not finite.
 
+  /// Returns true if `answer`, which covers `shares`, may be added to the total.
   bool operator()(const Subtree& shares, const ReduceAnswer& answer) {
     // The members of a larger subtree are asked again, until the sender of the overflow is known.
     if (!has_finite_sums(answer)) return shares.size() == 1 && confirm_overflow(shares.front());
     return request->kind != ReduceKind::kStatistics || is_summary_of(shares, answer);
   }
 
-  /// Counts an answer that is not finite, and returns true if the weights must be the cause. A line
-  /// search has to learn of that. The third answer comes from another reader, if there is one.
+  /// Counts an answer that is not finite. Returns true if it has recurred so often that the weights
+  /// must be the cause, and not a faulty member. A line search needs to learn of such an overflow.
   bool confirm_overflow(const Share& share) {
     const bool is_gradient = request->pass && request->pass->request.kind == PassKind::kGradient;
     const bool is_loss =
         request->kind == ReduceKind::kMetrics || request->kind == ReduceKind::kUpdateTest;
     if (!is_gradient && !is_loss) return false;
+
+    // After two failures, the partitions go to another reader, if there is one.
+    constexpr int kAttemptsToConfirm = 3;
     int attempts = 0;
     for (const std::uint32_t index : share.partitions.indices) {
-      attempts = std::max(attempts, ++overflows[index]);
+      ++overflows[index];
+      attempts = std::max(attempts, overflows[index]);
     }
-    return attempts >= 3;
+    return attempts >= kAttemptsToConfirm;
   }
 
   /// Returns true if the summaries in `answer` describe exactly the partitions of `shares`.
   [[nodiscard]] bool is_summary_of(const Subtree& shares, const ReduceAnswer& answer) const {
-    std::multiset<std::variant<ShardKey, std::uint32_t>> expected;
-    auto found = expected;
+    // A shard is identified by its key, and a segment by its index.
+    using PartitionIds = std::multiset<std::variant<ShardKey, std::uint32_t>>;
+    PartitionIds expected;
     for (const Share& share : shares) {
       for (const std::uint32_t index : share.partitions.indices) {
-        partitions[index].shard ? expected.emplace(*partitions[index].shard)
-                                : expected.emplace(index);
+        if (const auto& shard = partitions[index].shard) {
+          expected.emplace(*shard);
+        } else {
+          expected.emplace(index);
+        }
       }
     }
+
+    PartitionIds found;
     for (const auto& summary : answer.summaries) {
       if (summary->segments.empty()) found.emplace(ShardKey{summary->fingerprint, summary->rows()});
       for (const SegmentSummary& segment : summary->segments) found.emplace(segment.index);
@@ -55,6 +70,7 @@ struct AnswerValidator {
 
 }  // namespace
 
+/// The state of the reduction that is under way.
 struct ReduceCollector::Reduction {
   /// Tracks the progress of one member on its latest share.
   struct Activity {
@@ -63,7 +79,7 @@ struct ReduceCollector::Reduction {
   };
 
   TreeSum sum;
-  std::set<std::uint32_t> unassigned{};
+  std::set<std::uint32_t> unassigned{};  ///< The partitions that are in no branch and not summed.
   Instant next_assignment_at{};
   Instant assigned_at{};
   std::multiset<PeerId> asked{};  ///< The members of all branches that have not ended.
@@ -76,6 +92,7 @@ struct ReduceCollector::Reduction {
   std::map<PeerId, Instant> first_failure_at{};
   std::chrono::nanoseconds failing_time{};
 
+  /// Takes `shares` away from their members, so that their partitions are assigned again.
   void unassign(const Subtree& shares) {
     for (const auto& [member, partitions] : shares) {
       unassigned.insert(partitions.indices.begin(), partitions.indices.end());
@@ -110,13 +127,18 @@ std::optional<ReduceAnswer> ReduceCollector::on_tick(const std::vector<PeerId>& 
   assert(reduction_);
   owners_.set_readers(readers);
   TreeSum& sum = reduction_->sum;
+
+  // Find the members that are stuck or slow, and take their partitions back.
   for (const Branch& branch : sum.branches()) watch_progress(branch, now);
   const bool adapts_to_speed = format_.spec && !is_reproducible();
   if (adapts_to_speed) {
     relieve_slow_predecessors(readers);
     bypass_stragglers(now);
   }
-  review_branches(now);
+  review_trials(now);
+  withdraw_suspect_branches();
+
+  // Add the answers that have arrived, and return the total if it covers all partitions.
   for (const BranchResult& result : sum.on_tick(now, out)) on_branch_ended(result, now);
   if (sum.is_idle() && reduction_->unassigned.empty()) {
     PartialSum total = sum.take_total();
@@ -126,13 +148,16 @@ std::optional<ReduceAnswer> ReduceCollector::on_tick(const std::vector<PeerId>& 
     reduction_.reset();
     return std::move(total.sums);
   }
+
+  // Ask for the partitions that nobody is working on.
   assign_partitions(readers, now, out);
   for (const Branch& branch : sum.branches()) sum.send_task(branch, out);
   for (const auto& [member, trial] : trials_) sum.send_task(trial, out);
   return std::nullopt;
 }
 
-// The total of such a run must depend neither on the speed of the members, nor on which one leads.
+/// Returns true if totals must depend neither on the speed of the members, nor on which member
+/// leads.
 bool ReduceCollector::is_reproducible() const {
   return (format_.spec ? format_.spec->settings : local_.settings()).is_reproducible();
 }
@@ -145,11 +170,15 @@ bool ReduceCollector::lacks_reader() const {
 
 std::vector<PeerId> ReduceCollector::list_awaited_members() const {
   assert(reduction_);
+
+  // A member that has failed before counts while it is asked again, even if it shows no work.
   std::set<PeerId> members(reduction_->asked.begin(), reduction_->asked.end());
   std::erase_if(members, [this](PeerId id) { return !reduction_->first_failure_at.contains(id); });
   for (const Branch& branch : reduction_->sum.branches()) {
     if (!branch.is_answered()) members.merge(find_working_members(branch));
   }
+
+  // Unassigned partitions wait for their owners. The owner 0 stands for none.
   for (const std::uint32_t index : reduction_->unassigned) members.insert(owners_.owner(index));
   members.erase(0);
   return {members.begin(), members.end()};
@@ -168,70 +197,104 @@ std::chrono::nanoseconds ReduceCollector::failing_time() const {
 
 // ── Assigning partitions ──
 
+/// Gives the unassigned partitions to their owners, as far as these are idle, and starts the
+/// branches that ask for them.
 void ReduceCollector::assign_partitions(const std::vector<PeerId>& readers, Instant now,
                                         RunOutbox& out) {
   if (reduction_->unassigned.empty() || now < reduction_->next_assignment_at) return;
   reduction_->assigned_at = now;
-  if (reduction_->started_branches == 0) {
-    for (auto& [member, share] : owners_.find_lost_shares()) {
-      if (!trials_.contains(member)) {
-        trials_.emplace(member, start_branch({{member, std::move(share)}}, now, out));
-      }
-    }
-  }
+  if (reduction_->started_branches == 0) start_trials(now, out);
+
   TreeSum& sum = reduction_->sum;
-  std::set<PeerId> idle(readers.begin(), readers.end());  // A member has one share at a time.
-  for (const Branch& branch : sum.branches()) {
-    if (branch.is_answered()) continue;
-    for (const Share& share : branch.shares) idle.erase(share.member);
-  }
+  const std::set<PeerId> idle = find_idle_readers(readers);
   const bool is_reading = sum.request()->kind == ReduceKind::kReading;
+  std::vector<Share> shares = is_reading ? take_batches(idle, readers.size()) : take_shares(idle);
+
+  // Some members get a branch of their own. The others are divided into kTreeDegree subtrees.
   std::vector<Subtree> subtrees;
   std::vector<Share> relayed;
-  for (Share& share : is_reading ? take_batches(idle, readers.size()) : take_shares(idle)) {
+  for (Share& share : shares) {
     const PeerId id = share.member;
     trials_.erase(id);
     reduction_->asked.insert(id);
-    reduction_->activities[id] = {now};
-    // A doubtful member is a leaf below the coordinator, where it holds up no other member.
-    const bool is_doubtful = owners_.is_suspect(id) || unreached_.contains(id) ||
-                             reduction_->first_failure_at.contains(id);
-    const bool is_direct = id == local_.id() || is_doubtful || is_reading || is_reproducible();
-    (is_direct ? subtrees.emplace_back() : relayed).push_back(std::move(share));
+    reduction_->activities[id] = {.active_at = now};
+    if (is_reading || must_ask_directly(id)) {
+      subtrees.emplace_back().push_back(std::move(share));
+    } else {
+      relayed.push_back(std::move(share));
+    }
   }
   std::ranges::move(split_into_subtrees(relayed, kTreeDegree), std::back_inserter(subtrees));
+
   for (Subtree& subtree : subtrees) sum.add(start_branch(std::move(subtree), now, out));
   reduction_->started_branches += subtrees.size();
 }
 
-// Returns the shares in the order of their first partitions.
+/// Sends each suspect the share that it has lost, as a trial, unless it still works on a trial.
+void ReduceCollector::start_trials(Instant now, RunOutbox& out) {
+  for (auto& [member, share] : owners_.find_lost_shares()) {
+    if (trials_.contains(member)) continue;
+    trials_.emplace(member, start_branch({{member, std::move(share)}}, now, out));
+  }
+}
+
+/// Returns the `readers` that are in no unanswered branch. A member has one share at a time.
+std::set<PeerId> ReduceCollector::find_idle_readers(const std::vector<PeerId>& readers) const {
+  std::set<PeerId> idle(readers.begin(), readers.end());
+  for (const Branch& branch : reduction_->sum.branches()) {
+    if (branch.is_answered()) continue;
+    for (const Share& share : branch.shares) idle.erase(share.member);
+  }
+  return idle;
+}
+
+/// Returns true if `member` must be a leaf directly below the coordinator. A doubtful member holds
+/// up no other member there.
+bool ReduceCollector::must_ask_directly(PeerId member) const {
+  const bool is_doubtful = owners_.is_suspect(member) || unreached_.contains(member) ||
+                           reduction_->first_failure_at.contains(member);
+  return member == local_.id() || is_doubtful || is_reproducible();
+}
+
+/// Takes the unassigned partitions whose owners are `idle`, and groups them by owner. Returns these
+/// shares in the order of their first partitions.
 std::vector<Share> ReduceCollector::take_shares(const std::set<PeerId>& idle) {
   std::vector<Share> shares;
-  std::map<PeerId, std::size_t> positions;
-  std::erase_if(reduction_->unassigned, [&](std::uint32_t index) {
+  std::map<PeerId, std::size_t> positions;  // The index of each owner's entry in `shares`.
+  for (const std::uint32_t index : reduction_->unassigned) {
     const PeerId owner = owners_.owner(index);
-    if (!idle.contains(owner)) return false;
-    if (positions.try_emplace(owner, shares.size()).second) shares.push_back({owner, {}});
+    if (!idle.contains(owner)) continue;
+    if (!positions.contains(owner)) {
+      positions[owner] = shares.size();
+      shares.push_back({owner, {}});
+    }
     shares[positions[owner]].partitions.indices.push_back(index);
-    return true;
-  });
+  }
+
+  for (const Share& share : shares) {
+    for (const std::uint32_t index : share.partitions.indices) reduction_->unassigned.erase(index);
+  }
   return shares;
 }
 
-// A member reads its own segments first, and then those that others have not begun. The batches
-// shrink, so that all members end together. Source: guided self-scheduling (Polychronopoulos and
-// Kuck, 1987).
+/// Takes a batch of unassigned segments for each `idle` member to parse. The batches shrink with
+/// the remaining work, so that all `readers` end together.
+///
+/// Source: guided self-scheduling (Polychronopoulos and Kuck, 1987).
 std::vector<Share> ReduceCollector::take_batches(const std::set<PeerId>& idle,
                                                  std::size_t readers) {
   constexpr std::size_t kMaxSlowdown = 4;  // A member this slow still ends its batch in time.
   // Each batch costs the other members a round trip, so tiny ones would favour this member.
   constexpr std::size_t kMaxBatchesPerShare = 16;
+
   std::set<std::uint32_t>& unassigned = reduction_->unassigned;
   std::vector<Share> batches;
   for (const PeerId member : idle) {
     const std::size_t size =
         std::max({local_.data()->parallel_segments, unassigned.size() / (kMaxSlowdown * readers),
                   partitions().size() / (kMaxBatchesPerShare * readers)});
+
+    // A member reads its own segments first, and then segments that their owners have not begun.
     const auto is_own = [&](std::uint32_t index) { return owners_.owner(index) == member; };
     const bool takes_any = !owners_.is_suspect(member) && std::ranges::none_of(unassigned, is_own);
     PartitionSet batch;
@@ -239,22 +302,29 @@ std::vector<Share> ReduceCollector::take_batches(const std::set<PeerId>& idle,
       if (takes_any || is_own(index)) batch.indices.push_back(index);
       if (batch.indices.size() == size) break;
     }
+
     for (const std::uint32_t index : batch.indices) unassigned.erase(index);
     if (!batch.indices.empty()) batches.push_back({member, std::move(batch)});
   }
   return batches;
 }
 
+/// Starts the work on `shares`: by a request to their first member, or locally if that is this
+/// member.
 Branch ReduceCollector::start_branch(Subtree shares, Instant now, RunOutbox& out) {
   TreeSum& sum = reduction_->sum;
   if (shares.front().member != local_.id()) return sum.connect(std::move(shares), now, out);
+
   server_.drop(local_.id());
-  return {shares, now,
-          server_.start_computation(local_.id(), shares.front().partitions, sum.request())};
+  return {.shares = shares,
+          .started_at = now,
+          .own = server_.start_computation(local_.id(), shares.front().partitions, sum.request())};
 }
 
 // ── Watching the members ──
 
+/// Returns the members for which `branch` waits: the members whose heartbeats say that they are
+/// summing, or else its first member.
 std::set<PeerId> ReduceCollector::find_working_members(const Branch& branch) const {
   std::set<PeerId> members;
   for (const Share& share : branch.shares) {
@@ -264,44 +334,55 @@ std::set<PeerId> ReduceCollector::find_working_members(const Branch& branch) con
   return members.empty() ? std::set{branch.member()} : members;
 }
 
-// A member may compute for any time, as long as its heartbeats show progress.
+/// Makes a member of `branch` a suspect if it has shown no activity for kStallDelay. A member may
+/// compute for any time, as long as the progress counter in its heartbeats rises.
 void ReduceCollector::watch_progress(const Branch& branch, Instant now) {
   if (branch.is_answered() || branch.has_failed(local_.peers(), now)) return;
-  if (branch.is_computed() && branch.rpc_stream->has_room() &&
-      !reduction_->first_failure_at.contains(branch.member())) {
+
+  // An arriving answer restarts --join-timeout, unless its sender has already failed.
+  const bool is_arriving = branch.is_computed() && branch.rpc_stream->has_room();
+  if (is_arriving && !reduction_->first_failure_at.contains(branch.member())) {
     local_.waits().note_progress(now);
   }
+
   const std::set<PeerId> working = find_working_members(branch);
   for (const auto& [member, share] : branch.shares) {
     auto& [active_at, last_progress] = reduction_->activities.at(member);
     if (!working.contains(member)) {
-      active_at = now;
+      active_at = now;  // The member only waits for others.
       continue;
     }
     if (branch.rpc_stream) active_at = std::max(active_at, branch.rpc_stream->active_at());
+
     const std::uint64_t progress =
         branch.own ? local_.progress() : local_.peers().find(member)->heartbeat.progress;
-    if (std::exchange(last_progress, progress).value_or(progress) != progress) {
+    const bool has_progressed = last_progress && *last_progress != progress;
+    last_progress = progress;
+    if (has_progressed) {
       active_at = now;
-      owners_.set_suspect(member, false);
+      owners_.set_suspect(member, /*is_suspect=*/false);
     } else if (now - active_at > local_.timeouts().extended(kStallDelay)) {
-      owners_.set_suspect(member, true);
+      owners_.set_suspect(member, /*is_suspect=*/true);
     }
   }
 }
 
-// Source: the backup tasks of MapReduce (Dean and Ghemawat, 2004, section 3.6).
+/// Finds the members that take much longer than the faster half of the branches did, and lets
+/// others redo their work.
+///
+/// Source: the backup tasks of MapReduce (Dean and Ghemawat, 2004, section 3.6).
 void ReduceCollector::bypass_stragglers(Instant now) {
-  // Half of the members can do the work of all in twice the time.
-  constexpr int kMaxSlowdown = 3;
   std::vector<const Branch*> computing;
   for (const Branch& branch : reduction_->sum.branches()) {
     if (!branch.is_computed()) computing.push_back(&branch);
   }
+
+  // The usual time is known once half of the branches have been computed.
   if (computing.empty() || 2 * computing.size() > reduction_->started_branches) return;
   if (!reduction_->usual_time) reduction_->usual_time = now - computing.front()->started_at;
   const auto limit = std::max(local_.timeouts().extended(kMinReduceStragglerWait),
-                              kMaxSlowdown * *reduction_->usual_time);
+                              kReduceStragglerFactor * *reduction_->usual_time);
+
   std::set<PeerId> overdue;
   Instant asked_at{};
   for (const Branch* branch : computing) {
@@ -309,29 +390,46 @@ void ReduceCollector::bypass_stragglers(Instant now) {
     overdue.merge(find_working_members(*branch));
     asked_at = std::max(asked_at, branch->started_at);
   }
+
   if (overdue.empty() || now < reduction_->next_bypass_at) return;
   reduction_->next_bypass_at = now + kMinReduceStragglerWait;
+  bypass_if_worthwhile(overdue, asked_at, now);
+}
 
+/// Makes an `overdue` member a suspect, which moves its partitions to other readers, if
+///
+///   time waited ≥ kReduceStragglerFactor × (time to sum its rows + time to read them elsewhere).
+///
+/// The factor covers the reading too, because the member may be reading these rows itself.
+void ReduceCollector::bypass_if_worthwhile(const std::set<PeerId>& overdue, Instant asked_at,
+                                           Instant now) {
   const std::optional<double> move_s = owners_.estimate_move_s(overdue);
   if (!move_s) return;
+
   const PaceMonitor::Loads loads = owners_.compute_loads();
   const double usual_s = std::chrono::duration<double>(*reduction_->usual_time).count();
   const double waited_s = seconds_between(asked_at, now);
   for (const PeerId member : overdue) {
-    // The member may be reading these rows itself, so that time gets the same allowance.
-    if (waited_s < kMaxSlowdown * (usual_s * compute_overload(loads, member) + *move_s)) continue;
-    owners_.set_suspect(member, true);
+    const double summing_s = usual_s * compute_overload(loads, member);
+    if (waited_s < kReduceStragglerFactor * (summing_s + *move_s)) continue;
+
+    owners_.set_suspect(member, /*is_suspect=*/true);
     reduction_->bypassed.push_back({.member = member, .computing_s = static_cast<float>(waited_s)});
-    // If the rows are the cause, the next owner ends them.
+    // The rows themselves may be slow to sum, so allow their next owner more time.
     reduction_->usual_time = now - asked_at;
   }
 }
 
+/// Records the `times` of a finished pass. Takes the partitions of a slow member away for good,
+/// once it has cost more time than the others need to read them.
 void ReduceCollector::relieve_slow_members(std::vector<ShareTime> times, RunOutbox& out) {
   std::ranges::copy(reduction_->bypassed, std::back_inserter(times));
   for (const auto& [member, lost_s] : pace_.add(times, owners_.compute_loads())) {
     const std::optional<double> move_s = owners_.estimate_move_s({member});
-    if (!move_s || lost_s < *move_s || !owners_.try_relieve(member)) continue;
+    const bool is_worthwhile = move_s && lost_s >= *move_s;
+    if (!is_worthwhile) continue;
+    if (!owners_.try_relieve(member)) continue;
+
     trials_.erase(member);
     out.warn("slow_node",
              {{"node", member},
@@ -339,7 +437,8 @@ void ReduceCollector::relieve_slow_members(std::vector<ShareTime> times, RunOutb
   }
 }
 
-// An earlier coordinator that has found itself slow need not prove that again.
+/// Takes the partitions away from earlier coordinators that have stepped down as slow, without
+/// measuring them again.
 void ReduceCollector::relieve_slow_predecessors(const std::vector<PeerId>& readers) {
   for (const auto& [id, peer] : local_.peers()) {
     const auto& running = peer.heartbeat.running;
@@ -350,41 +449,56 @@ void ReduceCollector::relieve_slow_predecessors(const std::vector<PeerId>& reade
   }
 }
 
-void ReduceCollector::review_branches(Instant now) {
+/// Drops the trials that have ended. A member that has answered its trial is no longer a suspect.
+void ReduceCollector::review_trials(Instant now) {
   std::erase_if(trials_, [&](const auto& entry) {
     const auto& [member, trial] = entry;
-    if (trial.is_computed()) owners_.set_suspect(member, false);
+    if (trial.is_computed()) owners_.set_suspect(member, /*is_suspect=*/false);
     return trial.is_computed() || trial.has_failed(local_.peers(), now);
   });
+}
+
+/// Stops waiting for the branches that contain a suspect, so that their partitions are assigned
+/// again. The branch of a single suspect goes on as its trial.
+void ReduceCollector::withdraw_suspect_branches() {
   const auto is_suspect = [this](const Share& share) { return owners_.is_suspect(share.member); };
   const auto should_replace = [&](const Branch& branch) {
     if (branch.is_computed() || std::ranges::none_of(branch.shares, is_suspect)) return false;
+    if (branch.shares.size() > 1) return true;
+
+    // A single suspect keeps its share if only suspects could take it.
     const PeerId next_owner = owners_.owner(branch.shares.front().partitions.indices.front());
-    return branch.shares.size() > 1 || !owners_.is_suspect(next_owner);
+    return !owners_.is_suspect(next_owner);
   };
+
   for (Branch& branch : reduction_->sum.remove_if(should_replace)) {
     reduction_->unassign(branch.shares);
     if (branch.shares.size() == 1) trials_.insert_or_assign(branch.member(), std::move(branch));
   }
 }
 
+/// Credits the members whose shares a branch has added, and has its missing shares assigned again.
 void ReduceCollector::on_branch_ended(const BranchResult& result, Instant now) {
   for (const auto& [member, share] : result.added) {
     reduction_->asked.extract(member);
-    owners_.set_suspect(member, false);
+    owners_.set_suspect(member, /*is_suspect=*/false);
     owners_.note_loaded(member, share);
     local_.note_progress(now);
   }
   if (result.missing.empty()) return;
+
   reduction_->unassign(result.missing);
   reduction_->next_assignment_at = reduction_->assigned_at + kMinFetchInterval;
-  // The later members may be missing only because they are below the first.
+
+  // Blame only the first missing member, because the others may be below it in the tree. If the
+  // branch has delivered other shares, the link from its parent may be broken.
   const PeerId member = result.missing.front().member;
   if (!result.added.empty()) unreached_.insert(member);
+
   // One failure may be a lost connection, which is no reason to read the rows elsewhere.
-  const auto [first, is_first] = reduction_->first_failure_at.try_emplace(member, now);
-  if (!is_first) owners_.set_suspect(member, true);
-  reduction_->failing_time = std::max(reduction_->failing_time, now - first->second);
+  const auto [first_failure, is_first] = reduction_->first_failure_at.try_emplace(member, now);
+  if (!is_first) owners_.set_suspect(member, /*is_suspect=*/true);
+  reduction_->failing_time = std::max(reduction_->failing_time, now - first_failure->second);
 }
 
 }  // namespace hogwild::sgd

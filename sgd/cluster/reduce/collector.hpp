@@ -1,6 +1,12 @@
 #pragma once
 
-// The sum over all partitions (sgd/job/stages/reduction.hpp) on the network.
+// sgd/cluster/reduce/ computes a reduction (sgd/job/stages/reduction.hpp) over the network.
+//
+// * ReduceCollector (this file) runs a reduction on the coordinator.
+// * ReduceServer answers tasks on every member.
+// * TreeSum is one node of the tree, and adds up the answers of its children.
+// * ReduceOwners decides which member sums each partition.
+// * PaceMonitor finds the members that stay slow.
 //
 // The coordinator gives each partition to one of its readers, and arranges their *shares* in a
 // tree. The shares of a subtree and the request make up a *task*, which is one TCP request. Its
@@ -73,16 +79,20 @@ class ReduceCollector {
 
   [[nodiscard]] bool is_reproducible() const;
   void assign_partitions(const std::vector<PeerId>& readers, Instant now, RunOutbox& out);
+  void start_trials(Instant now, RunOutbox& out);
+  [[nodiscard]] std::set<PeerId> find_idle_readers(const std::vector<PeerId>& readers) const;
+  [[nodiscard]] bool must_ask_directly(PeerId member) const;
   [[nodiscard]] std::vector<Share> take_shares(const std::set<PeerId>& idle);
   [[nodiscard]] std::vector<Share> take_batches(const std::set<PeerId>& idle, std::size_t readers);
   [[nodiscard]] Branch start_branch(Subtree shares, Instant now, RunOutbox& out);
-  /// Returns the members for which `branch` waits.
   [[nodiscard]] std::set<PeerId> find_working_members(const Branch& branch) const;
   void watch_progress(const Branch& branch, Instant now);
   void bypass_stragglers(Instant now);
+  void bypass_if_worthwhile(const std::set<PeerId>& overdue, Instant asked_at, Instant now);
   void relieve_slow_predecessors(const std::vector<PeerId>& readers);
   void relieve_slow_members(std::vector<ShareTime> times, RunOutbox& out);
-  void review_branches(Instant now);
+  void review_trials(Instant now);
+  void withdraw_suspect_branches();
   void on_branch_ended(const BranchResult& result, Instant now);
 
   LocalMember& local_;

@@ -29,7 +29,7 @@ class ReduceOwners {
   /// Records that `member` has parsed `partitions`. Before a run, it thereby becomes their owner.
   void note_loaded(PeerId member, const PartitionSet& partitions);
   /// Moves the partitions of `member` to the others for good. Returns false instead if more than
-  /// half of the readers would then be idle, as after noise that has visited each in turn.
+  /// half of the readers would then be idle, which could happen if noise slows each in turn.
   [[nodiscard]] bool try_relieve(PeerId member);
 
   [[nodiscard]] const std::vector<Partition>& partitions() const { return partitions_; }
@@ -47,7 +47,6 @@ class ReduceOwners {
 
  private:
   [[nodiscard]] std::uint64_t find_name_key(PeerId member) const;
-  /// Returns the owner of each partition, which is none of `avoided` if possible.
   [[nodiscard]] std::vector<PeerId> divide(const std::set<PeerId>& avoided) const;
   [[nodiscard]] std::map<std::uint64_t, PeerId> choose_by_key(std::vector<PeerId> members) const;
 
@@ -62,8 +61,8 @@ class ReduceOwners {
   std::set<PeerId> suspects_;
   std::set<PeerId> relieved_;
   std::vector<PeerId> owners_ = std::vector<PeerId>(partitions_.size());  ///< divide(suspects_)
-  std::set<std::pair<PeerId, std::uint32_t>>
-      loaded_;  ///< Members, and partitions that they parsed.
+  /// Pairs of a member and a partition that it has parsed.
+  std::set<std::pair<PeerId, std::uint32_t>> loaded_;
 };
 
 }  // namespace hogwild::sgd

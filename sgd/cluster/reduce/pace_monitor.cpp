@@ -22,6 +22,7 @@ std::map<PeerId, float> find_usual_transfers_s(std::span<const ShareTime> times,
     if (time.member == root) continue;
     for (const PeerId end : {time.member, time.parent}) connections[end].push_back(time.transfer_s);
   }
+
   std::map<PeerId, float> medians;
   for (auto& [member, transfers] : connections) {
     std::ranges::sort(transfers);
@@ -38,23 +39,29 @@ double compute_overload(const PaceMonitor::Loads& loads, PeerId member) {
 
 std::map<PeerId, double> PaceMonitor::add(std::span<const ShareTime> times, const Loads& loads) {
   std::map<PeerId, float> usual_s = find_usual_transfers_s(times, root_);
+  const float root_transfer_s = usual_s[0];
+
   bool is_full = false;
   for (const ShareTime& time : times) {
-    // A delay that most connections of the parent have is not the member's fault. That of the root
-    // counts for all members, because a reduction takes that long with or without any of them.
+    // A member is charged only for the part of its transfer that exceeds the usual transfer of its
+    // parent. The root's usual transfer is added for all members, because a reduction takes that
+    // long with or without any of them.
     const float excess_s = std::max(0.0F, time.transfer_s - usual_s[time.parent]);
-    const double total_s = window_s_[time.member] += time.computing_s + excess_s + usual_s[0];
-    is_full |= std::chrono::duration<double>(total_s) >= kMinPaceWindow;
+    double& total_s = window_s_[time.member];
+    total_s += time.computing_s + excess_s + root_transfer_s;
+    if (std::chrono::duration<double>(total_s) >= kMinPaceWindow) is_full = true;
   }
   return is_full ? close_window(loads) : std::map<PeerId, double>();
 }
 
-// Without the k slowest members, the next slowest sets the pace, and its rows grow by the factor
-// 1/(1 − their load). At most half of the members can be the exception.
+/// Returns the shortest time that the window would have taken without its k slowest members, for k
+/// up to half of the members. The next slowest member then sets the pace, and its rows grow by the
+/// factor 1 / (1 − load of the k members).
 double PaceMonitor::estimate_time_without_slowest_s(const Loads& loads) const {
   std::vector<std::pair<double, PeerId>> slowest_first;
   for (const auto& [member, time_s] : window_s_) slowest_first.emplace_back(time_s, member);
   std::ranges::sort(slowest_first, std::greater{});
+
   double shortest_s = std::numeric_limits<double>::infinity();
   double kept_load = 1;
   for (std::size_t k = 1; 2 * k <= slowest_first.size(); ++k) {
@@ -64,21 +71,28 @@ double PaceMonitor::estimate_time_without_slowest_s(const Loads& loads) const {
   return shortest_s;
 }
 
+/// Judges each member's time in the window, and starts a new window. Returns the slow members, each
+/// with the seconds that it has cost.
 std::map<PeerId, double> PaceMonitor::close_window(const Loads& loads) {
   constexpr double kMargin = 1.25;  // Partitions cannot be divided evenly.
   constexpr int kMinLateWindows = 3;
+
   const double possible_s = estimate_time_without_slowest_s(loads);
   std::map<PeerId, double> slow;
-  for (const auto& [member, time_s] : std::exchange(window_s_, {})) {
+  for (const auto& [member, time_s] : window_s_) {
     const double fair_s = possible_s * compute_overload(loads, member);
     if (time_s <= kMargin * fair_s) {
       late_.erase(member);
       continue;
     }
+
     Lateness& lateness = late_[member];
     lateness.lost_s += time_s - fair_s;
-    if (++lateness.windows >= kMinLateWindows) slow[member] = lateness.lost_s;
+    ++lateness.windows;
+    if (lateness.windows >= kMinLateWindows) slow[member] = lateness.lost_s;
   }
+
+  window_s_.clear();
   return slow;
 }
 

@@ -29,21 +29,20 @@ class PaceMonitor {
 
  private:
   struct Lateness {
-    int windows = 0;
-    double lost_s = 0;
+    int windows = 0;    ///< The number of consecutive windows in which the member was late.
+    double lost_s = 0;  ///< The time that it has cost in these windows.
   };
 
-  /// Returns the shortest time that the window would have taken without its slowest members.
   [[nodiscard]] double estimate_time_without_slowest_s(const Loads& loads) const;
   [[nodiscard]] std::map<PeerId, double> close_window(const Loads& loads);
 
   PeerId root_;
-  std::map<PeerId, double> window_s_;
+  std::map<PeerId, double> window_s_;  ///< Each member's total time in the current window.
   std::map<PeerId, Lateness> late_;
 };
 
-/// Returns the load of `member` over the mean load, or 1 if that is more. A member that needs this
-/// much longer than the others is not slow, and its rows would take as long elsewhere.
+/// Returns max(1, load of `member` / mean load). A member that takes this many times as long as the
+/// others is not slow, because its rows would take as long elsewhere.
 [[nodiscard]] double compute_overload(const PaceMonitor::Loads& loads, PeerId member);
 
 }  // namespace hogwild::sgd

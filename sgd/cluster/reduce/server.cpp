@@ -25,9 +25,11 @@ std::uint64_t find_max_task_bytes(const ReduceFormat& format) {
 /// because the creator of the run checks them against each other.
 void merge_statistics(std::vector<std::shared_ptr<const DataSummary>>& summaries) {
   if (summaries.size() < 2 || summaries.front()->segments.empty()) return;
+
   const auto inputs = std::exchange(summaries, {});
   std::map<std::uint64_t, std::vector<const DataSummary*>> groups;
   for (const auto& input : inputs) groups[input->test_fingerprint].push_back(input.get());
+
   for (const auto& [test_fingerprint, parts] : groups) {
     DataSummary merged = combine_summaries(parts);
     merged.fingerprint = parts.front()->fingerprint;
@@ -36,8 +38,18 @@ void merge_statistics(std::vector<std::shared_ptr<const DataSummary>>& summaries
   }
 }
 
+/// Returns true if all `partitions` are segments of the local input, and `request` assumes the
+/// right number of segments.
+bool has_requested_segments(const LocalData& data, const PartitionSet& partitions,
+                            const ReduceRequest& request) {
+  const std::size_t count = data.segment_bytes.size();
+  return partitions.indices.back() < count &&
+         (request.segment_starts.empty() || request.segment_starts.size() == count);
+}
+
 }  // namespace
 
+/// The request of one parent, from its first byte until the response has been sent.
 struct ReduceServer::Task {
   std::shared_ptr<RpcStream> rpc_stream;
   bool has_started = false;
@@ -45,6 +57,7 @@ struct ReduceServer::Task {
   Instant decoded_at{};
 };
 
+/// The sum over this member's own share of one task.
 struct ReduceServer::Computation : OwnAnswer {
   PeerId parent = 0;
   PartitionSet partitions;
@@ -63,8 +76,10 @@ void ReduceServer::enter_run(RunContext& run) {
 void ReduceServer::accept(PeerId parent, std::shared_ptr<RpcStream> rpc_stream, Instant now) {
   const bool has_rows = run_ != nullptr ? run_->can_train() : local_.will_train();
   if (!has_rows || !local_.peers().contains(parent)) return;
+
   drop(parent);
   if (tasks_.size() >= kMaxServedParents) return;
+
   rpc_stream->set_capacity(find_max_task_bytes(format_), now);
   tasks_[parent] = std::make_shared<Task>();
   tasks_[parent]->rpc_stream = std::move(rpc_stream);
@@ -82,23 +97,29 @@ void ReduceServer::drop_all() {
 
 void ReduceServer::on_tick(Instant now, RunOutbox& out) {
   for (auto next = tasks_.begin(); next != tasks_.end();) {
-    const auto& [parent, task] = *next++;
+    const auto& [parent, task] = *next;
+    ++next;  // drop() erases the current entry.
+
     const RpcStream& rpc_stream = *task->rpc_stream;
     // Only the request can stall, because a parent may leave a large answer unread for long.
     const bool is_over =
         rpc_stream.has_arrived() ? rpc_stream.is_closed() : has_ended(rpc_stream, now);
     if (is_over || !local_.peers().contains(parent)) {
       drop(parent);
-    } else if (rpc_stream.has_arrived() && !std::exchange(task->has_started, true)) {
+    } else if (rpc_stream.has_arrived() && !task->has_started) {
+      task->has_started = true;
       decode_task(parent, out);
     } else if (task->sum) {
       task->sum->on_tick(now, out);
       if (task->sum->is_idle()) respond(parent, now, out);
     }
   }
+
   compute_next(now, out);
 }
 
+/// Decodes the task of `parent` on another thread, and then starts it, or drops it if it is
+/// invalid.
 void ReduceServer::decode_task(PeerId parent, RunOutbox& out) {
   const std::shared_ptr<Task>& task = tasks_.at(parent);
   auto read = [chunks = task->rpc_stream->take_chunks(), format = format_]() mutable {
@@ -107,21 +128,33 @@ void ReduceServer::decode_task(PeerId parent, RunOutbox& out) {
     if (!decoded || decoded->request.kind != ReduceKind::kPass) format.pool.release();
     return decoded;
   };
+
   const auto start = [this, parent, weak = std::weak_ptr(task)](std::optional<ReduceTask> decoded,
                                                                 Instant now, RunOutbox& later) {
-    if (weak.expired()) return;
-    decoded ? start_task(parent, std::move(*decoded), now, later) : drop(parent);
+    if (weak.expired()) return;  // The task has been dropped in the meantime.
+    if (decoded) {
+      start_task(parent, std::move(*decoded), now, later);
+    } else {
+      drop(parent);
+    }
   };
   local_.start_job(make_job(std::move(read), start), out);
 }
 
+/// Starts the sum over the subtree of the `decoded` task of `parent`.
 void ReduceServer::start_task(PeerId parent, ReduceTask decoded, Instant now, RunOutbox& out) {
   const auto request = std::make_shared<const ReduceRequest>(std::move(decoded.request));
   tasks_.at(parent)->decoded_at = now;
   TreeSum& sum = tasks_.at(parent)->sum.emplace(local_, format_, request);
+
+  // The first share is this member's own.
   Subtree& shares = decoded.shares;
-  sum.add({{shares.front()}, now, start_computation(parent, shares.front().partitions, request)});
+  sum.add({.shares = {shares.front()},
+           .started_at = now,
+           .own = start_computation(parent, shares.front().partitions, request)});
   shares.erase(shares.begin());
+
+  // Pass the shares of the other live members on to this member's children.
   std::erase_if(shares,
                 [this](const Share& each) { return !local_.peers().contains(each.member); });
   for (Subtree& subtree : split_into_subtrees(shares, kTreeDegree - 1)) {
@@ -129,19 +162,26 @@ void ReduceServer::start_task(PeerId parent, ReduceTask decoded, Instant now, Ru
   }
 }
 
+/// Encodes the total of the task of `parent` on another thread, and then sends it as the response.
 void ReduceServer::respond(PeerId parent, Instant now, RunOutbox& out) {
   const std::shared_ptr<Task>& task = tasks_.at(parent);
   PartialSum sum = task->sum->take_total();
   sum.elapsed_s = static_cast<float>(seconds_between(task->decoded_at, now));
+
   auto write = [total = std::move(sum), request = task->sum->request(),
                 format = format_]() mutable {
     merge_statistics(total.sums.summaries);
     return encode(total, *request, format);
   };
   task->sum.reset();
+
   const auto send = [this, parent, weak = std::weak_ptr(task)](Bytes bytes, Instant, RunOutbox&) {
-    if (weak.expired()) return;
-    bytes.empty() ? drop(parent) : weak.lock()->rpc_stream->send(make_body(std::move(bytes)));
+    if (weak.expired()) return;  // The task has been dropped in the meantime.
+    if (bytes.empty()) {
+      drop(parent);  // The total is invalid, and does not encode.
+    } else {
+      weak.lock()->rpc_stream->send(make_body(std::move(bytes)));
+    }
   };
   local_.start_job(make_job(std::move(write), send), out);
 }
@@ -157,6 +197,8 @@ std::shared_ptr<OwnAnswer> ReduceServer::start_computation(
   return work;
 }
 
+/// Runs the queued computations one at a time: retires the current computation if it is done, and
+/// starts or continues the next.
 void ReduceServer::compute_next(Instant now, RunOutbox& out) {
   const bool was_computing = is_computing();
   if (computing_ && computing_->is_done) {
@@ -165,15 +207,27 @@ void ReduceServer::compute_next(Instant now, RunOutbox& out) {
     if (run_ != nullptr && done->parent != local_.id()) run_->finish().note_request(done->request);
   }
   if (!computing_ && !computations_.empty()) computing_ = computations_.begin()->second;
-  // Heartbeats are rare before a run.
+
+  // Heartbeats tell whether this member is summing. They are rare before a run, so send one early.
   if (run_ == nullptr && is_computing() != was_computing) local_.ticks().note_change();
   if (!computing_) return;
-  run_ != nullptr ? compute_reduction(computing_, out) : compute_statistics(*computing_, out);
+
+  if (run_ != nullptr) {
+    compute_reduction(computing_, out);
+  } else if (computing_->request->kind == ReduceKind::kReading) {
+    read_segments(*computing_, out);
+  } else {
+    compute_statistics(*computing_, out);
+  }
   if (computing_->is_done) local_.ticks().wake_at(now);
 }
 
+/// Asks the caller of Run, once, to compute `work` on another thread. The work ends without an
+/// answer if it names a partition that this member cannot read.
 void ReduceServer::compute_reduction(const std::shared_ptr<Computation>& work, RunOutbox& out) {
-  if (std::exchange(work->has_started, true)) return;
+  if (work->has_started) return;
+  work->has_started = true;
+
   const auto compute = [work, format = format_, shard = local_.data()->shard](
                            const JobRows& rows, const PassResources& resources) {
     const std::vector<Partition> all = format.spec->partitions();
@@ -185,6 +239,7 @@ void ReduceServer::compute_reduction(const std::shared_ptr<Computation>& work, R
     work->answer = answer_reduction(*work->request, *format.spec, *format.rule, rows, partitions,
                                     resources, [&] { return work->is_dropped.load(); });
   };
+
   const auto on_done = [work, &ticks = local_.ticks()](Instant now) {
     work->is_done = true;
     ticks.wake_at(now);
@@ -192,32 +247,57 @@ void ReduceServer::compute_reduction(const std::shared_ptr<Computation>& work, R
   out.events.push_back(command::ComputeReduction{compute, on_done});
 }
 
-// Runs on each tick, until the loader has done all that the request needs.
+/// Answers a kReading request. The first call asks the loader to parse the segments, and the first
+/// call after the loader has finished completes `work`.
+void ReduceServer::read_segments(Computation& work, RunOutbox& out) {
+  if (local_.awaits_data()) return;
+
+  if (!has_requested_segments(*local_.data(), work.partitions, *work.request)) {
+    work.is_done = true;  // Without an answer, the work has failed.
+  } else if (!work.has_started) {
+    work.has_started = true;
+    local_.request_data(command::ReadSegments{work.partitions.indices}, out);
+  } else {
+    work.answer = ReduceAnswer();
+    work.is_done = true;
+  }
+}
+
+/// Answers a kStatistics request with the summary of the local data. If that summary does not match
+/// the request yet, asks the loader for a new summary, and checks again on a later tick.
 void ReduceServer::compute_statistics(Computation& work, RunOutbox& out) {
   if (local_.awaits_data()) return;
+
   const LocalData& data = *local_.data();
-  const std::vector<std::uint32_t>& indices = work.partitions.indices;
-  const std::vector<std::uint64_t>& starts = work.request->segment_starts;
-  const bool has_segments = indices.back() < data.segment_bytes.size() &&
-                            (starts.empty() || starts.size() == data.segment_bytes.size());
-  if (work.request->kind == ReduceKind::kReading) {
-    if (has_segments && !std::exchange(work.has_started, true)) {
-      return local_.request_data(command::ReadSegments{indices}, out);
-    }
-    if (has_segments) work.answer = ReduceAnswer();
-  } else if (has_segments || data.shard) {
-    if (has_segments &&
-        !(data.summary && data.segment_starts == starts &&
-          std::ranges::equal(data.summary->segments, indices, {}, &SegmentSummary::index))) {
-      return local_.request_data(command::ComputeStatistics{indices, nullptr, starts}, out);
-    }
-    const SharedShardStatistics& request = work.request->shard_statistics;
-    if (request && data.shares_shard_statistics() &&
-        request->id != data.summary->shard_statistics->id) {
-      return local_.request_data(command::ComputeStatistics{{}, request}, out);
-    }
-    work.answer = ReduceAnswer{.summaries = {data.summary}};
+  const bool has_segments = has_requested_segments(data, work.partitions, *work.request);
+  if (!has_segments && !data.shard) {
+    work.is_done = true;  // Without an answer, the work has failed.
+    return;
   }
+
+  // With --split, the summary must cover exactly the requested segments.
+  if (has_segments) {
+    const std::vector<std::uint32_t>& indices = work.partitions.indices;
+    const std::vector<std::uint64_t>& starts = work.request->segment_starts;
+    const bool is_current =
+        data.summary && data.segment_starts == starts &&
+        std::ranges::equal(data.summary->segments, indices, {}, &SegmentSummary::index);
+    if (!is_current) {
+      local_.request_data(command::ComputeStatistics{.segments = indices, .segment_starts = starts},
+                          out);
+      return;
+    }
+  }
+
+  // The shard of a table must answer the current round of the agreement on a recipe.
+  const SharedShardStatistics& request = work.request->shard_statistics;
+  if (request && data.shares_shard_statistics() &&
+      request->id != data.summary->shard_statistics->id) {
+    local_.request_data(command::ComputeStatistics{.segments = {}, .request = request}, out);
+    return;
+  }
+
+  work.answer = ReduceAnswer{.summaries = {data.summary}};
   work.is_done = true;
 }
 

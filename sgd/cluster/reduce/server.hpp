@@ -46,13 +46,15 @@ class ReduceServer {
   void compute_next(Instant now, RunOutbox& out);
   void compute_reduction(const std::shared_ptr<Computation>& work, RunOutbox& out);
   void compute_statistics(Computation& work, RunOutbox& out);
+  void read_segments(Computation& work, RunOutbox& out);
 
   LocalMember& local_;
   RunContext* run_ = nullptr;
   ReduceFormat format_;
   std::map<PeerId, std::shared_ptr<Task>> tasks_;                ///< By parent.
   std::map<PeerId, std::shared_ptr<Computation>> computations_;  ///< By parent; not yet done.
-  std::shared_ptr<Computation> computing_;  ///< It may have been dropped since.
+  /// The computation that is running, which may have been dropped since it began.
+  std::shared_ptr<Computation> computing_;
 };
 
 }  // namespace hogwild::sgd

@@ -20,15 +20,21 @@ struct BranchAnswer {
 void append_times(const BranchAnswer& answer, const PartialSum& sum, const Subtree& added,
                   std::vector<ShareTime>& times) {
   const PeerId child = answer.shares.front().member;
-  if (answer.own) return times.push_back({.member = child, .computing_s = answer.elapsed_s});
+  if (answer.own) {
+    times.push_back({.member = child, .computing_s = answer.elapsed_s});
+    return;
+  }
+
   for (const Share& share : added) {
     const auto reported = std::ranges::find(sum.times, share.member, &ShareTime::member);
     if (reported == sum.times.end()) continue;
+
     ShareTime& time = times.emplace_back(*reported);
     if (time.member == child) {
+      // The transfer took as long as this member has waited, less the time that the child needed.
       time.transfer_s = std::max(0.0F, answer.elapsed_s - sum.elapsed_s);
     } else if (time.parent == 0) {
-      time.parent = child;
+      time.parent = child;  // In the child's answer, the parent 0 stands for the child itself.
     }
   }
 }
@@ -50,8 +56,10 @@ void Branch::update_wait(Instant now) {
 
 std::vector<Subtree> split_into_subtrees(std::span<const Share> shares, std::size_t count) {
   std::vector<Subtree> subtrees;
-  for (; !shares.empty(); --count) {
-    const std::span first = shares.first((shares.size() + count - 1) / count);
+  while (!shares.empty()) {
+    // size = ⌈remaining shares / remaining subtrees⌉
+    const std::size_t remaining = count - subtrees.size();
+    const std::span first = shares.first((shares.size() + remaining - 1) / remaining);
     subtrees.emplace_back(first.begin(), first.end());
     shares = shares.subspan(first.size());
   }
@@ -72,22 +80,31 @@ struct TreeSum::State {
                           : decode<PartialSum>(std::exchange(answer.chunks, {}), *request, format);
     if (!sum) {
       format.pool.release();  // The pool would keep vectors of a wrong size for good.
-      return {{}, answer.shares};
+      return {.added = {}, .missing = answer.shares};
     }
 
+    // A child leaves out the shares of failed members. Find the shares that the answer includes.
     BranchResult result;
     std::vector<std::uint32_t> covered;
     for (const Share& share : answer.shares) {
       const std::vector<std::uint32_t>& indices = share.partitions.indices;
       const bool is_covered = std::ranges::binary_search(sum->covered.indices, indices.front());
-      (is_covered ? result.added : result.missing).push_back(share);
-      if (is_covered) std::ranges::copy(indices, std::back_inserter(covered));
+      if (is_covered) {
+        result.added.push_back(share);
+        std::ranges::copy(indices, std::back_inserter(covered));
+      } else {
+        result.missing.push_back(share);
+      }
     }
+
+    // The answer must cover exactly the partitions of these shares.
     std::ranges::sort(covered);
+    const bool needs_validation = !answer.own && is_valid;
     if (covered != sum->covered.indices ||
-        (!answer.own && is_valid && !is_valid(result.added, sum->sums))) {
-      return {{}, answer.shares};
+        (needs_validation && !is_valid(result.added, sum->sums))) {
+      return {.added = {}, .missing = answer.shares};
     }
+
     total.sums.add(std::move(sum->sums));
     append_times(answer, *sum, result.added, total.times);
     std::ranges::copy(covered, std::back_inserter(total.covered.indices));
@@ -111,13 +128,16 @@ Branch TreeSum::connect(Subtree shares, Instant now, RunOutbox& out) {
   return branch;
 }
 
-// The first child starts the job that encodes the request for all of them.
 void TreeSum::send_task(const Branch& branch, RunOutbox& out) {
   if (branch.own || branch.rpc_stream->has_body()) return;
   if (state_->encoded_request) {
-    return branch.rpc_stream->send(make_body(encode(branch.shares), state_->encoded_request));
+    branch.rpc_stream->send(make_body(encode(branch.shares), state_->encoded_request));
+    return;
   }
-  if (std::exchange(is_encoding_started_, true)) return;
+
+  // The first child starts the job that encodes the request for all children.
+  if (is_encoding_started_) return;
+  is_encoding_started_ = true;
   const auto write = [state = state_] { return encode(*state->request, state->format); };
   const auto keep = [state = state_](Bytes bytes, Instant, RunOutbox&) {
     state->encoded_request = std::make_shared<const Bytes>(std::move(bytes));
@@ -127,50 +147,77 @@ void TreeSum::send_task(const Branch& branch, RunOutbox& out) {
 
 std::vector<Branch> TreeSum::remove_if(const std::function<bool(const Branch&)>& predicate) {
   std::vector<Branch> removed;
-  for (Branch& branch : std::exchange(branches_, {})) {
-    (predicate(branch) ? removed : branches_).push_back(std::move(branch));
+  std::vector<Branch> kept;
+  for (Branch& branch : branches_) {
+    if (predicate(branch)) {
+      removed.push_back(std::move(branch));
+    } else {
+      kept.push_back(std::move(branch));
+    }
   }
+  branches_ = std::move(kept);
   return removed;
 }
 
 std::vector<BranchResult> TreeSum::on_tick(Instant now, RunOutbox& out) {
+  // Take the results of the job that has added answers. An answer that added nothing was invalid.
   std::vector<BranchResult> results = std::exchange(state_->results, {});
   adding_ -= results.size();
   for (const auto& [added, missing] : results) {
     if (added.empty()) out.events.push_back(notice::InvalidObject{missing.front().member, "sum"});
   }
+
+  // All shares of a failed branch are missing.
   Peers& peers = local_.peers();
-  for (Branch& failed :
-       remove_if([&](const Branch& each) { return each.has_failed(peers, now); })) {
-    peers.record_response(failed.member(), false, now);
-    results.push_back({{}, std::move(failed.shares)});
+  std::vector<Branch> failed =
+      remove_if([&](const Branch& branch) { return branch.has_failed(peers, now); });
+  for (Branch& branch : failed) {
+    peers.record_response(branch.member(), /*is_success=*/false, now);
+    results.push_back({.added = {}, .missing = std::move(branch.shares)});
   }
-  // Only the answers that are next to be added are read in full, which limits the memory. The
-  // statistics are all kept anyway.
-  for (std::size_t position = adding_; const Branch& branch : branches_) {
-    if (branch.own) continue;
-    send_task(branch, out);
-    const bool is_next = position++ < kMaxHeldAnswers || !state_->format.spec;
-    branch.rpc_stream->set_capacity(is_next ? RpcStream::kMaxCapacity : kMaxChunkBytes, now);
-    if (branch.is_answered()) peers.record_response(branch.member(), true, now);
-  }
+
+  advance_children(now, out);
   for (Branch& branch : branches_) branch.update_wait(now);
   add_answers(out);
   return results;
 }
 
+/// Sends the children their tasks, and lets their answers in. To limit the memory, only the answers
+/// that are next to be added are read in full. Statistics are exempt, because they are all kept
+/// anyway.
+void TreeSum::advance_children(Instant now, RunOutbox& out) {
+  const bool is_statistics = !state_->format.spec;
+  std::size_t answers_ahead = adding_;
+  for (const Branch& branch : branches_) {
+    if (branch.own) continue;
+    send_task(branch, out);
+
+    const bool may_read_all = answers_ahead < kMaxHeldAnswers || is_statistics;
+    branch.rpc_stream->set_capacity(may_read_all ? RpcStream::kMaxCapacity : kMaxChunkBytes, now);
+    if (branch.is_answered()) {
+      local_.peers().record_response(branch.member(), /*is_success=*/true, now);
+    }
+    ++answers_ahead;
+  }
+}
+
+/// Starts a job that adds answers to the total, unless such a job is running. It takes only the
+/// branches before the first unanswered branch, so that the order of additions is fixed.
 void TreeSum::add_answers(RunOutbox& out) {
   const auto end = std::ranges::find_if_not(branches_, &Branch::is_answered);
   if (end == branches_.begin() || adding_ > 0) return;
+
   std::vector<BranchAnswer> answers;
   for (Branch& branch : std::span(branches_.begin(), end)) {
-    answers.push_back({std::move(branch.shares),
-                       branch.own ? std::vector<Bytes>() : branch.rpc_stream->take_chunks(),
-                       branch.own ? std::move(branch.own->answer) : std::nullopt,
-                       static_cast<float>(branch.waited_s)});
+    answers.push_back(
+        {.shares = std::move(branch.shares),
+         .chunks = branch.own ? std::vector<Bytes>() : branch.rpc_stream->take_chunks(),
+         .own = branch.own ? std::move(branch.own->answer) : std::nullopt,
+         .elapsed_s = static_cast<float>(branch.waited_s)});
   }
   branches_.erase(branches_.begin(), end);
   adding_ = answers.size();
+
   auto work = [answers = std::move(answers), state = state_]() mutable {
     std::vector<BranchResult> results;
     for (BranchAnswer& answer : answers) results.push_back(state->add(std::move(answer)));

@@ -26,7 +26,9 @@ struct Branch {
   double waited_s = 0;
   std::optional<Instant> waits_since = started_at;  ///< The end of `waited_s`, while it grows.
 
+  /// Returns the member at the top of this branch.
   [[nodiscard]] PeerId member() const { return shares.front().member; }
+  /// Returns true if the whole answer is here.
   [[nodiscard]] bool is_answered() const {
     return own ? own->is_done && own->answer : rpc_stream->has_arrived();
   }
@@ -34,8 +36,10 @@ struct Branch {
   [[nodiscard]] bool is_computed() const {
     return is_answered() || (rpc_stream && rpc_stream->buffered_bytes() > 0);
   }
+  /// Returns true if no answer will come: the computation or the connection has failed, the member
+  /// is gone, or the answer has stalled after its first bytes.
   [[nodiscard]] bool has_failed(const Peers& peers, Instant now) const;
-  /// Brings `waited_s` up to date. Call it after each change of the exchange.
+  /// Brings `waited_s` up to date. Call it after each change of the stream.
   void update_wait(Instant now);
 };
 
@@ -85,6 +89,7 @@ class TreeSum {
  private:
   struct State;
 
+  void advance_children(Instant now, RunOutbox& out);
   void add_answers(RunOutbox& out);
 
   LocalMember& local_;
