@@ -10,24 +10,29 @@ DepartureOutcome decide_departure(const RunContext& run, Instant now) {
   const Peers& peers = run.peers();
   const bool has_timed_out =
       now - run.lifecycle().leaving_since() > run.timeouts().extended(kLeaveTimeout);
+
+  // If a member with an up-to-date model stays, go as soon as the last deltas are handed over.
   const bool has_successor = peers.any_in_run([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
     return heartbeat.running && heartbeat.knows_receiver_leaves && !heartbeat.is_leaving &&
            !is_clearly_ahead(run.updates(), heartbeat.running->updates);
   });
   if (has_successor) {
-    return has_timed_out || run.mode().has_handed_over() ? DepartureOutcome::kHandedOver
-                                                         : DepartureOutcome::kPending;
+    const bool may_go = has_timed_out || run.mode().has_handed_over();
+    return may_go ? DepartureOutcome::kHandedOver : DepartureOutcome::kPending;
   }
+
+  // Otherwise wait for the members that may yet stay, and for the last deltas of the members that
+  // leave too.
   const bool awaits_peer = peers.any_in_run([&](const Peer& peer) {
     if (!peer.heartbeat.is_leaving) return true;
     const auto& running = peer.heartbeat.running;
     return running && (running->has_workers ||
                        run.replica().cumulative_ack(running->origin) < running->last_seq);
   });
-  return has_timed_out || (!awaits_peer && run.is_acknowledged_by_all())
-             ? DepartureOutcome::kLastOut
-             : DepartureOutcome::kPending;
+  const bool has_exchanged_all = !awaits_peer && run.is_acknowledged_by_all();
+  return has_timed_out || has_exchanged_all ? DepartureOutcome::kLastOut
+                                            : DepartureOutcome::kPending;
 }
 
 }  // namespace hogwild::sgd

@@ -16,8 +16,8 @@ enum class DepartureOutcome : std::uint8_t {
 /// Members that leave at the same time must not each rely on the other. So a member counts as
 /// staying only if it says so in a heartbeat that it sent after it had learned of this leave. Of
 /// two members, at least one then sees that the other leaves. If all members leave, they first
-/// exchange their last deltas, so that they save the same model. REQUIRES: this member is leaving,
-/// and has no workers.
+/// exchange their last deltas, so that they save the same model.
+/// REQUIRES: this member is leaving, and has no workers.
 [[nodiscard]] DepartureOutcome decide_departure(const RunContext& run, Instant now);
 
 }  // namespace hogwild::sgd

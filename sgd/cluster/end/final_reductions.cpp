@@ -15,6 +15,7 @@ void FinalReductions::start(ReduceRequest request, Instant now) {
       .is_pass = request.kind == ReduceKind::kPass, .pass = request.passes(), .started_at = now};
   led_pass_ = reduction_->pass;
   if (!first_started_at_) first_started_at_ = now;
+
   const auto shared = std::make_shared<const ReduceRequest>(std::move(request));
   run_.finish().note_request(shared);
   collector_.start(shared);
@@ -29,31 +30,51 @@ void FinalReductions::cancel(Instant now) {
 
 std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
   if (!reduction_) return std::nullopt;
-  // A checkpoint or another coordinator may have got further.
-  const bool is_overtaken =
-      run_.finish().saved_pass() >= reduction_->pass + FinishProgress::kMaxLag;
-  if (reduction_->is_pass && (is_overtaken || has_better_rival() || try_step_down())) {
-    // Termination decides anew who continues from the saved pass.
+
+  if (should_yield_finish()) {
+    // Without an evaluation, Termination decides anew who continues from the saved pass.
     rival_passes_.clear();
     run_.evaluator().cancel();
     abandon(out);
-  } else if (should_interrupt(now)) {
-    abandon(out);
-  } else if (awaits_owners(now)) {
     return std::nullopt;
-  } else if (auto total = collector_.on_tick(run_.find_readers(), now, out)) {
+  }
+  if (should_interrupt(now)) {
+    abandon(out);
+    return std::nullopt;
+  }
+  if (awaits_owners(now)) return std::nullopt;
+
+  if (auto total = collector_.on_tick(run_.find_readers(), now, out)) {
     end_reduction(std::move(total), out);
-  } else if (auto wait = find_wait()) {
-    wait->ends_by_itself = true;
-    if (!should_give_up(now)) return wait;
+    return std::nullopt;
+  }
+
+  // The total is incomplete. That is a wait only if some partition has no working reader.
+  std::optional<Wait> wait = find_wait();
+  if (!wait) return std::nullopt;
+  if (should_give_up(now)) {
     stop_waiting();
     abandon(out);
+    return std::nullopt;
   }
-  return std::nullopt;
+  wait->ends_by_itself = true;
+  return wait;
 }
 
-// After a restart of all members, each may rank first for a moment, and begin. A coordinator that
-// this member has replaced because it was stuck does not get the finish back.
+/// Returns true if this member should drop its exact finish: a checkpoint or another coordinator
+/// has got further, a better-ranked member runs the finish too, or this member is too slow.
+bool FinalReductions::should_yield_finish() {
+  if (!reduction_->is_pass) return false;
+  const bool is_overtaken =
+      run_.finish().saved_pass() >= reduction_->pass + FinishProgress::kMaxLag;
+  return is_overtaken || has_better_rival() || try_step_down();
+}
+
+/// Returns true if the first member in the ranking also runs the finish, and has started another
+/// pass since this member first saw that.
+///
+/// After a restart of all members, each may rank first for a moment, and begin a finish. But a
+/// coordinator that this member has replaced because it was stuck does not get the finish back.
 bool FinalReductions::has_better_rival() {
   const PeerId first = run_.ranking().coordinator();
   const Peer* const rival = run_.peers().find(first);
@@ -65,12 +86,16 @@ bool FinalReductions::has_better_rival() {
   return may_wait_ && pass > first_seen_pass;
 }
 
-// A slow coordinator delays each pass even without rows, because it runs the solver and adds all
-// answers. It steps down only once, so it still finishes if its successor does not.
+/// Marks this member as slow if it has had to give its own rows away. Returns true if another
+/// member ranks first as a result.
+///
+/// A slow coordinator delays each pass even without rows, because it runs the solver and adds all
+/// answers. It steps down only once, so it still finishes if its successor does not.
 bool FinalReductions::try_step_down() {
   if (run_.is_slow() || !collector_.has_relieved_itself()) return false;
-  // A member that is ending in a hurry, or that has replaced a stuck one, stays.
+  // Stay if the run is ending in a hurry, or if this member has replaced a stuck coordinator.
   if (!may_wait_ || run_.lifecycle().has_left() || run_.ranking().members_ahead() > 0) return false;
+
   run_.note_slow();
   run_.local().ticks().note_change();
   return run_.ranking().members_ahead() > 0;
@@ -87,25 +112,30 @@ void FinalReductions::end_reduction(std::optional<ReduceAnswer> total, RunOutbox
       command::ContinueEvaluation{std::make_shared<std::optional<ReduceAnswer>>(std::move(total))});
 }
 
-// The clock of the member that has stopped the run may be a little ahead.
+/// Returns true if --max-time has passed, by this member's clock or by the clock of the member that
+/// has stopped the run, which may be a little ahead.
 bool FinalReductions::is_out_of_time(Instant now) const {
   const double limit = run_.spec().settings.max_time_s;
   return run_.stop_order()->reason == StopReason::kMaxTime ||
          (limit > 0 && run_.elapsed_s(now) >= limit);
 }
 
+/// Returns true if --max-time, `hogwild stop` or a signal ends the current reduction now.
 bool FinalReductions::should_interrupt(Instant now) {
   if (reduction_->is_pass && is_out_of_time(now)) {
     has_run_out_of_time_ = true;
     return true;
   }
+
+  // After a user's interruption, a pass ends at once, and a measurement of the model gets a moment.
   const bool is_stopped = cancelled_at_ && now - *cancelled_at_ >= kInterruptedReduceTimeout;
   if (!is_stopped && !run_.lifecycle().has_left()) return false;
   return reduction_->is_pass || now - reduction_->started_at >= kInterruptedReduceTimeout;
 }
 
-// An update reaches its first reduction at once, when the owner of some segments may not be ready
-// yet. It gets the time of any straggler, before the others parse its segments again.
+/// Returns true while the first reduction should wait for members that still encode their rows. A
+/// job that updates an --init model gets here at once. These members get the time of any straggler,
+/// before the others parse their segments again.
 bool FinalReductions::awaits_owners(Instant now) const {
   const auto is_encoding = [](const Peer& peer) {
     return peer.heartbeat.rows == RowState::kEncoding;
@@ -114,20 +144,26 @@ bool FinalReductions::awaits_owners(Instant now) const {
          now - *first_started_at_ < kMinReduceStragglerWait && run_.peers().any_in_run(is_encoding);
 }
 
+/// Returns true if the wait for a partition without a working reader has lasted long enough.
 bool FinalReductions::should_give_up(Instant now) const {
   if (!may_wait_ || run_.lifecycle().has_left()) return true;
+
   auto timeout = run_.local().options().join_timeout.value_or(kDefaultJoinTimeout);
-  // A reader that is already on its way back, as after a restart of all members, shows progress.
+  // After --max-time, wait only briefly. That suffices for a reader that is already on its way
+  // back, as after a restart of all members, because its progress restarts the wait.
   if (is_out_of_time(now)) timeout = std::min<std::chrono::nanoseconds>(timeout, kStallDelay);
+
   const WaitTimer& waits = run_.local().waits();
   return collector_.failing_time() >= timeout ||
          (waits.current() && now - waits.progress_at() >= timeout);
 }
 
+/// Returns the wait for a partition that has no reader, or whose only readers keep failing.
 std::optional<Wait> FinalReductions::find_wait() const {
   if (collector_.lacks_reader()) {
     return run_.find_wait_for_partitions().value_or(wait_for_own_data());
   }
+
   std::vector<PeerId> failing = collector_.list_failing_members();
   if (failing.empty()) return std::nullopt;
   std::erase_if(failing, [this](PeerId id) { return !run_.peers().contains(id); });

@@ -10,8 +10,7 @@ namespace hogwild::sgd {
 /// Runs the reductions of this member's final evaluation, and decides when one ends without a
 /// total:
 ///
-/// * --max-time ends a pass of the exact finish. The other reductions still measure the model so
-/// far.
+/// * --max-time ends a pass of the exact finish. Other reductions still measure the model so far.
 /// * A signal does so too, but gives the other reductions only kInterruptedReduceTimeout.
 /// * `hogwild stop` acts like a signal after that timeout, so that it spares a nearly done finish.
 /// * --join-timeout ends the wait for a partition without a working reader.
@@ -22,8 +21,8 @@ class FinalReductions {
   /// Prepares `collector` for the reductions of `run`. Both must outlive this object.
   FinalReductions(RunContext& run, ReduceCollector& collector);
 
-  /// Starts a reduction, which ends with a ContinueEvaluation command. REQUIRES: no reduction is
-  /// under way.
+  /// Starts a reduction, which ends with a ContinueEvaluation command.
+  /// REQUIRES: no reduction is under way.
   void start(ReduceRequest request, Instant now);
   /// Advances the current reduction, if any. Returns a wait if some partition has no working
   /// reader.
@@ -44,15 +43,13 @@ class FinalReductions {
 
  private:
   struct CurrentReduction {
-    bool is_pass;
-    std::uint64_t pass;
+    bool is_pass;        ///< True for a pass of the exact finish.
+    std::uint64_t pass;  ///< See ReduceRequest::passes().
     Instant started_at;
   };
 
-  /// Returns true if this member has just found itself slow, and another should lead from now on.
+  [[nodiscard]] bool should_yield_finish();
   [[nodiscard]] bool try_step_down();
-  /// Returns true if the first member in the ranking coordinates the same finish, and has started
-  /// another pass since this member first saw that.
   [[nodiscard]] bool has_better_rival();
   [[nodiscard]] bool is_out_of_time(Instant now) const;
   [[nodiscard]] bool should_interrupt(Instant now);

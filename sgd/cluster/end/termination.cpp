@@ -28,21 +28,24 @@ void Termination::end_alone(Instant now, RunOutbox& out) {
 // ── The final record ──
 
 bool Termination::is_barrier_complete() const {
-  return run_.phase() == Phase::kDone ? has_reached_all_
-                                      : run_.phase() == Phase::kStopped && have_all_stopped();
+  if (run_.phase() == Phase::kDone) return has_reached_all_;
+  return run_.phase() == Phase::kStopped && have_all_stopped();
 }
 
+/// Returns true if the barrier need not wait for `peer`: it has stopped with the same deltas as
+/// this member and has no record to adopt, or it does not hold the run.
 bool Termination::has_stopped(const Peer& peer) const {
   const Heartbeat& heartbeat = peer.heartbeat;
-  if (!peer.has_heartbeat) return false;  // the member may be in the run
+  if (!peer.has_heartbeat) return false;  // The member may be in the run.
   if (!run_.peers().is_in_run(peer) || !heartbeat.running) return true;
+
   return heartbeat.phase >= Phase::kStopped && !needs_report_from(heartbeat) &&
          run_.mode().has_applied(heartbeat.origin(), heartbeat.running->last_seq) &&
          heartbeat.running->applied_hash == run_.replica().applied_hash();
 }
 
-// Returns true if all members have stopped and have applied the same set of deltas. Equal sets
-// imply that the deltas of dead members have been retransmitted, unless no live member has them.
+/// Returns true if all members have stopped and have applied the same set of deltas. Equal sets
+/// imply that the deltas of dead members have been retransmitted, unless no live member has them.
 bool Termination::have_all_stopped() const {
   const Replica& replica = run_.replica();
   if (!run_.mode().has_applied(replica.self(), replica.last_seq())) return false;
@@ -50,7 +53,8 @@ bool Termination::have_all_stopped() const {
                              [this](const auto& entry) { return has_stopped(entry.second); });
 }
 
-// Another member's word is enough, so that a broken link between two members causes no delay.
+/// Returns true if this member, or another member with the same deltas, has seen all members stop.
+/// Trusting the other member avoids a delay if the link between two members is broken.
 bool Termination::is_barrier_passed() const {
   return have_all_stopped() || run_.peers().any_in_run([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
@@ -59,7 +63,8 @@ bool Termination::is_barrier_passed() const {
   });
 }
 
-// The final state is evaluated when all members have stopped, or when that wait times out.
+/// Returns the wait before the final state may be evaluated: for all members to stop, and for the
+/// test rows. It lasts for kMaxBarrierWait at most.
 std::optional<Wait> Termination::find_wait_for_barrier(Instant now) const {
   const auto wait_for = [](std::string text) {
     return Wait{Wait::Reason::kPeers, std::move(text), /*ends_by_itself=*/true};
@@ -67,10 +72,12 @@ std::optional<Wait> Termination::find_wait_for_barrier(Instant now) const {
   if (now - run_.lifecycle().state_since() > run_.timeouts().extended(kMaxBarrierWait)) {
     return std::nullopt;
   }
+
   if (!is_barrier_passed()) {
     const auto late = run_.peers().filter([this](const Peer& peer) { return !has_stopped(peer); });
     return wait_for(run_.peers().format_names(late) + " to stop with the same updates");
   }
+
   // A resumed run may reach its end before the test rows are loaded.
   if (run_.spec().constants.test_fingerprint != 0 && run_.can_train() && !run_.can_evaluate()) {
     return wait_for("a node with the test rows");
@@ -78,42 +85,63 @@ std::optional<Wait> Termination::find_wait_for_barrier(Instant now) const {
   return std::nullopt;
 }
 
-// Returns nothing if this member must create the final record. That takes training rows, for the
-// exact finish and the check for divergence.
-std::optional<Wait> Termination::await_coordinator(Instant now, RunOutbox& out) {
-  if (auto wait = run_.find_wait_for_rows()) return reductions_.may_wait() ? wait : std::nullopt;
-  const Peers& peers = run_.peers();
-  auto wait_for_reader = run_.find_wait_for_partitions();
-  const auto may_be_large = [](const Peer& peer) {
+/// Returns true if this member is fit to create the final record. That takes training rows, for the
+/// exact finish and the check for divergence. A member with too little memory is the last resort.
+bool Termination::can_lead_finish() const {
+  if (!run_.can_train()) return false;
+  if (!run_.lacks_memory()) return true;
+
+  const auto may_have_rows_and_memory = [](const Peer& peer) {
     const auto& running = peer.heartbeat.running;
-    return !running || running->awaits_download ||
-           (peer.heartbeat.rows >= RowState::kEncoding && !running->lacks_memory);
+    if (!running || running->awaits_download) return true;  // It is too early to tell.
+    return peer.heartbeat.rows >= RowState::kEncoding && !running->lacks_memory;
   };
-  const bool may_lead =
-      run_.can_train() && !(run_.lacks_memory() && peers.any_in_run(may_be_large));
-  if (may_lead) {
-    const auto& waits = run_.local().waits();
-    const auto stagger =
-        std::max(0, run_.ranking().members_ahead() - 1) * run_.timeouts().coordinator_timeout();
-    // The coordinator itself limits the wait for a reader, and another coordinator would wait
-    // again.
-    const bool is_overdue =
-        !wait_for_reader && now - stagger >= waits.deadline() && waits.current()->ends_by_itself;
-    if (run_.try_take_task(now, out) || is_overdue) return std::nullopt;
+  return !run_.peers().any_in_run(may_have_rows_and_memory);
+}
+
+/// Returns true if the coordinator's finish has shown no progress for --join-timeout. Each further
+/// successor waits one more coordinator timeout, so that they do not all take over at once.
+bool Termination::is_coordinator_overdue(Instant now) const {
+  const WaitTimer& waits = run_.local().waits();
+  const int earlier_successors = std::max(0, run_.ranking().members_ahead() - 1);
+  const auto stagger = earlier_successors * run_.timeouts().coordinator_timeout();
+  return now - stagger >= waits.deadline() && waits.current()->ends_by_itself;
+}
+
+/// Returns the wait for the coordinator to create the final record, or for its download.
+Wait Termination::wait_for_result() const {
+  const Peers& peers = run_.peers();
+  const PeerId coordinator = run_.ranking().coordinator();
+  const auto donors =
+      peers.filter_in_run([this](const Peer& peer) { return needs_report_from(peer.heartbeat); });
+  if (donors.empty() && peers.contains(coordinator)) {
+    return {Wait::Reason::kPeers, peers.format_names({coordinator}) + " to finish the model"};
   }
+  return peers.wait_for_transfer("the result", donors);
+}
+
+/// Decides who creates the final record. Returns nothing if this member must, as the coordinator or
+/// by taking over. Otherwise returns what it waits for.
+std::optional<Wait> Termination::await_coordinator(Instant now, RunOutbox& out) {
+  // If no member has training rows, wait for some. Once that is given up, any member ends the run.
+  if (auto wait = run_.find_wait_for_rows()) return reductions_.may_wait() ? wait : std::nullopt;
+
+  auto wait_for_reader = run_.find_wait_for_partitions();
+  const bool may_lead = can_lead_finish();
+  if (may_lead) {
+    if (run_.try_take_task(now, out)) return std::nullopt;
+    // A missing reader is not the coordinator's fault, and a successor would only wait again.
+    if (!wait_for_reader && is_coordinator_overdue(now)) return std::nullopt;
+  }
+
   if (wait_for_reader) {
-    wait_for_reader->ends_by_itself = true;
+    wait_for_reader->ends_by_itself = true;  // The coordinator limits this wait.
     return wait_for_reader;
   }
-  const PeerId coordinator = run_.ranking().coordinator();
   if (run_.will_train() && !run_.can_train()) return wait_for_own_data();
-  const auto authors =
-      peers.filter_in_run([this](const Peer& peer) { return needs_report_from(peer.heartbeat); });
-  Wait wait =
-      authors.empty() && peers.contains(coordinator)
-          ? Wait{Wait::Reason::kPeers, peers.format_names({coordinator}) + " to finish the model"}
-          : peers.wait_for_transfer("the result", authors);
-  wait.ends_by_itself = may_lead;
+
+  Wait wait = wait_for_result();
+  wait.ends_by_itself = may_lead;  // Such a member takes over instead of giving up.
   return wait;
 }
 
@@ -121,14 +149,18 @@ std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
   assert(run_.phase() == Phase::kStopped && !run_.final_record());
   if (run_.stop_order()->reason == StopReason::kDataMissing) reductions_.stop_waiting();
   if (run_.is_evaluating()) return reductions_.on_tick(now, out);
+
+  // Wait for all members to stop, and then for this member's turn. The last one out skips both.
   if (!run_.lifecycle().has_left()) {
     if (auto wait = find_wait_for_barrier(now)) {
-      // The patience with the coordinator starts afterwards.
+      // The time at the barrier does not count against the coordinator.
       run_.local().waits().note_progress(now);
       return wait;
     }
     if (auto wait = await_coordinator(now, out)) return wait;
   }
+
+  // Fix the final state, and evaluate it. If an exact finish follows, first record where SGD ended.
   run_.replica().freeze();
   const bool needs_sgd_point =
       run_.spec().settings.finish != Finish::kNone && !has_point_of_final_state();
@@ -137,6 +169,7 @@ std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
   return std::nullopt;
 }
 
+/// Returns true if the last row of the history evaluates the current state.
 bool Termination::has_point_of_final_state() const {
   const auto& history = run_.evaluator().history();
   return !history.empty() && history.back().updates == run_.updates();
@@ -144,18 +177,28 @@ bool Termination::has_point_of_final_state() const {
 
 void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcome outcome,
                                Instant now, RunOutbox& out) {
-  if (run_.final_record()) return;  // another member's record arrived in the meantime
+  if (run_.final_record()) return;  // Another member's record has arrived in the meantime.
+
+  // Add the result to the history. It replaces the result of another coordinator's finish, whose
+  // record this member does not have.
   Evaluator& evaluator = run_.evaluator();
-  evaluator.drop_finished_point();  // It belongs to a record that this member does not have.
+  evaluator.drop_finished_point();
   if (report.solution) outcome.point.t_seconds = run_.elapsed_s(now);
   if (report.solution || !has_point_of_final_state()) {
     evaluator.append(outcome.point, outcome.sums->scalars, out);
   }
+
   if (outcome.kind == EvaluationKind::kEndOfSgd) {
-    return run_.begin_evaluation(EvaluationKind::kFinal, now, out);
+    run_.begin_evaluation(EvaluationKind::kFinal, now, out);
+  } else {
+    feeder_.close_passed_epochs(now);
+    adopt(build_record(report), now, out);
   }
-  Replica& replica = run_.replica();
-  feeder_.close_passed_epochs(now);
+}
+
+/// Returns the final record for the frozen local state, whose evaluation is `report`.
+FinalRecord Termination::build_record(const EvaluationReport& report) const {
+  const Replica& replica = run_.replica();
   FinalRecord record{.run = run_.spec().id,
                      .coordinator = run_.local().id(),
                      .applied_hash = replica.applied_hash(),
@@ -163,15 +206,16 @@ void Termination::on_evaluated(const EvaluationReport& report, Evaluator::Outcom
                      .updates = replica.sums().updates(),
                      .stop = *run_.stop_order(),
                      .result = report,
-                     .history = evaluator.history(),
+                     .history = run_.evaluator().history(),
                      .closed_epochs = replica.block_counts().closed_epochs()};
   record.shards = run_.list_shards(/*has_given_up=*/!reductions_.may_wait());
-  if (reductions_.has_run_out_of_time() && record.stop.reason != StopReason::kDataMissing &&
-      record.stop.reason != StopReason::kOverflow) {
-    record.stop.reason = StopReason::kMaxTime;
-  }
+
+  // Events after the stop order can change the reason, but --max-time must not hide a failure.
+  const bool has_failed =
+      record.stop.reason == StopReason::kDataMissing || record.stop.reason == StopReason::kOverflow;
+  if (reductions_.has_run_out_of_time() && !has_failed) record.stop.reason = StopReason::kMaxTime;
   if (run_.lifecycle().is_interrupted()) record.stop.reason = StopReason::kInterrupted;
-  adopt(record, now, out);
+  return record;
 }
 
 void Termination::adopt(const FinalRecord& record, Instant now, RunOutbox& out) {
@@ -181,6 +225,7 @@ void Termination::adopt(const FinalRecord& record, Instant now, RunOutbox& out) 
     abandoned_record_id_ = record.id();
     return;
   }
+
   run_.lifecycle().adopt_stop(record.stop, now, out);
   run_.lifecycle().adopt_record(record, now);
   run_.evaluator().set_history(record.history, run_.replica().sums().copy_scalars(), now);
@@ -190,9 +235,11 @@ void Termination::adopt(const FinalRecord& record, Instant now, RunOutbox& out) 
 
 void Termination::confirm_if_equal(Instant now, RunOutbox& out) {
   if (run_.phase() != Phase::kStopped || !run_.final_record()) return;
+
   const FinalRecord& record = *run_.final_record();
   run_.replica().freeze();
   if (!run_.has_final_state()) return;  // AntiEntropy fetches the final state.
+
   run_.replica().block_counts().set_closed_epochs(record.closed_epochs);
   run_.lifecycle().confirm(now, out);
 }
@@ -203,10 +250,13 @@ bool Termination::is_exported(std::uint64_t record) const {
   });
 }
 
-// A member that has exported its model cannot change it, so the others follow that member.
 bool Termination::prefers_record(std::uint64_t updates, std::uint64_t id) const {
   const std::optional<FinalRecord>& own = run_.final_record();
-  if (!own || own->id() == id) return !own;
+  if (!own) return true;
+  if (own->id() == id) return false;
+
+  // A member that has exported its model cannot change it, so the others follow that member. This
+  // applies only if both ids have the same two highest bits, which mark skipped steps.
   const bool has_same_steps = (own->id() ^ id) < FinalRecord::kUnfinishedBit;
   if (has_same_steps && is_exported(id) != is_exported(own->id())) return is_exported(id);
   return own->is_superseded_by(updates, id);
@@ -217,19 +267,20 @@ bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
   if (heartbeat.final_record_id() == 0 || heartbeat.final_record_id() == abandoned_record_id_) {
     return false;
   }
+
   // A member that has confirmed a record has as many updates as the record.
   return !run_.final_record() ||
          (heartbeat.phase >= Phase::kConfirmed &&
           prefers_record(heartbeat.running->updates, heartbeat.final_record_id()));
 }
 
-// Drops the final record if no live member has held its state for some time. That happens if the
-// coordinator dies before any other member has the state. The remaining members then create a new
-// record.
 std::optional<Wait> Termination::await_final_state(bool is_fetching, Instant now, RunOutbox& out) {
   assert(run_.phase() == Phase::kStopped && run_.final_record());
   confirm_if_equal(now, out);
   if (run_.phase() == Phase::kConfirmed) return std::nullopt;
+
+  // If the coordinator dies before any other member has the final state, its record is orphaned.
+  // Drop such a record after some time, so that the remaining members create a new record.
   const std::uint64_t id = run_.final_record()->id();
   const auto donors = run_.peers().filter_in_run(
       [id](const Peer& peer) { return peer.heartbeat.has_confirmed(id); });
@@ -242,6 +293,7 @@ std::optional<Wait> Termination::await_final_state(bool is_fetching, Instant now
     abandoned_record_id_ = id;
     run_.lifecycle().abandon_record(now);
   }
+
   Wait wait = run_.peers().wait_for_transfer("the final state", donors);
   wait.ends_by_itself = donors.empty();
   return wait;
@@ -249,7 +301,8 @@ std::optional<Wait> Termination::await_final_state(bool is_fetching, Instant now
 
 // ── Confirmation ──
 
-// Members that restart together should end with the same model, although each can finish alone.
+/// Returns true if this member has just resumed the run, and other members of it are not back yet.
+/// Members that restart together should end with the same model, although each could finish alone.
 bool Termination::expects_restarts(Instant now) const {
   const std::optional<ResumeInfo>& resumed = run_.resumed();
   if (!resumed || resumed->had_result || run_.lifecycle().has_left()) return false;
@@ -259,64 +312,89 @@ bool Termination::expects_restarts(Instant now) const {
          });
 }
 
+/// Returns the live members whose confirmation of the final record is still awaited.
+std::vector<PeerId> Termination::list_unconfirmed_members(Instant now) const {
+  const std::uint64_t record = run_.final_record()->id();
+  const auto waited = now - run_.lifecycle().state_since();
+  return run_.peers().filter([&](const Peer& peer) {
+    const Heartbeat& heartbeat = peer.heartbeat;
+    if (!peer.has_heartbeat || run_.peers().is_in_run(peer)) {
+      return !heartbeat.has_confirmed(record);
+    }
+
+    // A short run may end before a member has learned of it.
+    const bool is_about_to_join = heartbeat.run == 0 && heartbeat.rows != RowState::kLoading;
+    return is_about_to_join && waited < run_.timeouts().extended(kMaxJoinWait);
+  });
+}
+
 std::optional<Wait> Termination::await_confirmations(Instant now, RunOutbox& out) {
   assert(run_.phase() == Phase::kConfirmed);
   const Peers& peers = run_.peers();
   const std::uint64_t record = run_.final_record()->id();
-  const auto waited = now - run_.lifecycle().state_since();
-  const auto late = peers.filter([&](const Peer& peer) {
-    const Heartbeat& heartbeat = peer.heartbeat;
-    if (!peer.has_heartbeat || peers.is_in_run(peer)) return !heartbeat.has_confirmed(record);
-    return heartbeat.run == 0 && heartbeat.rows != RowState::kLoading &&
-           waited < run_.timeouts().extended(kMaxJoinWait);
-  });
+  const std::vector<PeerId> late = list_unconfirmed_members(now);
+
   // Another member's word is enough, so that a broken link between two members causes no delay.
   has_reached_all_ = late.empty() || peers.any_in_run([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
     return heartbeat.phase == Phase::kDone && heartbeat.has_confirmed(record) &&
            heartbeat.ending->is_barrier_complete;
   });
-  if ((!late.empty() || expects_restarts(now)) && !is_exported(record) &&
-      waited <= run_.timeouts().extended(kMaxConfirmationWait)) {
+
+  // Waiting is pointless once another member has exported this model.
+  const bool awaits_members = !late.empty() || expects_restarts(now);
+  const bool has_timed_out =
+      now - run_.lifecycle().state_since() > run_.timeouts().extended(kMaxConfirmationWait);
+  if (awaits_members && !is_exported(record) && !has_timed_out) {
     return Wait{Wait::Reason::kPeers, peers.format_names(late) + " to confirm the result",
                 /*ends_by_itself=*/true};
   }
 
-  confirmation_.confirmed = 1;
+  tally_confirmations();
+  run_.lifecycle().finish(now, out);
+  return std::nullopt;
+}
+
+/// Counts each member that has entered the run as either confirmed or lost, for the report.
+void Termination::tally_confirmations() {
+  const std::uint64_t record = run_.final_record()->id();
+  confirmation_.confirmed = 1;  // This member.
   for (const RunMember& member : run_.attendance().others()) {
-    if (member.confirmed_record == record || (peers.contains(member.id) && has_reached_all_)) {
+    const bool is_vouched_for = has_reached_all_ && run_.peers().contains(member.id);
+    if (member.confirmed_record == record || is_vouched_for) {
       ++confirmation_.confirmed;
     } else {
       confirmation_.lost.push_back(member.name);
     }
   }
-  run_.lifecycle().finish(now, out);
-  return std::nullopt;
 }
 
-// A member that is still loading would otherwise find no run, and never get the model.
+/// Returns true if `peer` has yet to get the result of this run. That includes a member without a
+/// run, which may still be loading, and would otherwise never get the model.
+bool Termination::needs_result(const Peer& peer) const {
+  const Heartbeat& heartbeat = peer.heartbeat;
+  if (!peer.has_heartbeat || heartbeat.is_leaving) return false;
+  if (find_run_conflict(heartbeat.job, run_.spec(), /*is_finished=*/true)) return false;
+  return run_.peers().is_in_run(peer) ? heartbeat.phase != Phase::kDone : heartbeat.run == 0;
+}
+
 std::optional<Wait> Termination::find_wait_to_exit(Instant now) const {
   assert(run_.phase() == Phase::kDone);
   const Peers& peers = run_.peers();
-  const WaitTimer& waits = run_.local().waits();
-  const auto late = peers.filter([&](const Peer& peer) {
-    const Heartbeat& heartbeat = peer.heartbeat;
-    if (!peer.has_heartbeat || heartbeat.is_leaving ||
-        find_run_conflict(heartbeat.job, run_.spec(), /*is_finished=*/true)) {
-      return false;
-    }
-    return peers.is_in_run(peer) ? heartbeat.phase != Phase::kDone : heartbeat.run == 0;
-  });
-  // After a restart, the joiners wait for a member with the job before they return its result.
+  const auto late = peers.filter([this](const Peer& peer) { return needs_result(peer); });
+
+  // Restarted joiners resume a finished run only when they see a member in it, so stay for them.
   const bool expects_members = run_.resumed() && run_.resumed()->had_result &&
                                done_origins_.size() < run_.attendance().others().size();
+  if (late.empty() && !expects_members) return std::nullopt;
+
+  // Stay while these members show progress, but for kTaskTimeout at most.
   const Instant done_at = run_.lifecycle().state_since();
   const auto patience = std::min(run_.timeouts().extended(kMaxExitWait),
                                  run_.local().options().join_timeout.value_or(kTaskTimeout));
-  if ((late.empty() && !expects_members) ||
-      now - std::max(done_at, waits.progress_at()) >= patience || now - done_at >= kTaskTimeout) {
-    return std::nullopt;
-  }
+  const Instant progress_at = std::max(done_at, run_.local().waits().progress_at());
+  if (now - progress_at >= patience || now - done_at >= kTaskTimeout) return std::nullopt;
+
   return Wait{Wait::Reason::kPeers, peers.format_names(late) + " to take the result",
               /*ends_by_itself=*/true};
 }

@@ -37,14 +37,14 @@ class Termination {
       : run_(run), feeder_(feeder), reductions_(reductions) {}
 
   // ── The ticks. Each returns what this member waits for, if anything. ──
-  /// Leads the final evaluation, or waits for its coordinator. REQUIRES: kStopped, without a
-  /// record.
+  /// Leads the final evaluation, or waits for its coordinator.
+  /// REQUIRES: kStopped, without a record.
   std::optional<Wait> await_record(Instant now, RunOutbox& out);
   /// Confirms the final record once this member has its state. `is_fetching` is true while a
   /// snapshot is being downloaded. REQUIRES: kStopped, with a record.
   std::optional<Wait> await_final_state(bool is_fetching, Instant now, RunOutbox& out);
-  /// Enters kDone when all live members have confirmed, or that wait times out. REQUIRES:
-  /// kConfirmed.
+  /// Enters kDone when all live members have confirmed, or that wait times out.
+  /// REQUIRES: kConfirmed.
   std::optional<Wait> await_confirmations(Instant now, RunOutbox& out);
   /// Returns the wait for the members that still need the result. REQUIRES: kDone.
   [[nodiscard]] std::optional<Wait> find_wait_to_exit(Instant now) const;
@@ -83,12 +83,19 @@ class Termination {
   [[nodiscard]] bool has_point_of_final_state() const;
   [[nodiscard]] bool is_barrier_passed() const;
   [[nodiscard]] std::optional<Wait> find_wait_for_barrier(Instant now) const;
+  [[nodiscard]] bool can_lead_finish() const;
+  [[nodiscard]] bool is_coordinator_overdue(Instant now) const;
+  [[nodiscard]] Wait wait_for_result() const;
+  [[nodiscard]] FinalRecord build_record(const EvaluationReport& report) const;
   [[nodiscard]] std::optional<Wait> await_coordinator(Instant now, RunOutbox& out);
   /// Returns true if a live member has exported the model of the final record with the id `record`.
   [[nodiscard]] bool is_exported(std::uint64_t record) const;
   /// Returns true if the final record with `updates` and `id` should replace that of this member.
   [[nodiscard]] bool prefers_record(std::uint64_t updates, std::uint64_t id) const;
   [[nodiscard]] bool expects_restarts(Instant now) const;
+  [[nodiscard]] std::vector<PeerId> list_unconfirmed_members(Instant now) const;
+  void tally_confirmations();
+  [[nodiscard]] bool needs_result(const Peer& peer) const;
 
   RunContext& run_;
   RowFeeder& feeder_;

@@ -30,14 +30,17 @@ struct RunPriority {
   [[nodiscard]] bool wins_over(const RunPriority& other) const {
     if (is_clearly_ahead(updates, other.updates)) return true;
     if (is_clearly_ahead(other.updates, updates)) return false;
-    const bool is_over = phase >= Phase::kConfirmed;
-    return is_over != (other.phase >= Phase::kConfirmed) ? is_over : run < other.run;
+
+    const bool is_finished = phase >= Phase::kConfirmed;
+    const bool is_other_finished = other.phase >= Phase::kConfirmed;
+    if (is_finished != is_other_finished) return is_finished;
+    return run < other.run;
   }
 };
 
 Wait wait_for_cluster() { return {Wait::Reason::kCluster, "a cluster to join"}; }
 
-/// Returns `wait` for a timer that the next idle tick must check.
+/// Returns `wait` with a deadline at the next idle tick, for a wait that may end without any input.
 Wait with_timer(Wait wait, Instant now) {
   wait.until = now + kIdleTickInterval;
   return wait;
@@ -51,8 +54,9 @@ std::optional<Wait> find_wait_for_heartbeats(const Peers& peers) {
                                         ", which needs UDP on the gossip ports"};
 }
 
-/// Returns true if the `readers` should take segments as they finish others. A small share is read
-/// so quickly that the network's delays would decide, and not the speed of the members.
+/// Returns true if segments should be handed out in batches, so that fast `readers` parse more of
+/// them. A small share is read so quickly that network delays would decide, and not the readers'
+/// speed.
 bool should_balance_reading(const LocalMember& local, std::size_t readers) {
   constexpr std::uint64_t kMinShareBytes = 8U << 20U;
   const std::vector<std::uint64_t>& bytes = local.data()->segment_bytes;
@@ -63,7 +67,9 @@ bool should_balance_reading(const LocalMember& local, std::size_t readers) {
 }  // namespace
 
 void Bootstrap::allow_start(Instant now) {
-  if (std::exchange(needs_seed_, false)) local_.waits().note_progress(now);
+  if (!needs_seed_) return;
+  needs_seed_ = false;
+  local_.waits().note_progress(now);
 }
 
 void Bootstrap::on_run_entered() {
@@ -71,44 +77,74 @@ void Bootstrap::on_run_entered() {
   checkpoint_.reset();
 }
 
+// A member prefers its own checkpoint, then the run of another member, and then a new run.
 Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
   is_collecting_ = false;
   drop_checkpoint_of_other_shards();
   if (auto refusal = find_refusal()) return std::move(*refusal);
-  const RunOptions& options = local_.options();
-  if (will_resume()) {
-    const Job& saved = checkpoint_->spec.job;
-    if (options.reads_by_job && !local_.awaits_data() &&
-        local_.reading_key() != saved.reading_key) {
-      local_.load_rows(saved, out);
-    }
-    if (auto wait = find_wait_to_resume(now)) return std::move(*wait);
-    return resume_unless_replaced();
-  }
+  if (will_resume()) return step_towards_resuming(now, out);
   if (needs_seed_) return wait_for_cluster();
+
   track_expected_members(out);
   if (const auto donors = list_job_donors(now); !donors.empty()) {
     return local_.peers().wait_for_transfer("the job", donors);
   }
-  const bool is_loading = !local_.data() && (!options.reads_by_job || local_.awaits_data());
-  // An existing run has a job of its own, which is checked when its snapshot arrives.
-  if (auto wait = find_wait_for_run()) return is_loading ? wait_for_own_data() : *wait;
 
+  // An existing run has a job of its own, which is checked when its snapshot arrives.
+  if (auto wait = find_wait_for_run()) return is_loading() ? wait_for_own_data() : *wait;
+  return step_towards_new_run(now, out);
+}
+
+/// Returns true while this member loads its data. A joiner that still needs the job for that is not
+/// loading yet.
+bool Bootstrap::is_loading() const {
+  return !local_.data() && (!local_.options().reads_by_job || local_.awaits_data());
+}
+
+/// Returns the next step of a member that means to resume its checkpoint.
+Bootstrap::Step Bootstrap::step_towards_resuming(Instant now, RunOutbox& out) {
+  const Job& saved_job = checkpoint_->spec.job;
+  const bool must_read_rows =
+      local_.options().reads_by_job && local_.reading_key() != saved_job.reading_key;
+  if (must_read_rows && !local_.awaits_data()) local_.load_rows(saved_job, out);
+
+  if (auto wait = find_wait_to_resume(now)) return std::move(*wait);
+  return resume_unless_replaced();
+}
+
+/// Returns the next step if there is no run to enter: agree on a job, and then plan its run.
+Bootstrap::Step Bootstrap::step_towards_new_run(Instant now, RunOutbox& out) {
   // The seed's first heartbeat may bring a job to which the local job yields.
-  if (accepted_job_ == 0 && options.must_meet_peer && options.states_job() && local_.data()) {
+  const RunOptions& options = local_.options();
+  const bool may_yield = accepted_job_ == 0 && options.must_meet_peer && options.states_job();
+  if (may_yield && local_.data()) {
     if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
   }
+
+  // Choose the job. Once this member has its data, it accepts the job in its heartbeats.
   JobChoice choice = choose_job(local_);
   const auto* job = std::get_if<Job>(&choice);
-  const std::uint64_t key = job != nullptr && local_.data() ? hash_job(*job) : 0;
-  if (std::exchange(accepted_job_, key) != key) local_.ticks().note_change();
+  const std::uint64_t job_key = job != nullptr && local_.data() ? hash_job(*job) : 0;
+  if (accepted_job_ != job_key) {
+    accepted_job_ = job_key;
+    local_.ticks().note_change();
+  }
+
+  // A refusal is final, so first hear the new members, whose jobs may change the choice.
   if (auto* refusal = std::get_if<Refusal>(&choice)) {
     if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
     return std::move(*refusal);
   }
-  if (is_loading) return wait_for_own_data();
-  if (job != nullptr) return plan_run(*job, now, out);
-  Wait wait = find_wait_for_heartbeats(local_.peers()).value_or(std::get<Wait>(choice));
+
+  if (is_loading()) return wait_for_own_data();
+  if (job == nullptr) return explain_missing_job(std::get<Wait>(choice));
+  return plan_run(*job, now, out);
+}
+
+/// Returns the wait to show while there is no job. Missing heartbeats are a likelier cause than
+/// `wait_for_job`. The text also says why this member does not enter a finished run.
+Wait Bootstrap::explain_missing_job(const Wait& wait_for_job) const {
+  Wait wait = find_wait_for_heartbeats(local_.peers()).value_or(wait_for_job);
   const auto finished =
       local_.peers().filter([this](const Peer& peer) { return has_rejected(peer.heartbeat.run); });
   if (!finished.empty()) {
@@ -118,30 +154,36 @@ Bootstrap::Step Bootstrap::step(Instant now, RunOutbox& out) {
   return wait;
 }
 
-// A joiner is started for the job that is to be done, rather than for a result that is still
-// served.
+/// Returns true if the sender of `heartbeat` has a run that this member should try to enter.
 bool Bootstrap::is_open(const Heartbeat& heartbeat) const {
   if (heartbeat.run == 0 || has_rejected(heartbeat.run)) return false;
-  if (heartbeat.phase != Phase::kDone || local_.options().states_job() ||
-      local_.lifecycle().phase() >= Phase::kTraining) {
-    return true;
-  }
-  return std::ranges::none_of(local_.peers(), [&](const auto& entry) {
+
+  const bool is_new_joiner =
+      !local_.options().states_job() && local_.lifecycle().phase() < Phase::kTraining;
+  if (heartbeat.phase != Phase::kDone || !is_new_joiner) return true;
+
+  // A joiner is started to help with work. It enters a finished run only if no member states a new
+  // job or has another, unfinished run.
+  const auto has_work = [&](const auto& entry) {
     const Heartbeat& other = entry.second.heartbeat;
     if (other.phase < Phase::kTraining) return other.job.is_stated;
     return other.phase != Phase::kDone && other.run != heartbeat.run && !has_rejected(other.run);
-  });
+  };
+  return std::ranges::none_of(local_.peers(), has_work);
 }
 
-// A finished run refuses nobody, because its members may stay for months to serve their model.
+/// Returns the reason to leave if this member has rejected all runs in the cluster, and one of them
+/// is unfinished. A finished run is no such reason, because its members may stay for months to
+/// serve their model.
 std::optional<Refusal> Bootstrap::find_refusal() const {
-  std::map<RunId, Phase> phases;
+  std::map<RunId, Phase> phases;  // The furthest phase of any member of each run.
   for (const auto& [id, peer] : local_.peers()) {
     const Heartbeat& heartbeat = peer.heartbeat;
     if (heartbeat.phase < Phase::kTraining) continue;
     if (!has_rejected(heartbeat.run)) return std::nullopt;
     phases[heartbeat.run] = std::max(phases[heartbeat.run], heartbeat.phase);
   }
+
   for (const auto& [run, phase] : phases) {
     if (phase < Phase::kConfirmed) return Refusal{rejected_runs_.at(run)};
   }
@@ -154,12 +196,14 @@ std::optional<Wait> Bootstrap::find_wait_for_run() const {
     return is_open(peer.heartbeat) && peer.heartbeat.phase >= Phase::kTraining;
   });
   if (!donors.empty()) return peers.wait_for_transfer("the state of the run", donors);
+
   const auto starting = peers.filter(
       [&](const Peer& peer) { return is_open(peer.heartbeat) || peer.heartbeat.has_checkpoint(); });
   if (starting.empty()) return std::nullopt;
   return Wait{Wait::Reason::kPeers, peers.format_names(starting) + " to start or resume the run"};
 }
 
+/// Returns true if a member has joined recently, and has not sent its first heartbeat yet.
 bool Bootstrap::has_newcomers(Instant now) const {
   return std::ranges::any_of(local_.peers() | std::views::values, [&](const Peer& peer) {
     return !peer.has_heartbeat &&
@@ -174,13 +218,15 @@ std::optional<Wait> Bootstrap::find_wait_for_newcomers(Instant now) const {
 
 // ── Creating a run ──
 
-// Start times only decide who does the work, because all members that state the job plan one run.
+/// Returns the rank of the member `id` in the election of the run's creator, which the oldest
+/// member that states the job wins. All such members would plan the same run.
 CoordinatorRank Bootstrap::compute_rank(PeerId id) const {
   const Peer* peer = local_.peers().find(id);
-  return {.is_unable =
-              peer != nullptr ? !peer->heartbeat.job.is_stated : !local_.options().states_job(),
-          .start_time = peer != nullptr ? peer->start_time : local_.start_time(),
-          .id = id};
+  if (peer == nullptr) {  // `id` is this member.
+    return {
+        .is_unable = !local_.options().states_job(), .start_time = local_.start_time(), .id = id};
+  }
+  return {.is_unable = !peer->heartbeat.job.is_stated, .start_time = peer->start_time, .id = id};
 }
 
 std::vector<PeerId> Bootstrap::list_candidates(const RunSettings& settings) const {
@@ -191,24 +237,30 @@ std::vector<PeerId> Bootstrap::list_candidates(const RunSettings& settings) cons
   });
 }
 
+/// Returns true if as many members are present as the --expect of `job` asks for, ready or not.
 bool Bootstrap::has_expected_members(const Job& job) const {
   const RunSettings settings = resolve_settings(job.options);
   const bool counts_self = !settings.divides_rows() || local_.options().brings_rows();
   return list_candidates(settings).size() + (counts_self ? 1 : 0) >= settings.expect;
 }
 
+/// Remembers the stated job once its --expect has been met. If all members that state that job are
+/// gone later, this member inherits it, so that the run can still start.
 void Bootstrap::track_expected_members(RunOutbox& out) {
+  // An inherited job yields to a different job that a live member states.
   const Peers& peers = local_.peers();
   const auto states_other_job = [&](const Peer& peer) {
     return find_conflict(peer.heartbeat.job, local_.job()).has_value();
   };
   if (!peers.filter(states_other_job).empty()) local_.drop_inherited_job();
 
+  // Find the stated job. There is nothing to track if there is a run to enter.
   const Job* job = local_.options().states_job() ? &local_.job() : nullptr;
   for (const auto& [id, peer] : local_.peers()) {
     if (is_open(peer.heartbeat)) return;
     if (job == nullptr && peer.heartbeat.job.is_stated) job = &peer.heartbeat.job;
   }
+
   if (job == nullptr) {
     if (met_job_ && local_.try_inherit_job(*met_job_)) {
       out.warn(
@@ -218,16 +270,29 @@ void Bootstrap::track_expected_members(RunOutbox& out) {
     }
     return;
   }
-  // A restarted member takes the word of a survivor, unless that may have counted a refused member.
-  const auto has_met = [key = hash_job(*job)](const Peer& peer) {
+
+  // A job with --shard needs all of its members, so it is never remembered as met.
+  if (is_expect_met(*job) && job->options.is_sharded != true) {
+    met_job_ = *job;
+  } else {
+    met_job_.reset();
+  }
+}
+
+/// Returns true if the --expect of `job` is met now, or is known to have been met earlier.
+bool Bootstrap::is_expect_met(const Job& job) const {
+  const bool was_met = met_job_ && !find_conflict(*met_job_, job);
+  if (was_met || has_expected_members(job)) return true;
+
+  // A restarted member takes the word of a survivor, unless the survivor may have counted a member
+  // that was then refused.
+  const Peers& peers = local_.peers();
+  const auto reports_met = [key = hash_job(job)](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
     return heartbeat.job_key == key && heartbeat.waiting && heartbeat.waiting->has_lost_members;
   };
-  const bool is_vouched =
-      !peers.filter(has_met).empty() && std::ranges::none_of(peers.gone(), &MemberView::has_failed);
-  const bool is_met =
-      is_vouched || (met_job_ && !find_conflict(*met_job_, *job)) || has_expected_members(*job);
-  met_job_ = is_met && job->options.is_sharded != true ? std::optional(*job) : std::nullopt;
+  return !peers.filter(reports_met).empty() &&
+         std::ranges::none_of(peers.gone(), &MemberView::has_failed);
 }
 
 // A member that is refused, or whose input is unusable, was never one of the expected members.
@@ -238,120 +303,171 @@ void Bootstrap::on_member_departed(PeerId id, const Peer& peer) {
   }
 }
 
-std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
-    const RunSettings& settings, std::optional<std::uint64_t> job_key) const {
-  const Peers& peers = local_.peers();
-  const bool counts_parts = settings.divides_rows();
-  std::vector<PeerId> candidates = list_candidates(settings);
-  // Of two members with the same shard, the younger counts. If the older is alive, it refuses the
-  // younger; otherwise the younger is its successor.
-  std::ranges::sort(candidates, std::greater{},
-                    [&](PeerId id) { return std::pair(peers.find(id)->start_time, id); });
-  std::set<ShardKey> shards;
-  if (const auto shard = local_.data()->shard) shards.insert(*shard);
-
-  std::vector<PeerId> ready;
-  std::map<std::string, std::vector<PeerId>> unready;  // by what they have yet to do
-  std::size_t unready_count = 0;
-  if (!counts_parts || local_.options().brings_rows()) ready.push_back(local_.id());
-  for (const PeerId id : candidates) {
-    const Heartbeat& heartbeat = peers.find(id)->heartbeat;
-    const char* task = nullptr;
-    if (heartbeat.is_leaving) {
-      task = " to leave";
-    } else if (heartbeat.rows == RowState::kLoading) {
-      task = " to load its data";
-    } else if (job_key && heartbeat.job_key != *job_key) {
-      task = " to accept the job";
-    } else if (heartbeat.shard && unfit_shards_.contains(*heartbeat.shard)) {
-      task = " to bring a shard whose labels and features fit the others";
-    } else if (!heartbeat.shard || shards.insert(*heartbeat.shard).second) {
-      ready.push_back(id);
-    }
-    if (task == nullptr) continue;
-    unready[task].push_back(id);
-    ++unready_count;
+/// Returns what the sender of `heartbeat` has yet to do before it counts for --expect, as a phrase
+/// that follows its name. Returns null if it is ready.
+const char* Bootstrap::find_pending_step(const Heartbeat& heartbeat,
+                                         std::optional<std::uint64_t> job_key) const {
+  if (heartbeat.is_leaving) return " to leave";
+  if (heartbeat.rows == RowState::kLoading) return " to load its data";
+  if (job_key && heartbeat.job_key != *job_key) return " to accept the job";
+  if (heartbeat.shard && unfit_shards_.contains(*heartbeat.shard)) {
+    return " to bring a shard whose labels and features fit the others";
   }
-  if (met_job_ && unready.empty()) return ready;
-  // A run takes no shard later, so it waits for each known one, even beyond --expect.
-  if (ready.size() >= settings.expect && (shards.empty() || unready.empty())) return ready;
-
-  const std::size_t present = ready.size() + unready_count;
-  if (met_job_ || present >= settings.expect) {
-    const auto& [task, ids] = *unready.rbegin();
-    return std::unexpected(Wait{Wait::Reason::kPeers, peers.format_names(ids) + task});
-  }
-  const std::size_t missing = settings.expect - present;
-  return std::unexpected(find_wait_for_heartbeats(peers).value_or(Wait{
-      Wait::Reason::kMoreNodes, fmt::format("{} more node{} ({} of {}, see --expect)", missing,
-                                            missing == 1 ? "" : "s", present, settings.expect)}));
+  return nullptr;
 }
 
-Bootstrap::Step Bootstrap::plan_run(const Job& job, Instant now, RunOutbox& out) {
-  const LocalData& data = *local_.data();
-  const auto members = count_members(resolve_settings(job.options), accepted_job_);
-  if (!members) return members.error();
-  if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
+/// The members that may count for --expect, grouped by whether they are ready for the run.
+struct Bootstrap::Readiness {
+  std::vector<PeerId> ready;
+  std::set<ShardKey> shards;  ///< The shards of this member and of the ready members.
+  std::map<std::string, std::vector<PeerId>> unready;  ///< By find_pending_step().
+  std::size_t unready_count = 0;
+};
 
-  // Only a member that states the job creates the run. It may lack the seed, or have no rows.
+/// Groups this member and the candidates for --expect by their readiness. Each shard counts once.
+Bootstrap::Readiness Bootstrap::group_by_readiness(const RunSettings& settings,
+                                                   std::optional<std::uint64_t> job_key) const {
+  Readiness members;
+  if (!settings.divides_rows() || local_.options().brings_rows()) {
+    members.ready.push_back(local_.id());
+  }
+  if (const auto shard = local_.data()->shard) members.shards.insert(*shard);
+
+  // Visit the youngest first, so that of two peers with the same shard, the younger counts. It is
+  // either the restarted successor of the older, or will be refused soon.
+  const Peers& peers = local_.peers();
+  std::vector<PeerId> candidates = list_candidates(settings);
+  std::ranges::sort(candidates, std::greater{},
+                    [&](PeerId id) { return std::pair(peers.find(id)->start_time, id); });
+
+  for (const PeerId id : candidates) {
+    const Heartbeat& heartbeat = peers.find(id)->heartbeat;
+    if (const char* pending_step = find_pending_step(heartbeat, job_key)) {
+      members.unready[pending_step].push_back(id);
+      ++members.unready_count;
+    } else if (!heartbeat.shard || !members.shards.contains(*heartbeat.shard)) {
+      members.ready.push_back(id);
+      if (heartbeat.shard) members.shards.insert(*heartbeat.shard);
+    }
+  }
+  return members;
+}
+
+/// Returns the members with which a run of `settings` can start, or the wait for more members. If
+/// `job_key` is given, only peers that accept that job count.
+std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
+    const RunSettings& settings, std::optional<std::uint64_t> job_key) const {
+  const Readiness members = group_by_readiness(settings, job_key);
+  const bool are_all_ready = members.unready.empty();
+  if (met_job_ && are_all_ready) return members.ready;  // --expect need only be met once.
+
+  // A run takes no shard later, so it waits for every known shard, even beyond --expect.
+  const bool awaits_shard = !members.shards.empty() && !are_all_ready;
+  if (members.ready.size() >= settings.expect && !awaits_shard) return members.ready;
+
+  // If enough members are present, name one group of the members that are not ready.
+  const Peers& peers = local_.peers();
+  const std::size_t present = members.ready.size() + members.unready_count;
+  if (met_job_ || present >= settings.expect) {
+    const auto& [pending_step, ids] = *members.unready.rbegin();
+    return std::unexpected(Wait{Wait::Reason::kPeers, peers.format_names(ids) + pending_step});
+  }
+
+  if (auto wait = find_wait_for_heartbeats(peers)) return std::unexpected(std::move(*wait));
+  const std::size_t missing = settings.expect - present;
+  std::string text = fmt::format("{} more node{} ({} of {}, see --expect)", missing,
+                                 missing == 1 ? "" : "s", present, settings.expect);
+  return std::unexpected(Wait{Wait::Reason::kMoreNodes, std::move(text)});
+}
+
+/// Returns the plan for a run of the agreed `job` with `members`, still without an id and
+/// statistics.
+RunPlan Bootstrap::draft_plan(const Job& job, const std::vector<PeerId>& members) const {
   RunPlan plan{.settings = local_.settings(),
                .initial_members = {},
                .data = local_.data(),
                .creator_start_time = local_.start_time(),
                .job = local_.job()};
+
+  // The creator states the job itself, but its statement may lack the random seed or the rows.
   plan.settings.seed = job.options.seed.value_or(plan.settings.seed);
   plan.job.options.seed = job.options.seed;
   plan.job.rows = job.rows;
-  for (const PeerId id : *members) {
+
+  // The initial members are the members with training rows.
+  for (const PeerId id : members) {
     const Peer* peer = local_.peers().find(id);
-    plan.members.push_back({id, peer != nullptr ? peer->name : local_.options().name});
-    if (peer != nullptr ? peer->heartbeat.has_train() : data.has_train) {
-      plan.initial_members.push_back(id);
-    }
+    const bool is_self = peer == nullptr;
+    plan.members.push_back({id, is_self ? local_.options().name : peer->name});
+    const bool has_train = is_self ? local_.data()->has_train : peer->heartbeat.has_train();
+    if (has_train) plan.initial_members.push_back(id);
   }
   std::ranges::sort(plan.initial_members);
+  return plan;
+}
+
+/// Returns the plan of a new run of `job`, once all members are ready, this member is elected to
+/// create the run, and it has the statistics of all rows. Until then, returns what it waits for.
+Bootstrap::Step Bootstrap::plan_run(const Job& job, Instant now, RunOutbox& out) {
+  const auto members = count_members(resolve_settings(job.options), accepted_job_);
+  if (!members) return members.error();
+  if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
+
+  RunPlan plan = draft_plan(job, *members);
+  if (auto wait = await_creator(plan.initial_members, now)) return std::move(*wait);
   if (auto wait = await_statistics(plan.initial_members, now, out)) return std::move(*wait);
   if (auto next = agree_on_recipe(now)) return std::move(*next);
+
+  const LocalData& data = *local_.data();
   plan.id = RunId(local_.generate_id());
   plan.summaries = statistics_ ? statistics_->summaries : std::vector{data.summary};
   plan.partitions = collector_.partitions();
   if (data.files_id != 0) {
+    // The members have read in parallel, so one member alone would need this much time.
     const auto elapsed_ms = (now - reading_since_) / std::chrono::milliseconds(1);
     plan.reading_time_ms = static_cast<std::uint64_t>(elapsed_ms) * plan.initial_members.size();
   }
   return plan;
 }
 
-// A member that states the job soon takes over from an inactive one, which may be unable to reach a
-// member that it waits for.
+/// Elects the creator of the run among the `readers`. Returns nothing if it is this member's turn,
+/// and otherwise the wait for the creator. An inactive creator is replaced, because it may be
+/// unable to reach a member that it waits for.
 std::optional<Wait> Bootstrap::await_creator(const std::vector<PeerId>& readers, Instant now) {
   const Peers& peers = local_.peers();
   CoordinatorRanking ranking(compute_rank(local_.id()));
   std::vector<PeerId> others = readers;
-  const bool may_create = std::erase(others, local_.id()) > 0 && local_.options().states_job();
+  const bool is_reader = std::erase(others, local_.id()) > 0;
   for (const PeerId id : others) ranking.add(compute_rank(id), peers.find(id)->last_active_at);
-  // The statistics may take any time, as long as the members get on with them.
+
+  // The statistics may take any time without a takeover, as long as the members make progress.
   takeover_timer_.restart(std::min(ranking.last_active_at(), local_.waits().progress_at()));
+  const bool may_create = is_reader && local_.options().states_job();
   if (may_create && takeover_timer_.try_take_task(ranking, /*is_capable=*/true,
                                                   local_.timeouts().coordinator_timeout(), now)) {
     return std::nullopt;
   }
+
+  std::vector<PeerId> creator;  // The first of the others in the ranking, if there are any.
   if (!others.empty()) {
-    others = {std::ranges::min(others, {}, [this](PeerId id) { return compute_rank(id); })};
+    creator.push_back(std::ranges::min(others, {}, [this](PeerId id) { return compute_rank(id); }));
   }
   const Wait wait = local_.awaits_data() ? wait_for_own_data()
                                          : Wait{Wait::Reason::kPeers,
-                                                peers.format_names(others) + " to create the run"};
+                                                peers.format_names(creator) + " to create the run"};
   return may_create ? with_timer(wait, now) : wait;
 }
 
-// Returns no partitions if this member has read all rows, and so has their statistics.
+/// Returns the partitions whose statistics must be collected: the segments of the input, or the
+/// shards of the `readers`. Returns none if this member has read all rows, and so has their
+/// statistics.
 std::vector<Partition> Bootstrap::list_partitions(const std::vector<PeerId>& readers) const {
   std::vector<Partition> partitions;
   for (const std::uint64_t bytes : local_.data()->segment_bytes) {
     partitions.push_back({.bytes = bytes});
   }
   if (!local_.data()->shard) return partitions;
+
   for (const PeerId id : readers) {
     if (const auto shard = local_.find_shard(id)) {
       partitions.push_back({.rows = shard->rows, .shard = shard});
@@ -360,40 +476,57 @@ std::vector<Partition> Bootstrap::list_partitions(const std::vector<PeerId>& rea
   return partitions;
 }
 
+/// Collects the statistics of all partitions from the `readers`, which takes up to three
+/// reductions. Returns nothing once `statistics_` is complete or is not needed.
 std::optional<Wait> Bootstrap::await_statistics(const std::vector<PeerId>& readers, Instant now,
                                                 RunOutbox& out) {
-  if (auto wait = await_creator(readers, now)) return wait;
   std::vector<Partition> partitions = list_partitions(readers);
   if (partitions.empty()) return std::nullopt;
-  if (std::exchange(partitions_, partitions) != partitions) {
+
+  // Start, or start over if the set of shards has changed.
+  if (partitions_ != partitions) {
+    partitions_ = partitions;
     reading_since_ = now;
     collector_.reset(ReduceFormat(), ReduceOwners(local_, std::move(partitions)));
     start_reduction(should_balance_reading(local_, readers.size()) ? ReduceKind::kReading
                                                                    : ReduceKind::kStatistics);
   }
   if (!statistics_) statistics_ = collector_.on_tick(readers, now, out);
-  if (statistics_ && statistics_->summaries.empty()) {  // The reading has ended.
+
+  // A kReading reduction only parses the segments, so ask for their statistics next.
+  if (statistics_ && statistics_->summaries.empty()) {
     start_reduction(ReduceKind::kStatistics);
     statistics_ = collector_.on_tick(readers, now, out);
   }
+
+  // To leave out the held-out rows, members must know at which row each segment starts. The first
+  // statistics have only counted the rows, so ask again with these starts.
   if (statistics_ && local_.settings().needs_segment_starts() && !has_sent_starts_) {
-    // The members have only counted their rows so far.
-    start_reduction(ReduceKind::kStatistics, nullptr, find_segment_starts(statistics_->summaries));
+    start_reduction(ReduceKind::kStatistics, /*shard_statistics=*/nullptr,
+                    find_segment_starts(statistics_->summaries));
     statistics_ = collector_.on_tick(readers, now, out);
   }
-  if (statistics_) return std::nullopt;
 
+  if (statistics_) return std::nullopt;
+  return with_timer(wait_for_readers(), now);
+}
+
+/// Returns the wait for the members whose statistics are missing. If some of them fail, this member
+/// stops announcing its task, so that another creator that may reach them takes over.
+Wait Bootstrap::wait_for_readers() {
   const Peers& peers = local_.peers();
   std::vector<PeerId> awaited = collector_.list_failing_members();
   is_collecting_ = awaited.empty();
   if (is_collecting_) awaited = collector_.list_awaited_members();
   std::erase_if(awaited, [&](PeerId id) { return !peers.contains(id); });
-  if (local_.awaits_data() || awaited.empty()) return with_timer(wait_for_own_data(), now);
+
+  if (local_.awaits_data() || awaited.empty()) return wait_for_own_data();
   Wait wait = peers.wait_for_transfer("the statistics of the rows", awaited);
-  wait.reason = Wait::Reason::kPeers;  // Their progress in reading the rows counts.
-  return with_timer(std::move(wait), now);
+  wait.reason = Wait::Reason::kPeers;  // Unlike kTransfer, this counts their reading as progress.
+  return wait;
 }
 
+/// Drops the last total, and starts the next reduction over `partitions_`.
 void Bootstrap::start_reduction(ReduceKind kind, SharedShardStatistics shard_statistics,
                                 std::vector<std::uint64_t> segment_starts) {
   statistics_.reset();
@@ -406,10 +539,14 @@ void Bootstrap::start_reduction(ReduceKind kind, SharedShardStatistics shard_sta
   local_.ticks().note_change();
 }
 
+/// Advances the rounds in which the shards of a table agree on one recipe: merges their answers,
+/// and sends the result back as the next request. Returns nothing once they agree, or need no
+/// recipe.
 std::optional<Bootstrap::Step> Bootstrap::agree_on_recipe(Instant now) {
   if (!statistics_) return std::nullopt;
-  std::map<std::uint64_t, SharedShardStatistics>
-      by_shard;  // Every creator merges them in this order.
+
+  // Order the answers by fingerprint, so that every creator merges them in the same order.
+  std::map<std::uint64_t, SharedShardStatistics> by_shard;
   for (const auto& summary : statistics_->summaries) {
     if (summary->shard_statistics) by_shard[summary->fingerprint] = summary->shard_statistics;
   }
@@ -418,33 +555,39 @@ std::optional<Bootstrap::Step> Bootstrap::agree_on_recipe(Instant now) {
     return Refusal{
         "only some shards are CSV or text; give all nodes the --recipe that converted the others"};
   }
+
   const auto values = by_shard | std::views::values;
-  auto next = plan_next_round(shard_statistics_, std::vector(values.begin(), values.end()));
-  if (!next) return Refusal{std::move(next.error())};
-  // The run gets the recipe of this member, which another creator may have led elsewhere since.
+  auto merged = plan_next_round(shard_statistics_, std::vector(values.begin(), values.end()));
+  if (!merged) return Refusal{std::move(merged.error())};
+  SharedShardStatistics next_request = std::move(*merged);  // Null after the last round.
+
+  // The run gets this member's recipe. If this member has since answered another creator, its
+  // recipe may differ from the agreed recipe, and the rounds start over.
   const LocalData& own = *local_.data();
-  if (!*next && own.shares_shard_statistics() &&
-      own.summary->shard_statistics->id == shard_statistics_->id) {
-    return std::nullopt;
-  }
-  start_reduction(ReduceKind::kStatistics, std::move(*next));
+  const bool is_agreed = !next_request && own.shares_shard_statistics() &&
+                         own.summary->shard_statistics->id == shard_statistics_->id;
+  if (is_agreed) return std::nullopt;
+
+  start_reduction(ReduceKind::kStatistics, std::move(next_request));
   return with_timer(wait_for_own_data(), now);
 }
 
 // ── Joining the run of another member ──
 
-// A newcomer may state a job that replaces a finished run.
+/// Returns true if this member may fetch the run of `heartbeat` now. For a finished run, it first
+/// hears the new members, which may state a job that replaces that run.
 bool Bootstrap::is_joinable(const Heartbeat& heartbeat, Instant now) const {
   return heartbeat.running && is_open(heartbeat) &&
          (heartbeat.phase != Phase::kDone || !has_newcomers(now));
 }
 
-// The precedence is that of step(): a checkpoint, a run, and then the order of choose_job().
 std::vector<PeerId> Bootstrap::list_job_donors(Instant now) const {
   if (!local_.options().reads_by_job || local_.lifecycle().phase() != Phase::kNoRun ||
       local_.awaits_data() || will_resume()) {
     return {};
   }
+
+  // The job of a run takes precedence, and then the job of a member without --join.
   const Peers& peers = local_.peers();
   const auto list_stating = [&](bool has_seeds) {
     return peers.filter([=](const Peer& peer) {
@@ -454,6 +597,8 @@ std::vector<PeerId> Bootstrap::list_job_donors(Instant now) const {
   auto donors = peers.filter([&](const Peer& peer) { return is_joinable(peer.heartbeat, now); });
   if (donors.empty()) donors = list_stating(/*has_seeds=*/false);
   if (donors.empty()) donors = list_stating(/*has_seeds=*/true);
+
+  // No job is needed if the rows have already been read in the way of one of these members.
   for (const PeerId id : donors) {
     if (peers.find(id)->heartbeat.reading_key == local_.reading_key()) return {};
   }
@@ -464,18 +609,22 @@ bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant
   const Heartbeat& heartbeat = peer.heartbeat;
   const Lifecycle& lifecycle = local_.lifecycle();
   if (!heartbeat.running || heartbeat.run == lifecycle.target_run()) return false;
-  if (!local_.data() || lifecycle.phase() >= Phase::kConfirmed || now < peer.retry_at ||
-      !is_joinable(heartbeat, now) || is_checkpoint_ahead_of(peer)) {
-    return false;
+
+  const bool is_ready =
+      local_.data() && lifecycle.phase() < Phase::kConfirmed && now >= peer.retry_at;
+  if (!is_ready || !is_joinable(heartbeat, now) || is_checkpoint_ahead_of(peer)) return false;
+
+  if (current == nullptr) {
+    // A joiner must first read its rows by the options of that run.
+    if (local_.options().reads_by_job && heartbeat.reading_key != local_.reading_key()) {
+      return false;
+    }
+  } else {
+    // A member gives up its run only for a winning run of the same job.
+    if (heartbeat.job_key != current->job_key()) return false;
+    if (RunPriority(*current).wins_over(RunPriority(heartbeat))) return false;
   }
-  if (current == nullptr && local_.options().reads_by_job &&
-      heartbeat.reading_key != local_.reading_key()) {
-    return false;
-  }
-  if (current != nullptr && (heartbeat.job_key != current->job_key() ||
-                             RunPriority(*current).wins_over(RunPriority(heartbeat)))) {
-    return false;
-  }
+
   // Keep the target if it wins. Otherwise the heartbeats of two runs would alternately replace the
   // target, and no snapshot would ever be fetched.
   return std::ranges::none_of(local_.peers(), [&](const auto& entry) {
@@ -487,22 +636,28 @@ bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant
 
 // ── Resuming a checkpoint ──
 
-// --expect is the only setting of a resumed run that may change, because a host may be gone for
-// good.
 void Bootstrap::set_checkpoint(Snapshot checkpoint) {
   const RunOptions& options = local_.options();
   RunSpec& spec = checkpoint.spec;
+
   if (const auto& record = checkpoint.state.final_record) {
-    // A spare node is restarted for the next job. It would exit at once with the last one.
+    // A spare node is restarted for the next job. If it resumed a finished run, it would exit at
+    // once.
     if (options.waits_for_job && !options.keeps_serving) {
-      return reject_run(spec.id, "this node has finished that run");
+      reject_run(spec.id, "this node has finished that run");
+      return;
     }
+
     // More training does not repair a state that has diverged, so the job starts again.
     const RunEnd end{.stop_reason = record->stop.reason, .missing_rows = record->missing_rows()};
     if (derive_outcome(spec, record->result, end).is_incomplete()) return;
   }
+
+  // --expect is the only setting of a resumed run that may change, because a host may be gone for
+  // good.
   if (options.job.expect && !checkpoint.state.final_record) {
-    spec.job.options.expect = spec.settings.expect = *options.job.expect;
+    spec.settings.expect = *options.job.expect;
+    spec.job.options.expect = spec.settings.expect;
   }
   checkpoint_ = std::move(checkpoint);
 }
@@ -510,12 +665,16 @@ void Bootstrap::set_checkpoint(Snapshot checkpoint) {
 std::expected<void, std::string> Bootstrap::validate_run(const RunSpec& spec,
                                                          const StateSnapshot& state) const {
   if (auto valid = validate_compatibility(local_, spec, state); !valid) return valid;
+
+  // Entering another run would discard the unfinished work in the checkpoint.
   if (checkpoint_ && !checkpoint_->state.final_record) {
     if (checkpoint_->spec.id == spec.id) return {};
     return std::unexpected("the checkpoint in --state belongs to run " + hex(checkpoint_->spec.id) +
                            ", but the cluster trains run " + hex(spec.id));
   }
-  // With --split, a job knows only a sample of its files, and a finished run reads no rows again.
+
+  // Do not return an old result for changed files. With --split, the job identifies its files only
+  // by a sample, and a finished run reads no rows again, so compare the times.
   const bool is_new =
       local_.options().states_job() && local_.lifecycle().phase() < Phase::kTraining;
   if (is_new && state.final_record &&
@@ -529,55 +688,71 @@ std::expected<void, std::string> Bootstrap::validate_checkpoint() {
   if (!checkpoint_) return {};
   auto valid = validate_run(checkpoint_->spec, checkpoint_->state);
   if (valid || !checkpoint_->state.final_record) return valid;
+
+  // The checkpoint is a finished run of another job, which is no error.
   reject_run(take_checkpoint().spec.id, std::move(valid.error()));
   return {};
 }
 
-// A finished run is another job if a new run would start with other shards now.
+/// Drops the checkpoint of a finished --shard run if a new run would have other shards, which makes
+/// it another job.
 void Bootstrap::drop_checkpoint_of_other_shards() {
   if (!checkpoint_ || !local_.data()) return;
   const auto& [spec, state] = *checkpoint_;
   if (!state.final_record || spec.constants.shards.empty()) return;
+
   std::set<ShardKey> shards;
   if (const auto shard = local_.data()->shard) shards.insert(*shard);
   for (const auto& [id, peer] : local_.peers()) {
     if (peer.heartbeat.run == spec.id) return;  // That member has made this check.
     if (peer.heartbeat.shard) shards.insert(*peer.heartbeat.shard);
   }
+
+  // Keep the checkpoint if the same shards are back, or if the missing shards may still arrive.
   const std::vector<ShardKey>& saved = spec.constants.shards;
-  if (std::ranges::includes(saved, shards) &&
-      (shards.size() == saved.size() || !count_members(spec.settings, std::nullopt))) {
-    return;
+  const bool has_no_new_shard = std::ranges::includes(saved, shards);
+  if (has_no_new_shard) {
+    if (shards.size() == saved.size()) return;
+    const bool could_start = count_members(spec.settings, /*job_key=*/std::nullopt).has_value();
+    if (!could_start) return;
   }
+
   reject_run(take_checkpoint().spec.id, "the run has finished with other shards");
   local_.ticks().note_change();
 }
 
-// A joiner's command line does not say which job it is started for, so it must not exit with the
-// result of an earlier job.
 bool Bootstrap::will_resume() const {
   if (!checkpoint_) return false;
+  if (!checkpoint_->state.final_record || local_.options().states_job()) return true;
+
+  // A joiner's command line does not say which job it is started for. It must not exit with the
+  // result of an earlier job, so it resumes a finished run only after another member has.
   const auto is_in_saved_run = [this](const Peer& peer) {
     return peer.heartbeat.run == checkpoint_->spec.id;
   };
-  return !checkpoint_->state.final_record || local_.options().states_job() ||
-         !local_.peers().filter(is_in_saved_run).empty();
+  return !local_.peers().filter(is_in_saved_run).empty();
 }
 
 bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
   if (!checkpoint_ || !peer.heartbeat.running) return false;
-  // Two runs of one job decide between themselves which of them goes on.
+
+  // If the peer has another run of the same job, resume, and let RunPriority choose between the
+  // two.
   if (peer.heartbeat.run != checkpoint_->spec.id) {
     return will_resume() && peer.heartbeat.job_key == compute_job_key(checkpoint_->spec);
   }
+
+  // The checkpoint is ahead if it has the result, or a later pass of a finish that is under way.
   if (checkpoint_->state.final_record) return true;
   const auto& finish = checkpoint_->state.finish;
   if (finish && finish->passes() > peer.heartbeat.saved_pass() &&
       peer.heartbeat.final_record_id() == 0) {
     return true;
   }
+
+  // It is also ahead if it has a delta that the peer lacks. But a peer that has trained further may
+  // omit an origin only because it has retired that origin.
   const ReplicaSnapshot& saved = checkpoint_->state.replica;
-  // A peer that has trained further may omit an origin because it has retired that origin.
   const bool may_have_retired = peer.version_vector.size() >= local_.options().max_ended_origins &&
                                 peer.heartbeat.running->updates >= saved.sums.updates();
   return std::ranges::any_of(saved.version_vector, [&](const VersionVectorEntry& entry) {
@@ -586,26 +761,32 @@ bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
   });
 }
 
+/// Returns what this member must wait for before it resumes its checkpoint, if anything.
 std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
   if (!local_.data()) return wait_for_own_data();
   const Peers& peers = local_.peers();
   const auto& [spec, state] = *checkpoint_;
   if (state.final_record && spec.constants.shards.empty()) return std::nullopt;
+
+  // Give the seeds a moment, because they may have a newer state or job.
   if (needs_seed_ && now < local_.lifecycle().state_since() + kMaxSeedWait) {
     return with_timer(wait_for_cluster(), now);
   }
 
+  // A stopped --shard run waits for its members. The first member back must neither end the run
+  // alone, nor return the old result if another shard has changed.
   const auto has_run = [this](const Peer& peer) {
     return peer.heartbeat.phase >= Phase::kTraining && !has_rejected(peer.heartbeat.run);
   };
-  // The first shard must not end the run alone, or return a result if another shard has changed.
   if (!spec.constants.shards.empty() && state.stop && peers.filter(has_run).empty()) {
     if (auto members = count_members(spec.settings, std::nullopt); !members) {
       return std::move(members.error());
     }
   }
   if (state.final_record) return std::nullopt;
-  // A member that has all deltas of the checkpoint provides the state instead.
+
+  // A member that has all deltas of the checkpoint provides the state instead. A member that was
+  // first heard just now may yet prove to have them, because its version vector comes in fragments.
   const auto donors = peers.filter([&](const Peer& peer) {
     return has_run(peer) && (!is_checkpoint_ahead_of(peer) ||
                              now - *peer.first_seen_in_run_at < kHeartbeatFragmentWait);
@@ -614,20 +795,24 @@ std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
   return with_timer(peers.wait_for_transfer("the state of the run", donors), now);
 }
 
-// A joiner's unfinished run must not displace the job that another member states now. A member with
-// a checkpoint of its own compares its job with that.
+/// Returns Resume, unless this member is a joiner whose unfinished run would displace a different
+/// job that another member states now. Members with checkpoints are skipped, because they check
+/// their jobs against their own checkpoints.
 Bootstrap::Step Bootstrap::resume_unless_replaced() const {
   const auto& [spec, state] = *checkpoint_;
   if (state.final_record || local_.options().states_job()) return Resume{};
+
   for (const auto& [id, peer] : local_.peers()) {
     const Heartbeat& heartbeat = peer.heartbeat;
     if (!heartbeat.states_job() || heartbeat.has_checkpoint()) continue;
+
     if (const auto conflict = find_run_conflict(heartbeat.job, spec, /*is_finished=*/false)) {
       return Refusal{
           fmt::format("the unfinished run in --state differs in {} from the job that {} states; "
                       "remove the checkpoint to join that job",
                       conflict->option, peer.name)};
     }
+    // The stated job is complete only when its rows are loaded.
     if (heartbeat.rows == RowState::kLoading) {
       return Wait{Wait::Reason::kPeers, peer.name + " to load its data"};
     }

@@ -26,8 +26,8 @@ namespace hogwild::sgd {
 /// or resume its checkpoint.
 ///
 /// Each member accepts the job of choose_job() in its heartbeats, or leaves. When --expect members
-/// have accepted it, one of the members that state it creates the run. Once that many members
-/// have been there, the survivors go on without those that die, unless these have shards.
+/// have accepted it, one of the members that state it creates the run. --expect need only be met
+/// once: if members then die, the survivors go on without them, unless the job uses --shard.
 ///
 /// Thread safety: network thread only.
 class Bootstrap {
@@ -98,11 +98,14 @@ class Bootstrap {
   [[nodiscard]] Snapshot take_checkpoint();
 
  private:
-  /// Returns true if the sender of `heartbeat` has a run that this member should try to enter.
+  // The functions without a comment here are documented at their definitions.
+  [[nodiscard]] Step step_towards_resuming(Instant now, RunOutbox& out);
+  [[nodiscard]] Step step_towards_new_run(Instant now, RunOutbox& out);
+  [[nodiscard]] bool is_loading() const;
+  [[nodiscard]] Wait explain_missing_job(const Wait& wait_for_job) const;
   [[nodiscard]] bool is_open(const Heartbeat& heartbeat) const;
   [[nodiscard]] bool is_joinable(const Heartbeat& heartbeat, Instant now) const;
   [[nodiscard]] bool has_newcomers(Instant now) const;
-  /// Returns the reason why this member fits into none of the unfinished runs, if there are any.
   [[nodiscard]] std::optional<Refusal> find_refusal() const;
   [[nodiscard]] Step resume_unless_replaced() const;
   /// Returns the wait for the members that have a run which this member may still enter.
@@ -112,24 +115,26 @@ class Bootstrap {
   /// Returns the peers that may count for --expect, whether or not they are ready.
   [[nodiscard]] std::vector<PeerId> list_candidates(const RunSettings& settings) const;
   [[nodiscard]] bool has_expected_members(const Job& job) const;
-  /// Notes whether --expect has been met, and inherits the job if no member states it any more.
   void track_expected_members(RunOutbox& out);
-  /// Returns the members that count for the --expect of `settings`, including this member if it
-  /// does, or the wait for more. Only peers that accept `job_key` count, if it is given.
+  [[nodiscard]] bool is_expect_met(const Job& job) const;
+  [[nodiscard]] const char* find_pending_step(const Heartbeat& heartbeat,
+                                              std::optional<std::uint64_t> job_key) const;
+  struct Readiness;
+  [[nodiscard]] Readiness group_by_readiness(const RunSettings& settings,
+                                             std::optional<std::uint64_t> job_key) const;
   [[nodiscard]] std::expected<std::vector<PeerId>, Wait> count_members(
       const RunSettings& settings, std::optional<std::uint64_t> job_key) const;
-  /// Returns the position of the member `id` in the order in which members create the run.
   [[nodiscard]] CoordinatorRank compute_rank(PeerId id) const;
+  [[nodiscard]] RunPlan draft_plan(const Job& job, const std::vector<PeerId>& members) const;
   [[nodiscard]] Step plan_run(const Job& job, Instant now, RunOutbox& out);
   [[nodiscard]] std::optional<Wait> await_creator(const std::vector<PeerId>& readers, Instant now);
   [[nodiscard]] std::vector<Partition> list_partitions(const std::vector<PeerId>& readers) const;
-  /// Returns nothing once this member must create the run, and has the statistics for it.
   [[nodiscard]] std::optional<Wait> await_statistics(const std::vector<PeerId>& readers,
                                                      Instant now, RunOutbox& out);
+  [[nodiscard]] Wait wait_for_readers();
   void start_reduction(ReduceKind kind,
                        std::shared_ptr<const ShardStatistics> shard_statistics = nullptr,
                        std::vector<std::uint64_t> segment_starts = {});
-  /// Merges the ShardStatistics of the shards, and starts the next round if their recipe needs one.
   [[nodiscard]] std::optional<Step> agree_on_recipe(Instant now);
   void drop_checkpoint_of_other_shards();
   [[nodiscard]] std::optional<Wait> find_wait_to_resume(Instant now) const;
@@ -144,8 +149,8 @@ class Bootstrap {
   std::vector<Partition> partitions_;       ///< The last result of list_partitions().
   Instant reading_since_{};                 ///< When the members were asked to read `partitions_`.
   std::optional<ReduceAnswer> statistics_;  ///< The total over `partitions_`.
-  std::shared_ptr<const ShardStatistics>
-      shard_statistics_;          ///< The request that they answer, if any.
+  /// The merged statistics that the current request has sent to the shards, if any.
+  std::shared_ptr<const ShardStatistics> shard_statistics_;
   bool has_sent_starts_ = false;  ///< True if that request has the segment starts.
   std::set<ShardKey> unfit_shards_;
   bool is_collecting_ = false;  ///< See has_coordinator_task().

@@ -6,8 +6,11 @@
 namespace hogwild::sgd {
 
 std::optional<JobConflict> find_run_conflict(Job job, const RunSpec& spec, bool is_finished) {
+  // Two differences are harmless. Remove them from the copy `job` before the comparison.
+  //
   // --expect only says when a run starts, but the shards of a finished run are part of its job.
   if (!is_finished || spec.constants.shards.empty()) job.options.expect = spec.job.options.expect;
+
   // A node may name the loss that the run has chosen from its labels.
   if (job.loss() == spec.settings.loss) {
     job.options.loss = spec.job.loss();
@@ -23,6 +26,7 @@ std::expected<void, std::string> validate_compatibility(const LocalMember& local
   if (const auto conflict = find_run_conflict(local.job(), spec, state.final_record.has_value())) {
     return std::unexpected(conflict->describe("in the run"));
   }
+
   const auto shard = local.data()->shard;
   if (!shard || std::ranges::binary_search(spec.constants.shards, *shard)) return {};
   return std::unexpected(
@@ -45,6 +49,7 @@ std::expected<void, std::string> validate_test_data(std::uint64_t fingerprint,
     return std::unexpected(
         "each node of the run holds out its own test rows; expected --test N% here, or no --test");
   }
+
   const auto conflict = find_conflict({.rows = RowIdentity{.test = fingerprint}}, spec.job);
   if (fingerprint == 0 || fingerprint == spec.constants.test_fingerprint || !conflict) return {};
   return std::unexpected(conflict->describe("in the run"));

@@ -11,6 +11,7 @@ std::vector<ShardKey> find_unfit_shards(const RunPlan& plan) {
   RunSettings settings = plan.settings;
   settings.min_count = 1;  // Only all shards together show which features are rare.
   if (!data.shard || !derive_spec(settings, data, std::array{data.summary})) return {};
+
   std::vector<ShardKey> unfit;
   for (const auto& other : plan.summaries) {
     if (other != data.summary && !derive_spec(settings, data, std::array{data.summary, other})) {
@@ -23,6 +24,8 @@ std::vector<ShardKey> find_unfit_shards(const RunPlan& plan) {
 std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   auto spec = derive_spec(plan.settings, *plan.data, plan.summaries);
   if (!spec) return std::unexpected(spec.error());
+
+  // Add the facts that only a cluster has, and then apply the defaults.
   for (SegmentSummary& segment : spec->constants.segments) {
     segment.parsed_by = plan.partitions.at(segment.index).parsed_by;
   }
@@ -33,6 +36,7 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
   spec->reading_time_ms = plan.reading_time_ms;
   auto planned = plan_job(std::move(*spec));
   if (!planned) return std::unexpected(planned.error());
+
   Snapshot snapshot{.spec = std::move(*planned), .state = {}};
   snapshot.state.members = plan.members;
   if (encode(snapshot.spec).empty()) {
@@ -40,6 +44,8 @@ std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan) {
         "the settings or the statistics of the data are too extreme to send to other nodes; "
         "rescale the data, or use hogwild train");
   }
+
+  // All sums start at zero. With room for the padding, the replica can adopt them without a copy.
   ReplicaSnapshot& replica = snapshot.state.replica;
   replica.sums.scalars.resize(snapshot.spec.layout().scalar_count());
   reserve_large(replica.sums.sums, snapshot.spec.layout().padded_sum_count());

@@ -20,7 +20,7 @@ struct RunPlan {
   std::uint64_t creator_start_time = 0;  ///< See RunSpec::creator_start_time.
   Job job{};
   std::vector<RunMember> members{};     ///< All members that have accepted the job.
-  std::vector<Partition> partitions{};  ///< Those of the statistics, which say who has parsed them.
+  std::vector<Partition> partitions{};  ///< They record which member has parsed each segment.
   std::uint64_t reading_time_ms = 0;    ///< See RunSpec::reading_time_ms.
 };
 
@@ -29,8 +29,8 @@ struct RunPlan {
 /// the settings make a run impossible. Takes O(cells) time; any thread may call it.
 [[nodiscard]] std::expected<Snapshot, std::string> build_first_snapshot(const RunPlan& plan);
 
-/// Returns the shards in `plan` that cannot be combined with the local shard, unless that is
-/// unusable itself. Any thread may call it.
+/// Returns the shards in `plan` that cannot be combined with the local shard. Returns none if the
+/// local shard is itself unusable. Any thread may call it.
 [[nodiscard]] std::vector<ShardKey> find_unfit_shards(const RunPlan& plan);
 
 }  // namespace hogwild::sgd

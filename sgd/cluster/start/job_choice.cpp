@@ -20,25 +20,37 @@ struct StatedJob {
 std::vector<StatedJob> list_stated_jobs(const LocalMember& local) {
   std::vector<StatedJob> stated;
   if (const RunOptions& options = local.options(); options.states_job()) {
-    stated.push_back({options.name, &local.job(), options.must_meet_peer, local.data() != nullptr});
+    stated.push_back({.member = options.name,
+                      .job = &local.job(),
+                      .has_seeds = options.must_meet_peer,
+                      .is_loaded = local.data() != nullptr});
   }
   for (const auto& [id, peer] : local.peers()) {
     const Heartbeat& heartbeat = peer.heartbeat;
     if (!heartbeat.states_job()) continue;
-    stated.push_back({peer.name, &heartbeat.job, heartbeat.waiting->has_seeds,
-                      heartbeat.rows != RowState::kLoading});
+    stated.push_back({.member = peer.name,
+                      .job = &heartbeat.job,
+                      .has_seeds = heartbeat.waiting->has_seeds,
+                      .is_loaded = heartbeat.rows != RowState::kLoading});
   }
+
   std::ranges::sort(stated, {}, &StatedJob::member);
   return stated;
 }
 
-/// Returns the fullest of the `stated` jobs, if all of them and this member agree with it.
+/// Returns a key that is larger the more a statement says: its training rows, its test rows, its
+/// loss.
+std::tuple<bool, bool, bool> rank_job_completeness(const StatedJob& stated) {
+  const Job& job = *stated.job;
+  return {job.rows.has_value(), job.rows && job.rows->test, job.loss().has_value()};
+}
+
+/// Returns the most complete of the `stated` jobs, if all of them and this member agree with it.
 JobChoice find_common_job(const std::vector<StatedJob>& stated, const LocalMember& local) {
   assert(!stated.empty());
-  const StatedJob& fullest = *std::ranges::max_element(stated, {}, [](const StatedJob& one) {
-    const Job& job = *one.job;
-    return std::tuple(job.rows.has_value(), job.rows && job.rows->test, job.loss().has_value());
-  });
+  const StatedJob& fullest = *std::ranges::max_element(stated, {}, rank_job_completeness);
+
+  // If two statements differ, all members wait for the user. find_conflict() is not symmetric.
   for (const StatedJob& other : stated) {
     auto conflict = find_conflict(*fullest.job, *other.job);
     if (!conflict) conflict = find_conflict(*other.job, *fullest.job);
@@ -48,11 +60,14 @@ JobChoice find_common_job(const std::vector<StatedJob>& stated, const LocalMembe
                                           conflict->option};
     }
   }
+
+  // If only this member differs, it leaves.
   if (const auto conflict = find_conflict(local.job(), *fullest.job)) {
     const std::string hint =
         local.options().states_job() ? "; a node with --expect must repeat all its settings" : "";
     return Refusal{conflict->describe("on " + fullest.member + ", which states the job") + hint};
   }
+
   const auto loading = std::ranges::find(stated, false, &StatedJob::is_loaded);
   if (!fullest.job->rows && loading != stated.end()) {
     return Wait{Wait::Reason::kPeers, loading->member + " to load its data"};
@@ -60,6 +75,7 @@ JobChoice find_common_job(const std::vector<StatedJob>& stated, const LocalMembe
   return *fullest.job;
 }
 
+/// Returns the wait of a cluster in which no member states a job.
 Wait wait_for_statement(const LocalMember& local) {
   const auto names_data = [](const Peer& peer) { return peer.heartbeat.rows != RowState::kNone; };
   if (!local.options().brings_rows() && local.peers().filter(names_data).empty()) {
@@ -75,15 +91,19 @@ JobChoice choose_job(const LocalMember& local) {
   std::vector<StatedJob> stated = list_stated_jobs(local);
   if (stated.empty()) return wait_for_statement(local);
 
+  // The members without --join take precedence.
   std::vector<StatedJob> without_seeds = stated;
   std::erase_if(without_seeds, [](const StatedJob& one) { return one.has_seeds; });
   if (!without_seeds.empty()) {
     JobChoice choice = find_common_job(without_seeds, local);
     const auto* job = std::get_if<Job>(&choice);
     if (job == nullptr || job->rows) return choice;
-    // These members have empty shards, so others must complete their job.
+
+    // These members have empty shards, so their job has no rows. Complete it from the statements
+    // that agree with it.
     std::erase_if(stated, [&](const StatedJob& one) { return find_conflict(*one.job, *job); });
   }
+
   JobChoice choice = find_common_job(stated, local);
   if (const auto* job = std::get_if<Job>(&choice); job != nullptr && !job->rows) {
     return Wait{Wait::Reason::kJob, "a node with rows that repeats the settings and --expect of " +
