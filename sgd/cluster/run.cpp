@@ -10,8 +10,26 @@
 namespace hogwild::sgd {
 namespace {
 
+/// The empty value to which accessors refer while this member is in no run.
 template <typename T>
 const T kNone{};
+
+/// Returns the seconds until SGD reaches its limit on time or on updates, whichever comes first, at
+/// `cluster_rate` updates per second. Returns kUnknown if neither can be estimated.
+double estimate_remaining_sgd_s(const RunContext& run, double elapsed_s, double cluster_rate) {
+  double remaining_s = kUnknown;
+  const double max_time_s = run.spec().settings.max_time_s;
+  if (max_time_s > 0) remaining_s = std::max(0.0, max_time_s - elapsed_s);
+
+  const double max_updates = run.spec().max_updates();
+  if (max_updates > 0 && cluster_rate > 0) {
+    const double updates_left =
+        max_updates - static_cast<double>(run.updates() - run.repeated_updates());
+    // fmin() ignores kUnknown, which is NaN.
+    remaining_s = std::fmin(remaining_s, std::max(0.0, updates_left) / cluster_rate);
+  }
+  return remaining_s;
+}
 
 }  // namespace
 
@@ -23,7 +41,12 @@ Run::Run(RunOptions options, PeerId self, std::uint64_t start_time, std::uint64_
       next_cleanup_at_(now) {}
 
 void Run::start_input_job(std::size_t bytes, RunJob job, Instant now, RunOutbox& out) {
-  if (bytes <= local_.options().max_inline_bytes) return job()(now, out);
+  if (bytes <= local_.options().max_inline_bytes) {
+    JobCompletion complete = job();
+    complete(now, out);
+    return;
+  }
+
   ++input_jobs_;
   const auto on_done = [this](JobCompletion complete, Instant finished_at, RunOutbox& later) {
     --input_jobs_;
@@ -44,6 +67,7 @@ void Run::check_invariants() const {
 const std::vector<HistoryPoint>& Run::history() const {
   return run_ ? run_->evaluator().history() : kNone<std::vector<HistoryPoint>>;
 }
+
 const Confirmation& Run::confirmation() const {
   return run_ ? run_->termination.confirmation() : kNone<Confirmation>;
 }
@@ -67,31 +91,27 @@ RunStatus Run::status(Instant now) const {
   status.has_background_work = (is_training() && !is_paused_) || input_jobs_ > 0 ||
                                reduce_server_.is_computing() || (run_ && run_->is_evaluating());
   if (!run_) return status;
+
   status.lacks_coordinator =
       rounds() && phase() <= Phase::kStopped && rounds()->lacks_coordinator(now);
   if (!status.lacks_coordinator) {
     status.coordinator = rounds() ? rounds()->coordinator() : coordinator();
   }
+
   status.rate_limit = run_->feeder.rate_limit();
   status.elapsed_s = run_->elapsed_s(now);
   status.rows_missing = run_->rows_missing();
   status.is_progressing = phase() == Phase::kTraining && !status.lacks_coordinator;
   if (!status.is_progressing) return status;
 
-  status.cluster_rate = status.local_rate = run_->feeder.rate();
+  status.local_rate = run_->feeder.rate();
+  status.cluster_rate = status.local_rate;
   for (const auto& [id, peer] : peers().in_run()) {
     if (peer.heartbeat.phase == Phase::kTraining) {
       status.cluster_rate += static_cast<double>(peer.heartbeat.running->rate);
     }
   }
-  if (const double limit = spec()->settings.max_time_s; limit > 0) {
-    status.remaining_s = std::max(0.0, limit - status.elapsed_s);
-  }
-  if (const double limit = spec()->max_updates(); limit > 0 && status.cluster_rate > 0) {
-    const double updates = limit - static_cast<double>(run_->updates() - run_->repeated_updates());
-    status.remaining_s =
-        std::fmin(status.remaining_s, std::max(0.0, updates) / status.cluster_rate);
-  }
+  status.remaining_s = estimate_remaining_sgd_s(*run_, status.elapsed_s, status.cluster_rate);
   return status;
 }
 
@@ -104,14 +124,20 @@ std::optional<ModelState> Run::try_copy_model() {
     model.solution = final_record()->result.solution;
     model.terms = final_record()->result.terms;
   }
-  if (!model.solution) model.sums = run_->try_copy_sums();
-  return model.solution || model.sums ? std::optional(std::move(model)) : std::nullopt;
+  if (model.solution) return model;
+
+  // Without a result of the exact finish, the weights follow from the sums of SGD.
+  model.sums = run_->try_copy_sums();
+  if (!model.sums) return std::nullopt;
+  return model;
 }
 
-// Leaves out the parts in which checkpoints and the snapshots for other members differ.
+/// Returns the parts of the run that checkpoints and the snapshots for other members have in
+/// common, or nothing while the sums are still being copied.
 std::optional<SharedSnapshot> Run::try_copy_run(Instant now) {
   auto sums = run_->try_copy_sums();
   if (!sums) return std::nullopt;
+
   SharedSnapshot copy{run_->shared_spec(), {}, std::move(sums)};
   copy.state.elapsed_s = run_->elapsed_s(now);
   copy.state.replica = run_->replica().snapshot_without_sums();
@@ -127,18 +153,24 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
   assert(joined());
   auto copy = try_copy_run(now);
   if (!copy) return std::nullopt;
-  // A restart makes up for an interruption, missing rows or a skipped step. Any other end is final.
+
+  // A checkpoint with the final record is never trained further. So leave the record out if a
+  // restart can make up for the shortfall: an interruption, missing rows or a skipped step.
   if (phase() >= Phase::kConfirmed) {
     const std::optional<Shortfall> shortfall = judge_record().shortfall;
     if (!shortfall || shortfall == Shortfall::kDiverged || shortfall == Shortfall::kOverflowed) {
       copy->state.final_record = final_record();
     }
   }
+
+  // Likewise, leave out a stop order after which a restart should go on training.
   if (stop_order() && (stop_order()->reason == StopReason::kInterrupted ||
                        stop_order()->reason == StopReason::kDataMissing)) {
-    copy->state.stop.reset();  // A restart continues the run.
+    copy->state.stop.reset();
   }
-  if (!copy->state.stop || copy->state.final_record) copy->state.finish.reset();
+
+  const bool will_resume_finish = copy->state.stop && !copy->state.final_record;
+  if (!will_resume_finish) copy->state.finish.reset();
   return copy;
 }
 
@@ -146,32 +178,47 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
 
 void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOutbox& out) {
   if (has_left()) return;
+
   const Peers::Changes change = local_.peers().set_members(members, now);
   for (const auto& [id, peer] : change.departed) {
     for (auto& [kind, donor] : donors_) donor.drop(id);
     bootstrap_.on_member_departed(id, peer);
-    const std::optional<ShardKey>& shard = peer.heartbeat.shard;
-    if (phase() == Phase::kTraining && lifecycle().is_staying() && shard &&
-        peers().is_in_run(peer) && std::ranges::count(run_->find_missing_shards(), *shard) > 0) {
-      out.warn("shard_lost", {{"name", id}, {"rows", shard->rows}});
-    }
+    warn_if_shard_lost(id, peer, out);
   }
-  // A stated job may have to yield to the job of a seed, so no other peer stands in for the seed.
+
+  // A member with --join may start once it has met any peer. But a member that states a job must
+  // meet a seed itself, because its job may have to yield to the seed's job.
   const bool may_yield = options().states_job() && !bootstrap_.will_resume();
   if (!peers().empty() && !may_yield) bootstrap_.allow_start(now);
+
   if (run_) {
     run_->attendance().drop_departed(peers());
     run_->mode().on_members_changed(now);
   }
+
+  // Greet new members at once. That heartbeat may be lost, so keep the period short for a while.
   if (!change.joined.empty()) {
     send_heartbeat_to(change.joined, now, out);
-    heartbeats_.last_change = now;  // that heartbeat may be lost, so keep the period short
+    heartbeats_.last_change = now;
   }
   on_input(now);
 }
 
+/// Warns if the departed member `id`, described by `peer`, has left its shard without a reader
+/// during training.
+void Run::warn_if_shard_lost(PeerId id, const Peer& peer, RunOutbox& out) const {
+  if (phase() != Phase::kTraining || !lifecycle().is_staying()) return;
+  const std::optional<ShardKey>& shard = peer.heartbeat.shard;
+  if (!shard || !peers().is_in_run(peer)) return;
+
+  if (std::ranges::count(run_->find_missing_shards(), *shard) > 0) {
+    out.warn("shard_lost", {{"name", id}, {"rows", shard->rows}});
+  }
+}
+
 // ── Workers and evaluations ──
 
+/// Makes this member leave the cluster if its workers have overflowed.
 void Run::check_workers(const WorkerChannel& workers, Instant now, RunOutbox& out) {
   // Relaxed, because the flag guards no other data.
   if (has_overflowed_ || !workers.control.has_overflowed.load(std::memory_order_relaxed)) return;
@@ -194,7 +241,10 @@ void Run::on_workers_stopped(WorkerChannel& workers, Instant now, RunOutbox& out
   if (lifecycle().state() == Lifecycle::State::kTraining) local_.lifecycle().stop_workers(now, out);
   if (!has_overflowed_) run_->mode().publish_rest(workers.pending, now, out);
   local_.lifecycle().on_workers_stopped(now);
-  if (auto next = std::exchange(next_run_, std::nullopt)) {
+
+  // The workers may have been stopped so that this member can switch to another run.
+  std::optional<PreparedRun> next = std::exchange(next_run_, std::nullopt);
+  if (next) {
     on_run_prepared(std::move(*next), SnapshotSource::kDonor, now, out);
   }
 }
@@ -202,11 +252,13 @@ void Run::on_workers_stopped(WorkerChannel& workers, Instant now, RunOutbox& out
 void Run::on_evaluated(const EvaluationReport& report, Instant now, RunOutbox& out) {
   auto outcome = run_ ? run_->evaluator().complete(report) : std::nullopt;
   if (!outcome) return;
+
   on_input(now);
-  if (outcome->kind != EvaluationKind::kPeriodic) {
-    return run_->termination.on_evaluated(report, std::move(*outcome), now, out);
+  if (outcome->kind == EvaluationKind::kPeriodic) {
+    run_->stop_rules.on_evaluated(std::move(*outcome), now, out);
+  } else {
+    run_->termination.on_evaluated(report, std::move(*outcome), now, out);
   }
-  run_->stop_rules.on_evaluated(std::move(*outcome), now, out);
 }
 
 void Run::start_reduction(std::uint64_t evaluation, ReduceRequest request, Instant now) {
@@ -221,39 +273,60 @@ void Run::start_reduction(std::uint64_t evaluation, ReduceRequest request, Insta
 void Run::on_datagram(PeerId from, std::span<const std::byte> payload, Instant now,
                       RunOutbox& out) {
   if (has_left()) return;
-  switch (payload.empty() ? MessageType{} : static_cast<MessageType>(payload.front())) {
-    case MessageType::kDelta:
-      return on_delta(payload, now, out);
-    case MessageType::kHeartbeat:
-      if (const auto heartbeat = decode<Heartbeat>(payload)) {
-        return on_heartbeat(from, *heartbeat, now, out);
-      }
-      break;
-    case MessageType::kNack:
-      if (const auto nack = decode<Nack>(payload)) {
-        if (run_) run_->anti_entropy.on_nack(from, *nack, now, out);
-        return;
-      }
-      break;
-    case MessageType::kAck:
-      if (const auto ack = decode<Ack>(payload)) {
-        if (run_) run_->anti_entropy.on_ack(from, *ack, now, out);
-        return;
-      }
-      break;
-    case MessageType::kRound:
-      if (run_ && peers().contains(from)) run_->mode().on_round_message(from, payload, now, out);
-      return;
+
+  const bool is_valid = dispatch_datagram(from, payload, now, out);
+  if (!is_valid) {
+    local_.peers().record_rejection(Rejection::kBadMessage);
+    out.events.push_back(notice::InvalidObject{from, "datagram"});
   }
-  local_.peers().record_rejection(Rejection::kBadMessage);
-  out.events.push_back(notice::InvalidObject{from, "datagram"});
 }
 
+/// Passes `payload` to the handler that its first byte selects. Returns false if it has no known
+/// type, or does not decode. The handlers of deltas and round messages decode and reject by
+/// themselves.
+bool Run::dispatch_datagram(PeerId from, std::span<const std::byte> payload, Instant now,
+                            RunOutbox& out) {
+  if (payload.empty()) return false;
+
+  switch (static_cast<MessageType>(payload.front())) {
+    case MessageType::kDelta:
+      on_delta(payload, now, out);
+      return true;
+    case MessageType::kHeartbeat: {
+      const auto heartbeat = decode<Heartbeat>(payload);
+      if (heartbeat) on_heartbeat(from, *heartbeat, now, out);
+      return heartbeat.has_value();
+    }
+    case MessageType::kNack: {
+      const auto nack = decode<Nack>(payload);
+      if (nack && run_) run_->anti_entropy.on_nack(from, *nack, now, out);
+      return nack.has_value();
+    }
+    case MessageType::kAck: {
+      const auto ack = decode<Ack>(payload);
+      if (ack && run_) run_->anti_entropy.on_ack(from, *ack, now, out);
+      return ack.has_value();
+    }
+    case MessageType::kRound:
+      if (run_ && peers().contains(from)) run_->mode().on_round_message(from, payload, now, out);
+      return true;
+  }
+  return false;
+}
+
+/// Receives a broadcast or retransmitted delta. The replica adds it to the sums at once in an
+/// asynchronous run, and keeps it for a commit in a synchronous run.
 void Run::on_delta(std::span<const std::byte> payload, Instant now, RunOutbox& out) {
-  if (!run_) return;  // a snapshot or a retransmission will deliver it later
+  if (!run_) return;  // A snapshot or a retransmission will deliver the delta later.
+
   const auto origin = run_->replica().apply(payload, now);
-  if (!origin) return local_.peers().record_rejection(origin.error());
-  if (*origin != 0) run_->mode().on_delta(*origin, now, out);
+  if (!origin) {
+    local_.peers().record_rejection(origin.error());
+    return;
+  }
+
+  const bool is_new = *origin != 0;
+  if (is_new) run_->mode().on_delta(*origin, now, out);
 }
 
 // ── Stopping and leaving ──
@@ -261,7 +334,11 @@ void Run::on_delta(std::span<const std::byte> payload, Instant now, RunOutbox& o
 void Run::request_stop(std::string note, Instant now, RunOutbox& out) {
   assert(joined());
   on_input(now);
-  if (stop_order()) return run_->final_reductions.cancel(now);
+  if (stop_order()) {
+    run_->final_reductions.cancel(now);
+    return;
+  }
+
   const bool has_all_shards = run_->find_missing_shards().empty();
   if (run_->find_wait_for_partitions()) give_up_on_rows();
   run_->request_stop(has_all_shards ? StopReason::kRequested : StopReason::kDataMissing, now, out,
@@ -273,14 +350,22 @@ void Run::leave(Instant now, RunOutbox& out) {
   local_.lifecycle().begin_leave(now, out);
 }
 
+/// Completes the leave of this member once its workers have stopped and the others no longer need
+/// it. If no other member stays, it ends the run alone instead, so that the model is not lost.
 void Run::complete_leave_if_due(Instant now, RunOutbox& out) {
   if (lifecycle().presence() != Lifecycle::Presence::kLeaving || is_training()) return;
-  if (!run_ || phase() == Phase::kDone) return local_.lifecycle().complete_leave();
+  if (!run_ || phase() == Phase::kDone) {
+    local_.lifecycle().complete_leave();
+    return;
+  }
+
   const DepartureOutcome outcome = decide_departure(*run_, now);
   if (outcome == DepartureOutcome::kPending) return;
-  // Members that leave together wait for each other's acknowledgements.
+
+  // Members that leave together wait for each other's acknowledgements, so send a last heartbeat.
   send_heartbeat_to(
       peers().filter_in_run([](const Peer& peer) { return peer.heartbeat.is_leaving; }), now, out);
+
   const bool has_model = run_->updates() > 0 && !has_overflowed_;
   if (outcome == DepartureOutcome::kLastOut && has_model) {
     run_->termination.end_alone(now, out);

@@ -10,6 +10,9 @@
 //   member/     the state that all of these share; member/lifecycle.hpp has the state machine
 //   messages/   the messages between members, and the events for the caller
 //
+// Start with the delta broadcast (train/async_mode.hpp), the synchronous rounds (train/rounds.hpp)
+// or the election of the coordinator (member/coordinator.hpp).
+//
 // Run is deterministic and has no sockets, clocks or threads, so the daemon and the simulator drive
 // the same code. The caller passes in the time and each input, and then carries out the RunOutbox
 // that the call has filled. In outline:
@@ -113,7 +116,7 @@ class Run {
   // ── Inputs ──
   /// Sets the saved run that this member should resume. Call it before on_data_loaded().
   void set_checkpoint(Snapshot checkpoint);
-  /// Sets the other members of the cluster; see MemberView. Call it after each membership change.
+  /// Sets SWIM's view of the other members of the cluster. Call it after each membership change.
   void set_members(const std::vector<MemberView>& members, Instant now, RunOutbox& out);
   /// Reports that this node has loaded its data, or has none to load. No run is created or joined
   /// before the first call. Call it again after each command that changes the data.
@@ -160,7 +163,7 @@ class Run {
   /// the user. If a partition has no reader, the run then ends as incomplete. If training has
   /// already stopped, it cancels the exact finish instead. REQUIRES: joined().
   void request_stop(std::string note, Instant now, RunOutbox& out);
-  /// Makes the end of the run do without the rows that it would wait for. REQUIRES: joined().
+  /// Lets the run end without the partitions that have no reader. REQUIRES: joined().
   void give_up_on_rows() {
     assert(joined());
     run_->final_reductions.stop_waiting();
@@ -173,8 +176,8 @@ class Run {
   void leave(Instant now, RunOutbox& out);
   /// Returns true if this member waits for allow_start().
   [[nodiscard]] bool needs_seed() const { return !run_ && bootstrap_.needs_seed(); }
-  /// Allows a member with --join to accept a job and create its run. Call it when one of those
-  /// addresses belongs to a member, or if they resolve only to this member.
+  /// Allows a member with --join to accept a job and create its run. Call it when one of the --join
+  /// addresses belongs to a member, or if they all resolve only to this member.
   void allow_start(Instant now) {
     bootstrap_.allow_start(now);
     on_input(now);
@@ -291,7 +294,12 @@ class Run {
   /// `out`. No other run is considered and nothing else is fetched until it has completed.
   void start_input_job(std::size_t bytes, RunJob job, Instant now, RunOutbox& out);
 
+  // The functions below are grouped by source file, and mostly documented at their definitions.
+
   // run.cpp: members, workers and datagrams.
+  void warn_if_shard_lost(PeerId id, const Peer& peer, RunOutbox& out) const;
+  [[nodiscard]] bool dispatch_datagram(PeerId from, std::span<const std::byte> payload, Instant now,
+                                       RunOutbox& out);
   void on_delta(std::span<const std::byte> payload, Instant now, RunOutbox& out);
   void check_workers(const WorkerChannel& workers, Instant now, RunOutbox& out);
   void complete_leave_if_due(Instant now, RunOutbox& out);
@@ -301,12 +309,15 @@ class Run {
 
   // run_heartbeat.cpp: heartbeats.
   void on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
+  void on_heartbeat_in_run(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out);
   [[nodiscard]] RowState row_state() const;
   [[nodiscard]] RunningSection build_running_section() const;
+  [[nodiscard]] EndingSection build_ending_section() const;
   [[nodiscard]] Heartbeat build_heartbeat(Instant now) const;
   void send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& out);
+  [[nodiscard]] std::chrono::nanoseconds heartbeat_period_without_run(Instant now) const;
   [[nodiscard]] std::chrono::nanoseconds heartbeat_period(Instant now) const;
-  /// Returns true during the short exchanges that end a run or a membership.
+  /// Returns true during the short handshakes that end a run or a membership.
   [[nodiscard]] bool is_ending() const;
   /// Sends a heartbeat to every member if a sweep is due. Returns the time of the next sweep.
   Instant send_heartbeats_if_due(Instant now, RunOutbox& out);
@@ -314,9 +325,12 @@ class Run {
   // run_join.cpp: entering a run.
   void refuse(std::string reason, Instant now, RunOutbox& out);
   void check_shard(PeerId from, const Peer& peer, Instant now, RunOutbox& out);
+  void warn_of_foreign_run(PeerId from, RunId run, RunOutbox& out);
   void consider_run(PeerId from, const Peer& peer, Instant now, RunOutbox& out);
   void resume_checkpoint(Instant now, RunOutbox& out);
   void create_run(const RunPlan& plan, Instant now, RunOutbox& out);
+  void on_creation_failed(const std::string& reason, const std::vector<ShardKey>& unfit_shards,
+                          Instant now, RunOutbox& out);
   /// Returns a function that prepares a snapshot for on_run_prepared(). Any thread may call it.
   [[nodiscard]] std::function<JobCompletion(Snapshot)> make_preparer(SnapshotSource source);
   void on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out);
@@ -338,19 +352,26 @@ class Run {
   [[nodiscard]] Instant find_next_timer(Instant now) const;
   void note_progress_of(const Peer& peer, const Heartbeat& heartbeat, Instant now);
   [[nodiscard]] std::optional<Wait> find_training_wait(Instant now);
-  /// Stores the `wait` of this tick, and leaves if it has shown no progress for --join-timeout.
+  [[nodiscard]] std::optional<Wait> find_wait_for_updates(Instant now) const;
   void set_wait(std::optional<Wait> wait, Instant now, RunOutbox& out);
+  void warn_if_data_missing(Instant previous_tick, Instant now, RunOutbox& out);
+  void enforce_join_timeout(Instant now, RunOutbox& out);
 
   // run_transfer.cpp: TCP transfers.
   [[nodiscard]] std::optional<FetchTarget> find_fetch_target() const;
+  [[nodiscard]] std::optional<FetchTarget> find_report_to_fetch() const;
   void fetch_missing_state(Instant now, RunOutbox& out);
   void fetch_rows(Instant now, RunOutbox& out);
   [[nodiscard]] const Job& job() const { return run_ ? run_->spec().job : local_.job(); }
   void on_job(FetchResult fetched, Instant now, RunOutbox& out);
   void on_snapshot(FetchResult fetched, Instant now, RunOutbox& out);
+  void on_snapshot_decoded(std::optional<Snapshot> snapshot, PeerId from, std::uint64_t bytes,
+                           Instant now, RunOutbox& out);
   void on_snapshot_failed(PeerId from, Instant now);
   void catch_up(Snapshot& snapshot, PeerId from, Instant now, RunOutbox& out);
   void on_report(TransferKind kind, FetchResult fetched, Instant now, RunOutbox& out);
+  void on_report_decoded(std::optional<RunReport> report, TransferKind kind, PeerId from,
+                         Instant now, RunOutbox& out);
   void serve_readers(Instant now, RunOutbox& out);
   void encode_snapshot_for_readers(Instant now, RunOutbox& out);
   void encode_report_for_readers(TransferKind kind, Instant now, RunOutbox& out);

@@ -33,30 +33,37 @@ class VersionVectorRotation {
         retired_(replica.next_retired_entries(kRetiredOriginsPerHeartbeat)),
         turn_(first_turn) {
     for (const VersionVectorEntry& entry : all_) {
-      if (entry.origin != self_) {
-        (peers.find_owner(entry.origin) != 0 ? live_ : ended_).push_back(entry);
+      if (entry.origin == self_) continue;
+      if (peers.find_owner(entry.origin) != 0) {
+        live_.push_back(entry);
+      } else {
+        ended_.push_back(entry);
       }
     }
   }
 
   /// Replaces `entries` by the entries for `receiver`.
   void choose(const Peer& receiver, Entries& entries) {
+    // A member that may have a checkpoint compares it with the whole vector.
     if (!receiver.has_heartbeat || receiver.heartbeat.has_checkpoint()) {
       entries = all_;  // See Bootstrap::is_checkpoint_ahead_of().
       return;
     }
+
     entries = retired_;
     const OriginId other = receiver.heartbeat.origin();
     for (const OriginId origin : {self_, other}) {
       const auto entry = std::ranges::lower_bound(all_, origin, {}, &VersionVectorEntry::origin);
       if (entry != all_.end() && entry->origin == origin) entries.push_back(*entry);
     }
+
     append_slice(live_, kLiveOriginsPerHeartbeat, other, entries);
     append_slice(ended_, kEndedOriginsPerHeartbeat, other, entries);
     ++turn_;
   }
 
  private:
+  /// Appends this turn's `count` entries of `source` to `out`, but not the entry of `except`.
   void append_slice(const Entries& source, std::size_t count, OriginId except, Entries& out) const {
     for (std::size_t i = 0; i < std::min(count, source.size()); ++i) {
       const VersionVectorEntry& entry = source[(turn_ * count + i) % source.size()];
@@ -65,55 +72,87 @@ class VersionVectorRotation {
   }
 
   OriginId self_;
-  Entries all_;
-  Entries live_;
-  Entries ended_;
+  Entries all_;    ///< All active origins, sorted.
+  Entries live_;   ///< The origins of the other live members.
+  Entries ended_;  ///< The active origins without a live owner.
   Entries retired_;
   std::size_t turn_;
 };
 
+/// Returns Heartbeat::echo_us for `peer`: its last timestamp, plus the time since that arrived.
+std::uint64_t compute_echo_us(const Peer& peer, Instant now) {
+  if (!peer.has_heartbeat) return 0;
+  const auto held_us =
+      std::chrono::floor<std::chrono::microseconds>(now - peer.last_heartbeat_at).count();
+  return (peer.heartbeat.sent_us + static_cast<std::uint64_t>(held_us)) % ByteReader::kMaxCounter;
+}
+
 }  // namespace
 
 bool Run::is_ending() const {
-  // The finish may take long, and needs the CPU more than it needs ticks and heartbeats.
+  // The exact finish does not count. It may take long, and needs the CPU more than fast heartbeats.
   const bool is_at_barrier =
       phase() == Phase::kStopped && run_->finish().last_pass() == 0 && !run_->finish().saved();
   return is_at_barrier || phase() == Phase::kConfirmed || !lifecycle().is_staying();
 }
 
+/// Returns the time between the heartbeats of a member without a run. It may wait for months, so it
+/// slows down in two steps while its state does not change.
+std::chrono::nanoseconds Run::heartbeat_period_without_run(Instant now) const {
+  constexpr int kRepeatsPerStep = 5;  // Nearly all members receive one of this many heartbeats.
+  constexpr int kDormantSlowdown = 15;
+  const auto unchanged_for = now - heartbeats_.last_change;
+
+  const auto normal_period = timeouts().heartbeat_interval();
+  if (unchanged_for < kRepeatsPerStep * normal_period) return normal_period;
+
+  const auto idle_period =
+      std::max<std::chrono::nanoseconds>(normal_period, kIdleHeartbeatInterval);
+  const bool is_dormant =
+      phase() != Phase::kJoining && unchanged_for >= kRepeatsPerStep * idle_period;
+  return is_dormant ? kDormantSlowdown * idle_period : idle_period;
+}
+
+/// Returns the time between two regular sweeps of heartbeats, in this member's current state.
 std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
   // A coordinator must send several heartbeats per coordinator timeout, because some of them may be
   // lost.
   const auto coordinator_period = std::max<std::chrono::nanoseconds>(
       kMinCoordinatorTimeout / 6, timeouts().coordinator_heartbeat_interval());
-  std::chrono::nanoseconds period = timeouts().heartbeat_interval();
   if (!run_) {
     if (bootstrap_.has_coordinator_task()) return coordinator_period;
-    // After five unchanged heartbeats, nearly all members have received one, so slow down.
-    const auto unchanged_for = now - heartbeats_.last_change;
-    if (unchanged_for < 5 * period) return period;
-    period = std::max<std::chrono::nanoseconds>(period, kIdleHeartbeatInterval);
-    return phase() == Phase::kJoining || unchanged_for < 5 * period ? period : 15 * period;
+    return heartbeat_period_without_run(now);
   }
+
+  // Heartbeats are faster at both ends of a run, where members wait for each other.
+  std::chrono::nanoseconds period = timeouts().heartbeat_interval();
   if (is_ending()) {
     period = timeouts().fast_heartbeat_interval(kEndingHeartbeatInterval);
   } else if (phase() == Phase::kTraining && now - run_->entered_at() < kWarmUpTime) {
     period = timeouts().fast_heartbeat_interval(kWarmUpHeartbeatInterval);
   }
   if (period <= coordinator_period) return period;
+
+  // Overload has stretched the period. The first members in the ranking must still be heard often
+  // enough that the members behind them do not take over.
   return std::min(period, (run_->ranking().members_ahead() + 1) * coordinator_period);
 }
 
 Instant Run::send_heartbeats_if_due(Instant now, RunOutbox& out) {
+  // A change of state makes the sweep due early, as long as the budget for extra heartbeats lasts.
   const auto period = heartbeat_period(now);
   const auto min_interval =
       std::max<std::chrono::nanoseconds>(kMinSweepInterval, timeouts().queueing_delay());
   const bool can_send_early = local_.ticks().has_change() && heartbeats_.extra.available(now) > 0;
   const Instant due = heartbeats_.last + (can_send_early ? std::min(period, min_interval) : period);
   if (now < due) return due;
-  if (now < heartbeats_.last + period) heartbeats_.extra.spend(static_cast<double>(peers().size()));
+
+  const bool is_early = now < heartbeats_.last + period;
+  if (is_early) heartbeats_.extra.spend(static_cast<double>(peers().size()));
   ++heartbeats_.sweeps;
-  send_heartbeat_to(peers().filter([](const Peer&) { return true; }), now, out);
+  const std::vector<PeerId> all_peers = peers().filter([](const Peer&) { return true; });
+  send_heartbeat_to(all_peers, now, out);
+
   if (local_.ticks().has_change()) heartbeats_.last_change = now;
   local_.ticks().clear_change();
   heartbeats_.last = now;
@@ -128,6 +167,7 @@ RowState Run::row_state() const {
   return local_.data() ? RowState::kEmpty : RowState::kLoading;
 }
 
+/// Returns the running section of this member's heartbeat, without the version vector.
 RunningSection Run::build_running_section() const {
   const Replica& replica = run_->replica();
   const auto recent_rows =
@@ -148,7 +188,18 @@ RunningSection Run::build_running_section() const {
           .recent_rows = {recent_rows.begin(), recent_rows.end()}};
 }
 
-// Leaves out the fields that depend on the receiver; see send_heartbeat_to().
+/// Returns the ending section of this member's heartbeat. REQUIRES: a stop order is known.
+EndingSection Run::build_ending_section() const {
+  return {.stop = *stop_order(),
+          .is_barrier_complete = run_->termination.is_barrier_complete(),
+          .is_finish_cancelled = run_->final_reductions.is_cancelled(),
+          .finish_pass = run_->finish().last_pass(),
+          .saved_pass = run_->finish().saved_pass(),
+          .led_pass = run_->final_reductions.led_pass(),
+          .final_record_id = final_record() ? final_record()->id() : 0};
+}
+
+/// Returns this member's heartbeat, without the fields that send_heartbeat_to() sets per receiver.
 Heartbeat Run::build_heartbeat(Instant now) const {
   const auto& data = local_.data();
   Heartbeat heartbeat{.number = heartbeats_.number,
@@ -161,8 +212,10 @@ Heartbeat Run::build_heartbeat(Instant now) const {
                       .is_summing = reduce_server_.is_computing(),
                       .has_test = run_ ? run_->can_evaluate() : data && data->has_test,
                       .is_leaving = !lifecycle().is_staying()};
+
   if (!run_) {
-    // This is sent before the snapshot request, so that the other members keep all later deltas.
+    // A joiner names its run before it requests the snapshot, so that the other members keep all
+    // later deltas for it.
     heartbeat.run = lifecycle().target_run();
     heartbeat.job_key = bootstrap_.accepted_job();
     if (options().states_job()) heartbeat.job = abridge(local_.job());
@@ -172,51 +225,47 @@ Heartbeat Run::build_heartbeat(Instant now) const {
                          .has_lost_members = bootstrap_.has_lost_members()};
     return heartbeat;
   }
+
   heartbeat.run = run_->spec().id;
   heartbeat.job_key = run_->job_key();
   heartbeat.has_coordinator_task =
       run_->is_evaluating() || (stop_order() && phase() != Phase::kDone);
   heartbeat.running = build_running_section();
-  if (stop_order()) {
-    heartbeat.ending = {.stop = *stop_order(),
-                        .is_barrier_complete = run_->termination.is_barrier_complete(),
-                        .is_finish_cancelled = run_->final_reductions.is_cancelled(),
-                        .finish_pass = run_->finish().last_pass(),
-                        .saved_pass = run_->finish().saved_pass(),
-                        .led_pass = run_->final_reductions.led_pass(),
-                        .final_record_id = final_record() ? final_record()->id() : 0};
-  }
+  if (stop_order()) heartbeat.ending = build_ending_section();
   return heartbeat;
 }
 
+/// Sends a heartbeat to each of the live members `to`, with its own echo and its own part of the
+/// version vector.
 void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& out) {
   ++heartbeats_.number;
   if (to.empty()) return;
   check_invariants();
+
   Heartbeat heartbeat = build_heartbeat(now);
   assert(heartbeat.fits_phase());
   std::optional<VersionVectorRotation> rotation;
   if (run_) rotation.emplace(run_->replica(), peers(), heartbeats_.sweeps);
+
   for (const PeerId id : to) {
     const Peer& peer = *peers().find(id);
-    const auto held =
-        std::chrono::floor<std::chrono::microseconds>(now - peer.last_heartbeat_at).count();
-    heartbeat.echo_us =
-        peer.has_heartbeat
-            ? (peer.heartbeat.sent_us + static_cast<std::uint64_t>(held)) % ByteReader::kMaxCounter
-            : 0;
+    heartbeat.echo_us = compute_echo_us(peer, now);
     heartbeat.knows_receiver_leaves = peer.heartbeat.is_leaving;
     if (rotation) rotation->choose(peer, heartbeat.running->version_vector);
+
     for (Bytes& fragment : encode_heartbeat(heartbeat)) {
       out.datagrams.push_back({id, std::move(fragment)});
     }
   }
 }
 
+/// Stores the `heartbeat` of the member `from`, and reacts to the changes that it shows.
 void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, RunOutbox& out) {
   const Peer* peer = peers().find(from);
-  if (peer == nullptr) return;  // not a member yet; heartbeats are repeated
+  if (peer == nullptr) return;  // SWIM has not reported the sender yet. It will send again.
   notice_stall(now);
+
+  // Compare the heartbeat with the sender's previous heartbeat, before that is overwritten.
   const bool is_first = !peer->has_heartbeat;
   const bool begins_leave = heartbeat.is_leaving && !peer->heartbeat.is_leaving;
   const bool is_another_origin = peer->heartbeat.origin() != heartbeat.origin();
@@ -225,21 +274,37 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
   // Most heartbeats only repeat the previous one, so many of them share a tick.
   on_input(has_news ? now : now + kIdleTickInterval);
   note_progress_of(*peer, heartbeat, now);
-  if (!local_.peers().record_heartbeat(from, heartbeat, now)) return;
+
+  const bool is_newest = local_.peers().record_heartbeat(from, heartbeat, now);
+  if (!is_newest) return;
+
   if (is_another_origin && run_) run_->mode().on_members_changed(now);
   check_shard(from, *peer, now, out);
+  // A new member and a leaving member both wait for an answer.
   if (is_first || begins_leave) send_heartbeat_to(std::array{from}, now, out);
-  if (heartbeat.run == 0) return;
-  if (!run_ || run_->spec().id != heartbeat.run) return consider_run(from, *peer, now, out);
 
-  run_->attendance().note_member(from, *peer);
+  if (heartbeat.run == 0) return;
+  if (run_ && run_->spec().id == heartbeat.run) {
+    run_->attendance().note_member(from, *peer);
+    on_heartbeat_in_run(from, heartbeat, now, out);
+  } else {
+    consider_run(from, *peer, now, out);
+  }
+}
+
+/// Passes a heartbeat from this member's own run to the steps of that run. Notes whether the sender
+/// has history rows or a final record that must be fetched.
+void Run::on_heartbeat_in_run(PeerId from, const Heartbeat& heartbeat, Instant now,
+                              RunOutbox& out) {
   if (const auto& running = heartbeat.running) {
     run_->anti_entropy.on_heartbeat(from, *running, now, out);
-    if (!run_->stop_rules.on_heartbeat(from, *running, now, out)) run_->needs_report = true;
+    const bool has_whole_history = run_->stop_rules.on_heartbeat(from, *running, now, out);
+    if (!has_whole_history) run_->needs_report = true;
   }
+
   if (heartbeat.ending) {
     run_->termination.on_heartbeat(heartbeat, now, out);
-    run_->needs_report |= run_->termination.needs_report_from(heartbeat);
+    if (run_->termination.needs_report_from(heartbeat)) run_->needs_report = true;
   }
 }
 

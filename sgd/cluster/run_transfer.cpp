@@ -25,15 +25,19 @@ void Run::fetch_data(DataSplit split, std::uint64_t stored_bytes, Instant now) {
   on_input(now);
 }
 
+/// Advances the downloads of the training and test rows, and adds the new chunks to `out`. A
+/// download then pauses until the caller has stored them.
 void Run::fetch_rows(Instant now, RunOutbox& out) {
   for (auto& [split, download] : run_->downloads) {
     if (download.is_storing || download.is_complete) continue;
+
     const auto has_rows = [is_train = split == DataSplit::kTrain](const Peer& peer) {
       return is_train ? peer.heartbeat.has_train() : peer.heartbeat.has_test;
     };
     const TransferRequest request{to_transfer_kind(split), run_->spec().id, download.offset};
     auto fetched = download.fetcher.fetch({request, peers().filter_in_run(has_rows)}, now, out);
     if (!fetched || fetched->chunks.empty()) continue;
+
     download.offset += fetched->bytes;
     download.is_storing = true;
     download.is_complete = fetched->is_complete;
@@ -51,102 +55,157 @@ void Run::on_chunk_stored(DataSplit split, Instant now) {
 void Run::report_corrupt_data(DataSplit split, Instant now) {
   const auto download = run_->downloads.extract(split);
   if (!download) return;
-  for (const PeerId id : download.mapped().donors) local_.peers().record_response(id, false, now);
+  for (const PeerId id : download.mapped().donors) {
+    local_.peers().record_response(id, /*is_success=*/false, now);
+  }
 }
 
 // ── Fetching the state ──
 
-// Returns the most urgent object to fetch. Apart from data sets, only one is fetched at a time.
+/// Returns the most urgent object to fetch. Apart from data sets, only one is fetched at a time.
 std::optional<FetchTarget> Run::find_fetch_target() const {
   if (input_jobs_ > 0 || next_run_) return std::nullopt;
+
+  // A joining member needs the snapshot of its target run.
   if (const RunId target = lifecycle().target_run(); target != 0) {
     auto donors = peers().filter([&](const Peer& peer) {
       return peer.heartbeat.run == target && peer.heartbeat.phase >= Phase::kTraining;
     });
     return FetchTarget{{TransferKind::kSnapshot, target}, std::move(donors), /*is_for_all=*/true};
   }
+
+  // A member without a run may need the job, to read its rows.
   if (auto donors = bootstrap_.list_job_donors(last_tick_at_); !donors.empty()) {
     return FetchTarget{{TransferKind::kJob, 0}, std::move(donors)};
   }
   if (!run_) return std::nullopt;
+
+  // A member that has fallen behind needs a snapshot of its own run.
   const RunId run = run_->spec().id;
   if (auto donors = run_->anti_entropy.donors(); !donors.empty()) {
     return FetchTarget{{TransferKind::kSnapshot, run}, std::move(donors)};
   }
+
+  return find_report_to_fetch();
+}
+
+/// Returns the run report to fetch, if another member has a final record, history rows or a saved
+/// pass that this member lacks.
+std::optional<FetchTarget> Run::find_report_to_fetch() const {
+  const RunId run = run_->spec().id;
   if (run_->needs_report && phase() != Phase::kDone) {
     auto donors = peers().filter_in_run([&](const Peer& peer) {
       const auto& running = peer.heartbeat.running;
-      return run_->termination.needs_report_from(peer.heartbeat) ||
-             (!final_record() && running && running->history_size > history().size());
+      const bool has_more_history =
+          !final_record() && running && running->history_size > history().size();
+      return run_->termination.needs_report_from(peer.heartbeat) || has_more_history;
     });
+
+    // A member that has helped to measure the finished model need not download it again.
     const bool has_model = run_->finish().finished_model() && !run_->needs_full_report;
     const TransferKind kind = has_model ? TransferKind::kBriefReport : TransferKind::kReport;
     if (!donors.empty()) return FetchTarget{{kind, run}, std::move(donors), /*is_for_all=*/true};
   }
+
   if (auto donors = run_->find_members_ahead_in_finish(); !donors.empty()) {
     return FetchTarget{{TransferKind::kReport, run}, std::move(donors), /*is_for_all=*/true};
   }
   return std::nullopt;
 }
 
+/// Advances the download of the most urgent object, and handles the object once its request has
+/// ended.
 void Run::fetch_missing_state(Instant now, RunOutbox& out) {
   const auto target = find_fetch_target();
-  if (!target || has_left()) return fetcher_.cancel();
-  if (target->donors.empty()) return local_.lifecycle().drop_target(now);
+  if (!target || has_left()) {
+    fetcher_.cancel();
+    return;
+  }
+  if (target->donors.empty()) {
+    local_.lifecycle().drop_target(now);  // No live member holds the run to join any more.
+    return;
+  }
+
   auto fetched = fetcher_.fetch(*target, now, out);
   if (!fetched) return;
+
   const TransferKind kind = target->request.kind;
-  if (kind == TransferKind::kSnapshot) return on_snapshot(std::move(*fetched), now, out);
-  if (!fetched->is_complete) return;
-  if (is_report(kind)) return on_report(kind, std::move(*fetched), now, out);
-  on_job(std::move(*fetched), now, out);
+  if (kind == TransferKind::kSnapshot) {
+    on_snapshot(std::move(*fetched), now, out);
+  } else if (fetched->is_complete && is_report(kind)) {
+    on_report(kind, std::move(*fetched), now, out);
+  } else if (fetched->is_complete) {
+    on_job(std::move(*fetched), now, out);
+  }
 }
 
+/// Decodes a fetched job, and has the local rows read by its options.
 void Run::on_job(FetchResult fetched, Instant now, RunOutbox& out) {
   auto received = decode<Job>(fetched.chunks);
   if (!received || !received->is_stated) {
-    return local_.peers().record_response(fetched.from, false, now);
+    local_.peers().record_response(fetched.from, /*is_success=*/false, now);
+    return;
   }
   local_.load_rows(std::move(*received), out);
 }
 
+/// Starts the job that decodes a fetched snapshot, unless the download has failed.
 void Run::on_snapshot(FetchResult fetched, Instant now, RunOutbox& out) {
-  if (!fetched.is_complete) return on_snapshot_failed(fetched.from, now);
+  if (!fetched.is_complete) {
+    on_snapshot_failed(fetched.from, now);
+    return;
+  }
+
   auto read = [chunks = std::move(fetched.chunks)]() mutable {
     return decode<Snapshot>(std::exchange(chunks, {}));
   };
   const auto use = [this, from = fetched.from, bytes = fetched.bytes](
                        std::optional<Snapshot> snapshot, Instant at, RunOutbox& later) {
-    if (!snapshot) {
-      later.events.push_back(notice::InvalidObject{from, "snapshot"});
-      return on_snapshot_failed(from, at);
-    }
-    ++snapshots_.received_total;
-    snapshots_.bytes_total += bytes;
-    if (snapshot->spec.id != lifecycle().target_run()) return catch_up(*snapshot, from, at, later);
-    auto job = [prepare = make_preparer(SnapshotSource::kDonor),
-                run = std::move(*snapshot)]() mutable { return prepare(std::move(run)); };
-    start_input_job(bytes, std::move(job), at, later);
+    on_snapshot_decoded(std::move(snapshot), from, bytes, at, later);
   };
   start_input_job(fetched.bytes, make_job(std::move(read), use), now, out);
 }
 
-// Two members that each aim at the other's run refuse each other's requests. Both decide again at
-// the next heartbeat.
+/// Uses a `snapshot` of `bytes` bytes to join the target run, or else to catch up in the current
+/// run. `snapshot` is empty if it was malformed.
+void Run::on_snapshot_decoded(std::optional<Snapshot> snapshot, PeerId from, std::uint64_t bytes,
+                              Instant now, RunOutbox& out) {
+  if (!snapshot) {
+    out.events.push_back(notice::InvalidObject{from, "snapshot"});
+    on_snapshot_failed(from, now);
+    return;
+  }
+  ++snapshots_.received_total;
+  snapshots_.bytes_total += bytes;
+
+  if (snapshot->spec.id == lifecycle().target_run()) {
+    auto job = [prepare = make_preparer(SnapshotSource::kDonor),
+                run = std::move(*snapshot)]() mutable { return prepare(std::move(run)); };
+    start_input_job(bytes, std::move(job), now, out);
+  } else {
+    catch_up(*snapshot, from, now, out);
+  }
+}
+
+/// Counts a failed download, and drops the target run until the next heartbeat. Two members that
+/// each aim at the other's run refuse each other's requests, so both must decide again.
 void Run::on_snapshot_failed(PeerId from, Instant now) {
   ++snapshots_.failed_total;
-  local_.peers().record_response(from, false, now);
+  local_.peers().record_response(from, /*is_success=*/false, now);
   local_.lifecycle().drop_target(now);
 }
 
+/// Repairs the local state from another member's `snapshot` of the same run.
 void Run::catch_up(Snapshot& snapshot, PeerId from, Instant now, RunOutbox& out) {
   if (!run_ || snapshot.spec.id != run_->spec().id || phase() >= Phase::kConfirmed) return;
   if (!run_->anti_entropy.try_install(snapshot.state, from, now, out)) return;
+
   adopt_termination(snapshot.state, now, out);
   run_->termination.confirm_if_equal(now, out);
 }
 
-// No other run is entered while an input job runs.
+/// Starts the job that decodes a fetched run report. `run_` stays valid for its completion, because
+/// no other run is entered while an input job runs.
 void Run::on_report(TransferKind kind, FetchResult fetched, Instant now, RunOutbox& out) {
   auto read = [chunks = std::move(fetched.chunks), spec = run_->shared_spec(),
                known = run_->finish().finished_model()]() mutable {
@@ -154,23 +213,36 @@ void Run::on_report(TransferKind kind, FetchResult fetched, Instant now, RunOutb
   };
   const auto use = [this, kind, from = fetched.from](std::optional<RunReport> report, Instant at,
                                                      RunOutbox& later) {
-    if (!report && kind == TransferKind::kBriefReport) {
-      run_->needs_full_report = true;
-      return;
-    }
-    if (!report) {
-      later.events.push_back(notice::InvalidObject{from, "result"});
-      return local_.peers().record_response(from, false, at);
-    }
-    run_->needs_report = false;
-    if (report->final_record) return run_->termination.adopt(*report->final_record, at, later);
-    if (final_record()) return;
-    run_->stop_rules.copy_rows(0, report->history, at, later);
-    run_->finish().save(std::move(report->finish));
+    on_report_decoded(std::move(report), kind, from, at, later);
   };
-  // Even a short report can take long, because it names a model by its hash or omits its zeros.
+
+  // Even a short report takes time in proportion to the size of the model: the model that it names
+  // must be hashed, or its omitted zeros restored.
   const std::size_t bytes = std::max<std::size_t>(fetched.bytes, count_model_bytes(run_->spec()));
   start_input_job(bytes, make_job(std::move(read), use), now, out);
+}
+
+/// Adopts the final record of `report`, or else its history and its saved pass. `report` is empty
+/// if it did not decode.
+void Run::on_report_decoded(std::optional<RunReport> report, TransferKind kind, PeerId from,
+                            Instant now, RunOutbox& out) {
+  if (!report && kind == TransferKind::kBriefReport) {
+    run_->needs_full_report = true;  // The report may name another model than this member has.
+    return;
+  }
+  if (!report) {
+    out.events.push_back(notice::InvalidObject{from, "result"});
+    local_.peers().record_response(from, /*is_success=*/false, now);
+    return;
+  }
+
+  run_->needs_report = false;
+  if (report->final_record) {
+    run_->termination.adopt(*report->final_record, now, out);
+  } else if (!final_record()) {
+    run_->stop_rules.copy_rows(/*first=*/0, report->history, now, out);
+    run_->finish().save(std::move(report->finish));
+  }
 }
 
 // ── Serving ──
@@ -185,27 +257,40 @@ std::weak_ptr<RpcStream> Run::on_request(PeerId from, std::span<const std::byte>
   const auto request = decode<TransferRequest>(head);
   if (!request || has_left()) return {};
   on_input(now);
+
+  // Any member may ask for the job. All other requests must name this member's run, or 0 before it.
   const auto [kind, run, offset] = *request;
-  if (kind != TransferKind::kJob && run != (run_ ? run_->spec().id : 0)) return {};
+  const RunId own_run = run_ ? run_->spec().id : 0;
+  if (kind != TransferKind::kJob && run != own_run) return {};
+
+  // A row file exists already, and is sent at once. A later tick answers the other requests.
   const auto rpc_stream = make_rpc_stream(local_, now);
-  if (kind >= TransferKind::kTrain) {
+  const bool is_row_file = kind >= TransferKind::kTrain;
+  if (is_row_file) {
     if (!run_ || !run_->row_files.contains(kind)) return {};
     rpc_stream->send(run_->row_files[kind], offset);
   }
-  kind == TransferKind::kReduction ? reduce_server_.accept(from, rpc_stream, now)
-                                   : donors_[kind].add(from, rpc_stream);
+
+  if (kind == TransferKind::kReduction) {
+    reduce_server_.accept(from, rpc_stream, now);
+  } else {
+    donors_[kind].add(from, rpc_stream);
+  }
   return rpc_stream;
 }
 
+/// Encodes the jobs, reports and snapshots that other members have requested.
 void Run::serve_readers(Instant now, RunOutbox& out) {
   for (auto& [kind, donor] : donors_) {
     donor.on_tick(now);
+    // A finished member stays while others download from it.
     if (phase() == Phase::kDone && donor.has_readers()) local_.waits().note_progress(now);
     if (!donor.needs_copy()) continue;
+
     if (kind == TransferKind::kJob) {
       donor.set_copy(encode(job()), now);
     } else if (!run_ || next_run_) {
-      donor.set_copy({}, now);
+      donor.set_copy({}, now);  // An empty copy refuses the requests.
     } else if (is_report(kind)) {
       encode_report_for_readers(kind, now, out);
     } else {
@@ -214,23 +299,33 @@ void Run::serve_readers(Instant now, RunOutbox& out) {
   }
 }
 
+/// Copies the run, and starts to encode it for the members that wait for a snapshot.
 void Run::encode_snapshot_for_readers(Instant now, RunOutbox& out) {
-  // A member that is about to leave this run, or is missing the final state, has no snapshot.
+  // Refuse if this member is about to switch to another run, or is missing the final state.
   if (lifecycle().target_run() != 0 || (final_record() && phase() < Phase::kConfirmed)) {
-    return donors_[TransferKind::kSnapshot].set_copy({}, now);
+    donors_[TransferKind::kSnapshot].set_copy({}, now);
+    return;
   }
+
   auto copy = try_copy_run(now);
-  if (!copy) return local_.ticks().wake_at(now);  // The next tick copies another slice.
+  if (!copy) {
+    local_.ticks().wake_at(now);  // The next tick copies another slice.
+    return;
+  }
+
   copy->state.final_record = final_record();
   copy->state.members.push_back({local_.id(), options().name});
   auto encoder = [snapshot = std::move(*copy)] { return snapshot.encode(); };
   start_encoding(TransferKind::kSnapshot, /*has_model=*/true, std::move(encoder), now, out);
 }
 
+/// Starts to encode the run report for the members that wait for it.
 void Run::encode_report_for_readers(TransferKind kind, Instant now, RunOutbox& out) {
   const auto& record = final_record();
   const RunReport report{history(), record, record ? nullptr : run_->finish().saved()};
   const bool has_model = report.finish || (record && record->result.solution);
+
+  // A brief report has only the hash of the model, which its readers know already.
   const auto known =
       record && kind == TransferKind::kBriefReport ? record->result.solution : nullptr;
   auto encoder = [report, known, spec = run_->shared_spec()] {
@@ -247,10 +342,16 @@ void Run::start_encoding(TransferKind kind, bool has_model, std::function<Bytes(
       ++snapshots_.sent_total;
       snapshots_.bytes_total += bytes.size();
     }
+    // This member may have entered another run during the encoding.
     if (run == run_->spec().id) donors_[kind].set_copy(std::move(bytes), at);
   };
+
   const std::size_t model_bytes = count_model_bytes(run_->spec());
-  if (!has_model || model_bytes <= options().max_inline_bytes) return send(encoder(), now, out);
+  if (!has_model || model_bytes <= options().max_inline_bytes) {
+    send(encoder(), now, out);
+    return;
+  }
+
   donors_[kind].expect_copy();
   local_.start_job(make_job(std::move(encoder), send), out);
 }
