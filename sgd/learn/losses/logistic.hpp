@@ -17,6 +17,7 @@ struct LogisticLoss {
       .initial_denominator = 0.125,
       .liblinear_solver = "L2R_LR"};
 
+  /// Uses ln(1 + e^−m) = max(0, −m) + ln(1 + e^−|m|), whose exponential cannot overflow.
   template <class T>
   [[nodiscard]] constexpr Derivatives<T> evaluate(T target, T score) const {
     const T margin = target * score;

@@ -83,7 +83,8 @@ constexpr decltype(auto) visit_loss(Loss loss, double width, const Visit& visit)
 
 /// Parses a value of --loss. Returns nullopt for unknown names.
 [[nodiscard]] constexpr std::optional<Loss> parse_loss(std::string_view name) {
-  for (std::size_t i = 0; i < kLossTraits.size() && !name.empty(); ++i) {
+  if (name.empty()) return std::nullopt;  // It would match a loss without an alias.
+  for (std::size_t i = 0; i < kLossTraits.size(); ++i) {
     if (kLossTraits[i].name == name || kLossTraits[i].alias == name) return static_cast<Loss>(i);
   }
   return std::nullopt;
@@ -91,7 +92,8 @@ constexpr decltype(auto) visit_loss(Loss loss, double width, const Visit& visit)
 
 /// Returns the task of a model as reports state it: classification, multilabel or regression.
 [[nodiscard]] constexpr std::string_view name_task(Loss loss, bool is_multilabel) {
-  return is_regression(loss) ? "regression" : is_multilabel ? "multilabel" : "classification";
+  if (is_regression(loss)) return "regression";
+  return is_multilabel ? "multilabel" : "classification";
 }
 
 /// Lists the losses whose traits satisfy `is_suitable`, as in "--loss squared or --loss huber".
@@ -99,7 +101,9 @@ template <class Predicate>
 [[nodiscard]] std::string list_losses(const Predicate& is_suitable) {
   std::string text;
   for (const LossTraits& each : kLossTraits) {
-    if (is_suitable(each)) (text += text.empty() ? "--loss " : " or --loss ") += each.name;
+    if (!is_suitable(each)) continue;
+    text += text.empty() ? "--loss " : " or --loss ";
+    text += each.name;
   }
   return text;
 }

@@ -34,13 +34,15 @@ inline constexpr std::array<std::string_view, 3> kLinkNames{"identity", "logit",
 /// Says what the member `width` of a loss means, if it has one.
 enum class WidthKind : std::uint8_t {
   kNone,
-  /// The range of margins over which the exact solver rounds the corners. The loss itself has 0.
+  /// The range of margins over which the exact finish rounds the corners of a hinge. The width 0
+  /// gives the true, sharp loss.
   kCorner,
   /// The residual from which the loss grows linearly, and so resists outliers.
   kResidual,
 };
 
-/// The properties of a loss. Code outside this folder asks for these, and never for a certain loss.
+/// The properties of a loss. Code outside this folder tests these properties, and never compares
+/// with a particular Loss.
 struct LossTraits {
   std::string_view name;     ///< The value of --loss.
   std::string_view alias{};  ///< Another value that --loss accepts, or empty.
@@ -54,9 +56,13 @@ struct LossTraits {
   bool has_linear_gradient = false;
   /// True if a target is a count per unit of its sample weight, which is then called its exposure.
   bool has_exposures = false;
-  /// The divisor of the weights before the first update of SGD, whose steps have the inverse
-  /// length.
+  /// δ, the divisor of the weights before the first update. The first steps of SGD have the length
+  /// 1/δ.
   double initial_denominator = 1.0;
+  /// The L2 strength that regularizes this classification loss as much as the strength 1
+  /// regularizes the logistic loss. A hinge has no likelihood, so the exact finish of a small model
+  /// chooses λ for the logistic loss, and multiplies that λ by this factor.
+  double logistic_l2_factor = 1.0;
   /// The `solver_type` of an equivalent LIBLINEAR model, or empty if there is none.
   std::string_view liblinear_solver{};
 

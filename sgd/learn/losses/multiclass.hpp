@@ -37,23 +37,34 @@ struct ClassBlock {
   T* subtracted = nullptr;
 };
 
-/// Evaluates the softmax loss. Its exponentials are one loop over the whole block, so that few
-/// classes fill the vector registers too.
+/// Evaluates the softmax loss of each row. For the probabilities p_c = e^(s_c)/Σ e^s and the true
+/// class y,
+///
+///     loss = −ln p_y,   gradient_c = p_c − [c = y],   Hessian = diag(p) − p·pᵀ
+///
+/// The output arrays double as scratch space.
 template <class T>
 void evaluate_softmax(const ClassBlock<T>& block) {
   const std::size_t classes = block.classes;
   const std::size_t size = block.rows * classes;
   T* const __restrict values = block.values;
-  T* const __restrict odds = block.gradients;
+  T* const __restrict odds = block.gradients;  // Becomes p, and then the gradient.
   T* const __restrict curvatures = block.curvatures;
+
+  // Subtract each row's highest score, so that no exponential overflows. `curvatures` holds these
+  // shifted scores for now.
   for (std::size_t row = 0, first = 0; row < block.rows; ++row, first += classes) {
     const T* const __restrict scores = block.scores + first;
     const T highest = vector_math::max(classes, [&](std::size_t c) { return scores[c]; });
     for (std::size_t c = 0; c < classes; ++c) curvatures[first + c] = scores[c] - highest;
   }
+
+  // One loop over the whole block fills the vector registers even if there are few classes.
   for (std::size_t i = 0; i < size; ++i) odds[i] = vector_math::exp(curvatures[i]);
+
   for (std::size_t row = 0, first = 0; row < block.rows; ++row, first += classes) {
-    // Summing the other classes by themselves keeps the digits of a tiny loss.
+    // loss = (highest score − s_y) + ln(own + others). Summing the odds of the other classes
+    // separately keeps the digits of a tiny loss.
     const std::uint32_t label = block.labels[row];
     const T own = odds[first + label];
     const T shortfall = -curvatures[first + label];
@@ -63,15 +74,19 @@ void evaluate_softmax(const ClassBlock<T>& block) {
     });
     const T inverse = 1 / (own + others);
     values[row] = shortfall + vector_math::log1p(own - 1 + others);
+
+    // Normalize the odds to probabilities, from which the derivatives follow.
     for (std::size_t c = first; c < first + classes; ++c) {
       odds[c] *= inverse;
       curvatures[c] = odds[c] * (1 - odds[c]);
     }
-    for (std::size_t c = first; block.added != nullptr && c < first + classes; ++c) {
-      block.added[c] = 0;
-      block.subtracted[c] = odds[c];
+    if (block.added != nullptr) {  // The caller wants the whole Hessian.
+      for (std::size_t c = first; c < first + classes; ++c) {
+        block.added[c] = 0;
+        block.subtracted[c] = odds[c];
+      }
     }
-    odds[first + label] = -others * inverse;
+    odds[first + label] = -others * inverse;  // p_y − 1, without cancellation
   }
 }
 
@@ -86,6 +101,8 @@ T find_best_rival(const T* __restrict scores, std::size_t classes, std::uint32_t
     return static_cast<std::uint32_t>(c) == label ? kExcluded : score;
   };
   const T best = vector_math::max(classes, rival_score);
+
+  // The plain maximum depends only on the first class that attains it.
   if (temperature == 0) {
     std::size_t rival = 0;
     while (rival + 1 < classes && rival_score(rival) != best) ++rival;
@@ -93,6 +110,9 @@ T find_best_rival(const T* __restrict scores, std::size_t classes, std::uint32_t
     shares[rival] = 1;
     return best;
   }
+
+  // The soft maximum is temperature·ln Σ e^(score/temperature), and its derivatives are the
+  // softmax. Subtracting `best` prevents an overflow.
   const T sharpness = 1 / temperature;
   for (std::size_t c = 0; c < classes; ++c) {
     shares[c] = vector_math::exp(sharpness * (rival_score(c) - best));
@@ -102,7 +122,12 @@ T find_best_rival(const T* __restrict scores, std::size_t classes, std::uint32_t
   return best + temperature * vector_math::log(total);
 }
 
-/// Evaluates the loss of the margin between each row's class and its best rival.
+/// Evaluates a multiclass hinge loss ℓ for each row. For the scores s and the true class y,
+///
+///     loss = ℓ(m) + one_vs_rest·Σ_c ℓ(±s_c),   m = s_y − (soft) max of the other scores
+///
+/// where the sign is + for c = y. The derivative of m by s_c, or `direction`, is 1 for c = y, and
+/// otherwise minus the share of class c in the soft maximum.
 template <class MarginLoss, class T>
 void evaluate_rivals(const MarginLoss& loss, const ClassBlock<T>& block) {
   const std::size_t classes = block.classes;
@@ -116,17 +141,26 @@ void evaluate_rivals(const MarginLoss& loss, const ClassBlock<T>& block) {
     const auto evaluate_class = [&](std::size_t c) {
       return loss.evaluate(static_cast<std::uint32_t>(c) == label ? T{1} : T{-1}, scores[c]);
     };
-    T* const shares = gradients;  // Each is read before its gradient is written.
+
+    // Compute the loss. The shares borrow the memory of the gradients, which later replace them.
+    T* const shares = gradients;
     const T rival = find_best_rival(scores, classes, label, temperature, shares);
     const Derivatives<T> margin = loss.evaluate(T{1}, scores[label] - rival);
     const T softness = temperature == 0 ? 0 : -margin.gradient / temperature;
     const T rest =
         vector_math::sum(classes, [&](std::size_t c) { return evaluate_class(c).value; });
     block.values[row] = margin.value + one_vs_rest * rest;
-    for (std::size_t c = 0; block.added != nullptr && c < classes; ++c) {
-      block.added[first + c] = std::sqrt(margin.curvature) * (c == label ? 1 : -shares[c]);
-      block.subtracted[first + c] = std::sqrt(softness) * shares[c];
+
+    // The Hessian of ℓ(m) is ℓ″·direction·directionᵀ + softness·(diag(shares) − shares·sharesᵀ).
+    // Store the factors of its two outer products, if the caller wants them.
+    if (block.added != nullptr) {
+      for (std::size_t c = 0; c < classes; ++c) {
+        block.added[first + c] = std::sqrt(margin.curvature) * (c == label ? 1 : -shares[c]);
+        block.subtracted[first + c] = std::sqrt(softness) * shares[c];
+      }
     }
+
+    // Compute the gradient and the diagonal of the Hessian by the chain rule.
     for (std::size_t c = 0; c < classes; ++c) {
       const Derivatives<T> own = evaluate_class(c);
       const T share = shares[c];

@@ -6,12 +6,17 @@ namespace hogwild::sgd {
 
 /// The loss max(0, 1 − m)² for the margin m = target·score.
 struct SquaredHingeLoss {
-  static constexpr LossTraits kTraits{.name = "squared-hinge",
-                                      .purpose = "linear SVM, more sensitive to outliers",
-                                      .targets = LabelKind::kClasses,
-                                      .width = WidthKind::kCorner,
-                                      .has_linear_gradient = true,
-                                      .liblinear_solver = "L2R_L2LOSS_SVC_DUAL"};
+  static constexpr LossTraits kTraits{
+      .name = "squared-hinge",
+      .purpose = "linear SVM, more sensitive to outliers",
+      .targets = LabelKind::kClasses,
+      .width = WidthKind::kCorner,
+      .has_linear_gradient = true,
+      // Near m = 0, this loss has the slope and the curvature of 2·ℓ(2·m), for the logistic loss ℓ.
+      // Weights of half the size need 4 times the strength for the same penalty, and twice the loss
+      // needs twice the penalty. Test: test_the_squared_hinge_gets_a_lambda_for_its_own_scale.
+      .logistic_l2_factor = 8.0,
+      .liblinear_solver = "L2R_L2LOSS_SVC_DUAL"};
 
   /// The only corner is the maximum over several classes; see multiclass.hpp.
   double width = 0.0;

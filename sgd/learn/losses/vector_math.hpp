@@ -63,10 +63,13 @@ template <std::floating_point T>
   using F = Format<T>;
   constexpr T kRounder = F::kFirstInteger + F::kFirstInteger / 2;
   const T limited = x < F::kMinExpArgument ? F::kMinExpArgument : x;
+
   // x = k·ln 2 + r. The addition rounds k to an integer, and leaves it in the lowest bits.
   const T shifted = limited * std::numbers::log2e_v<T> + kRounder;
   const T k = shifted - kRounder;
   const T r = (limited - k * F::kLn2High) - k * F::kLn2Low;
+
+  // e^x = 2^k·e^r. Shifting k into the exponent field gives 2^k.
   const auto power_of_two = std::bit_cast<T>(
       (std::bit_cast<typename F::Bits>(shifted) + F::kExponentBias) << F::kFractionBits);
   const T result = power_of_two * (1 + (r + exp_remainder(r)));
@@ -91,11 +94,16 @@ template <std::floating_point T>
   using Bits = typename F::Bits;
   constexpr auto kRootOfHalf = std::bit_cast<Bits>(std::numbers::sqrt2_v<T> / 2);
   constexpr Bits kFractionMask = (Bits{1} << F::kFractionBits) - 1;
-  // x = 2^k·m, where m is between √½ and √2.
+
+  // Split x = 2^k·m, where m is between √½ and √2. The addition carries into the exponent field if
+  // the significand is at least √2. Writing that field into the low bits of kFirstInteger converts
+  // it to T.
   const Bits bits = std::bit_cast<Bits>(x) + (std::bit_cast<Bits>(T{1}) - kRootOfHalf);
   const T k = std::bit_cast<T>((bits >> F::kFractionBits) | std::bit_cast<Bits>(F::kFirstInteger)) -
               (F::kFirstInteger + F::kExponentBias);
   const T m = std::bit_cast<T>((bits & kFractionMask) + kRootOfHalf);
+
+  // ln x = k·ln 2 + ln m.
   const T z = (m - 1) / (m + 1);  // ln m = 2·artanh z
   const T series = 2 * z + 2 * z * (z * z) * sum_artanh_series<1>(z * z);
   return k * F::kLn2High + (series + k * F::kLn2Low);
@@ -116,15 +124,20 @@ template <class T, class Term, class Combine>
   constexpr std::size_t kLanes = 8;
   std::size_t i = 0;
   if (count >= kLanes) {
+    // Lane k combines the terms k, k + 8, k + 16, …
     T lanes[kLanes];
     for (std::size_t k = 0; k < kLanes; ++k) lanes[k] = term(k);
     for (i = kLanes; i + kLanes <= count; i += kLanes) {
 #pragma GCC unroll 4  // A fully unrolled loop would be vectorized across `i`, with shuffles.
       for (std::size_t k = 0; k < kLanes; ++k) lanes[k] = combine(lanes[k], term(i + k));
     }
+
+    // Combine the eight lanes pairwise.
     for (std::size_t k = 0; k < kLanes / 2; ++k) lanes[k] = combine(lanes[k], lanes[k + 4]);
     first = combine(first, combine(combine(lanes[0], lanes[2]), combine(lanes[1], lanes[3])));
   }
+
+  // Fewer than eight terms remain.
   for (; i < count; ++i) first = combine(first, term(i));
   return first;
 }
