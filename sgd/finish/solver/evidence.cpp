@@ -15,59 +15,83 @@ namespace {
 constexpr double kMinRelativeL2 = 1e-13;
 constexpr double kMaxRelativeL2 = 1e3;
 
-/// Returns the squared loss. For the Huber loss, it is half the variance that its fit behaves like.
+/// Returns mean(ℓ′²)/(2·mean(ℓ″)). For least squares, that is the mean loss ½r². For another
+/// regression loss, it is the loss of a least-squares fit that is equally noisy.
 double estimate_squared_loss(const LossPoint& point) {
   return point.mean_squared_gradient / 2.0 / std::max(0.1, point.mean_curvatures[0]);
 }
 
-/// Returns the negative logarithm of the evidence of a regression for `l2`, up to a constant, with
-/// the variance of the noise integrated out. Changes the regularization of `hessian`.
+/// Returns the negative log posterior of the strength `l2` of a regression, up to a constant. With
+/// the variance of the noise integrated out, and n = `sample_size`, that is
+///
+///     (n − 1)/2·ln(minimum of the objective) + ½·ln det(H/l2) − ln prior(l2)
+///
+/// Sets the L2 strength of `hessian` (H) to `l2`.
 double compute_negative_log_evidence(const LossPoint& point, RegularizedHessian& hessian, double l2,
                                      double sample_size) {
   const Eigen::VectorXd start = to_eigen(point.parameters);
-  const Eigen::Index weights = start.size() - 1;
+  const Eigen::Index weight_count = start.size() - 1;
+  const auto penalty = [&](const Eigen::VectorXd& parameters) {
+    return l2 / 2.0 * parameters.tail(weight_count).squaredNorm();
+  };
+
+  // The objective is taken to be quadratic, so one Newton step reaches its minimum for `l2`.
   hessian.set_l2(l2);
   Eigen::VectorXd gradient = to_eigen(point.gradient);
-  gradient.tail(weights) += l2 * start.tail(weights);
+  gradient.tail(weight_count) += l2 * start.tail(weight_count);
   const Eigen::VectorXd step = -hessian.solve(gradient);
+
+  // The step changes the objective by ½·gradient·step, but cannot make the loss negative.
   const double loss = estimate_squared_loss(point);
-  const auto penalty = [&](const Eigen::VectorXd& parameters) {
-    return l2 / 2.0 * parameters.tail(weights).squaredNorm();
-  };
   const double minimum =
       std::max(loss + penalty(start) + gradient.dot(step) / 2.0, penalty(start + step));
+
   // With more columns than rows, the evidence hardly objects to a model without any noise. So the
-  // prior of ln(l2) is proportional to the root of the share of the variance that is noise.
+  // prior of ln(l2) is √(noise/(noise + signal)), where signal/noise = trace/(n·l2).
   // Test: test_more_columns_than_rows_do_not_make_the_model_fit_the_noise.
   const double log_prior = -std::log1p(hessian.trace() / (sample_size * l2)) / 2.0;
+
   return (sample_size - 1.0) / 2.0 * std::log(minimum + kNegligibleLoss) +
          hessian.measure_complexity() / 2.0 - log_prior;
 }
 
-/// Returns the best value from about `min_ratio` times the trace upwards. The evidence may have
-/// several maxima, but the loss of a regression is quadratic, so that comparing them takes no pass.
-double scan_evidence(const LossPoint& point, RegularizedHessian hessian, double sample_size,
-                     double min_ratio) {
-  constexpr double kCoarseFactor = 8.0;
-  constexpr double kFineFactor = 1.5;
-  const auto scan = [&](double first, double last, double factor) {
-    std::vector<double> values;
-    for (double ratio = first; ratio <= last; ratio *= factor) {
-      values.push_back(
-          compute_negative_log_evidence(point, hessian, ratio * hessian.trace(), sample_size));
-    }
-    const auto best = std::ranges::min_element(values);
-    auto position = static_cast<double>(best - values.begin());
-    if (best != values.begin() && best + 1 != values.end()) {
-      position += interpolate_minimum(best[-1], best[0], best[1]);
-    }
-    return first * std::pow(factor, position);
-  };
-  const double coarse = scan(min_ratio, kMaxRelativeL2, kCoarseFactor);
-  return hessian.trace() * scan(coarse / 4.0, coarse * 4.0, kFineFactor);
+/// The values first, first·factor, first·factor², … up to `last`, for the ratio l2/trace(Hessian).
+struct RelativeL2Grid {
+  double first;
+  double last;
+  double factor;
+};
+
+/// Returns the ratio l2/trace(Hessian) with the highest evidence in the range of `grid`.
+double find_best_relative_l2(const LossPoint& point, RegularizedHessian& hessian,
+                             double sample_size, RelativeL2Grid grid) {
+  std::vector<double> costs;
+  for (double ratio = grid.first; ratio <= grid.last; ratio *= grid.factor) {
+    costs.push_back(
+        compute_negative_log_evidence(point, hessian, ratio * hessian.trace(), sample_size));
+  }
+
+  const auto best = std::ranges::min_element(costs);
+  auto position = static_cast<double>(best - costs.begin());
+  const bool has_two_neighbours = best != costs.begin() && best + 1 != costs.end();
+  if (has_two_neighbours) position += interpolate_minimum(best[-1], best[0], best[1]);
+  return grid.first * std::pow(grid.factor, position);
 }
 
-/// Returns the loss that stands for one nat. In a regression, it is the variance of the noise.
+/// Returns the L2 strength with the highest evidence for a regression, from about `min_ratio` times
+/// the trace of `hessian` upwards. The evidence may have several maxima, so this scans the whole
+/// range coarsely, and then the best region finely. Makes no pass.
+double scan_evidence(const LossPoint& point, RegularizedHessian hessian, double sample_size,
+                     double min_ratio) {
+  const RelativeL2Grid coarse_grid{.first = min_ratio, .last = kMaxRelativeL2, .factor = 8.0};
+  const double coarse = find_best_relative_l2(point, hessian, sample_size, coarse_grid);
+
+  const RelativeL2Grid fine_grid{.first = coarse / 4.0, .last = coarse * 4.0, .factor = 1.5};
+  return hessian.trace() * find_best_relative_l2(point, hessian, sample_size, fine_grid);
+}
+
+/// Returns the dispersion φ: the amount of loss that equals one nat. For a regression, that is the
+/// variance of the noise, which is estimated as twice the objective.
 double estimate_dispersion(const Problem& problem, const LossPoint& point, double l2) {
   constexpr double kMinNoise = 1e-4;  // Less would ask for penalties that are lost in rounding.
   if (!is_regression(problem.loss)) return problem.class_dispersion;
@@ -75,27 +99,33 @@ double estimate_dispersion(const Problem& problem, const LossPoint& point, doubl
                   2.0 * estimate_squared_loss(point) + l2 * point.weights.squared_norm);
 }
 
-/// The weights that share a penalty. The evidence is stationary if both sums are equal.
+/// Weights that share the L2 strength l2/scale². Their evidence is stationary if `squares` equals
+/// `effective_weights`.
 struct PenaltyGroup {
   double scale = 1.0;
   double min_scale = kMinPenaltyScale;
   double max_scale = kMaxPenaltyScale;
-  double effective_weights = 0.0;
-  double squares = 0.0;  ///< Of the weights, in units of the variance of their prior.
+  double effective_weights = 0.0;  ///< Σ γ_j, the sum of the effective shares.
+  double squares = 0.0;  ///< Σ w_j², divided by the variance of the prior of the weights.
 
-  /// Takes a step of MacKay's iteration, clears the sums, and returns about how many nats it gains.
+  /// Takes a damped step of MacKay's iteration, scale² ← scale²·squares/effective_weights, and
+  /// clears both sums. Returns the estimated gain of the log posterior, in nats.
   ///
   /// The prior of ln(scale) is hyperbolic: standard normal near 0, so that chance moves it little,
   /// but with exponential tails, so that clear evidence can move it far.
   double update_scale() {
-    constexpr double kDamping = 0.5;  // The curvature of that prior; both sums may be near 0.
-    const double pull = std::log(scale) / std::hypot(1.0, std::log(scale));
-    const double up = squares + kDamping + std::max(0.0, -pull);
-    const double down = effective_weights + kDamping + std::max(0.0, pull);
-    const double before = scale;
-    scale = std::clamp(scale * std::sqrt(up / down), min_scale, max_scale);
-    effective_weights = squares = 0.0;
-    return (up - down) * std::log(scale / before);
+    // The derivative of the log posterior by ln(scale) is upward − downward. The damping stands for
+    // the curvature of the prior, and keeps the ratio finite if both sums are near 0.
+    constexpr double kDamping = 0.5;
+    const double prior_slope = std::log(scale) / std::hypot(1.0, std::log(scale));
+    const double upward = squares + kDamping + std::max(0.0, -prior_slope);
+    const double downward = effective_weights + kDamping + std::max(0.0, prior_slope);
+
+    const double old_scale = scale;
+    scale = std::clamp(scale * std::sqrt(upward / downward), min_scale, max_scale);
+    effective_weights = 0.0;
+    squares = 0.0;
+    return (upward - downward) * std::log(scale / old_scale);
   }
 };
 
@@ -109,16 +139,80 @@ std::vector<PenaltyGroup> make_penalty_groups(const Problem& problem,
   return groups;
 }
 
-/// Takes a step for all `groups`, and records it in `estimate`. Returns false if it was the last.
+/// Updates the scales of all `groups`, and records them in `estimate`. Returns true if the gain was
+/// large enough for another step.
 bool take_evidence_step(std::vector<PenaltyGroup>& groups, ScaleEstimate& estimate) {
-  constexpr double kMinGain = 0.02;
+  constexpr double kMinGain = 0.02;  // nats
   double gain = 0.0;
   for (PenaltyGroup& group : groups) gain += group.update_scale();
   if (!std::isfinite(gain)) return false;
+
   estimate.scales.clear();
   for (const PenaltyGroup& group : groups) estimate.scales.push_back(group.scale);
   estimate.gain += gain;
   return gain >= kMinGain;
+}
+
+/// Lets the scales of a small model at most double, if its loss needs that limit. The logistic and
+/// the Poisson loss flatten in a category without events. The quadratic approximation misses that,
+/// and would overshoot.
+void limit_scale_growth(Loss loss, std::vector<PenaltyGroup>& groups) {
+  constexpr double kMaxGrowth = 2;
+  if (is_regression(loss) && !traits(loss).has_log_link()) return;
+
+  for (PenaltyGroup& group : groups) {
+    group.max_scale = std::min(kMaxPenaltyScale, kMaxGrowth * group.scale);
+  }
+}
+
+/// Sets the range within which one proposal may move the scales of a wide model.
+void limit_wide_scales(std::vector<PenaltyGroup>& groups) {
+  // The weights are not really independent, so the model must be refitted before a larger change.
+  constexpr double kMaxChange = 4;
+  // One outlier at the end of a curve or in a rare category looks like strong evidence for a weak
+  // penalty, and the validation rows seldom have a similar row to refute it. Group 0 is exempt,
+  // because its linear terms rest on all rows.
+  constexpr double kMaxLocalScale = 2;
+
+  for (std::size_t i = 0; i < groups.size(); ++i) {
+    PenaltyGroup& group = groups[i];
+    const double ceiling = i == 0 ? kMaxPenaltyScale : kMaxLocalScale;
+    group.max_scale = std::min(ceiling, group.scale * kMaxChange);
+    group.min_scale = std::clamp(group.scale / kMaxChange, kMinPenaltyScale, group.max_scale);
+  }
+}
+
+/// Sums over the weights of one penalty group that have about the same effective share γ.
+struct EffectiveShareBin {
+  double count = 0.0;
+  double shares = 0.0;   ///< Σ γ_j
+  double squares = 0.0;  ///< Σ w_j²
+};
+
+constexpr std::size_t kShareBinsPerGroup = 32;
+
+/// Returns a histogram (group_count, kShareBinsPerGroup) of the weights of `point`, by their
+/// penalty group and their effective share. Omits the weights about which the rows say nothing.
+std::vector<EffectiveShareBin> bin_weights_by_share(const Problem& problem, const LossPoint& point,
+                                                    const Eigen::VectorXd& shares,
+                                                    std::size_t group_count) {
+  const std::size_t outputs = problem.size.outputs;
+  std::vector<EffectiveShareBin> bins(group_count * kShareBinsPerGroup);
+
+  for (std::size_t feature = 0; feature < problem.penalty_groups.size(); ++feature) {
+    const std::size_t first_bin = problem.penalty_groups[feature] * kShareBinsPerGroup;
+    for (std::size_t i = feature * outputs; i < (feature + 1) * outputs; ++i) {
+      const double share = shares.data()[i];
+      if (!(share > 0.0)) continue;
+
+      EffectiveShareBin& bin =
+          bins[first_bin + static_cast<std::size_t>(share * (kShareBinsPerGroup - 1))];
+      bin.count += 1.0;
+      bin.shares += share;
+      bin.squares += std::pow(point.parameters[outputs + i], 2);  // The intercepts come first.
+    }
+  }
+  return bins;
 }
 
 }  // namespace
@@ -126,115 +220,113 @@ bool take_evidence_step(std::vector<PenaltyGroup>& groups, ScaleEstimate& estima
 EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& point,
                                    const RegularizedHessian& hessian, double l2,
                                    double sample_size) {
+  // Without weights or without curvature, the rows say nothing about λ.
+  const double squared_norm = point.weights.squared_norm;
+  if (!std::isnormal(squared_norm) || !(hessian.trace() > kNegligibleLoss)) return {.l2 = l2};
+
+  double best_l2 = 0.0;
+  if (is_regression(problem.loss)) {
+    // In an update, the gradient of the earlier rows is approximate. In a direction without
+    // curvature, a far smaller λ would turn that error into a large apparent gain.
+    constexpr double kMaxFall = 64;
+    const double min_ratio = problem.prior ? l2 / kMaxFall / hessian.trace() : 0.0;
+    best_l2 =
+        scan_evidence(point, hessian, sample_size, std::clamp(min_ratio, kMinRelativeL2, 1.0));
+  } else {
+    // The quadratic approximation of the logistic loss holds only nearby, so take just one step of
+    // MacKay's iteration: λ = dispersion·(effective number of weights)/(n·‖w‖²).
+    const double effective_weights = hessian.measure_effective_shares().sum();
+    best_l2 = problem.class_dispersion * effective_weights / (sample_size * squared_norm);
+  }
+  if (!std::isnormal(best_l2)) return {.l2 = l2};
+
+  // A perfect fit also asks for λ = 0, but loses nothing by the lower bound.
   constexpr double kPerfectFit = 1e-6;
-  const double squares = point.weights.squared_norm;
-  if (!std::isnormal(squares) || !(hessian.trace() > kNegligibleLoss)) return {l2};
-  // The slopes of earlier rows are not exact. Where they have no curvature, a far smaller λ would
-  // turn that error into a large gain.
-  constexpr double kMaxFall = 64;
-  const double min_ratio =
-      std::clamp(problem.prior ? l2 / kMaxFall / hessian.trace() : 0.0, kMinRelativeL2, 1.0);
-  // The quadratic model of the logistic loss holds only nearby, so classes take one step of
-  // MacKay's iteration, whose fixed point has sample_size·l2·‖w‖² = the number of effective
-  // weights.
-  const double best = is_regression(problem.loss)
-                          ? scan_evidence(point, hessian, sample_size, min_ratio)
-                          : problem.class_dispersion * hessian.measure_effective_shares().sum() /
-                                (sample_size * squares);
-  if (!std::isnormal(best)) return {l2};
+  const bool has_errors = point.mean_squared_gradient > kPerfectFit;
   const double min_l2 = kMinRelativeL2 * hessian.trace();
-  return {.l2 = std::clamp(best, min_l2, kMaxRelativeL2 * hessian.trace()),
-          .is_at_bound = best <= min_l2 && point.mean_squared_gradient > kPerfectFit};
+  return {.l2 = std::clamp(best_l2, min_l2, kMaxRelativeL2 * hessian.trace()),
+          .is_at_bound = best_l2 <= min_l2 && has_errors};
 }
 
+// Runs MacKay's iteration for the penalty of each group, on the quadratic approximation of the loss
+// around `point`. The parameters are weight/scale, so they all have the same Gaussian prior.
 ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
                             RegularizedHessian hessian, double l2, double sample_size,
                             std::span<const double> scales) {
   constexpr int kMaxSteps = 30;
-  // The logistic and the Poisson loss flatten in a category without events. The quadratic model
-  // misses that, and overshoots.
-  constexpr double kMaxGrowth = 2;
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
-  const Eigen::VectorXd first = expand_scales(problem, scales);
-  const Eigen::Index weights = first.size() - outputs;
-  const double precision = sample_size * l2 / estimate_dispersion(problem, point, l2);
+  const Eigen::VectorXd initial_scales = expand_scales(problem, scales);
+  const Eigen::Index weight_count = initial_scales.size() - outputs;
+  const double prior_precision = sample_size * l2 / estimate_dispersion(problem, point, l2);
+
   std::vector<PenaltyGroup> groups = make_penalty_groups(problem, scales);
-  if (!is_regression(problem.loss) || traits(problem.loss).has_log_link()) {
-    for (PenaltyGroup& group : groups) {
-      group.max_scale = std::min(kMaxPenaltyScale, kMaxGrowth * group.scale);
-    }
-  }
-  ScaleEstimate estimate{{scales.begin(), scales.end()}};
+  limit_scale_growth(problem.loss, groups);
+
+  ScaleEstimate estimate{.scales = {scales.begin(), scales.end()}};
   for (int step = 0; step < kMaxSteps; ++step) {
-    const Eigen::VectorXd before = expand_scales(problem, estimate.scales);
-    const Eigen::VectorXd change = before.cwiseQuotient(first);
-    Eigen::VectorXd parameters = to_eigen(point.parameters).cwiseQuotient(change);
-    Eigen::VectorXd gradient = to_eigen(point.gradient).cwiseProduct(change);
-    gradient.tail(weights) += l2 * parameters.tail(weights);
+    // Convert `point` to the present scales, and refit its parameters by one Newton step.
+    const Eigen::VectorXd present_scales = expand_scales(problem, estimate.scales);
+    const Eigen::VectorXd factors = present_scales.cwiseQuotient(initial_scales);
+    Eigen::VectorXd parameters = to_eigen(point.parameters).cwiseQuotient(factors);
+    Eigen::VectorXd gradient = to_eigen(point.gradient).cwiseProduct(factors);
+    gradient.tail(weight_count) += l2 * parameters.tail(weight_count);
     parameters -= hessian.solve(gradient);
 
+    // Sum both sides of each group's condition for a maximum, Σ γ_j = precision·Σ w_j².
     const Eigen::VectorXd shares = hessian.measure_effective_shares();
-    for (Eigen::Index i = 0; i < weights; ++i) {
+    for (Eigen::Index i = 0; i < weight_count; ++i) {
+      const double weight = parameters[outputs + i];
       PenaltyGroup& group = groups[problem.penalty_groups.data()[i / outputs]];
       group.effective_weights += shares[i];
-      group.squares += precision * parameters[outputs + i] * parameters[outputs + i];
+      group.squares += prior_precision * weight * weight;
     }
-    if (!take_evidence_step(groups, estimate)) break;
-    hessian.rescale(expand_scales(problem, estimate.scales).cwiseQuotient(before));
+
+    const bool should_continue = take_evidence_step(groups, estimate);
+    if (!should_continue) break;
+    hessian.rescale(expand_scales(problem, estimate.scales).cwiseQuotient(present_scales));
   }
   return estimate;
 }
 
-// If its penalty grows by the factor r, a weight with the share γ shrinks by γ + r·(1 − γ), and so
-// does that share. So weights with about the same share can be summed before the iteration.
+// Runs MacKay's iteration for the penalty of each group, as if the Hessian were diagonal.
+//
+// A weight with the curvature h then has the effective share γ = h/(h + λ). If λ grows by the
+// factor r, both the weight and γ are divided by (h + r·λ)/(h + λ) = γ + r·(1 − γ). That shrinkage
+// depends only on γ, so the iteration can work on a small histogram of γ in place of all weights.
 ScaleEstimate revise_wide_scales(const Problem& problem, const LossPoint& point,
                                  const Eigen::VectorXd& shares, double l2, double sample_size,
                                  std::span<const double> scales) {
   constexpr int kMaxSteps = 10;
-  constexpr double kMaxChange = 4;  // Weights are not independent, so a new minimum must follow.
-  // One outlier at the end of a curve or in a rare cell looks like strong evidence for a weak
-  // penalty, and validation rows seldom have another. The linear terms rest on all rows.
-  constexpr double kMaxLocalScale = 2;
-  constexpr std::size_t kBins = 32;
-  struct ShareBin {
-    double weights = 0.0;
-    double shares = 0.0;
-    double squares = 0.0;
-  };
   std::vector<PenaltyGroup> groups = make_penalty_groups(problem, scales);
-  std::vector<ShareBin> bins(groups.size() * kBins);
-  const std::size_t outputs = problem.size.outputs;
-  for (std::size_t i = 0; const std::uint32_t group : problem.penalty_groups) {
-    for (const std::size_t end = i + outputs; i < end; ++i) {
-      const double share = shares.data()[i];
-      if (!(share > 0.0)) continue;
-      ShareBin& bin = bins[group * kBins + static_cast<std::size_t>(share * (kBins - 1))];
-      bin = {bin.weights + 1.0, bin.shares + share,
-             bin.squares + std::pow(point.parameters[outputs + i], 2)};
-    }
-  }
-  for (PenaltyGroup& group : groups) {
-    group.max_scale = std::min(&group == &groups[0] ? kMaxPenaltyScale : kMaxLocalScale,
-                               group.scale * kMaxChange);
-    group.min_scale = std::clamp(group.scale / kMaxChange, kMinPenaltyScale, group.max_scale);
-  }
-  const std::vector<PenaltyGroup> first = groups;
-  const double precision = sample_size * l2 / estimate_dispersion(problem, point, l2);
-  ScaleEstimate estimate{{scales.begin(), scales.end()}};
+  limit_wide_scales(groups);
+
+  const std::vector<PenaltyGroup> initial_groups = groups;
+  const std::vector<EffectiveShareBin> bins =
+      bin_weights_by_share(problem, point, shares, groups.size());
+  const double prior_precision = sample_size * l2 / estimate_dispersion(problem, point, l2);
+
+  ScaleEstimate estimate{.scales = {scales.begin(), scales.end()}};
   for (int step = 0; step < kMaxSteps; ++step) {
+    // Predict Σ γ_j and precision·Σ w_j² of each group for its present scale.
     for (std::size_t i = 0; i < bins.size(); ++i) {
-      if (bins[i].weights == 0.0) continue;
-      PenaltyGroup& group = groups[i / kBins];
-      const double growth = std::pow(first[i / kBins].scale / group.scale, 2);
-      const double shrinkage = std::lerp(growth, 1.0, bins[i].shares / bins[i].weights);
-      group.effective_weights += bins[i].shares / shrinkage;
-      group.squares += precision * growth * bins[i].squares / (shrinkage * shrinkage);
+      const EffectiveShareBin& bin = bins[i];
+      if (bin.count == 0.0) continue;
+
+      PenaltyGroup& group = groups[i / kShareBinsPerGroup];
+      const double initial_scale = initial_groups[i / kShareBinsPerGroup].scale;
+      const double penalty_growth = std::pow(initial_scale / group.scale, 2);  // r
+      const double shrinkage = std::lerp(penalty_growth, 1.0, bin.shares / bin.count);
+      group.effective_weights += bin.shares / shrinkage;
+      group.squares += prior_precision * penalty_growth * bin.squares / (shrinkage * shrinkage);
     }
-    if (!take_evidence_step(groups, estimate)) break;
+
+    const bool should_continue = take_evidence_step(groups, estimate);
+    if (!should_continue) break;
   }
   return estimate;
 }
 
+// Solves λ = φ·Σ γ_j/(n·‖w‖²) for n.
 double calibrate_sample_size(const Problem& problem, const LossPoint& point,
                              const Eigen::VectorXd& shares, double l2) {
   return shares.sum() * estimate_dispersion(problem, point, l2) / (l2 * point.weights.squared_norm);

@@ -7,11 +7,14 @@
 // drawn from the Gaussian prior that λ stands for (MacKay 1992). That needs no validation rows.
 //
 // Each group of features then gets its own λ in the same way, as in mgcv (Wood and Fasiolo 2017).
-// A few weights say little about their λ, so a prior holds it near the common one.
+// A group with few weights says little about its λ, so a prior holds that λ near the common λ.
 //
-// For a wider model, the evidence is only approximate, and regularizes well separated classes too
-// much. So there it sets the ratios between the groups, and validation rows set their common
-// factor.
+// For a wide model, the evidence is only approximate, and regularizes well separated classes too
+// much. There the evidence sets only the ratios between the groups, and validation rows set λ.
+//
+// The *effective share* γ_j = 1 − λ·(H⁻¹)_jj of weight j is 1 if the rows alone determine that
+// weight, and 0 if the penalty does. H is the Hessian of the objective. For n rows and the
+// dispersion φ (the loss that equals one nat), the evidence is stationary at λ = φ·Σ γ_j/(n·‖w‖²).
 namespace hogwild::sgd {
 
 /// The result of maximize_evidence().
@@ -20,8 +23,9 @@ struct EvidenceEstimate {
   bool is_at_bound = false;  ///< True if the rows ask for less regularization than is possible.
 };
 
-/// Returns a better value for `l2`, whose minimum is near `point`. `hessian` is the Hessian there,
-/// and `sample_size` is Census::effective_sample_size. Repeat it until the value settles.
+/// Returns an L2 strength with a higher evidence than `l2`. Callers refit and repeat until the
+/// value settles. `point` is near the minimum of the objective for `l2`, `hessian` is the Hessian
+/// there, and `sample_size` is Census::effective_sample_size.
 /// REQUIRES: the loss has probabilities, or is that of a regression.
 [[nodiscard]] EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& point,
                                                  const RegularizedHessian& hessian, double l2,
@@ -30,7 +34,7 @@ struct EvidenceEstimate {
 /// The result of revise_scales().
 struct ScaleEstimate {
   std::vector<double> scales{};
-  double gain = 0.0;  ///< About how much the logarithm of their posterior has risen.
+  double gain = 0.0;  ///< The estimated rise of the log posterior of the scales, in nats.
 };
 
 /// Returns better `scales` (see SolverState) for Problem::penalty_groups, around the common
@@ -51,7 +55,7 @@ struct ScaleEstimate {
                                            const Eigen::VectorXd& shares, double l2);
 
 /// Returns the scale of each parameter of `problem`, given the `scales` of its groups.
-/// REQUIRES: it has Problem::penalty_groups.
+/// REQUIRES: Problem::penalty_groups is not empty.
 [[nodiscard]] Eigen::VectorXd expand_scales(const Problem& problem, std::span<const double> scales);
 
 }  // namespace hogwild::sgd

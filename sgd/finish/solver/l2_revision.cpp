@@ -13,8 +13,8 @@ namespace {
 /// A smaller gain in the log likelihood of all new rows together is no reason to change λ.
 constexpr double kMinGainNats = 0.1;
 
-/// Returns the loss that stands for one nat in one row. It is larger than the model claims if
-/// many rows are misclassified with confidence.
+/// Returns the amount of loss that equals one nat, estimated as mean(ℓ′²)/mean(ℓ″). For a
+/// classifier, that exceeds the nominal value if many rows are misclassified with confidence.
 double estimate_dispersion(const Problem& problem, const LossPoint& point) {
   // A hinge has curvature only at its corner, which no row may reach while λ is large.
   if (!traits(problem.loss).is_smooth) return problem.class_dispersion;
@@ -36,17 +36,17 @@ double estimate_standard_error(const Problem& problem, const LossPoint& a, const
                    static_cast<double>(problem.size.rows));
 }
 
-/// Returns how often the prior may be halved, or doubled if `direction` is positive.
+/// The limit of the halvings or doublings of λ in one update, beside count_idle_halvings().
+constexpr double kMaxL2Octaves = 30;
+
+/// Returns how often λ may be doubled, which need not be a whole number.
 ///
-/// The earlier rows have chosen it too, so the new ones get only their share of the way. Drift also
-/// speaks for a larger λ, which then keeps the model from learning the change. So λ may grow at
-/// most in proportion to the rows. And new rows of earlier groups would speak for too small a λ.
-/// Tests: test_a_few_surprising_rows_do_not_change_lambda,
-/// test_daily_tables_are_as_good_as_all_at_once.
-double find_reach(const Problem& problem, double direction) {
-  constexpr double kMaxDoublings = 30;
-  if (direction > 0) return std::min(kMaxDoublings, -2 * std::log2(1.0 - problem.new_share));
-  return problem.has_groups ? 0.0 : kMaxDoublings * problem.new_share;
+/// Drift in the data also favours a larger λ, which would then keep the model from learning the
+/// change. So the λ of the earlier model may grow at most by r = (all rows)/(earlier rows).
+/// Problem::l2 is that λ divided by r, and so may grow by r².
+/// Test: test_daily_tables_are_as_good_as_all_at_once.
+double find_max_l2_doublings(const Problem& problem) {
+  return std::min(kMaxL2Octaves, -2 * std::log2(1.0 - problem.new_share));
 }
 
 /// Returns the model that the earlier rows alone would give, if all rows had the strength `l2`.
@@ -57,62 +57,78 @@ Eigen::VectorXd find_earlier_model(const Problem& problem, const MeanLoss& loss,
 /// Returns how often Problem::l2 can be halved while the model of the earlier rows stays about as
 /// good as a constant on these rows. Makes no pass.
 ///
-/// Rows without a signal ask for a constant, which every large λ gives. They have not chosen among
-/// these values, so the halvings do not count against find_reach(). In that range, the weights are
+/// Rows without a signal ask for a constant, which every large λ gives. Such rows have not chosen
+/// among the large values, so these halvings are free. In that range, the weights are
 /// w = −gradient/λ, and lower the loss by λ·‖w‖², which grows as λ falls. For a λ too small to
 /// matter, λ·‖w‖² is also small, but it shrinks as λ falls.
 /// Test: test_first_files_without_a_signal_do_not_freeze_lambda.
 int count_idle_halvings(const Problem& problem, const MeanLoss& loss) {
-  const auto weights = static_cast<Eigen::Index>(problem.size.features * problem.size.outputs);
+  const auto weight_count = static_cast<Eigen::Index>(problem.size.features * problem.size.outputs);
   const auto estimate_gain = [&](int halvings) {
     const double l2 = std::ldexp(problem.l2, -halvings);
     Eigen::VectorXd model = find_earlier_model(problem, loss, l2);
     if (loss.scales().size() > 0) model.array() /= loss.scales().array();
-    return l2 / (1.0 - problem.new_share) * model.tail(weights).squaredNorm();
+    return l2 / (1.0 - problem.new_share) * model.tail(weight_count).squaredNorm();
   };
 
   double gain = estimate_gain(0);
   for (int halvings = 0;; ++halvings) {
     const double next_gain = estimate_gain(halvings + 1);
-    if (!(gain < next_gain && next_gain < kNearGap * problem.prior->loss)) return halvings;
+    const bool is_still_constant = gain < next_gain && next_gain < kNearGap * problem.prior->loss;
+    if (!is_still_constant) return halvings;
     gain = next_gain;
   }
 }
 
+/// Returns how often λ may be halved, which need not be a whole number.
+///
+/// The earlier rows have chosen λ too, so the new rows get only their share of the range. Grouped
+/// rows get no share, because new rows from groups that the model knows favour too small a λ.
+/// Test: test_a_few_surprising_rows_do_not_change_lambda.
+double find_max_l2_halvings(const Problem& problem, const MeanLoss& loss) {
+  const double share_of_range = problem.has_groups ? 0.0 : kMaxL2Octaves * problem.new_share;
+  return std::min(share_of_range + count_idle_halvings(problem, loss),
+                  std::log2(problem.l2 / problem.min_revised_l2));
+}
+
 }  // namespace
 
-// A step must gain more than its standard error. Far above the best λ, the gains are tiny but
-// double with each step, and towards either end of the range they shrink. So a small gain ends the
-// walk only if it is less than the one before.
+// Walks from Problem::l2 by factors of 2, first downwards, and upwards if that gains nothing. Each
+// λ is judged by the loss that its model of the earlier rows has on the new rows.
 // Test: test_updates_revise_a_lambda_that_the_first_files_made_far_too_large.
 RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
-  const auto evaluate = [&](double l2) {
-    Eigen::VectorXd minimum = find_earlier_model(problem, loss, l2);
-    return loss.evaluate(loss.from_model(to_pass_vector(std::move(minimum)).convert(has_floats)));
+  const auto validate = [&](double l2) {
+    Eigen::VectorXd model = find_earlier_model(problem, loss, l2);
+    return loss.evaluate(loss.from_model(to_pass_vector(std::move(model)).convert(has_floats)));
   };
-  const LossPoint start = evaluate(problem.l2);
+  const LossPoint start = validate(problem.l2);
   const double min_gain =
       kMinGainNats * estimate_dispersion(problem, start) / static_cast<double>(problem.size.rows);
-  for (const double direction : {-1.0, 1.0}) {
-    double reach = find_reach(problem, direction);
-    if (direction < 0) {
-      reach = std::min(reach + count_idle_halvings(problem, loss),
-                       std::log2(problem.l2 / problem.min_revised_l2));
-    }
 
+  for (const double direction : {-1.0, 1.0}) {
+    const double max_steps =
+        direction < 0 ? find_max_l2_halvings(problem, loss) : find_max_l2_doublings(problem);
     double l2 = problem.l2;
     LossPoint best = start;
     double last_gain = 0.0;
-    for (int doublings = 0; doublings < reach; ++doublings) {
-      const double factor = std::exp2(direction * std::min(1.0, reach - doublings));
-      LossPoint next = evaluate(factor * l2);
+
+    for (int step = 0; step < max_steps; ++step) {
+      const double octaves = std::min(1.0, max_steps - step);  // The last step may be partial.
+      const double factor = std::exp2(direction * octaves);
+      LossPoint next = validate(factor * l2);
+
+      // Far above the best λ, the gains are tiny but double with each step. So a tiny gain ends the
+      // walk only if the gains are also shrinking.
       const double gain = best.loss - next.loss;
-      if (!(gain > estimate_standard_error(problem, best, next))) break;
-      if (gain < min_gain && gain < last_gain) break;
+      const bool is_significant = gain > estimate_standard_error(problem, best, next);
+      const bool is_fading = gain < min_gain && gain < last_gain;
+      if (!is_significant || is_fading) break;
+
       last_gain = gain;
       l2 *= factor;
       best = std::move(next);
     }
+
     if (start.loss - best.loss > min_gain) return {l2, best.parameters};
   }
   return {problem.l2, start.parameters};

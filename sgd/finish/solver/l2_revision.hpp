@@ -2,9 +2,10 @@
 
 // How an update revises λ if it cannot use the evidence.
 //
-// The earlier rows are gone, but their quadratic tells which model they would have given with
-// another λ. No such model has seen the new rows, so all of these can validate it. The prior that
-// wins, λ times the number of rows, then holds for the earlier and the new rows together.
+// The earlier rows are gone, but the quadratic approximation of their loss (LaplacePrior) tells
+// which model they would have given with another λ. No such model has seen the new rows, so all new
+// rows can serve as validation rows. The best value of λ·n, for n rows, is then kept for the
+// earlier and the new rows together.
 
 #include "sgd/finish/methods/mean_loss.hpp"
 
@@ -16,10 +17,10 @@ struct RevisedL2 {
   PassVector parameters{};  ///< The minimum of the earlier rows alone with that prior.
 };
 
-/// Halves or doubles Problem::l2 for as long as the new rows speak for that, but the less far the
-/// smaller their share is. Halvings that leave the model nearly constant do not count. Makes three
-/// passes if the rows ask for no change. The parameters are floats if `has_floats`.
-/// REQUIRES: Problem::prior is measured, and `loss` does not include these rows yet.
+/// Halves or doubles Problem::l2 for as long as the loss of the new rows falls. The smaller the
+/// share of the new rows is, the less far λ may move. Makes three passes if λ stays. The returned
+/// parameters are floats if `has_floats`.
+/// REQUIRES: Problem::prior is measured, and `loss` does not include the earlier rows yet.
 [[nodiscard]] RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats);
 
 }  // namespace hogwild::sgd

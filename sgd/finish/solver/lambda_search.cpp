@@ -9,10 +9,14 @@ namespace hogwild::sgd {
 
 LambdaSearch::LambdaSearch(std::vector<LambdaTrial> trials, double noise)
     : trials_(std::move(trials)) {
-  constexpr double kMinRelativeGain = 1e-3;
   std::ranges::sort(trials_, {}, &LambdaTrial::step);
-  tolerance_ =
-      std::max(noise, kMinRelativeGain * std::ranges::min(trials_, {}, &LambdaTrial::loss).loss);
+
+  constexpr double kMinRelativeGain = 1e-3;
+  const double lowest_loss = std::ranges::min(trials_, {}, &LambdaTrial::loss).loss;
+  tolerance_ = std::max(noise, kMinRelativeGain * lowest_loss);
+
+  // A trial that is k steps from the start must be better by tolerance·√k, which is how far the
+  // noise of k independent steps would add up.
   const auto cost = [&](const LambdaTrial& trial) {
     return trial.loss + tolerance_ * std::sqrt(std::abs(trial.step - kFirstStep));
   };
@@ -21,40 +25,60 @@ LambdaSearch::LambdaSearch(std::vector<LambdaTrial> trials, double noise)
 
 std::optional<std::int32_t> LambdaSearch::find_next_step() const {
   if (trials_.size() >= kMaxTrials) return std::nullopt;
+
+  // The second trial has a larger λ if the scores of the first trial were too large.
   if (trials_.size() == 1) return kFirstStep + (trials_[0].is_overconfident ? 1 : -1);
-  if (const auto step = extend(1)) return step;
-  if (const auto step = extend(-1)) return step;
-  // A long stride may have passed over the minimum.
-  for (const std::size_t neighbour : {best_ + 1, best_ - 1}) {
-    if (neighbour >= trials_.size()) continue;
-    const LambdaTrial& other = trials_[neighbour];
-    if (std::abs(other.step - best_step()) > 1 &&
-        std::abs(other.training_loss - trials_[best_].training_loss) > 4.0 * tolerance_) {
-      return std::midpoint(best_step(), other.step);
-    }
+
+  if (const auto step = extend(/*direction=*/1)) return step;
+  if (const auto step = extend(/*direction=*/-1)) return step;
+  return bisect_beside_best();
+}
+
+// Returns the step halfway between the best trial and a neighbouring trial, if a long stride
+// between the two may have passed over the minimum.
+std::optional<std::int32_t> LambdaSearch::bisect_beside_best() const {
+  const LambdaTrial& best = trials_[best_];
+  for (const std::size_t index : {best_ + 1, best_ - 1}) {
+    if (index >= trials_.size()) continue;  // This includes 0 − 1, which wraps around.
+
+    const LambdaTrial& neighbour = trials_[index];
+    const bool has_untried_steps = std::abs(neighbour.step - best.step) > 1;
+    const bool do_models_differ =
+        std::abs(neighbour.training_loss - best.training_loss) > 4.0 * tolerance_;
+    if (has_untried_steps && do_models_differ) return std::midpoint(best.step, neighbour.step);
   }
   return std::nullopt;
 }
 
-// Returns the step beyond the outermost trial in `direction`, unless the search ends there.
+// Returns the step to try beyond the largest λ so far (`direction` = 1) or the smallest (−1), or
+// nullopt if the search ends on that side. REQUIRES: there are at least two trials.
 std::optional<std::int32_t> LambdaSearch::extend(std::int32_t direction) const {
-  constexpr std::int32_t kProbeStride = 6;
-  const LambdaTrial& end = direction > 0 ? trials_.back() : trials_.front();
+  const LambdaTrial& outer = direction > 0 ? trials_.back() : trials_.front();
   const LambdaTrial& inner = direction > 0 ? trials_[trials_.size() - 2] : trials_[1];
-  const auto go = [&](std::int32_t stride) {
-    return std::clamp(end.step + direction * stride, -kMaxStep, kMaxStep);
+  if (direction * outer.step >= kMaxStep) return std::nullopt;
+  const auto step_outwards = [&](std::int32_t stride) {
+    return std::clamp(outer.step + direction * stride, -kMaxStep, kMaxStep);
   };
-  if (direction * end.step >= kMaxStep) return std::nullopt;
-  const double rise = end.loss - inner.loss;
-  const double training_change = std::abs(end.training_loss - inner.training_loss);
-  const bool is_near_minimum = surround_minimum(end, inner);
-  if (rise < -tolerance_ && !is_near_minimum) return go(1);
-  if (direction < 0) return end.may_hide_signal ? std::optional(go(kProbeStride)) : std::nullopt;
-  // Only a model that fits the noise can gain from a larger λ.
-  if (!(rise <= tolerance_) || is_near_minimum || end.loss < end.training_loss + tolerance_) {
-    return std::nullopt;
+
+  // Keep walking while the validation loss clearly falls.
+  const double loss_change = outer.loss - inner.loss;
+  const bool is_near_minimum = surround_minimum(outer, inner);
+  if (loss_change < -tolerance_ && !is_near_minimum) return step_outwards(1);
+
+  // A far smaller λ may still reveal a signal in the differences of similar columns.
+  if (direction < 0) {
+    constexpr std::int32_t kProbeStride = 6;
+    return outer.may_hide_signal ? std::optional(step_outwards(kProbeStride)) : std::nullopt;
   }
-  return go(training_change > tolerance_ ? 1 : 2 * (end.step - inner.step));
+
+  // A larger λ may still help if the validation loss is flat and the model overfits.
+  const bool is_flat = loss_change <= tolerance_ && !is_near_minimum;
+  const bool generalizes = outer.loss < outer.training_loss + tolerance_;
+  if (!is_flat || generalizes) return std::nullopt;
+
+  // Double the stride for as long as λ is too small to affect the model.
+  const bool has_model_changed = std::abs(outer.training_loss - inner.training_loss) > tolerance_;
+  return step_outwards(has_model_changed ? 1 : 2 * (outer.step - inner.step));
 }
 
 double LambdaSearch::interpolate_best_step() const {
@@ -64,12 +88,16 @@ double LambdaSearch::interpolate_best_step() const {
   if (before != trials_.end() && after != trials_.end()) {
     return best.step + interpolate_minimum(before->loss, best.loss, after->loss);
   }
-  const auto other = std::min(before, after);
+
+  // With only one neighbour, go a third of the way to it, if the minimum lies between the two.
+  const auto other = before != trials_.end() ? before : after;
   if (other == trials_.end() || !surround_minimum(best, *other)) return best.step;
   return (2 * best.step + other->step) / 3.0;
 }
 
-// Near the minimum, λ changes the validation loss far less than the training loss.
+// Returns true if the best λ seems to lie between the trials `a` and `b`. The validation loss is
+// flat around its minimum, so there λ changes it far less than the training loss. The ratio is
+// heuristic.
 bool LambdaSearch::surround_minimum(const LambdaTrial& a, const LambdaTrial& b) const {
   constexpr double kMinRatio = 7.0;
   return std::abs(a.training_loss - b.training_loss) >
@@ -78,9 +106,12 @@ bool LambdaSearch::surround_minimum(const LambdaTrial& a, const LambdaTrial& b) 
 
 bool has_trial_lost(std::span<const double> losses, double best_loss) {
   if (losses.size() < 3) return false;
+
   const double before = losses[losses.size() - 2];
   const double now = losses.back();
-  return std::min(before, now) > best_loss && before - now < now - best_loss;
+  const double last_gain = before - now;
+  const double deficit = now - best_loss;
+  return std::min(before, now) > best_loss && last_gain < deficit;
 }
 
 double interpolate_minimum(double before, double middle, double after) {

@@ -28,7 +28,8 @@ class LambdaSearch {
  public:
   static constexpr double kFactor = 4.0;
   static constexpr std::int32_t kMaxStep = 15;
-  /// SGD's few epochs regularize too, so its model is closest to that of a larger λ.
+  /// The step of the first trial. Stopping SGD after a few epochs regularizes too, so the model of
+  /// SGD is closest to the minimum for a larger λ than the initial λ.
   static constexpr std::int32_t kFirstStep = 1;
   static constexpr std::size_t kMaxTrials = 2 * kMaxStep + 1;
 
@@ -45,11 +46,12 @@ class LambdaSearch {
 
  private:
   [[nodiscard]] std::optional<std::int32_t> extend(std::int32_t direction) const;
+  [[nodiscard]] std::optional<std::int32_t> bisect_beside_best() const;
   [[nodiscard]] bool surround_minimum(const LambdaTrial& a, const LambdaTrial& b) const;
 
   std::vector<LambdaTrial> trials_;  ///< By ascending step.
   double tolerance_;                 ///< Losses that differ by less count as equal.
-  std::size_t best_ = 0;
+  std::size_t best_ = 0;             ///< An index into `trials_`.
 };
 
 /// Returns true if more steps will hardly make a trial the best one. `losses` has its validation

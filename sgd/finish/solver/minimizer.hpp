@@ -6,8 +6,13 @@
 
 namespace hogwild::sgd {
 
-/// Walks towards the minimum of the objective, with a line search along the steps of a
-/// SearchDirection. When the objective changes, it continues from its point.
+/// Minimizes F(x) = loss(x) + l2/2·‖w‖² + l1·‖w‖₁ by a line search method (Nocedal and Wright 2006,
+/// chapter 3). The parameters x are the intercepts and the weights w. Each iteration is
+///
+///     d = −H⁻¹·∇F(x)    a SearchDirection proposes a step, for its approximate Hessian H
+///     x ← x + α·d       a backtracking line search chooses the length α
+///
+/// The caller may change F between calls of minimize(), which then continues from the present x.
 ///
 /// Functions that make passes may throw whatever MeanLoss does. Thread safety: not thread-safe.
 class Minimizer {
@@ -19,17 +24,22 @@ class Minimizer {
 
   /// Continues from `point`, which was evaluated with the present function.
   void move_to(LossPoint point) { point_ = std::move(point); }
-  void set_l2(double l2) { direction_.set_l2(l2_ = l2); }
+  void set_l2(double l2) {
+    l2_ = l2;
+    direction_.set_l2(l2);
+  }
   /// Evaluates point() again and forgets the curvature, because the loss function has changed.
   void restart();
 
-  /// Takes steps until `tolerance` ends it. Returns false if it ends while steps still matter.
+  /// Takes steps until a rule of `tolerance` applies. Returns true if point() has converged, and
+  /// false if further steps would still improve the model noticeably.
   bool minimize(const Tolerance& tolerance);
   /// Takes one step, however little it gains.
   void take_step() { search_line(direction_.propose(point_)); }
 
   [[nodiscard]] const LossPoint& point() const { return point_; }
   [[nodiscard]] const MinimizerState& state() const { return state_; }
+  /// Returns F at `point`.
   [[nodiscard]] double objective(const LossPoint& point) const;
   /// Returns the size to which tolerances are relative. It is the new rows' share of the objective,
   /// without the part of a robust loss that only says how far away the outliers are.
@@ -42,9 +52,12 @@ class Minimizer {
 
  private:
   bool descend(const Tolerance& tolerance, Descent& descent);
+  void record_point(Descent& descent) const;
+  void record_prediction(double predicted_gain, Descent& descent);
   [[nodiscard]] bool has_levelled_off(const Descent& descent, double relative_gap) const;
   [[nodiscard]] double choose_min_gain(double min_gain, double relative_gap) const;
   bool search_line(ProposedStep step);
+  void accept_point(LossPoint next, bool was_predicted);
 
   // Fixed after construction.
   const Problem& problem_;
@@ -55,7 +68,8 @@ class Minimizer {
   double l2_;
   LossPoint point_;
   MinimizerState state_;
-  /// The steps that a resumed L-BFGS needs to know the curvature again, and to be trusted.
+  /// The number of steps that a resumed L-BFGS must still take to rebuild its lost history. Until
+  /// then, its small predicted gains are no sign of convergence.
   std::size_t missing_steps_ = 0;
 };
 

@@ -19,6 +19,7 @@ double compute_mean(std::span<const double> values) {
   return std::reduce(values.begin(), values.end()) / static_cast<double>(values.size());
 }
 
+/// Implements to_parameters() in the precision T. Each parameter is (value − shift)/target.unit.
 template <class T>
 PassVector normalize(const Weights& model, const Problem& problem, const ArrayPool& pool) {
   const std::size_t outputs = model.bias.size();
@@ -29,8 +30,10 @@ PassVector normalize(const Weights& model, const Problem& problem, const ArrayPo
       *next++ = static_cast<T>((value - shift) / problem.target.unit);
     }
   };
-  // No step would remove a common shift of the scores from the start. That of the weights matters
-  // to an L1 term.
+
+  // If the loss ignores a shift that all classes share, its gradient would never remove that shift,
+  // so the mean over the classes is subtracted here. With an L1 term, the weights stay as they are,
+  // because their best shift is not the mean.
   append(model.bias, ignores_shifts(problem) ? compute_mean(model.bias) : problem.target.centre);
   if (ignores_shifts(problem) && problem.l1 == 0.0) {
     for (std::size_t first = 0; first < model.w.size(); first += outputs) {
@@ -40,14 +43,21 @@ PassVector normalize(const Weights& model, const Problem& problem, const ArrayPo
   } else {
     append(model.w, 0.0);
   }
+
+  // SGD may have diverged.
   if (!std::ranges::all_of(parameters.span(), [](T value) { return std::isfinite(value); })) {
     std::ranges::fill(parameters.span(), T{0});
   }
   return PassVector(std::move(parameters));
 }
 
-/// Returns the gradient of the loss for which `point` is exactly the minimum. The measured one has
-/// a remainder, which an incomplete Hessian would later turn into a wrong step.
+/// Returns the gradient g that the loss would have if `point` were exactly the minimum. There g
+/// cancels the gradient of the penalty. For the scaled weights w of `point`,
+///
+///     g_j = −l2·w_j/scale_j − l1·sign(w_j),   or |g_j| ≤ l1 if w_j = 0
+///
+/// The measured gradient differs by a small residual, which the incomplete Hessian of a later
+/// update would turn into a wrong step.
 std::vector<float> balance_penalty(const LossPoint& point, const Problem& problem,
                                    const SolverState& state, const Eigen::VectorXd& scales) {
   std::vector<float> slopes(problem.size.parameters());
@@ -75,9 +85,13 @@ Weights to_weights(const PassVector& parameters, const Problem& problem, double 
     const auto first_weight = values.begin() + static_cast<std::ptrdiff_t>(problem.size.outputs);
     return Weights{{first_weight, values.end()}, {values.begin(), first_weight}, target.unit};
   });
+
+  // Undo the normalization of the targets.
   const double shift = ignores_shifts(problem) ? compute_mean(weights.bias) : 0.0;
   for (double& weight : weights.w) weight *= target.unit;
   for (double& bias : weights.bias) bias = (bias - shift) * target.unit + target.centre;
+
+  // A model stores the width of a robust loss through its unit, as kHuberWidth·unit.
   if (traits(problem.loss).is_robust()) weights.unit *= width / double{kHuberWidth};
   return weights;
 }
@@ -94,6 +108,9 @@ std::optional<LossExpansion> to_expansion(const LossPoint& point, LossHessian he
                           .spreads = std::vector<float>(parameters),
                           .centres = std::vector<float>(parameters),
                           .head_size = static_cast<std::uint32_t>(hessian.head.rows())};
+
+  // Store the Hessian by the model's own weights: one triangle of its dense head, and the root of
+  // its diagonal for all other parameters.
   if (scales.size() > 0) hessian.rescale(scales.cwiseInverse());
   for (std::uint32_t a = 0; a < expansion.head_size; ++a) {
     for (std::uint32_t b = 0; b <= a; ++b) expansion.head.push_back(hessian.head(b, a));
@@ -102,6 +119,7 @@ std::optional<LossExpansion> to_expansion(const LossPoint& point, LossHessian he
     expansion.spreads[i] = std::sqrt(hessian.diagonal[i]);
     expansion.centres[i] = hessian.centres[i];
   }
+
   if (!expansion.is_valid(parameters)) return std::nullopt;
   return expansion;
 }

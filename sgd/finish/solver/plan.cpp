@@ -9,7 +9,9 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The limits of the passes for each value that is tried, and for a minimum that must be reached.
+// The thresholds in this file are heuristics, which trade passes against accuracy.
+
+/// The maximum number of passes for one trial of a λ or a width, and for the final minimization.
 constexpr std::uint64_t kMaxTrialPasses = 30;
 constexpr std::uint64_t kMaxPasses = 200;
 /// Newton's method converges so fast that trials can afford this tolerance.
@@ -38,7 +40,9 @@ double choose_min_gain(const Problem& problem) {
   return is_smooth(problem.loss, problem.is_multiclass) ? gain : std::max(kGapTolerance, gain);
 }
 
-/// Returns the number of rows for a head of `columns` that `budget` multiplications pay for.
+/// Returns the number of rows on which to measure the dense head of the Hessian, which has
+/// `columns` columns. That is as many as `budget` multiplications pay for, but at least 8 per
+/// parameter.
 std::uint64_t count_head_rows(const ProblemSize& size, std::uint64_t columns, double budget) {
   constexpr std::uint64_t kMinRowsPerParameter = 8;
   if (columns == 0) return 0;
@@ -46,37 +50,55 @@ std::uint64_t count_head_rows(const ProblemSize& size, std::uint64_t columns, do
   return std::min(size.rows, std::max(kMinRowsPerParameter * columns * size.outputs, affordable));
 }
 
-/// Returns the number of folds that together have 800 validation rows, unless passes are costly.
-/// The rows of a group count as much less, so groups get all folds.
+/// Returns the number of folds on which λ is validated: enough for 800 validation rows in total, or
+/// one if passes are costly.
 std::size_t count_folds(const Problem& problem) {
-  constexpr double kEnoughRows = 800;
-  if (!problem.validation || measure_relative_cost(problem.size) == 1.0) return 1;
+  const bool are_passes_costly = measure_relative_cost(problem.size) == 1.0;
+  if (!problem.validation || are_passes_costly) return 1;
+
+  // The rows of a group are correlated, so a fold has far fewer independent observations than rows.
   if (problem.has_groups) return kMaxFolds;
-  const double rows = problem.validation->share() * static_cast<double>(problem.size.rows);
-  return std::min(kMaxFolds, static_cast<std::size_t>(std::ceil(kEnoughRows / rows)));
+
+  constexpr double kEnoughRows = 800;
+  const double rows_per_fold = problem.validation->share() * static_cast<double>(problem.size.rows);
+  return std::min(kMaxFolds, static_cast<std::size_t>(std::ceil(kEnoughRows / rows_per_fold)));
 }
 
-SolverPlan plan_newton(const Problem& problem, L2Selection selection) {
-  constexpr double kNegligibleCost = 3e7;
-  const ProblemSize& size = problem.size;
+/// Returns Tolerance::min_gain for the last steps of Newton's method.
+double choose_last_newton_gain(const Problem& problem) {
+  if (!is_smooth(problem.loss, problem.is_multiclass)) return choose_min_gain(problem);
+
+  // A regularized objective has an optimality gap, which proves the minimum after only a step or
+  // two more. The gain 0 leaves the decision to that gap.
+  const bool is_regularized = problem.l2 > 0.0 || problem.l1 > 0.0;
+  return is_regularized ? 0.0 : kGapTolerance / 1000;
+}
+
+/// Returns the sample for the full Hessian of a small model, which may cost as much as a gradient.
+HessianSample sample_full_hessian(const ProblemSize& size) {
+  constexpr double kNegligibleCost = 3e7;  // multiplications
   const std::uint64_t columns = size.features + 1;
   const std::uint64_t rows =
       count_head_rows(size, columns, std::max(kNegligibleCost, size.pass_cost()));
-  // It takes only a step or two more to prove the minimum by the gap, if there is one.
-  const bool is_regularized = problem.l2 > 0.0 || problem.l1 > 0.0;
-  const double last_gain = !is_smooth(problem.loss, problem.is_multiclass)
-                               ? choose_min_gain(problem)
-                           : is_regularized ? 0.0
-                                            : kGapTolerance / 1000;
+
+  // A sample may miss rare features, so the diagonal is then also measured on all rows.
+  return {.head_columns = columns,
+          .head_rows = rows,
+          .diagonal_rows = rows == size.rows ? 0 : size.rows};
+}
+
+/// Returns the plan for a small model.
+SolverPlan plan_newton(const Problem& problem, L2Selection selection) {
   return {.method = Method::kNewton,
           .selection = selection,
-          .hessian = {columns, rows, rows == size.rows ? 0 : size.rows},
+          .hessian = sample_full_hessian(problem.size),
           .fold_count = count_folds(problem),
-          .trial = {kNewtonTrialGain, kGapTolerance, kMaxTrialPasses},
-          .last = {last_gain, kGapTolerance, kMaxPasses},
+          .trial = {.min_gain = kNewtonTrialGain, .max_passes = kMaxTrialPasses},
+          .last = {.min_gain = choose_last_newton_gain(problem), .max_passes = kMaxPasses},
           .min_evidence_gain = choose_min_gain(problem),
           .resolution = std::numeric_limits<double>::epsilon(),
-          // The reported loss is nearly proportional to the width, and the steps need few passes.
+          // The reported Huber loss is nearly proportional to its width, so the width is settled
+          // precisely. With Newton's method, that takes few passes.
           .min_width_factor = 1.0005};
 }
 
@@ -87,61 +109,96 @@ HessianSample sample_wide_hessian(const ProblemSize& size) {
   constexpr std::uint64_t kFewRows = 100'000;
   const std::uint64_t columns =
       size.outputs <= kMaxHeadOutputs ? kMaxHeadParameters / size.outputs : 0;
+
   // The features that a sample misses are so rare that λ makes up most of their curvature.
-  return {columns, count_head_rows(size, columns, size.pass_cost() / 8),
-          std::max(kFewRows, size.rows / 4)};
+  return {.head_columns = columns,
+          .head_rows = count_head_rows(size, columns, size.pass_cost() / 8),
+          .diagonal_rows = std::max(kFewRows, size.rows / 4)};
 }
 
-SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
-  constexpr std::size_t kManyParameters = 100'000;
-  constexpr std::size_t kFewPairs = 4;
-  constexpr double kExactTrialGain = 1e-7;
-  // Sums of floats resolve gains of about 10⁻⁸, unless single rows have losses far above the mean.
+/// Returns the variant of L-BFGS that suits `problem`.
+Method choose_lbfgs_method(const Problem& problem) {
+  if (problem.l1 > 0.0) return Method::kOrthantLbfgs;
+
+  // An update could measure the covariance only on its new rows, and would miss the earlier rows.
+  const bool can_use_covariance = problem.size.is_dense() && !problem.prior;
+  return can_use_covariance ? Method::kKroneckerLbfgs : Method::kDiagonalLbfgs;
+}
+
+/// Returns Tolerance::min_gain for a trial of L-BFGS that must come very close to its minimum.
+double choose_exact_trial_gain(const ProblemSize& size) {
+  constexpr double kMinGain = 1e-7;
+  return std::max(kMinGain, kTrialGainFactor * scale_gain_by_cost(size));
+}
+
+/// Returns Tolerance::min_gain for an ordinary trial of L-BFGS.
+double choose_rough_trial_gain(const ProblemSize& size, L2Selection selection) {
+  const double cost = selection == L2Selection::kValidation ? 1.0 : measure_relative_cost(size);
+  return std::max(kNewtonTrialGain, kTrialGainFactor * kInvisibleGain * cost);
+}
+
+/// Returns true if passes in single precision can measure a relative `gain` of the objective. Sums
+/// of floats resolve about 10⁻⁸, unless single rows have losses far above the mean.
+bool can_floats_resolve(double gain, const LossTraits& loss) {
   constexpr double kMinGainOfFloats = 1e-5;
+  const bool has_huge_losses = loss.is_robust() || loss.has_log_link();
+  return gain >= kMinGainOfFloats && !has_huge_losses;
+}
+
+Tolerance make_lbfgs_tolerance(double min_gain, std::uint64_t max_passes) {
+  return {
+      .min_gain = min_gain, .max_gap = std::max(kGapTolerance, min_gain), .max_passes = max_passes};
+}
+
+/// Returns the plan for a model that is too wide for Newton's method.
+SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
   const ProblemSize& size = problem.size;
   const LossTraits& loss = traits(problem.loss);
-  const bool has_huge_losses = loss.is_robust() || loss.has_log_link();
-  const bool searches = selection == L2Selection::kValidation;
-  // Few rows give close trials, between which the timing of SGD must not decide.
+  const bool searches_l2 = selection == L2Selection::kValidation;
+
+  // On few rows, the trials of λ have nearly equal validation losses. They then start from zero,
+  // so that the random result of SGD cannot decide between them.
   // Test: test_small_files_get_the_same_model_for_any_seed.
-  const bool has_close_trials = searches && count_folds(problem) > 1;
-  // Those of a hinge are closer still, because its validation loss is flat for all small λ. Only
-  // their minima are the same on all routes.
+  const bool has_close_trials = searches_l2 && count_folds(problem) > 1;
+
+  // The trials of a hinge are closer still, because its validation loss is flat for all small λ.
+  // Only their exact minima are the same for every input format and number of nodes.
   // Test: test_the_other_losses_give_the_same_model_on_every_route.
   const bool needs_exact_trials = has_close_trials && loss.width == WidthKind::kCorner;
+  const double trial_gain =
+      needs_exact_trials ? choose_exact_trial_gain(size) : choose_rough_trial_gain(size, selection);
+
   // A λ from validation rows is too rough for its exact minimum to be of interest.
-  const double last_gain = searches ? kInvisibleGain : choose_min_gain(problem);
-  const double rough_gain =
-      kTrialGainFactor * kInvisibleGain * (searches ? 1.0 : measure_relative_cost(size));
-  const double exact_gain = kTrialGainFactor * scale_gain_by_cost(size);
-  const double trial_gain = needs_exact_trials ? std::max(kExactTrialGain, exact_gain)
-                                               : std::max(kNewtonTrialGain, rough_gain);
-  const bool computes_in_floats =
-      std::min(last_gain, trial_gain) >= kMinGainOfFloats && !has_huge_losses;
-  // The covariance of the new rows says nothing about the earlier ones.
-  const bool fits_kronecker = size.is_dense() && !problem.prior;
-  return {.method = problem.l1 > 0.0 ? Method::kOrthantLbfgs
-                    : fits_kronecker ? Method::kKroneckerLbfgs
-                                     : Method::kDiagonalLbfgs,
+  const double last_gain = searches_l2 ? kInvisibleGain : choose_min_gain(problem);
+  const bool computes_in_floats = can_floats_resolve(std::min(last_gain, trial_gain), loss);
+
+  // Each correction pair takes two vectors of the size of the model.
+  constexpr std::size_t kManyParameters = 100'000;
+  constexpr std::size_t kFewPairs = 4;
+  const std::size_t max_pairs =
+      size.parameters() < kManyParameters ? kMaxCorrectionPairs : kFewPairs;
+
+  return {.method = choose_lbfgs_method(problem),
           .selection = selection,
           .hessian = sample_wide_hessian(size),
-          .max_pairs = size.parameters() < kManyParameters ? kMaxCorrectionPairs : kFewPairs,
+          .max_pairs = max_pairs,
           .computes_in_floats = computes_in_floats,
           .starts_from_zero = has_close_trials,
           .fold_count = count_folds(problem),
           .ends_lost_trials = !needs_exact_trials,
-          .trial = {trial_gain, std::max(kGapTolerance, trial_gain), kMaxTrialPasses},
-          .last = {last_gain, std::max(kGapTolerance, last_gain), kMaxPasses},
+          .trial = make_lbfgs_tolerance(trial_gain, kMaxTrialPasses),
+          .last = make_lbfgs_tolerance(last_gain, kMaxPasses),
           .resolution = computes_in_floats ? 1e-10 : 1e-13,
           // With a given λ, SGD is already closer to the minimum than a wider corner would get.
-          .first_corner_width = searches ? 1.0 : 0.25,
+          .first_corner_width = searches_l2 ? 1.0 : 0.25,
           .min_width_factor = 1.1};
 }
 
 }  // namespace
 
-// The evidence counts rows as independent. In an update, it also needs curvature wherever there is
-// a slope: else a smaller λ would seem to gain without limit.
+// The evidence needs the full Hessian, and independent rows. In an update, it also needs a loss
+// that has curvature wherever it has a slope. Otherwise the quadratic approximation of the earlier
+// rows would promise unlimited gains from a smaller λ.
 L2Selection plan_selection(const Problem& problem) {
   const LossTraits& loss = traits(problem.loss);
   const bool has_evidence = is_small(problem.size) && !problem.has_groups &&
@@ -156,24 +213,28 @@ SolverPlan plan_solver(const Problem& problem) {
 }
 
 std::uint64_t estimate_solver_bytes(const Problem& problem) {
-  // The present point and the best trial with their gradients, the step, the preconditioner, and
-  // the sums of a pass, whose vectors a pass in double precision also needs as doubles.
-  constexpr std::uint64_t kVectors = 12;
-  constexpr std::uint64_t kDoubleVectors = 10;
-  constexpr std::uint64_t kL1Vectors = 3;
-  constexpr std::uint64_t kCovariancePerFeature = 6 * kMaxDirections;
   const ProblemSize& size = problem.size;
   const SolverPlan plan = plan_solver(problem);
-  const std::uint64_t floats = kVectors + 2 * plan.max_pairs +
-                               (plan.computes_in_floats ? 0 : kDoubleVectors) +
-                               (plan.method == Method::kOrthantLbfgs ? kL1Vectors : 0);
-  const std::uint64_t head = plan.hessian.head_columns * size.outputs;
-  const std::uint64_t covariance =
-      plan.method == Method::kKroneckerLbfgs
-          ? kCovariancePerFeature * size.features + 2 * size.parameters()
-          : 0;
-  return sizeof(float) * floats * size.parameters() +
-         sizeof(double) * (4 * head * head + covariance);
+
+  // Count the vectors of one float per parameter. Every method has the present point and the best
+  // trial with their gradients, the step, the preconditioner, and the sums of a pass.
+  constexpr std::uint64_t kCommonVectors = 12;
+  constexpr std::uint64_t kVectorsForDoublePrecision = 10;
+  constexpr std::uint64_t kVectorsForL1 = 3;
+  std::uint64_t vectors = kCommonVectors + 2 * plan.max_pairs;
+  if (!plan.computes_in_floats) vectors += kVectorsForDoublePrecision;
+  if (plan.method == Method::kOrthantLbfgs) vectors += kVectorsForL1;
+
+  // Count the doubles in matrices: copies of the Hessian's dense head, and the covariance.
+  constexpr std::uint64_t kHeadCopies = 4;
+  constexpr std::uint64_t kCovariancePerFeature = 6 * kMaxDirections;
+  const std::uint64_t head_size = plan.hessian.head_columns * size.outputs;
+  std::uint64_t matrix_entries = kHeadCopies * head_size * head_size;
+  if (plan.method == Method::kKroneckerLbfgs) {
+    matrix_entries += kCovariancePerFeature * size.features + 2 * size.parameters();
+  }
+
+  return sizeof(float) * vectors * size.parameters() + sizeof(double) * matrix_entries;
 }
 
 }  // namespace hogwild::sgd

@@ -12,8 +12,8 @@ namespace hogwild::sgd {
 inline constexpr double kGapTolerance = 1e-6;
 /// An objective is near its minimum if it is at most this fraction above it.
 inline constexpr double kNearGap = 0.01;
-/// Even the exact minimum is only an estimate from these rows, so predictions do not show if the
-/// objective is this fraction above it (Bottou and Bousquet 2008).
+/// A relative decrease of the objective that is too small to improve predictions, because even the
+/// exact minimum is only an estimate from a sample of rows (Bottou and Bousquet 2008).
 inline constexpr double kInvisibleGain = 1e-3;
 /// An objective below this is rounding noise, since normalized losses start near 1.
 inline constexpr double kNegligibleLoss = 1e-14;
@@ -31,12 +31,12 @@ enum class L2Selection : std::uint8_t {
 
 /// Says when Minimizer::minimize() ends. Gains and gaps are fractions of the objective.
 struct Tolerance {
-  double min_gain = 0.0;           ///< It ends if the next step is predicted to gain at most this,
-  double max_gap = kGapTolerance;  ///< or if the optimality gap is at most this,
-  std::uint64_t max_passes = 0;    ///< or after this many passes.
+  double min_gain = 0.0;           ///< Stop if the next step is predicted to gain at most this.
+  double max_gap = kGapTolerance;  ///< Stop if the optimality gap is at most this.
+  std::uint64_t max_passes = 0;    ///< Stop after this many passes.
   /// If true, the first step is taken unless its gain is below kGapTolerance.
   bool forces_step = false;
-  /// If set, it also ends once it has lost against this validation loss; see has_trial_lost().
+  /// If set, stop once the validation loss is unlikely to beat this value; see has_trial_lost().
   std::optional<double> best_validation_loss{};
 };
 

@@ -19,35 +19,26 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The most revisions of λ or of the width of a robust loss.
+/// The maximum number of iterations that look for a fixed point of λ or of a robust loss's width.
 constexpr int kMaxRevisions = 30;
-/// Other penalties for the groups of a wide model are worth a trial if they gain this share of its
-/// loss.
+/// New penalties for the groups of a wide model are worth a trial only if they lower its validation
+/// loss by this fraction.
 constexpr double kMinRatioGainShare = 0.01;
 
 /// Thrown if the PassFunction cancels. It does not leave solve().
 struct PassCancelled {};
 
+/// Returns true if the larger of `a` and `b` is more than `factor` times the smaller.
 bool differs(double a, double b, double factor) { return a > factor * b || b > factor * a; }
 
-/// Returns about the loss of a model whose parameters are all 0.
+/// Estimates the loss of the model whose parameters are all 0, without a pass. That is
+/// ½ for targets of variance 1, ln K for K classes, and ln 2 for each independent binary output.
 double estimate_zero_loss(const Problem& problem) {
   if (is_regression(problem.loss)) return 0.5;
+
   const auto outputs = static_cast<double>(problem.size.outputs);
   return problem.mean_class_weight *
          (problem.is_multiclass ? std::log(outputs) : outputs * std::log(2.0));
-}
-
-/// Returns the L2 strength that restrains a `hinge` loss as `l2` restrains the logistic loss ℓ.
-///
-/// Near the margin m = 0, the squared hinge has the slope and the curvature of 2·ℓ(2·m). Weights of
-/// half the size need 4 times the strength for the same penalty, and twice the loss needs twice the
-/// penalty. The plain hinge keeps `l2`: with a weak signal, a larger strength lets its intercept
-/// move to ±1, so that it predicts only the larger class.
-/// Tests: test_the_squared_hinge_gets_a_lambda_for_its_own_scale,
-/// test_one_node_matches_the_accuracy_of_scikit_learn[hinge-wide].
-double convert_logistic_l2(double l2, Loss hinge) {
-  return hinge == Loss::kSquaredHinge ? 8.0 * l2 : l2;
 }
 
 PassVector make_zero_parameters(const Problem& problem, const SolverPlan& plan) {
@@ -56,18 +47,21 @@ PassVector make_zero_parameters(const Problem& problem, const SolverPlan& plan) 
                            : PassVector(std::vector<double>(size));
 }
 
+/// Returns the state of a new solver, whose first stage depends on how the plan chooses λ.
 SolverState make_first_state(const Problem& problem, const SolverPlan& plan) {
   const bool is_robust = traits(problem.loss).is_robust();
   SolverState state{.stage = SolverStage::kWidth,
                     .function = {problem.loss, is_robust ? kHuberWidth : plan.first_corner_width},
                     .l2 = problem.l2,
                     .scales = problem.scales};
+
   if (plan.selection == L2Selection::kValidation) {
     state.stage = SolverStage::kSearchSetup;
     state.function.validation = Validation::kByContent;
   } else if (plan.selection == L2Selection::kEvidence) {
     state.stage = SolverStage::kCommonPenalty;
-    // A hinge has no likelihood, and so no evidence; see convert_logistic_l2().
+    // A hinge has no likelihood, and so no evidence. All classifiers therefore choose λ for the
+    // logistic loss, and end_selection() converts the result.
     if (!is_regression(problem.loss)) state.function.loss = Loss::kLogistic;
   } else if (plan.selection == L2Selection::kNewRows) {
     state.stage = SolverStage::kRevision;
@@ -75,12 +69,14 @@ SolverState make_first_state(const Problem& problem, const SolverPlan& plan) {
   return state;
 }
 
+/// Creates the method that `plan` selects. `pairs` is the history of a resumed L-BFGS, or empty.
 std::unique_ptr<SearchDirection> make_direction(const Problem& problem, const SolverPlan& plan,
                                                 MeanLoss& loss, double l2, CorrectionPairs pairs) {
   const auto make_lbfgs = [&](std::unique_ptr<Preconditioner> preconditioner) {
     return std::make_unique<Lbfgs>(loss, std::move(preconditioner), plan.max_pairs, l2,
                                    std::move(pairs));
   };
+
   switch (plan.method) {
     case Method::kNewton:
       return std::make_unique<Newton>(problem, loss, plan.hessian, l2);
@@ -94,9 +90,23 @@ std::unique_ptr<SearchDirection> make_direction(const Problem& problem, const So
   std::unreachable();
 }
 
-/// One call of solve(). Each stage can begin anew from the SolverState of any of its passes.
+/// Runs one call of solve(), which minimizes
+///
+///     F(w, b) = mean loss(w, b) + λ/2·‖w‖² + λ₁·‖w‖₁
+///
+/// The Minimizer finds the minimum of one fixed F. This class is the outer loop, which changes F
+/// until λ and the width of the loss are settled. Its stages depend on how λ is chosen:
+///
+///     by the evidence      kCommonPenalty → kGroupPenalties ────────┐
+///     on validation rows   kSearchSetup → kSearch → kPenaltyRatios ─┼→ kWidth → kLastSteps
+///     on an update's rows  kRevision ───────────────────────────────┘
+///
+/// With a given λ, the solver begins at kWidth. Another node may resume from the SolverState of any
+/// pass. It then calls the function of that stage from the top, so each stage keeps its progress in
+/// `state_`.
 class Solver {
  public:
+  /// Prepares to continue from the state and the parameters of `first`. Makes no pass.
   Solver(const Problem& problem, const SolverPlan& plan, const PassFunction& sum, SolverPass first,
          const SolveOptions& options)
       : problem_(problem),
@@ -119,25 +129,29 @@ class Solver {
     minimizer_.move_to({.parameters = loss_.from_model(std::move(first.request.parameters))});
   }
 
+  /// Runs all remaining stages, and returns the model. If a pass is cancelled, returns the best
+  /// model so far.
   Solution run() && {
     Solution solution;
     try {
       if (state_.stage == SolverStage::kRevision) revise_penalty();
-      start();
+      choose_starting_point();
       while (state_.stage != SolverStage::kLastSteps) run_stage();
-      solution.has_converged = minimizer_.minimize(plan_.last) && !state_.is_l2_at_bound;
-      const double objective = std::max(minimizer_.objective(point()), kNegligibleLoss);
-      // A larger bound says nothing, because it can be a hundred times the true distance.
-      if (const double gap = minimizer_.gap() / objective; gap <= kNearGap) solution.gap = gap;
+
+      // The objective is now final.
+      const bool has_reached_minimum = minimizer_.minimize(plan_.last);
+      solution.has_converged = has_reached_minimum && !state_.is_l2_at_bound;
+      solution.gap = find_reportable_gap();
       solution.expansion = expand_loss();
     } catch (const PassCancelled&) {
       solution = {.is_cancelled = true};
       if (best_trial_) return_to_best_trial();
     }
+
+    const double l2_ratio = problem_.chooses_l2 ? state_.l2 / problem_.l2 : 1.0;
     solution.weights =
         to_weights(loss_.to_model(point().parameters), problem_, state_.function.width);
-    solution.lambda_ratio =
-        (problem_.chooses_l2 ? state_.l2 / problem_.l2 : 1.0) * compute_mean_penalty_factor();
+    solution.lambda_ratio = l2_ratio * compute_mean_penalty_factor();
     solution.is_lambda_at_bound = state_.is_l2_at_bound;
     solution.passes = loss_.passes();
     return solution;
@@ -150,33 +164,47 @@ class Solver {
     LossPoint point;
   };
 
+  /// Returns the total of `request` over all rows, or throws PassCancelled. The PassFunction also
+  /// gets the present state, so that another solver can resume from this pass.
   PassSums run_pass(const PassRequest& request) {
     state_.passes = loss_.passes() + 1;
     state_.minimizer = minimizer_.state();
+
     std::optional<PassSums> totals = sum_({request, state_, direction_->pairs()});
     if (!totals) throw PassCancelled();
     return std::move(*totals);
   }
 
   [[nodiscard]] const LossPoint& point() const { return minimizer_.point(); }
-  void set_l2(double l2) { minimizer_.set_l2(state_.l2 = l2); }
-  void set_function(const LossFunction& function) {
-    loss_.set_function(state_.function = function);
+
+  void set_l2(double l2) {
+    state_.l2 = l2;
+    minimizer_.set_l2(l2);
   }
-  /// Replaces SolverState::scales, and converts point() and the curvature that `method` knows.
+
+  void set_function(const LossFunction& function) {
+    state_.function = function;
+    loss_.set_function(function);
+  }
+
+  /// Gives the penalty groups new `scales`, without changing the model. The solver's parameters are
+  /// weight/scale, so point() and the curvature that `method` has learned are converted too.
   void set_scales(std::vector<double> scales, auto& method) {
     const Eigen::VectorXd expanded = expand_scales(problem_, scales);
     loss_.set_scales(scales.empty() ? Eigen::VectorXd() : expanded);
     const Eigen::VectorXd factors = expanded.cwiseQuotient(expand_scales(problem_, state_.scales));
     state_.scales = std::move(scales);
+
     method.rescale(factors);
     minimizer_.move_to(loss_.rescale(point(), factors));
   }
+
   [[nodiscard]] LossPoint evaluate_zero_model() {
     return loss_.evaluate(make_zero_parameters(problem_, plan_));
   }
 
-  /// Comes before start(), because it measures the new rows alone.
+  /// Lets the new rows of an update revise λ. It must measure the new rows alone, so it runs before
+  /// choose_starting_point() adds the earlier rows to the loss.
   void revise_penalty() {
     auto [l2, parameters] = revise_l2(problem_, loss_, plan_.has_floats());
     set_l2(l2);
@@ -184,27 +212,35 @@ class Solver {
     state_.stage = SolverStage::kWidth;
   }
 
-  // Test: a_diverged_start_is_replaced_by_the_zero_model.
-  void start() {
+  /// Evaluates the initial parameters, and replaces them by zeros if that gives a lower objective,
+  /// as it does after SGD has diverged. Test: a_diverged_start_is_replaced_by_the_zero_model.
+  void choose_starting_point() {
     loss_.include_prior();
     minimizer_.move_to(loss_.evaluate(point().parameters));
+
+    // The estimate usually saves the pass that evaluates the zero model.
     const double objective = minimizer_.objective(point());
     if (objective <= estimate_zero_loss(problem_)) return;
-    if (LossPoint zero = evaluate_zero_model(); !(objective <= zero.loss)) {
-      minimizer_.move_to(std::move(zero));
-    }
+
+    LossPoint zero = evaluate_zero_model();
+    const bool is_start_better = objective <= zero.loss;  // False if the objective is NaN.
+    if (!is_start_better) minimizer_.move_to(std::move(zero));
   }
 
   /// Runs the present stage, and enters the next one.
   void run_stage() {
     switch (state_.stage) {
+      // The evidence chooses λ.
       case SolverStage::kCommonPenalty:
         settle_common_penalty();
         state_.stage = SolverStage::kGroupPenalties;
         return;
       case SolverStage::kGroupPenalties:
         if (!problem_.penalty_groups.empty()) settle_group_penalties();
-        return end_selection();
+        end_selection();
+        return;
+
+      // Validation rows choose λ.
       case SolverStage::kSearchSetup:
         validate_repeated_rows_by_position();
         settle_robust_width();  // Losses of different widths cannot be compared.
@@ -216,11 +252,16 @@ class Solver {
         return;
       case SolverStage::kPenaltyRatios:
         search_penalty_ratios();
-        return end_selection();
+        end_selection();
+        return;
+
+      // λ is known.
       case SolverStage::kWidth:
         settle_width();
         state_.stage = SolverStage::kLastSteps;
         return;
+
+      // run() handles the first and the last stage itself.
       case SolverStage::kRevision:
       case SolverStage::kLastSteps:
         break;
@@ -232,20 +273,25 @@ class Solver {
   void end_selection() {
     const LossFunction before = state_.function;
     state_.stage = SolverStage::kWidth;
-    set_function({problem_.loss, before.width, Validation::kNone});
-    if (before.loss != problem_.loss) {
-      set_l2(convert_logistic_l2(state_.l2, problem_.loss));
+    set_function({.loss = problem_.loss, .width = before.width, .validation = Validation::kNone});
+
+    const bool has_used_logistic_loss_instead = before.loss != problem_.loss;
+    if (has_used_logistic_loss_instead) {
+      set_l2(traits(problem_.loss).logistic_l2_factor * state_.l2);
       minimizer_.restart();
     }
-    if (before.validation == Validation::kNone) return;
-    // The prior stays the same, and more rows outweigh it more.
-    if (!state_.folds.empty()) set_l2(state_.l2 * (1.0 - problem_.validation->share()));
-    minimizer_.move_to(loss_.evaluate(point().parameters));
+
+    if (before.validation != Validation::kNone) {
+      // The search has chosen a prior of the weights, whose precision is λ·n. The validation rows
+      // now raise the number n of training rows, so λ falls in proportion.
+      if (!state_.folds.empty()) set_l2(state_.l2 * (1.0 - problem_.validation->share()));
+      minimizer_.move_to(loss_.evaluate(point().parameters));
+    }
   }
 
   // ── λ by the evidence ──
 
-  /// Returns the method of a small model, or null if the plan has another.
+  /// Returns the search direction if it is Newton's method, as for all small models, or else null.
   [[nodiscard]] Newton* newton() const { return dynamic_cast<Newton*>(direction_.get()); }
 
   /// Returns Census::effective_sample_size. The first call makes a pass.
@@ -254,14 +300,19 @@ class Solver {
     return *sample_size_;
   }
 
+  /// Chooses one λ for all weights by a fixed-point iteration (MacKay 1992): fits the weights for
+  /// λ, and then sets λ to the value that the evidence prefers for that fit. Ends when λ changes by
+  /// less than 10 %. The same iteration settles the width of a robust loss.
   void settle_common_penalty() {
     constexpr double kMinRevisionFactor = 1.1;
     const double sample_size = effective_sample_size();
+
     for (int i = 0; i < kMaxRevisions; ++i) {
       minimizer_.minimize(plan_.trial);
       const auto [l2, is_at_bound] =
           maximize_evidence(problem_, point(), newton()->hessian(point()), state_.l2, sample_size);
       state_.is_l2_at_bound = is_at_bound;
+
       const bool has_new_l2 = differs(l2, state_.l2, kMinRevisionFactor);
       const bool has_new_width = revise_robust_width();
       set_l2(l2);
@@ -269,51 +320,77 @@ class Solver {
     }
   }
 
-  /// Gives each group its own penalty. The quadratic model holds only nearby, so a large gain is
-  /// checked at the new minimum. Test: the_penalties_of_groups_survive_a_resume_from_any_request.
+  /// Gives each group of a small model's features the penalty that the evidence prefers.
+  ///
+  /// revise_scales() relies on a quadratic approximation of the loss, which holds only near
+  /// point(). So after a large gain in evidence, this refits the weights and revises again.
+  /// Test: the_penalties_of_groups_survive_a_resume_from_any_request.
   void settle_group_penalties() {
     const double sample_size = effective_sample_size();
-    const double min_gain = std::max(1.0, plan_.min_evidence_gain * sample_size);
-    if (!state_.scales.empty()) minimizer_.minimize(plan_.trial);  // An earlier solver has begun.
+    const double min_gain_nats = std::max(1.0, plan_.min_evidence_gain * sample_size);
+
+    // A solver that has inherited scales may not be at their minimum yet.
+    if (!state_.scales.empty()) minimizer_.minimize(plan_.trial);
+
     for (int i = 0; i < kMaxRevisions; ++i) {
-      const auto [scales, gain] = revise_scales(problem_, point(), newton()->hessian(point()),
-                                                state_.l2, sample_size, state_.scales);
+      const auto [scales, gain_nats] = revise_scales(problem_, point(), newton()->hessian(point()),
+                                                     state_.l2, sample_size, state_.scales);
       set_scales(scales, *newton());
-      // Only the penalty divides an effect between dependent columns. That may gain too little for
-      // minimize(), but a LossExpansion relies on it. One step settles it, and must not shape the
-      // next.
-      minimizer_.take_step();
-      newton()->forget_steps();
-      if (gain < min_gain) return;
+      rebalance_dependent_columns();
+      if (gain_nats < min_gain_nats) return;
+
       minimizer_.minimize(plan_.trial);
     }
   }
 
-  /// Returns the one L2 strength that would give point() the same penalty as it has, over l2.
+  /// Takes one Newton step after the penalties have changed.
+  ///
+  /// If columns are linearly dependent, only the penalties decide how their weights share an
+  /// effect. Correcting these weights may gain too little for minimize() to take a step, but
+  /// to_expansion() assumes ∇loss + λ·w = 0. The loss is flat along such a step, so the step is
+  /// kept out of the BFGS corrections of later steps.
+  void rebalance_dependent_columns() {
+    minimizer_.take_step();
+    newton()->forget_steps();
+  }
+
+  /// Returns ‖w/scale‖²/‖w‖². A single L2 strength of λ times this factor would give the weights w
+  /// the same total penalty as the strengths λ/scale² of their groups do.
   [[nodiscard]] double compute_mean_penalty_factor() const {
     if (loss_.scales().size() == 0) return 1.0;
-    const auto weights = static_cast<Eigen::Index>(problem_.size.features * problem_.size.outputs);
+
+    const auto weight_count =
+        static_cast<Eigen::Index>(problem_.size.features * problem_.size.outputs);
     const double mean_factor =
-        to_eigen(point().parameters).tail(weights).squaredNorm() /
-        to_eigen(loss_.to_model(point().parameters)).tail(weights).squaredNorm();
+        to_eigen(point().parameters).tail(weight_count).squaredNorm() /
+        to_eigen(loss_.to_model(point().parameters)).tail(weight_count).squaredNorm();
     return std::isnormal(mean_factor) ? mean_factor : 1.0;
   }
 
   // ── λ by validation rows ──
 
-  /// If equal rows are separate observations, new rows will often equal training rows, and the
-  /// validation rows must too. SGD has then trained on them, so its model is dropped.
+  /// Selects the validation rows by their position if many equal rows are separate observations.
+  ///
+  /// The default selection, by content, keeps equal rows together. But in such data, future rows
+  /// will often equal training rows, so validation rows should do so too.
   /// Test: test_the_chosen_lambda_is_as_good_as_the_best_of_a_grid[one-category].
   void validate_repeated_rows_by_position() {
-    constexpr double kMaxRowLength = 16;  // Longer rows are seldom equal, which saves a pass.
-    if (problem_.size.row_length() > kMaxRowLength || problem_.has_groups ||
-        state_.function.validation == Validation::kByPosition || !loss_.take_census().has_repeats) {
-      return;
-    }
-    set_function({state_.function.loss, state_.function.width, Validation::kByPosition});
+    if (problem_.has_groups || state_.function.validation == Validation::kByPosition) return;
+
+    // Long rows are seldom equal, so they are not worth the pass for a census.
+    constexpr double kMaxRowLength = 16;
+    if (problem_.size.row_length() > kMaxRowLength) return;
+    const Census census = loss_.take_census();
+    if (!census.has_repeats) return;
+
+    // SGD has trained on the new validation rows, so its model must be dropped.
+    set_function({.loss = state_.function.loss,
+                  .width = state_.function.width,
+                  .validation = Validation::kByPosition});
     minimizer_.move_to(evaluate_zero_model());
   }
 
+  /// Returns the λ at the position `step` of the search's geometric grid.
   [[nodiscard]] double to_l2(double step) const {
     return problem_.l2 * std::pow(LambdaSearch::kFactor, step);
   }
@@ -322,16 +399,19 @@ class Solver {
     return std::ranges::min(state_.trials, {}, &LambdaTrial::loss).loss;
   }
 
-  /// Returns the loss that stands for one nat. In a regression, it is the variance of the noise.
+  /// Returns the amount of loss that equals one nat (one unit of log likelihood). For a regression,
+  /// that is the variance of the noise, or twice the mean of the loss ½r².
   [[nodiscard]] double estimate_nat(double validation_loss) const {
     return is_regression(problem_.loss) ? 2.0 * validation_loss : problem_.class_dispersion;
   }
 
-  /// By chance, one fitted number gains a median of a quarter nat on all validation rows together.
+  /// Returns a LambdaSearch that judges the trials so far. REQUIRES: there is a trial.
   [[nodiscard]] LambdaSearch review_trials() const {
-    constexpr double kPerfectFit = 1e-10;
-    return {state_.trials, std::max(kPerfectFit, estimate_nat(find_best_validation_loss()) / 4.0 /
-                                                     point().validation_rows)};
+    // Tuning one useless parameter gains χ²(1)/2 nats on all validation rows together, which has a
+    // median of about 1/4. Smaller differences between trials count as noise.
+    constexpr double kMinNoise = 1e-10;  // For a perfect fit.
+    const double noise = estimate_nat(find_best_validation_loss()) / 4.0 / point().validation_rows;
+    return {state_.trials, std::max(kMinNoise, noise)};
   }
 
   void return_to_best_trial() {
@@ -339,138 +419,204 @@ class Solver {
     minimizer_.move_to(best_trial_->point);
   }
 
-  /// Returns true if it is worth some thirty passes to look for a signal in small differences of
-  /// columns: if passes are cheap, the model is poor, or λ has next to no effect.
-  /// Test: test_a_signal_in_the_differences_of_many_columns_is_found.
+  /// Returns true if a trial with a far smaller λ is worth its thirty or so passes. A signal in the
+  /// difference of two similar columns needs large weights, and so shows only with such a λ.
+  /// The thresholds are heuristic. Test: test_a_signal_in_the_differences_of_many_columns_is_found.
   [[nodiscard]] bool should_probe_smaller_l2() const {
-    constexpr double kMaxCheapPass = 1e8;
-    constexpr double kMaxIdleShare = 0.002;
+    constexpr double kMaxCheapPass = 1e8;  // multiplications
+    constexpr double kNegligiblePenaltyShare = 0.002;
     const ProblemSize& size = problem_.size;
     if (!size.is_dense() || size.rows <= size.features) return false;
-    return size.pass_cost() < kMaxCheapPass || point().loss > estimate_zero_loss(problem_) / 2.0 ||
-           minimizer_.penalty_share() < kMaxIdleShare;
+
+    const bool are_passes_cheap = size.pass_cost() < kMaxCheapPass;
+    const bool is_model_poor = point().loss > estimate_zero_loss(problem_) / 2.0;
+    const bool is_penalty_negligible = minimizer_.penalty_share() < kNegligiblePenaltyShare;
+    return are_passes_cheap || is_model_poor || is_penalty_negligible;
   }
 
-  LambdaTrial run_trial(std::int32_t step) {
-    const std::vector<LambdaTrial>& trials = state_.trials;
+  /// Returns the stopping rules for the trial at the grid position `step`.
+  [[nodiscard]] Tolerance choose_trial_tolerance(std::int32_t step) const {
+    // A trial starts at the model of its neighbour. If it did not move, it would repeat that loss.
     Tolerance tolerance = plan_.trial;
-    tolerance.forces_step = true;  // Or else the trial may only repeat the losses of its neighbour.
-    // The errors of the start must be gone after the first trial, or later ones win by removing
-    // them.
-    if (trials.empty()) tolerance.max_passes = plan_.last.max_passes;
-    // A long probe towards smaller λ needs many steps before its signal shows.
-    if (plan_.ends_lost_trials && !trials.empty() &&
-        step + 1 >= std::ranges::min(trials, {}, &LambdaTrial::step).step) {
+    tolerance.forces_step = true;
+
+    // The first trial must converge. Otherwise later trials would win just by continuing its work.
+    if (state_.trials.empty()) {
+      tolerance.max_passes = plan_.last.max_passes;
+      return tolerance;
+    }
+
+    // A trial that falls behind the best trial may end early. A jump to a far smaller λ may not,
+    // because it needs many iterations before its validation loss falls.
+    const std::int32_t lowest_step = std::ranges::min(state_.trials, {}, &LambdaTrial::step).step;
+    const bool is_long_probe = step + 1 < lowest_step;
+    if (plan_.ends_lost_trials && !is_long_probe) {
       tolerance.best_validation_loss = find_best_validation_loss();
     }
-    const std::uint64_t last_pass = loss_.passes() + tolerance.max_passes;
+    return tolerance;
+  }
+
+  /// Fits the model for the present λ, which has the grid position `step`, and returns its losses.
+  LambdaTrial run_trial(std::int32_t step) {
+    const Tolerance tolerance = choose_trial_tolerance(step);
+    const std::uint64_t pass_limit = loss_.passes() + tolerance.max_passes;
     minimizer_.minimize(tolerance);
+
+    const bool has_passes_left = loss_.passes() < pass_limit;
     return {.step = step,
             .loss = point().validation_loss,
             .training_loss = point().loss,
             .is_overconfident = point().is_overconfident,
-            .may_hide_signal = loss_.passes() < last_pass && should_probe_smaller_l2()};
+            .may_hide_signal = has_passes_left && should_probe_smaller_l2()};
   }
 
-  /// Returns the best step on the present fold, and ends at the model of the nearest trial.
+  /// Returns the grid position of the next trial, or nullopt if the search on this fold is over.
+  [[nodiscard]] std::optional<std::int32_t> choose_next_trial() const {
+    if (state_.trials.empty()) return LambdaSearch::kFirstStep;
+    return review_trials().find_next_step();
+  }
+
+  /// Sets λ to the grid position `step`, and continues from the model of the best trial or of the
+  /// latest trial, whichever has the nearer λ.
+  void warm_start_at(double step) {
+    const bool is_best_trial_nearer = best_trial_ && std::abs(step - best_trial_->step) <
+                                                         std::abs(step - state_.trials.back().step);
+    if (is_best_trial_nearer) return_to_best_trial();
+    set_l2(to_l2(step));
+  }
+
+  /// Tries values of λ on the present fold of validation rows. Returns the grid position with the
+  /// lowest validation loss, which may lie between two trials.
   double search_fold() {
-    std::vector<LambdaTrial>& trials = state_.trials;
-    const auto move_near = [&](double step) {
-      if (best_trial_ && std::abs(step - best_trial_->step) < std::abs(step - trials.back().step)) {
-        return_to_best_trial();
-      }
-      set_l2(to_l2(step));
-    };
-    while (const auto step =
-               trials.empty() ? LambdaSearch::kFirstStep : review_trials().find_next_step()) {
-      move_near(*step);
-      trials.push_back(run_trial(*step));
+    while (const std::optional<std::int32_t> step = choose_next_trial()) {
+      warm_start_at(*step);
+      state_.trials.push_back(run_trial(*step));
       if (review_trials().best_step() == *step) best_trial_ = {*step, point()};
     }
+
     const LambdaSearch search = review_trials();
-    move_near(search.interpolate_best_step());
+    const double best_step = search.interpolate_best_step();
+    warm_start_at(best_step);
     state_.is_l2_at_bound |= std::abs(search.best_step()) == LambdaSearch::kMaxStep;
+
     best_trial_.reset();
-    trials.clear();
-    return search.interpolate_best_step();
+    state_.trials.clear();
+    return best_step;
   }
 
-  /// Sets λ to the geometric mean of the best ones on SolverPlan::fold_count folds.
+  /// Chooses λ by cross-validation, as the geometric mean of the best λ of each fold.
   ///
-  /// Only rows that the model gets wrong speak against a smaller λ, and a few validation rows often
-  /// have none. Test: test_few_validation_rows_without_errors_do_not_make_the_model_overconfident.
+  /// Small data sets need several folds. Only rows that the model gets wrong speak against a
+  /// smaller λ, and one small fold often has no such row.
+  /// Test: test_few_validation_rows_without_errors_do_not_make_the_model_overconfident.
   void search_on_validation_rows() {
-    std::vector<double>& folds = state_.folds;
+    std::vector<double>& best_steps = state_.folds;
     while (true) {
-      if (point().validation_rows > 0.0) folds.push_back(search_fold());
+      if (point().validation_rows > 0.0) best_steps.push_back(search_fold());
+
+      // With few groups of rows, all planned folds may be empty. Further folds are then tried.
+      const bool needs_extra_folds = best_steps.empty() && problem_.has_groups;
+      const std::size_t fold_count = needs_extra_folds ? kMaxFolds : plan_.fold_count;
       LossFunction next = state_.function;
-      // With few groups, a fold may have no rows.
-      if (++next.fold >= (folds.empty() && problem_.has_groups ? kMaxFolds : plan_.fold_count)) {
-        break;
-      }
+      ++next.fold;
+      if (next.fold >= fold_count) break;
+
+      // The present model was trained on the rows of the next fold, so start again from zero.
       set_function(next);
       direction_->reset();
-      minimizer_.move_to(evaluate_zero_model());  // The present model has seen the next fold.
+      minimizer_.move_to(evaluate_zero_model());
     }
-    if (folds.empty()) return;
-    set_l2(to_l2(std::reduce(folds.begin(), folds.end()) / static_cast<double>(folds.size())));
+
+    if (best_steps.empty()) return;
+    const double mean_step =
+        std::reduce(best_steps.begin(), best_steps.end()) / static_cast<double>(best_steps.size());
+    set_l2(to_l2(mean_step));
   }
 
   // ── The penalties of a wide model's groups ──
 
-  /// Returns the scales that the evidence proposes at point(), if their predicted decrease is
-  /// worth a trial.
-  /// Sets `sample_size` unless it is set.
-  std::optional<std::vector<double>> propose_scales(Lbfgs& method,
-                                                    std::optional<double>& sample_size) {
+  /// New SolverState::scales, and the sample size that the evidence has assumed for them.
+  struct ScaleProposal {
+    std::vector<double> scales;
+    double sample_size;
+  };
+
+  /// Returns the penalty scales that the evidence prefers at point(), or nullopt if their predicted
+  /// gain is not worth a trial.
+  std::optional<ScaleProposal> propose_scales(Lbfgs& method) {
+    // All proposals use the sample size that was calibrated for the first proposal.
     const Eigen::VectorXd shares = method.estimate_effective_shares(point());
-    if (!sample_size) sample_size = calibrate_sample_size(problem_, point(), shares, state_.l2);
-    auto [scales, gain] =
-        revise_wide_scales(problem_, point(), shares, state_.l2, *sample_size, state_.scales);
+    const double sample_size = state_.accepted
+                                   ? state_.accepted->sample_size
+                                   : calibrate_sample_size(problem_, point(), shares, state_.l2);
+    auto [scales, gain_nats] =
+        revise_wide_scales(problem_, point(), shares, state_.l2, sample_size, state_.scales);
+
     const double loss = point().validation_loss;
-    const double nats = static_cast<double>(problem_.size.rows) * loss / estimate_nat(loss);
-    if (!(gain > kMinRatioGainShare * nats)) return std::nullopt;
-    return std::move(scales);
+    const double total_loss_nats =
+        static_cast<double>(problem_.size.rows) * loss / estimate_nat(loss);
+    const bool is_worth_trial = gain_nats > kMinRatioGainShare * total_loss_nats;
+    if (!is_worth_trial) return std::nullopt;
+    return ScaleProposal{std::move(scales), sample_size};
   }
 
-  /// Gives each group its own penalty. The evidence of a wide model is rough, so each proposal must
-  /// also gain a nat on the validation rows. Test: test_useless_ids_do_not_harm_a_wide_table.
-  void search_penalty_ratios() {
+  /// Compares the validation loss of the scales on trial with that of the `previous` scales, and
+  /// restores the previous scales unless the trial has gained a nat on all validation rows
+  /// together. Returns true if another trial should follow.
+  bool judge_scales(const AcceptedScales& previous, Lbfgs& method) {
     constexpr std::uint64_t kMaxTrials = 6;
+    const double loss = point().validation_loss;
+    const double min_gain = estimate_nat(loss) / point().validation_rows;
+    const bool is_confirmed = loss < previous.validation_loss - min_gain;
+    if (!is_confirmed) {
+      set_scales(previous.scales, method);
+      return false;
+    }
+
+    const bool has_gained_little = loss > (1.0 - kMinRatioGainShare) * previous.validation_loss;
+    return previous.trials < kMaxTrials && !has_gained_little;
+  }
+
+  /// Gives each group of a wide model's features its own penalty. The evidence of a wide model is
+  /// only approximate, so it proposes the penalties, and the validation rows judge each proposal.
+  /// Test: test_useless_ids_do_not_harm_a_wide_table.
+  void search_penalty_ratios() {
     auto* const method = dynamic_cast<Lbfgs*>(direction_.get());
     if (method == nullptr || problem_.penalty_groups.empty() || point().validation_rows == 0.0) {
       return;
     }
-    // Most large tables end here, without a pass.
-    std::optional<AcceptedScales>& best = state_.accepted;
-    if (std::optional<double> rough;
-        !best && !minimizer_.state().descent && !propose_scales(*method, rough)) {
-      return;
-    }
+
+    // Check that there is anything to gain before refitting. Most large tables end here.
+    std::optional<AcceptedScales>& accepted = state_.accepted;
+    const bool is_resumed = accepted || minimizer_.state().descent;
+    if (!is_resumed && !propose_scales(*method)) return;
+
     Tolerance tolerance = plan_.trial;
     tolerance.forces_step = true;
     while (true) {
+      // The first fit only measures the validation loss that the first proposal must beat.
       minimizer_.minimize(tolerance);
-      const double loss = point().validation_loss;
-      if (best && !(loss < best->validation_loss - estimate_nat(loss) / point().validation_rows)) {
-        set_scales(best->scales, *method);
-        break;
+      if (accepted) {
+        const bool should_continue = judge_scales(*accepted, *method);
+        if (!should_continue) break;
       }
-      if (best && (best->trials >= kMaxTrials ||
-                   loss > (1.0 - kMinRatioGainShare) * best->validation_loss)) {
-        break;
-      }
-      std::optional<double> sample_size = best ? std::optional(best->sample_size) : std::nullopt;
-      auto scales = propose_scales(*method, sample_size);
-      if (!scales) break;
-      best = {state_.scales, loss, *sample_size, best ? best->trials + 1 : 1};
-      set_scales(std::move(*scales), *method);
+
+      std::optional<ScaleProposal> proposal = propose_scales(*method);
+      if (!proposal) break;
+
+      // Keep the present scales as the fallback, and put the proposal on trial.
+      accepted = AcceptedScales{.scales = state_.scales,
+                                .validation_loss = point().validation_loss,
+                                .sample_size = proposal->sample_size,
+                                .trials = accepted ? accepted->trials + 1 : 1};
+      set_scales(std::move(proposal->scales), *method);
     }
-    best.reset();
+    accepted.reset();
   }
 
   // ── The width of the loss ──
 
+  /// Changes the width of the loss, and evaluates point() again, which takes a pass.
   void set_width(double width) {
     LossFunction function = state_.function;
     function.width = width;
@@ -478,46 +624,65 @@ class Solver {
     minimizer_.restart();
   }
 
-  /// Sets the width of a robust loss to 1.345 standard deviations of the residuals, as their median
-  /// estimates it. Returns true if the width has changed.
-  /// Test: test_wrong_labels_do_little_harm_with_the_huber_loss.
-  bool revise_robust_width() {
-    constexpr double kMinWidth = 1e-4;  // The residuals may be zero.
-    if (!traits(problem_.loss).is_robust() || problem_.fixed_width) return false;
-    const auto median = loss_.find_median_residual(point().parameters);
-    if (!median) return false;
-    // The residuals of training rows are smaller than those of new rows.
-    const double fitted =
+  /// Returns n/(n − p − 1), for n rows and p effective weights. The residuals of new rows are about
+  /// so many times as large as those of the rows that the model was fitted to. Only Newton's method
+  /// knows p; the other methods assume 0.
+  double estimate_residual_optimism() {
+    const double effective_weights =
         newton() != nullptr ? newton()->hessian(point()).measure_effective_shares().sum() : 0.0;
     const double rows = plan_.selection == L2Selection::kEvidence
                             ? effective_sample_size()
                             : static_cast<double>(problem_.size.rows);
-    const double optimism = rows / std::max(1.0, rows - fitted - 1.0);
+    return rows / std::max(1.0, rows - effective_weights - 1.0);
+  }
+
+  /// Sets the width of a robust loss to 1.345·σ (Huber 1964), where σ = 1.4826·median |residual|
+  /// estimates the standard deviation of the noise. Returns true if the width has changed.
+  /// Test: test_wrong_labels_do_little_harm_with_the_huber_loss.
+  bool revise_robust_width() {
+    if (!traits(problem_.loss).is_robust() || problem_.fixed_width) return false;
+    const std::optional<double> median = loss_.find_median_residual(point().parameters);
+    if (!median) return false;
+
+    constexpr double kMinWidth = 1e-4;  // The residuals may be zero.
+    const double optimism = estimate_residual_optimism();
     const double width =
         std::max(kMinWidth, kHuberTuningConstant * kMadToStddev * optimism * *median);
     if (!differs(width, state_.function.width, plan_.min_width_factor)) return false;
+
     set_width(width);
     return true;
   }
 
+  /// Alternately fits the model and revises the width of a robust loss, until the width stays.
   void settle_robust_width() {
-    for (int i = 0; i < kMaxRevisions && traits(problem_.loss).is_robust(); ++i) {
+    if (!traits(problem_.loss).is_robust()) return;
+
+    for (int i = 0; i < kMaxRevisions; ++i) {
       minimizer_.minimize(plan_.trial);
-      if (!revise_robust_width()) return;
+      const bool has_new_width = revise_robust_width();
+      if (!has_new_width) return;
     }
   }
 
-  /// Rounds the corners of a hinge less and less, until they add too little to the loss to matter.
-  /// A row within a corner has the curvature 1/width, and on average width/24 too much loss.
+  /// Approaches the true hinge through smoothed hinges with ever narrower corners, until the
+  /// smoothing adds too little to the loss to matter.
   /// Test: the_hinge_ends_within_a_ten_thousandth_of_its_sharp_minimum.
   void sharpen_corners() {
     constexpr double kMinWidth = 1.0 / 64;
-    constexpr double kExcessPerGain = 20;  // Most of the excess does not move the minimum.
-    const double& width = state_.function.width;
-    while (width > kMinWidth && !problem_.fixed_width) {
+    // Most of the excess loss does not move the minimum, so it may be well above the tolerance.
+    constexpr double kExcessPerGain = 20;
+    if (problem_.fixed_width) return;
+
+    while (state_.function.width > kMinWidth) {
       minimizer_.minimize(plan_.trial);
-      const double excess = point().mean_curvatures.sum() * width * width / 24.0;
-      if (excess <= kExcessPerGain * plan_.last.min_gain * minimizer_.scale()) return;
+
+      // Rows within a corner have the curvature 1/width, and other rows have none. So the fraction
+      // (mean curvature)·width is within a corner, where the loss is on average width/24 too high.
+      const double width = state_.function.width;
+      const double excess_loss = point().mean_curvatures.sum() * width * width / 24.0;
+      if (excess_loss <= kExcessPerGain * plan_.last.min_gain * minimizer_.scale()) return;
+
       set_width(width / 4.0);
     }
   }
@@ -534,15 +699,32 @@ class Solver {
     }
   }
 
-  /// Returns the expansion around point(), or nullopt if it overflows. Makes one pass.
+  // ── The result ──
+
+  /// Returns the bound on (F − min F)/F, or nullopt unless it is small. A large bound would
+  /// mislead, because it can be a hundred times the true distance.
+  [[nodiscard]] std::optional<double> find_reportable_gap() const {
+    const double objective = std::max(minimizer_.objective(point()), kNegligibleLoss);
+    const double relative_gap = minimizer_.gap() / objective;
+    return relative_gap <= kNearGap ? std::optional(relative_gap) : std::nullopt;
+  }
+
+  /// Returns the quadratic approximation of the loss around point(), which stands in for these rows
+  /// in a later update (--init). Returns nullopt if it overflows. Makes one pass.
   [[nodiscard]] std::optional<LossExpansion> expand_loss() {
-    direction_->reset();  // Its memory serves the pass and the result.
-    // Later rows move the margins by far more than the width of a sharp corner.
-    if (!minimizer_.is_smooth()) loss_.set_function({problem_.loss, 1.0});
+    direction_->reset();  // Frees memory for the Hessian.
+
+    // An update moves the margins by far more than the width of a sharp corner, so the curvature
+    // of a hinge is measured with a wide corner.
+    if (!minimizer_.is_smooth()) loss_.set_function({.loss = problem_.loss, .width = 1.0});
     LossHessian hessian = loss_.compute_hessian(point().parameters);
     pool_.release();
+
     auto expansion = to_expansion(point(), std::move(hessian), problem_, state_, loss_.scales());
     if (!expansion) return std::nullopt;
+
+    // The model reports the strength λ·m, for the mean penalty factor m. Multiplying the scales by
+    // √m keeps the strength λ/scale² of each group.
     const double factor = std::sqrt(compute_mean_penalty_factor());
     for (const double scale : state_.scales) {
       expansion->penalty_scales.push_back(
@@ -571,6 +753,7 @@ Solution solve(const Problem& problem, Weights start, const PassFunction& sum,
                const SolveOptions& options) {
   assert(problem.l1 == 0.0 || !problem.chooses_l2);
   const SolverPlan plan = plan_solver(problem);
+
   SolverPass first;
   if (options.resume != nullptr) {
     first = *options.resume;
@@ -580,6 +763,7 @@ Solution solve(const Problem& problem, Weights start, const PassFunction& sum,
                                    ? make_zero_parameters(problem, plan)
                                    : to_parameters(start, problem, plan.has_floats(), options.pool);
   }
+
   start = {};  // Frees 8 bytes per weight.
   first.state.function.width = problem.fixed_width.value_or(first.state.function.width);
   return Solver(problem, plan, sum, std::move(first), options).run();

@@ -1,11 +1,17 @@
 #pragma once
 
-// sgd/finish/solver/ takes a model from where SGD left it to the minimum of the same objective, and
-// chooses λ on the way.
+// sgd/finish/ is the exact finish. It takes a model from where SGD left it to the minimum of
 //
-// SGD gets close to the minimum in few passes, but then slows down, most of all on similar columns.
-// A second-order method is indifferent to those, and its gradient proves how close it is. It needs
-// only sums over the rows, so one machine and a cluster run the same code (Agarwal et al. 2014).
+//     F(w, b) = mean loss(w, b) + λ/2·‖w‖² + λ₁·‖w‖₁
+//
+// and chooses λ on the way. The code calls λ `l2`, and λ₁ `l1`.
+//
+// SGD gets close to the minimum in a few epochs, but then slows down, most of all on correlated
+// columns. A second-order method does not, and the exact gradient proves how close the minimum is.
+// The method needs only sums over all rows, called passes, so one machine and a cluster run the
+// same code (Agarwal et al. 2014).
+//
+// This folder, sgd/finish/solver/, has the outer loops:
 //
 //   plan_solver()   decides on the method, the tolerances and the way to choose λ
 //   solve()         goes through the SolverStages, and calls the Minimizer for each λ and width
@@ -14,6 +20,9 @@
 //   LambdaSearch    says which λ a larger model should try next on validation rows
 //   revise_l2()     says which λ an update should have, unless the evidence does
 //   Minimizer       the line search and the stopping rules for one λ, and the optimality gap
+//
+// A model is *small* if Newton's method can afford its full Hessian, and *wide* otherwise. A *gain*
+// is a decrease of the objective or of a loss, and a *nat* is one unit of log likelihood.
 //
 // The steps come from sgd/finish/methods/, and the sums from sgd/finish/passes/. sgd/job/ decides
 // which runs use the solver. See docs/internals/algorithm.md, "The exact finish".
@@ -41,7 +50,7 @@ struct SolveOptions {
 };
 
 /// Minimizes the objective of `problem` on the rows that `sum` covers, starting from `start`, or
-/// from no model if that is better. If `sum` cancels, it returns the model so far.
+/// from zero weights if these are better. If `sum` cancels, returns the model so far.
 ///
 /// The width of a Huber loss is set to 1.345 standard deviations of the residuals (Huber 1964), and
 /// returned in Weights::unit. Memory: see estimate_solver_bytes().

@@ -19,6 +19,7 @@ static void code(Codec& codec, MinimizerState& state) {
   codec.counter(state.accepted_pass);
   codec.flags(state.was_misled, state.descent);
   if (!state.descent) return;
+
   codec.counter(state.descent->first_pass);
   codec.array(state.descent->objectives, Codec::kAnySize);
   codec.raw(state.descent->validation_losses, state.descent->objectives.size());
@@ -36,9 +37,13 @@ void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPo
   SolverState& state = pass.state;
   codec.bounded(state.stage, SolverStage::kLastSteps);
   codec.counter(state.passes);
+
+  // The present objective.
   code(codec, state.function);
   codec.fixed(state.l2);
   codec.array(state.scales, kMaxFeatures);
+
+  // The progress of the search for λ.
   codec.flags(state.is_l2_at_bound, state.accepted);
   if (state.accepted) code(codec, *state.accepted);
   codec.list(state.trials, LambdaSearch::kMaxTrials);
@@ -47,24 +52,36 @@ void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPo
     return std::ranges::all_of(
         state.folds, [](double step) { return std::abs(step) <= LambdaSearch::kMaxStep; });
   });
+
   code(codec, state.minimizer);
   code(codec, pass.request, size, pool);
 }
 
+/// Returns true if a solver that chooses λ by `selection` can be in the stage of `state`, with the
+/// loss function of `state`.
 static bool has_valid_stage(const SolverState& state, const Problem& problem,
                             L2Selection selection) {
   const bool has_own_loss = state.function.loss == problem.loss;
   const bool validates = state.function.validation != Validation::kNone;
-  if (state.stage >= SolverStage::kWidth) return has_own_loss && !validates;
-  if (state.stage >= SolverStage::kSearchSetup) {
-    return selection == L2Selection::kValidation && has_own_loss && validates &&
-           (state.stage == SolverStage::kPenaltyRatios ||
-            state.folds.size() <= state.function.fold);
+  const bool is_searching = selection == L2Selection::kValidation && has_own_loss && validates;
+
+  switch (state.stage) {
+    case SolverStage::kRevision:
+      return selection == L2Selection::kNewRows && has_own_loss && !validates;
+    case SolverStage::kCommonPenalty:
+    case SolverStage::kGroupPenalties:
+      return selection == L2Selection::kEvidence && !validates;
+    case SolverStage::kSearchSetup:
+    case SolverStage::kSearch:
+      // Only the folds before the present fold can have a result.
+      return is_searching && state.folds.size() <= state.function.fold;
+    case SolverStage::kPenaltyRatios:
+      return is_searching;
+    case SolverStage::kWidth:
+    case SolverStage::kLastSteps:
+      return has_own_loss && !validates;
   }
-  if (state.stage == SolverStage::kRevision) {
-    return selection == L2Selection::kNewRows && has_own_loss && !validates;
-  }
-  return selection == L2Selection::kEvidence && !validates;
+  return false;
 }
 
 bool is_valid(const SolverPass& pass, const Problem& problem) {

@@ -17,7 +17,7 @@ enum class SolverStage : std::uint8_t {
   kRevision,  ///< For L2Selection::kNewRows.
   // For L2Selection::kEvidence.
   kCommonPenalty,   ///< One L2 strength for all weights.
-  kGroupPenalties,  ///< One for each of the Problem::penalty_groups.
+  kGroupPenalties,  ///< One L2 strength for each of the Problem::penalty_groups.
   // For L2Selection::kValidation.
   kSearchSetup,    ///< The validation rows, and the width at which all trials are compared.
   kSearch,         ///< The trials.
@@ -28,7 +28,7 @@ enum class SolverStage : std::uint8_t {
   kLastSteps,  ///< The minimum of the final objective.
 };
 
-/// The course of one call of Minimizer::minimize(), by which that call decides when to end.
+/// The history of one call of Minimizer::minimize(), on which its stopping rules are based.
 struct Descent {
   std::uint64_t first_pass = 0;
   std::vector<double> objectives{};         ///< The objective before each step.
@@ -63,7 +63,7 @@ struct SolverState {
   std::vector<double> scales{};
   std::optional<AcceptedScales> accepted{};  ///< Set while `scales` are on trial.
   bool is_l2_at_bound = false;
-  std::vector<LambdaTrial> trials{};  ///< Those on the present fold.
+  std::vector<LambdaTrial> trials{};  ///< The trials of λ on the present fold.
   std::vector<double> folds{};        ///< The best step on each earlier fold that had any rows.
   MinimizerState minimizer{};
 };
