@@ -16,7 +16,7 @@ struct CorrectionPair {
 /// The last steps of L-BFGS. The newest one is last.
 using CorrectionPairs = std::vector<CorrectionPair>;
 
-/// The most pairs that L-BFGS keeps.
+/// The maximum number of pairs that L-BFGS keeps.
 inline constexpr std::size_t kMaxCorrectionPairs = 10;
 
 /// Encodes or decodes a `pair` of a model with so many `parameters`.

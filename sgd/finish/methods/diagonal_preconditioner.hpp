@@ -8,9 +8,10 @@
 
 namespace hogwild::sgd {
 
-/// Uses a LossHessian: the full Hessian of the intercepts and the most frequent features, and the
-/// diagonal for the other features, whose columns are centred. That suits sparse rows, in which
-/// rare features seldom meet.
+/// A preconditioner for sparse rows, made from a LossHessian. It has the full Hessian for the
+/// *head* (the intercepts and the most frequent features), and only the diagonal for the *tail*
+/// (all other features), because rare features seldom occur together. The columns of the tail are
+/// centred, which decouples them from the intercepts.
 class DiagonalPreconditioner final : public Preconditioner {
  public:
   /// Both arguments must outlive this object.
@@ -26,11 +27,13 @@ class DiagonalPreconditioner final : public Preconditioner {
 
   /// Returns the curvature of the loss along each parameter. REQUIRES: prepare() has been called.
   [[nodiscard]] const float* diagonal() const { return hessian_->diagonal.data(); }
-  /// Until the next prepare(), holds the parameters fixed whose element of `is_free` is 0 and not
-  /// 1, and adds `damping` to the diagonal. Vectors must then be 0 for these parameters.
+  /// Restricts the matrix to the free parameters, and adds `damping` to its diagonal, until the
+  /// next prepare(). `is_free` has a 1 for each free parameter, and a 0 for each fixed one, where
+  /// the vectors to solve must be 0 too.
   void restrict_to(const float* is_free, double damping);
 
  private:
+  void measure_hessian(const LossPoint& point);
   template <class Use>
   std::span<const double> sweep_tail(std::span<const float> vector, std::size_t sum_count,
                                      const Use& use);
@@ -43,9 +46,9 @@ class DiagonalPreconditioner final : public Preconditioner {
   // The matrix.
   double l2_ = 0.0;
   double damping_ = 0.0;
-  const float* is_free_ = nullptr;          ///< Null if all parameters are.
+  const float* is_free_ = nullptr;          ///< Null if all parameters are free.
   std::optional<RegularizedHessian> head_;  ///< Unset if the Hessian has no head.
-  std::vector<float> intercepts_;           ///< Those of a vector, repeated to fill a tile.
+  std::vector<float> intercepts_;           ///< A vector's intercepts, repeated to fill a tile.
 };
 
 }  // namespace hogwild::sgd

@@ -64,10 +64,15 @@ Eigensystem decompose_symmetric(Eigen::MatrixXd matrix) {
   // Eigen's test for convergence expects entries of about 1.
   const double scale = std::max(matrix.cwiseAbs().maxCoeff(), std::numeric_limits<double>::min());
   matrix /= scale;
+
+  // Write the matrix as Q·T·Qᵀ, and decompose the tridiagonal T, which has the same eigenvalues.
   const Eigen::Tridiagonalization<Eigen::MatrixXd> reduced(matrix);
   Eigen::SelfAdjointEigenSolver<Eigen::MatrixXd> solver;
   solver.computeFromTridiagonal(reduced.diagonal(), reduced.subDiagonal());
   Eigensystem result{scale * solver.eigenvalues(), solver.eigenvectors()};
+
+  // Multiply the eigenvectors of T by Q, which is a product of Householder reflections
+  // I − factor·v·vᵀ. Eigen stores each v below the subdiagonal, without its leading 0, …, 0, 1.
   const Eigen::VectorXd factors = reduced.householderCoefficients();
   for (Eigen::Index k = matrix.rows() - 2; k >= 0; --k) {
     Eigen::VectorXd reflector = reduced.packedMatrix().col(k);
@@ -91,12 +96,13 @@ struct Whitened {
 Whitened whiten(const Eigen::MatrixXd& rows, const Eigen::MatrixXd& gram, double tolerance) {
   const Whitened none{.rows = Eigen::MatrixXd(0, rows.cols())};
   if (gram.size() == 0 || !gram.allFinite()) return none;
-  const auto [ascending, vectors] = decompose_symmetric(gram);
+
+  const auto [eigenvalues, vectors] = decompose_symmetric(gram);
   const Eigen::Index rank =
-      (ascending.array() > tolerance * ascending.cwiseAbs().maxCoeff()).count();
-  const Eigen::MatrixXd transform = ascending.tail(rank).cwiseSqrt().cwiseInverse().asDiagonal() *
+      (eigenvalues.array() > tolerance * eigenvalues.cwiseAbs().maxCoeff()).count();
+  const Eigen::MatrixXd transform = eigenvalues.tail(rank).cwiseSqrt().cwiseInverse().asDiagonal() *
                                     vectors.rightCols(rank).transpose();
-  return {product(transform, rows), ascending.tail(rank)};
+  return {product(transform, rows), eigenvalues.tail(rank)};
 }
 
 /// Returns orthonormal rows that span `rows`, and the squares of its singular values.
@@ -114,7 +120,12 @@ Eigen::MatrixXd make_random_directions(Eigen::Index features) {
   return directions;
 }
 
-/// Sets the diagonal part of `covariance`, for columns whose total variances are `variances`.
+/// Sets ColumnCovariance::remaining_variances, given the total `variances` of the columns. With the
+/// directions U and their eigenvalues Λ, column j gets
+///
+///     (variance_j − Σ_k U_kj²·Λ_k) / (1 − Σ_k U_kj²)
+///
+/// That is its unexplained variance, divided by the share of its axis that is orthogonal to U.
 void fit_remainder(const Eigen::ArrayXd& variances, ColumnCovariance& covariance) {
   constexpr double kMinShare = 0.05;  // A smaller share would magnify the error of the estimate.
   const Eigen::MatrixXd squares = covariance.directions.array().square();
@@ -122,18 +133,25 @@ void fit_remainder(const Eigen::ArrayXd& variances, ColumnCovariance& covariance
   const Eigen::ArrayXd shares = 1.0 - squares.colwise().sum().transpose().array();
   covariance.remaining_variances =
       (variances - explained).max(1e-6 * variances) / shares.max(kMinShare);
-  // The Nyström method underestimates eigenvalues that hardly stand out from the rest.
+
+  // The Nyström method underestimates eigenvalues that hardly stand out from the rest, so each
+  // direction gets at least the variance that the diagonal has along it.
   covariance.variances =
       covariance.variances.cwiseMax(product(squares, covariance.remaining_variances));
 }
 
 }  // namespace
 
+// Approximates the covariance C of the columns by its leading eigenvectors plus a diagonal. C is
+// too large to form, so each of the two passes only multiplies a few directions by C.
 ColumnCovariance estimate_covariance(MeanLoss& loss, const Problem& problem) {
-  constexpr double kFloatTolerance = 1e-6;
   ColumnCovariance covariance;
   Eigen::ArrayXd variances;
-  const auto multiply = [&](const Eigen::MatrixXd& directions, bool is_second_sample) {
+
+  // Returns directions·C, for C = mean(x·xᵀ) − mean(x)·mean(x)ᵀ on a sample of the rows x. Also
+  // stores the means and the variances of that sample's columns.
+  const auto multiply_by_covariance = [&](const Eigen::MatrixXd& directions,
+                                          bool is_second_sample) {
     ColumnMoments moments = loss.measure_columns(directions, is_second_sample);
     covariance.mean = std::move(moments.values);
     if (!problem.has_bias) covariance.mean.setZero();
@@ -141,67 +159,94 @@ ColumnCovariance estimate_covariance(MeanLoss& loss, const Problem& problem) {
     moments.products -= product_transposed(product(directions, covariance.mean), covariance.mean);
     return std::move(moments.products);
   };
-  // One sample finds the directions, and another measures them, so that noise is not counted twice.
+
+  // C turns random directions towards its leading eigenvectors. Q is a basis of the result.
   const auto features = static_cast<Eigen::Index>(problem.size.features);
-  Whitened found = orthonormalize(multiply(make_random_directions(features), false));
-  if (found.rows.rows() > 0) {
-    const Eigen::MatrixXd image = multiply(found.rows, true);
-    found =
-        orthonormalize(whiten(image, product_transposed(image, found.rows), kFloatTolerance).rows);
+  Whitened basis = orthonormalize(
+      multiply_by_covariance(make_random_directions(features), /*is_second_sample=*/false));
+
+  // The Nyström approximation is C ≈ Bᵀ·B, for B = (Q·C·Qᵀ)^−½·Q·C. Its eigenvectors are the
+  // singular vectors of B. Q has fitted the noise of the first sample, so this step uses other
+  // rows.
+  if (basis.rows.rows() > 0) {
+    constexpr double kFloatTolerance = 1e-6;
+    const Eigen::MatrixXd image = multiply_by_covariance(basis.rows, /*is_second_sample=*/true);
+    const Whitened root = whiten(image, product_transposed(image, basis.rows), kFloatTolerance);
+    basis = orthonormalize(root.rows);
   }
-  covariance.directions = std::move(found.rows);
-  covariance.variances = std::move(found.eigenvalues);
-  // The sample may have missed the few nonzeros of a column.
-  fit_remainder(variances.max(std::abs(variances.mean()) / kCovarianceRows), covariance);
+  covariance.directions = std::move(basis.rows);
+  covariance.variances = std::move(basis.eigenvalues);
+
+  // The sample may have missed the few nonzeros of a column, so assume one typical value in each.
+  const double min_variance = std::abs(variances.mean()) / kCovarianceRows;
+  fit_remainder(variances.max(min_variance), covariance);
   return covariance;
 }
 
 void KroneckerPreconditioner::prepare(const LossPoint& point, double l2) {
   if (!covariance_) covariance_ = estimate_covariance(loss_, problem_);
-  // A hinge has no curvature at the score 0. Without that of one row, the intercepts would take so
-  // long a step that the line search leaves nothing for the weights.
+
+  // Assume at least the curvature of one row. A hinge has none at the score 0, so the step of the
+  // intercepts would be huge, and the line search would shorten the step of the weights to nothing.
   curvatures_ = point.mean_curvatures.cwiseMax(1.0 / static_cast<double>(problem_.size.rows));
   l2_ = l2;
 }
 
 void KroneckerPreconditioner::rescale(const Eigen::VectorXd& /*factors*/) {
-  covariance_.reset();  // Other directions lead now.
+  covariance_.reset();  // Rescaled columns have other eigenvectors.
 }
 
-// One curvature for all rows is too rough for this, because categories differ most in theirs.
+// The rows of different categories differ widely in their curvature. So the shares need the
+// measured diagonal of the Hessian, and not this class's single curvature for all rows.
 Eigen::VectorXd KroneckerPreconditioner::estimate_effective_shares(const LossPoint& point,
                                                                    double l2) {
   return DiagonalPreconditioner(problem_, loss_).estimate_effective_shares(point, l2);
 }
 
-// On centred columns, the intercepts are independent of the weights. So this converts the vector to
-// those columns, and the result back. With the directions U, the variances Λ along them and D
-// beside them, and the curvature c, the inverse is Uᵀ(cΛ + l2)⁻¹U + (I − UᵀU)(cD + l2)⁻¹(I − UᵀU).
+// Divides each entry (c, j) of `matrix` by (the curvature of output c)·variances[j] + l2.
+void KroneckerPreconditioner::divide_by_curvatures(Eigen::MatrixXd& matrix,
+                                                   const Eigen::VectorXd& variances) const {
+  const Eigen::Index outputs = curvatures_.size();
+  for (Eigen::Index j = 0; j < matrix.cols(); ++j) {
+    double* const column = matrix.data() + j * outputs;
+    for (Eigen::Index c = 0; c < outputs; ++c) {
+      column[c] /= curvatures_.data()[c] * variances.data()[j] + l2_ + kMinCurvature;
+    }
+  }
+}
+
+// Sets `intercepts_` and `weights_` to M⁻¹·vector. For the weights of an output of curvature c,
+//
+//     M⁻¹ = Uᵀ·(c·Λ + l2)⁻¹·U + (I − UᵀU)·(c·D + l2)⁻¹·(I − UᵀU)
+//
+// U has the leading eigenvectors of the covariance, Λ their eigenvalues, and D the remaining
+// variances.
 void KroneckerPreconditioner::solve_into_buffer(std::span<const float> vector) {
   const Eigen::Index outputs = curvatures_.size();
-  const Eigen::MatrixXd& directions = covariance_->directions;
-  const auto divide = [&](Eigen::MatrixXd& matrix, const Eigen::VectorXd& variances) {
-    for (Eigen::Index j = 0; j < matrix.cols(); ++j) {
-      double* const column = matrix.data() + j * outputs;
-      for (Eigen::Index c = 0; c < outputs; ++c) {
-        column[c] /= curvatures_.data()[c] * variances.data()[j] + l2_ + kMinCurvature;
-      }
-    }
-  };
+  const Eigen::MatrixXd& directions = covariance_->directions;  // U
   intercepts_.resize(outputs, 1);
   weights_.resize(outputs, directions.cols());
   std::copy_n(vector.data(), outputs, intercepts_.data());
   std::copy_n(vector.data() + outputs, weights_.size(), weights_.data());
+
+  // Convert to centred columns, on which the weights are independent of the intercepts.
   multiply_transposed(intercepts_, covariance_->mean, scratch_);
   weights_ -= scratch_;
+
+  // Split the vector v into leading_ = U·v and the remainder weights_ = (I − UᵀU)·v.
   multiply_transposed(weights_, directions, leading_);
   multiply(leading_, directions, scratch_);
   weights_ -= scratch_;
-  divide(weights_, covariance_->remaining_variances);
-  divide(leading_, covariance_->variances);
+
+  divide_by_curvatures(weights_, covariance_->remaining_variances);
+  divide_by_curvatures(leading_, covariance_->variances);
+
+  // Join the parts: Uᵀ·leading + (I − UᵀU)·remainder = remainder + Uᵀ·(leading − U·remainder).
   leading_ -= product_transposed(weights_, directions);
   multiply(leading_, directions, scratch_);
   weights_ += scratch_;
+
+  // Solve for the intercepts, and convert back from centred columns.
   intercepts_ = intercepts_.cwiseQuotient(curvatures_) - product(weights_, covariance_->mean);
 }
 

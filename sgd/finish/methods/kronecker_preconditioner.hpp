@@ -45,6 +45,7 @@ class KroneckerPreconditioner final : public Preconditioner {
   [[nodiscard]] double measure_inverse(std::span<const float> vector) override;
 
  private:
+  void divide_by_curvatures(Eigen::MatrixXd& matrix, const Eigen::VectorXd& variances) const;
   void solve_into_buffer(std::span<const float> vector);
 
   const Problem& problem_;

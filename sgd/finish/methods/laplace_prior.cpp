@@ -10,9 +10,12 @@ void LaplacePrior::assume_similar_to(const LossPoint& point, const LossHessian& 
   loss = point.loss;
   squared_slope = point.mean_squared_gradient;
   head = hessian.head;
+
   const Eigen::Index outputs = point.mean_curvatures.size();
   for (Eigen::Index i = 0; i < origin.size(); ++i) {
-    if (i >= outputs && origin[i] == 0.0) continue;  // The earlier rows lacked this feature.
+    const bool is_new_feature = i >= outputs && origin[i] == 0.0;
+    if (is_new_feature) continue;  // The earlier rows have no curvature along it.
+
     if (i < head.rows()) {
       head_index.data()[i] = static_cast<int>(i);
     } else {
@@ -22,11 +25,15 @@ void LaplacePrior::assume_similar_to(const LossPoint& point, const LossHessian& 
   }
 }
 
-// The symbols are those of LossExpansion. The pull is the product of its Hessian with z.
+// Evaluates the earlier rows' quadratic, loss + slopes·z + ½·zᵀ·C·z, and its gradient. C is a
+// diagonal plus a dense head, and C·z is called the pull.
 template <class T>
 void LaplacePrior::compute_gradient(std::span<const T> parameters, std::span<T> gradient,
                                     double new_share, LossPoint& point) const {
   const auto outputs = static_cast<std::size_t>(point.mean_curvatures.size());
+
+  // z is the change of the parameters for centred columns. So the z of an intercept includes the
+  // shift of the mean score, Σ centre_j·change_j, that the weights of its output cause.
   const auto change = [&](std::size_t i) { return parameters[i] - origin.data()[i]; };
   std::vector<double> shifts(outputs);
   for (std::size_t first = outputs; first < parameters.size(); first += outputs) {
@@ -35,22 +42,31 @@ void LaplacePrior::compute_gradient(std::span<const T> parameters, std::span<T> 
     }
   }
   const auto z = [&](std::size_t i) { return i < outputs ? change(i) + shifts[i] : change(i); };
+
+  // Multiply the dense head of C by z.
   Eigen::VectorXd head_pull = Eigen::VectorXd::Zero(head.rows());
   for (std::size_t i = 0; i < parameters.size(); ++i) {
     if (head_index[i] != kNotInHead) head_pull += z(i) * head.col(head_index[i]);
   }
+
+  // Sum the rise of the loss, and write the gradient. By the chain rule, a weight also feels the
+  // pull on its intercept, times its centre. The intercepts come first, so their pulls are known.
   std::vector<double> intercept_pulls(outputs);
   double rise = 0.0;
   for (std::size_t first = 0; first < parameters.size(); first += outputs) {
-    for (std::size_t c = 0, i = first; c < outputs; ++c, ++i) {
-      const double pull = diagonal.data()[i] * z(i) +
-                          (head_index[i] != kNotInHead ? head_pull[head_index[i]] : 0.0);
+    for (std::size_t c = 0; c < outputs; ++c) {
+      const std::size_t i = first + c;
+      const double from_head = head_index[i] != kNotInHead ? head_pull[head_index[i]] : 0.0;
+      const double pull = diagonal.data()[i] * z(i) + from_head;
       rise += z(i) * (slopes.data()[i] + pull / 2.0);
+
       const double slope = slopes.data()[i] + pull + centres.data()[i] * intercept_pulls[c];
       gradient[i] = static_cast<T>((1.0 - new_share) * slope);
       if (first == 0) intercept_pulls[c] = pull;
     }
   }
+
+  // Average the earlier and the new rows. As in least squares, ℓ′² rises twice as much as the loss.
   point.loss = std::lerp(loss + rise, point.loss, new_share);
   point.mean_squared_gradient =
       std::lerp(std::max(0.0, squared_slope + 2.0 * rise), point.mean_squared_gradient, new_share);
@@ -61,64 +77,86 @@ template void LaplacePrior::compute_gradient(std::span<const float>, std::span<f
 template void LaplacePrior::compute_gradient(std::span<const double>, std::span<double>, double,
                                              LossPoint&) const;
 
-// In terms of z, only the parameters of the head are coupled, so this is one step of Newton.
+// Minimizes the earlier rows' quadratic plus the penalty, by one Newton step z from `origin`. For
+// centred columns, only the parameters of the head are coupled, and need a linear system.
 Eigen::VectorXd LaplacePrior::find_minimum(double l2, const Eigen::VectorXd& scales,
                                            const Problem& problem) const {
-  // The intercepts of a softmax may all move together, and the head may have unused rows.
-  constexpr double kRelativeDamping = 1e-6;
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
+  const auto find_l2 = [&](Eigen::Index i) {
+    if (i < outputs) return 0.0;  // Intercepts have no penalty.
+    return scales.size() > 0 ? l2 / (scales[i] * scales[i]) : l2;
+  };
+
+  // The head may be singular: it may have unused rows, and a softmax ignores a common intercept.
+  constexpr double kRelativeDamping = 1e-6;
   Eigen::MatrixXd system = head;
   if (head.size() > 0) system.diagonal().array() += kRelativeDamping * head.diagonal().maxCoeff();
+
+  // Enter the parameters of the head into the system, and solve for the others one by one.
   Eigen::VectorXd head_slopes = Eigen::VectorXd::Zero(head.rows());
   Eigen::VectorXd z = Eigen::VectorXd::Zero(origin.size());
   for (Eigen::Index i = 0; i < origin.size(); ++i) {
-    const double penalty = i < outputs         ? 0.0
-                           : scales.size() > 0 ? l2 / (scales[i] * scales[i])
-                                               : l2;
-    const double slope = slopes[i] + penalty * origin[i];
-    const double curvature = diagonal[i] + penalty;
+    const double own_l2 = find_l2(i);
+    const double slope = slopes[i] + own_l2 * origin[i];
+    const double curvature = diagonal[i] + own_l2;
     const int row = head_index.data()[i];
     if (row != kNotInHead) {
       system(row, row) += curvature;
       head_slopes[row] = slope;
+      const bool is_fixed_intercept = i < outputs && !problem.has_bias;
+      if (is_fixed_intercept) {
+        system.row(row).setZero();
+        system.col(row).setZero();
+      }
     } else if (curvature > 0.0) {
       z[i] = -slope / curvature;
     }
-    if (i >= outputs || problem.has_bias || row == kNotInHead) continue;
-    system.row(row).setZero();  // This intercept stays 0.
-    system.col(row).setZero();
   }
+
+  // Solve the system. To undo the centring, subtract Σ centre_j·z_j from each intercept.
   const Eigen::VectorXd head_step = system.ldlt().solve(-head_slopes);
   for (Eigen::Index i = 0; i < origin.size(); ++i) {
     if (const int row = head_index.data()[i]; row != kNotInHead) z[i] = head_step[row];
     if (i >= outputs) z[i % outputs] -= centres[i] * z[i];
   }
+
   if (!problem.has_bias) z.head(outputs).setZero();
   return origin + z;
 }
 
+// Sets each stored entry of `hessian` to (1 − new_share)·(earlier entry) + new_share·(new entry).
 void LaplacePrior::mix_into(LossHessian& hessian, const Problem& problem) const {
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
+
+  // Returns an entry of C, the Hessian of the earlier rows for centred columns.
   const auto centred = [&](Eigen::Index a, Eigen::Index b) {
     const int row = head_index.data()[a];
     const int column = head_index.data()[b];
-    return (a == b ? diagonal[a] : 0.0) +
-           (row != kNotInHead && column != kNotInHead ? head(row, column) : 0.0);
+    const bool is_in_head = row != kNotInHead && column != kNotInHead;
+    return (a == b ? diagonal[a] : 0.0) + (is_in_head ? head(row, column) : 0.0);
   };
-  const auto mix = [&](Eigen::Index a, Eigen::Index b, auto& entry) {
-    const auto along_b = [&](Eigen::Index row) {
-      return centred(row, b) + centres[b] * centred(row, b % outputs);
-    };
-    const double earlier = along_b(a) + centres[a] * along_b(a % outputs);
-    entry = static_cast<std::remove_reference_t<decltype(entry)>>(
-        std::lerp(earlier, double{entry}, problem.new_share));
+
+  // For the original columns, that Hessian is Jᵀ·C·J. The Jacobian J says that parameter b moves
+  // itself by 1, and its intercept, which is parameter b % outputs, by centres[b].
+  const auto c_times_j = [&](Eigen::Index a, Eigen::Index b) {
+    return centred(a, b) + centres[b] * centred(a, b % outputs);
   };
-  for (Eigen::Index a = 0; a < hessian.head.rows(); ++a) {
-    for (Eigen::Index b = 0; b < hessian.head.rows(); ++b) mix(b, a, hessian.head(b, a));
+  const auto mix = [&](Eigen::Index a, Eigen::Index b, double new_entry) {
+    const double earlier_entry = c_times_j(a, b) + centres[a] * c_times_j(a % outputs, b);
+    return std::lerp(earlier_entry, new_entry, problem.new_share);
+  };
+
+  for (Eigen::Index b = 0; b < hessian.head.rows(); ++b) {
+    for (Eigen::Index a = 0; a < hessian.head.rows(); ++a) {
+      hessian.head(a, b) = mix(a, b, hessian.head(a, b));
+    }
   }
+
   for (Eigen::Index i = 0; i < std::ssize(hessian.diagonal.span()); ++i) {
-    mix(i, i, hessian.diagonal.data()[i]);
-    mix(i, i % outputs, hessian.centres.data()[i]);
+    float& on_diagonal = hessian.diagonal.data()[i];
+    float& with_intercept = hessian.centres.data()[i];
+    on_diagonal = static_cast<float>(mix(i, i, on_diagonal));
+    with_intercept = static_cast<float>(mix(i, i % outputs, with_intercept));
   }
 }
 

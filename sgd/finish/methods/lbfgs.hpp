@@ -43,8 +43,9 @@ class Lbfgs : public SearchDirection {
   /// May change a tile of `step`, and returns the slope of the objective along that tile.
   using FinishStep = std::function<double(ParameterTile tile, float* step)>;
 
-  /// Computes the step −H⁻¹·gradient, where H is the prepared preconditioner with the corrections.
-  /// If `is_free` is not null, only the parameters for which it is 1 and not 0 take part.
+  /// Computes the step −H⁻¹·gradient, where H is the prepared preconditioner, corrected by the
+  /// pairs. `is_free` is null, or a mask with 1 for each parameter that may move, and 0 for the
+  /// others.
   [[nodiscard]] ProposedStep compute_step(const LoadGradient& load, const FinishStep& finish,
                                           const float* is_free = nullptr);
 
@@ -64,10 +65,18 @@ class Lbfgs : public SearchDirection {
   using Coefficients = Eigen::Matrix<double, kMaxCorrectionPairs, 1>;
 
   void adapt_pairs_to_l2();
+  void drop_oldest_pair();
   [[nodiscard]] Coefficients load_gradient(const LoadGradient& load, const float* is_free);
+  [[nodiscard]] Coefficients run_backward_loop(Coefficients s_dot_gradient);
+  [[nodiscard]] Coefficients run_forward_loop(Coefficients alpha, double gamma,
+                                              std::span<const double> y_dot_r);
+  [[nodiscard]] double divide_by_curvature(double value, std::size_t pair);
   [[nodiscard]] double measure_scale(const float* is_free) const;
+  /// Returns the change of the parameters in the step `pair`.
   [[nodiscard]] const float* s(std::size_t pair) const;
+  /// Returns the change of the gradient in the step `pair`.
   [[nodiscard]] const float* y(std::size_t pair) const;
+  /// Returns the cached dot product s(step_pair)·y(change_pair).
   [[nodiscard]] double& product(std::size_t step_pair, std::size_t change_pair) {
     return products_.data()[change_pair * kMaxCorrectionPairs + step_pair];
   }

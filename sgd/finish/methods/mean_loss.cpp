@@ -9,21 +9,38 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns 1/`weight`, or 0 for rows without any weight.
-double invert_weight(double weight) { return weight == 0.0 ? 0.0 : 1.0 / weight; }
+/// Returns the factor that turns weighted sums into means, or 0 if the sums have no rows.
+double to_mean_factor(double total_sample_weight) {
+  return total_sample_weight == 0.0 ? 0.0 : 1.0 / total_sample_weight;
+}
 
-/// Adds one tile of the weights `w` and their gradient `g` to the four `sums` of a WeightSums. A
-/// line search compares objectives, so their terms need doubles.
+/// The positions of the fields of a WeightSums among the sums of a sweep over tiles.
+struct WeightSumsLayout {
+  enum : std::uint8_t { kSquaredNorm, kL1Norm, kSlope, kExcess, kCount };
+
+  static WeightSums read(std::span<const double> sums) {
+    return {.squared_norm = sums[kSquaredNorm],
+            .l1_norm = sums[kL1Norm],
+            .slope = sums[kSlope],
+            .excess = sums[kExcess]};
+  }
+};
+
+/// Adds `count` weights `w` and their gradient `g` to `sums`, which has the WeightSumsLayout.
+/// Computes in doubles, because a line search compares nearly equal objectives.
 template <class T>
 void add_weight_sums(const T* w, const T* g, std::size_t count, double l1, double* sums) {
-  sums[0] += vector_math::sum(count, [&](std::size_t i) { return double{w[i]} * w[i]; });
-  sums[2] += vector_math::sum(count, [&](std::size_t i) { return double{w[i]} * g[i]; });
-  sums[3] += vector_math::sum(count, [&](std::size_t i) {
+  using At = WeightSumsLayout;
+  sums[At::kSquaredNorm] +=
+      vector_math::sum(count, [&](std::size_t i) { return double{w[i]} * w[i]; });
+  sums[At::kSlope] += vector_math::sum(count, [&](std::size_t i) { return double{w[i]} * g[i]; });
+  sums[At::kExcess] += vector_math::sum(count, [&](std::size_t i) {
     const double excess = std::max(0.0, std::abs(double{g[i]}) - l1);
     return excess * excess;
   });
   if (l1 > 0.0) {
-    sums[1] += vector_math::sum(count, [&](std::size_t i) { return std::abs(double{w[i]}); });
+    sums[At::kL1Norm] +=
+        vector_math::sum(count, [&](std::size_t i) { return std::abs(double{w[i]}); });
   }
 }
 
@@ -51,15 +68,20 @@ PassVector apply_factors(const PassVector& vector, const Eigen::VectorXd& factor
   });
 }
 
-/// Turns the row of the intercepts in `hessian` into centres, and corrects its diagonal. The many
-/// rare features together move the mean score, as the intercept does. A diagonal would miss that
-/// largest direction of the Hessian, unless the columns are centred.
+/// Converts the tail of `hessian` to centred columns. On entry, `centres` holds the entry H_jb for
+/// each weight j and its intercept b. The result is
+///
+///     centre_j = H_jb/H_bb,   diagonal_j = H_jj − H_jb²/H_bb
+///
+/// The many rare features together move the mean score, as the intercept does. A diagonal would
+/// miss that largest direction of the Hessian, unless the columns are centred.
 void centre_tail(std::size_t outputs, const ParameterTiles& tiles, LossHessian& hessian) {
-  std::vector<float> inverses(tiles.max_size());  // Of the curvature of each weight's intercept.
+  std::vector<float> inverses(tiles.max_size());  // 1/H_bb, for each weight of a tile.
   for (std::size_t i = 0; i < inverses.size(); ++i) {
     const float curvature = hessian.diagonal[i % outputs];
     inverses[i] = std::isnormal(curvature) ? 1.0F / curvature : 0.0F;
   }
+
   std::fill_n(hessian.centres.data(), hessian.tail, 0.0F);
   tiles.for_each([&](ParameterTile tile) {
     const auto inverse = ParameterTile{0, tile.size}.of(inverses.data());
@@ -68,6 +90,23 @@ void centre_tail(std::size_t outputs, const ParameterTiles& tiles, LossHessian& 
     diagonal = (diagonal - centres * inverse * centres).max(0.0F);
     centres *= inverse;
   });
+}
+
+/// Returns the dense Hessian of the first `head_size` parameters, from the `totals` of a
+/// PassKind::kCurvature. Parameter a belongs to the column a / outputs and the output a % outputs.
+Eigen::MatrixXd unpack_hessian_head(const PassSums& totals, std::size_t head_size,
+                                    std::size_t outputs) {
+  using At = CurvatureLayout;
+  const double factor = to_mean_factor(totals.scalars[At::kHeadWeight]);
+  const auto entry = [&](Eigen::Index row, Eigen::Index column) {
+    const auto a = static_cast<std::size_t>(row);
+    const auto b = static_cast<std::size_t>(column);
+    const std::size_t block = packed_index(a / outputs, b / outputs) * triangle_size(outputs);
+    return factor * totals.scalars[At::kHead + block + packed_index(a % outputs, b % outputs)];
+  };
+
+  const auto rows = static_cast<Eigen::Index>(head_size);
+  return Eigen::MatrixXd::NullaryExpr(rows, rows, entry);
 }
 
 }  // namespace
@@ -101,14 +140,15 @@ PassVector MeanLoss::to_model(PassVector parameters) const {
 LossPoint MeanLoss::rescale(LossPoint point, const Eigen::VectorXd& factors) const {
   point.parameters = apply_factors(point.parameters, factors, std::divides(), tiles_);
   point.gradient = apply_factors(point.gradient, factors, std::multiplies(), tiles_);
+
   const auto sums = point.parameters.visit([&]<class T>(std::span<const T> parameters) {
-    return tiles_.sum(4, [&](ParameterTile tile, double* tile_sums) {
+    return tiles_.sum(WeightSumsLayout::kCount, [&](ParameterTile tile, double* tile_sums) {
       if (!tile.has_weights()) return;
       add_weight_sums(&parameters[tile.first], &point.gradient.view<T>()[tile.first], tile.size,
                       problem_.l1, tile_sums);
     });
   });
-  point.weights = {sums[0], sums[1], sums[2], sums[3]};
+  point.weights = WeightSumsLayout::read(sums);
   return point;
 }
 
@@ -127,6 +167,7 @@ PassSums MeanLoss::run_pass(PassKind kind, const PassVector& parameters) {
 void MeanLoss::include_prior() {
   std::shared_ptr<const LaplacePrior> prior = problem_.prior;
   if (prior && !prior->is_measured) {
+    // The earlier model has no stored curvature, so measure the new rows at its weights instead.
     LaplacePrior estimate = *prior;
     const PassVector origin =
         to_pass_vector(estimate.origin).convert(request_.parameters.has_floats());
@@ -137,7 +178,8 @@ void MeanLoss::include_prior() {
   prior_ = std::move(prior);
 }
 
-// Sets the gradient and the weight sums of `point`. Without earlier rows, that is a single sweep.
+// Sets the gradient of `point` to factor·totals, averaged with the gradient of the earlier rows if
+// there is a prior. The same sweep over the parameters computes LossPoint::weights.
 template <class T>
 void MeanLoss::set_gradient(std::span<const T> totals, double factor, LossPoint& point) const {
   const std::span<const T> parameters = point.parameters.view<T>();
@@ -146,110 +188,133 @@ void MeanLoss::set_gradient(std::span<const T> totals, double factor, LossPoint&
     prior_->compute_gradient(parameters, gradient.span(), problem_.new_share, point);
     factor *= problem_.new_share;
   }
-  const auto sums = tiles_.sum(4, [&](ParameterTile tile, double* tile_sums) {
-    const auto new_part = static_cast<T>(factor) * tile.of(totals.data());
-    prior_ ? tile.of(gradient.data()) += new_part : tile.of(gradient.data()) = new_part;
-    if (!tile.has_weights()) return;
-    add_weight_sums(&parameters[tile.first], &gradient[tile.first], tile.size, problem_.l1,
-                    tile_sums);
-  });
-  point.weights = {sums[0], sums[1], sums[2], sums[3]};
+
+  const auto sums =
+      tiles_.sum(WeightSumsLayout::kCount, [&](ParameterTile tile, double* tile_sums) {
+        const auto new_part = static_cast<T>(factor) * tile.of(totals.data());
+        if (prior_) {
+          tile.of(gradient.data()) += new_part;
+        } else {
+          tile.of(gradient.data()) = new_part;
+        }
+        if (tile.has_weights()) {
+          add_weight_sums(&parameters[tile.first], &gradient[tile.first], tile.size, problem_.l1,
+                          tile_sums);
+        }
+      });
+
+  point.weights = WeightSumsLayout::read(sums);
   point.gradient = PassVector(std::move(gradient));
 }
 
 LossPoint MeanLoss::evaluate(PassVector parameters) {
   using At = GradientLayout;
   const PassSums totals = run_pass(PassKind::kGradient, parameters);
+
+  // Turn the sums into means. Until the last line, `point` has the model's unscaled parameters.
   const std::vector<double>& sums = totals.scalars;
-  const double factor = invert_weight(sums[At::kWeight]);
+  const double factor = to_mean_factor(sums[At::kWeight]);
   LossPoint point{
       .parameters = request_.parameters,
       .loss = factor * sums[At::kLoss],
       .mean_squared_gradient = factor * sums[At::kSquaredGradient],
       .mean_curvatures = factor * Eigen::VectorXd::Map(&sums[At::kCurvatures],
                                                        static_cast<Eigen::Index>(size_.outputs)),
-      .validation_loss = invert_weight(sums[At::kValidationWeight]) * sums[At::kValidationLoss],
+      .validation_loss = to_mean_factor(sums[At::kValidationWeight]) * sums[At::kValidationLoss],
       .is_overconfident = sums[At::kOverconfidence] > 0.0,
       .validation_rows = factor > 0.0 ? sums[At::kValidationRows] : 0.0};
-  // A model fits its largest counts first, so their residuals understate the noise. The deviance
-  // does not, but is too small for rare events.
+
+  // The noise of counts is later estimated as mean(ℓ′²)/mean(ℓ″). That is too low if the model has
+  // fitted the largest counts. The deviance, 2·loss, is another estimate, but is too low for rare
+  // events. So use the larger of the two.
   if (traits(problem_.loss).has_log_link()) {
     point.mean_squared_gradient =
         std::max(point.mean_squared_gradient, 2.0 * point.loss * point.mean_curvatures[0]);
   }
+
   totals.vectors.front().visit([&](auto gradient) { set_gradient(gradient, factor, point); });
   return scales_.size() == 0 ? point : rescale(std::move(point), scales_);
 }
 
 LossHessian MeanLoss::compute_hessian(const PassVector& parameters) {
-  using At = CurvatureLayout;
   PassSums totals = run_pass(PassKind::kCurvature, parameters);
+  PassVector& intercept_sums = totals.vectors[0];       // Σ ℓ″·x
+  const PassVector& diagonal_sums = totals.vectors[1];  // Σ ℓ″·x²
+  const double diagonal_factor = to_mean_factor(totals.scalars[CurvatureLayout::kDiagonalWeight]);
+
+  // The leading parameters, or head, get a dense matrix.
   const std::size_t outputs = size_.outputs;
   const std::size_t head_size = request_.hessian.head_columns * outputs;
-  const double head_factor = invert_weight(totals.scalars[At::kHeadWeight]);
-  const double diagonal_factor = invert_weight(totals.scalars[At::kDiagonalWeight]);
-  const auto entry = [&](Eigen::Index row, Eigen::Index column) {
-    const auto a = static_cast<std::size_t>(row);
-    const auto b = static_cast<std::size_t>(column);
-    const std::size_t block = packed_index(a / outputs, b / outputs) * triangle_size(outputs);
-    return head_factor * totals.scalars[At::kHead + block + packed_index(a % outputs, b % outputs)];
-  };
-  const auto rows = static_cast<Eigen::Index>(head_size);
-  LossHessian hessian{.head = Eigen::MatrixXd::NullaryExpr(rows, rows, entry),
+  LossHessian hessian{.head = unpack_hessian_head(totals, head_size, outputs),
                       .tail = std::max(outputs, head_size)};
-  // The sample may have missed a rare feature. Correcting the other entries would add noise that
-  // hides the small difference between two similar columns.
-  for (Eigen::Index i = 0; i < rows; ++i) {
-    const double diagonal = diagonal_factor * totals.vectors[1][static_cast<std::size_t>(i)];
+
+  // The head comes from a smaller sample than the diagonal, and may have missed a rare feature.
+  // Correct only such gross errors: mixing the two samples everywhere would add noise that hides
+  // the small difference between two similar columns.
+  for (Eigen::Index i = 0; i < hessian.head.rows(); ++i) {
+    const double diagonal = diagonal_factor * diagonal_sums[static_cast<std::size_t>(i)];
     if (diagonal > 2.0 * hessian.head(i, i)) hessian.head(i, i) = diagonal;
   }
+
+  // The other parameters, or tail, get their diagonal and their coupling with the intercepts.
   const bool has_tail = head_size < size_.parameters();
   if (has_tail) {
-    hessian.centres =
-        scale_to_floats(std::exchange(totals.vectors[0], {}), diagonal_factor, tiles_);
-    hessian.diagonal = scale_to_floats(totals.vectors[1], diagonal_factor, tiles_);
+    hessian.centres = scale_to_floats(intercept_sums, diagonal_factor, tiles_);
+    intercept_sums = {};  // Frees its memory for the next vector.
+    hessian.diagonal = scale_to_floats(diagonal_sums, diagonal_factor, tiles_);
   }
+
   if (prior_) prior_->mix_into(hessian, problem_);
   if (has_tail) centre_tail(outputs, tiles_, hessian);
   if (scales_.size() > 0) hessian.rescale(scales_);
   return hessian;
 }
 
-// A single quantile jumps across empty bins. The Huber width would then have several fixed points,
-// and the start would decide between them. So this averages the middle tenth of the weight.
+// Returns a smoothed median: the mean position, in a histogram of the residuals, of the rows
+// between the quantiles 0.45 and 0.55. The plain median would jump across empty bins. The Huber
+// width would then have several fixed points, and the result would depend on the starting model.
 std::optional<double> MeanLoss::find_median_residual(const PassVector& parameters) {
   const std::vector<double> bins = run_pass(PassKind::kResiduals, parameters).scalars;
   const double total = std::accumulate(bins.begin(), bins.end(), 0.0);
   if (!(total > 0.0)) return std::nullopt;
+
   const double low = 0.45 * total;
   const double high = 0.55 * total;
   double below = 0.0;
-  double sum = 0.0;
-  for (std::size_t i = 0; i < bins.size(); below += bins[i++]) {
-    const double weight = std::clamp(below + bins[i], low, high) - std::clamp(below, low, high);
-    sum += weight * static_cast<double>(i);
+  double position_sum = 0.0;
+  for (std::size_t i = 0; i < bins.size(); ++i) {
+    const double rows_in_range =
+        std::clamp(below + bins[i], low, high) - std::clamp(below, low, high);
+    position_sum += rows_in_range * static_cast<double>(i);
+    below += bins[i];
   }
-  return ResidualLayout::to_residual(sum / (high - low));
+  return ResidualLayout::to_residual(position_sum / (high - low));
 }
 
+// Returns the means of x, x² and directions·x·xᵀ. The parameters are weight/scale, so x must be a
+// row times the scales. A pass sees only unscaled rows, so this scales its input and its results.
 ColumnMoments MeanLoss::measure_columns(const Eigen::MatrixXd& directions, bool is_second_sample) {
   const auto outputs = static_cast<Eigen::Index>(size_.outputs);
   const auto scale = [&](Eigen::Index feature) {
     return scales_.size() > 0 ? scales_[(feature + 1) * outputs] : 1.0;
   };
+
   Eigen::MatrixXd scaled = directions;
   for (Eigen::Index j = 0; j < scaled.cols(); ++j) scaled.col(j) *= scale(j);
   request_.directions = to_pass_vector(scaled.reshaped()).convert(request_.parameters.has_floats());
   request_.is_second_sample = is_second_sample;
   const PassSums totals = run_pass(PassKind::kCovariance);
   request_.directions = {};
+
+  // Divide by the total sample weight, and skip the leading sums, which belong to the intercept.
   const auto to_means = [&](const PassVector& sums, Eigen::Index count) -> Eigen::VectorXd {
-    return invert_weight(totals.scalars.front()) * to_eigen(sums).tail(count);
+    return to_mean_factor(totals.scalars.front()) * to_eigen(sums).tail(count);
   };
   ColumnMoments moments{.values = to_means(totals.vectors[1], directions.cols()),
                         .squares = to_means(totals.vectors[2], directions.cols()),
                         .products = to_means(totals.vectors[0], directions.size())
                                         .reshaped(directions.rows(), directions.cols())};
+
   for (Eigen::Index j = 0; j < directions.cols(); ++j) {
     moments.values[j] *= scale(j);
     moments.squares[j] *= scale(j) * scale(j);
@@ -261,10 +326,13 @@ ColumnMoments MeanLoss::measure_columns(const Eigen::MatrixXd& directions, bool 
 Census MeanLoss::take_census() {
   Census census = read_census(run_pass(PassKind::kCensus).scalars, size_);
   const auto rows = static_cast<double>(size_.rows);
-  // An exposure may have any unit, and so is no number of observations.
+
+  // The census may take whole sample weights for frequencies. But an exposure may have any unit,
+  // and so does not count observations.
   if (traits(problem_.loss).has_exposures) {
     census.effective_sample_size = std::min(census.effective_sample_size, rows);
   }
+
   if (prior_) census.effective_sample_size *= 1.0 + prior_->rows / rows;
   return census;
 }

@@ -31,10 +31,12 @@ struct LossPoint {
   Eigen::VectorXd mean_curvatures{};   ///< The mean of ℓ″ of each output.
   double validation_loss = 0.0;
   bool is_overconfident = false;  ///< True if smaller scores would lower the validation loss.
-  double validation_rows = 0.0;   ///< 0 unless both they and the other rows have any weight.
+  double validation_rows = 0.0;   ///< Their number, or 0 if no training row is left.
 };
 
-/// The Hessian of the mean loss: in full for the leading parameters, and its diagonal for the tail.
+/// The Hessian of the mean loss. It is a dense matrix for the *head*, which is the intercepts and
+/// the weights of the most frequent features, and a diagonal for the *tail*, which is all other
+/// weights.
 struct LossHessian {
   Eigen::MatrixXd head{};
   /// The number of leading parameters that are not in the tail: the head, or else the intercepts.
@@ -65,8 +67,9 @@ struct ColumnMoments {
 
 /// The weighted mean loss of all rows. Each function that measures something makes one pass.
 ///
-/// Its parameters are those of the model divided by the scales, if it has any. One penalty then
-/// serves them all, so the methods need no other.
+/// If there are scales, the parameters of this function are the model's weights divided by their
+/// scales. A single L2 strength on these parameters then gives each weight the strength l2/scale²,
+/// so the methods need not know about groups of penalties.
 ///
 /// Thread safety: not thread-safe.
 class MeanLoss {
@@ -74,8 +77,8 @@ class MeanLoss {
   /// Returns the total of a request over all rows. May throw, which ends the calling function.
   using Summation = std::function<PassSums(const PassRequest&)>;
 
-  /// `first` has the settings of all passes, and the parameters of those that need none until
-  /// others have been evaluated. `passes` have been made before. `problem` must outlive this
+  /// `first` has the settings of all passes, and the parameters that requests carry until the first
+  /// evaluation. `passes` is the number of passes before a resume. `problem` must outlive this
   /// object.
   MeanLoss(const Problem& problem, Summation sum, PassRequest first, ParameterTiles tiles,
            std::uint64_t passes = 0)
@@ -99,6 +102,7 @@ class MeanLoss {
   /// Returns the moments of one of two samples, for `directions` (directions, features).
   [[nodiscard]] ColumnMoments measure_columns(const Eigen::MatrixXd& directions,
                                               bool is_second_sample);
+  /// Counts the independent observations, including those of the prior.
   [[nodiscard]] Census take_census();
 
   /// Returns the scale of each parameter, or none if all are 1.

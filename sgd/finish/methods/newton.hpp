@@ -12,8 +12,8 @@ namespace hogwild::sgd {
 /// Newton's method: the step is −H⁻¹·g, for the full Hessian H. With an L1 term, it is the step to
 /// the minimum of the quadratic approximation plus that term (Lee, Sun and Saunders 2014).
 ///
-/// If H costs several passes, it is used for several steps, and corrected by the BFGS formula. So
-/// is an H that comes from a sample of the rows. The parameters are doubles.
+/// An H that costs several passes, or that comes from a sample of the rows, is reused for several
+/// steps and corrected by the BFGS formula. The parameters are doubles.
 class Newton final : public SearchDirection {
  public:
   /// `sample` is the PassRequest::hessian of `loss`, and its head must cover all parameters. Both
@@ -49,9 +49,9 @@ class Newton final : public SearchDirection {
   // Fixed after construction.
   const Problem& problem_;
   MeanLoss& loss_;
-  Eigen::Index weights_;  ///< The number of parameters after the intercepts.
-  bool is_exact_;         ///< True if the Hessian comes from all rows.
-  double hessian_cost_;   ///< The multiplications for computing and factorizing it.
+  Eigen::Index weight_count_;  ///< The number of parameters after the intercepts.
+  bool is_exact_;              ///< True if the Hessian comes from all rows.
+  double hessian_cost_;        ///< The multiplications for computing and factorizing it.
   // The curvature.
   double l2_;
   std::optional<RegularizedHessian> hessian_;

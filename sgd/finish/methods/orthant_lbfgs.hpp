@@ -5,9 +5,10 @@
 
 namespace hogwild::sgd {
 
-/// L-BFGS for an objective with an L1 term. Weights that belong at 0 go there. The others keep
-/// their signs, which makes the L1 term linear, and get the step of L-BFGS, which stops each of
-/// them at 0. Source: two-metric projection (Schmidt 2010).
+/// L-BFGS for an objective with an L1 term. Each step sends the weights that seem to belong at 0
+/// straight to 0. The other, *free* weights keep their signs, so that their L1 term is linear. They
+/// take the step of L-BFGS, but stop at 0 instead of crossing it.
+/// Source: two-metric projection (Schmidt 2010).
 class OrthantLbfgs final : public Lbfgs {
  public:
   /// Both references must outlive this object. See Lbfgs for the other arguments.
@@ -21,6 +22,16 @@ class OrthantLbfgs final : public Lbfgs {
   [[nodiscard]] PassVector advance(const LossPoint& point, double length) override;
 
  private:
+  /// The parameters that take the step of L-BFGS. Both vectors have an element for each parameter.
+  struct FreeSet {
+    Array<float> is_free;   ///< 1 or 0.
+    Array<float> gradient;  ///< The gradient of the whole objective if free, and else 0.
+  };
+
+  [[nodiscard]] FreeSet find_free_set(const LossPoint& point, double damping) const;
+  double project_step(const LossPoint& point, const FreeSet& free_set, ParameterTile tile,
+                      float* step) const;
+
   float l1_;
   DiagonalPreconditioner& diagonal_ = static_cast<DiagonalPreconditioner&>(preconditioner());
 };

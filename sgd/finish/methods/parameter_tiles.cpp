@@ -28,12 +28,16 @@ void ParameterTiles::for_each(const std::function<void(ParameterTile)>& work) co
 
 std::span<const double> ParameterTiles::sum(
     std::size_t count, const std::function<void(ParameterTile, double*)>& work) const {
-  constexpr std::size_t kPadding = 8;  // Keeps threads from writing to the same cache line.
   const std::size_t task_size = kTilesPerTask * tile_size_;
   const std::size_t tasks = (parameters_ - outputs_ + task_size - 1) / task_size;
+
+  // `sums_` has one row for the totals, and then one for each task.
+  constexpr std::size_t kPadding = 8;  // Keeps threads from writing to the same cache line.
   const std::size_t stride = count + kPadding;
   sums_.assign((1 + tasks) * stride, 0.0);
-  work({0, outputs_}, sums_.data());
+
+  // The intercepts are a tile of their own. The tasks divide the weights among them.
+  work({.first = 0, .size = outputs_}, sums_.data());
   parallel_for(tasks, threads_, [&](std::size_t task) {
     const std::size_t begin = outputs_ + task * task_size;
     const std::size_t end = std::min(parameters_, begin + task_size);
@@ -41,6 +45,8 @@ std::span<const double> ParameterTiles::sum(
       work({first, std::min(tile_size_, end - first)}, sums_.data() + (1 + task) * stride);
     }
   });
+
+  // Add the rows in a fixed order, so that the totals do not depend on the threads.
   for (std::size_t first = stride; first < sums_.size(); first += stride) {
     for (std::size_t i = 0; i < count; ++i) sums_[i] += sums_[first + i];
   }

@@ -5,8 +5,8 @@
 
 namespace hogwild::sgd {
 
-/// Is added to the diagonal of a Hessian, because columns may be linearly dependent or have no
-/// curvature. It changes the steps, but not the minimum.
+/// A tiny addition to the diagonal of a Hessian, which keeps it invertible if columns are linearly
+/// dependent or have no curvature. It changes the steps, but not the minimum.
 inline constexpr double kHessianDamping = 1e-11;
 
 /// The full Hessian H of the mean loss plus l2/2·‖w‖², with its Cholesky factor. The parameters
@@ -27,8 +27,8 @@ class RegularizedHessian {
   /// Returns for each weight how far the rows, and not the regularization, determine it:
   /// 1 − l2·(H⁻¹)_jj (MacKay 1992). Their sum is the effective number of weights.
   [[nodiscard]] Eigen::VectorXd measure_effective_shares() const;
-  /// Returns ln det(H/l2) for the weights, up to a constant. It is twice the price that the
-  /// evidence charges for their freedom.
+  /// Returns ln det(H/l2) for the weights, up to a constant. The log evidence subtracts half of
+  /// this value for the complexity of the model (the Occam factor; MacKay 1992).
   [[nodiscard]] double measure_complexity() const;
   /// Returns the summed curvature of the loss by the weights, as if their columns were centred.
   [[nodiscard]] double trace() const;

@@ -7,8 +7,8 @@
 //                  DiagonalPreconditioner for sparse rows, KroneckerPreconditioner for dense ones
 //   OrthantLbfgs   L-BFGS for an objective with an L1 term
 //
-// They know no loss and no row. MeanLoss gives them gradients and Hessians: it makes a PassRequest,
-// divides the total by the weight of the rows, and adds the LaplacePrior of an --init model.
+// The methods never see a row. MeanLoss gives them gradients and Hessians: it makes a PassRequest,
+// divides the sums by the total sample weight, and adds the LaplacePrior of an --init model.
 // The division into a direction and a line search (sgd/finish/solver/) follows Ceres.
 
 #include "sgd/finish/methods/correction_pair.hpp"
@@ -33,8 +33,9 @@ class SearchDirection {
 
   /// Computes the step from `point` to the minimum of a quadratic approximation.
   [[nodiscard]] virtual ProposedStep propose(const LossPoint& point) = 0;
-  /// Is called before a proposal is taken. Returns true if the step must be proposed again, because
-  /// the curvature is so old that a step justifies a pass to measure it.
+  /// Discards the measured curvature if it is stale. Returns true if it was, and the caller must
+  /// then call propose() again. Call it only when a step is needed, because a new measurement takes
+  /// a pass.
   [[nodiscard]] virtual bool refresh() { return false; }
   /// Returns the parameters of `point` plus `length` times the step that was last proposed for it.
   [[nodiscard]] virtual PassVector advance(const LossPoint& point, double length) = 0;
@@ -47,8 +48,8 @@ class SearchDirection {
   /// Forgets the curvature, because the loss function has changed.
   virtual void reset() = 0;
 
-  /// Returns true if half the slope of a step is about the distance to the minimum. Otherwise it
-  /// only predicts the gain of that step.
+  /// Returns true if −ProposedStep::slope/2 estimates how far the objective is above its minimum,
+  /// as with a full Hessian. Otherwise that value predicts only the gain of the next step.
   [[nodiscard]] virtual bool predicts_minimum() const = 0;
   /// Returns what a resumed method needs in order to continue as this one would.
   [[nodiscard]] virtual CorrectionPairs pairs() const { return {}; }
