@@ -21,18 +21,22 @@ enum BucketSum : std::uint8_t {
 
 constexpr std::size_t kBucketsPerLevel = 512;
 
-/// Each level gets half as many groups as the one before, so some level has about one per bucket.
+/// Returns the number of levels of buckets. Each level gets half as many groups of equal rows as
+/// the level before. So however many groups there are, some level has about one group per bucket.
 std::size_t count_levels(const ProblemSize& size) {
   return 1 + static_cast<std::size_t>(std::bit_width(size.rows / kBucketsPerLevel));
 }
 
-/// Adds the upper bits of `hash`, which are so few that the sums stay exact.
+/// Adds a tag, the upper 12 bits of `hash`, to sums[0], and its square to sums[1]. With so few
+/// bits, the sums stay exact.
 void add_tag(std::uint64_t hash, double* sums) {
   const auto tag = static_cast<double>(hash >> 52U);
   sums[0] += tag;
   sums[1] += tag * tag;
 }
 
+/// Returns true if add_tag() has added the same tag for all `rows`, so that the tags have no
+/// variance.
 bool are_tags_equal(const double* sums, double rows) {
   const double tag = std::round(sums[0] / rows);
   return sums[0] == rows * tag && sums[1] == rows * tag * tag;
@@ -56,20 +60,23 @@ struct GroupSample {
   double squares = 0.0;
   double squares_within_groups = 0.0;
 
+  /// Adds the rows of `bucket` as one group, if they all have the same features.
   void add(const double* bucket) {
     const double count = bucket[kBucketRows];
     if (count == 0.0 || !are_tags_equal(bucket + kFeatureTags, count)) return;
+
     const double* const labels = bucket + kLabelTags;
     groups += 1.0;
     rows += count;
     tags += labels[0];
     squares += labels[1];
+
     if (are_tags_equal(labels, count)) {
       has_equal_rows |= count > 1.0;
       return;
     }
     mixed_groups += 1.0;
-    squares_within_groups += labels[1] - labels[0] * labels[0] / count;
+    squares_within_groups += labels[1] - labels[0] * labels[0] / count;  // Σt² − (Σt)²/n
   }
 
   /// Returns true if labels differ far less often within the groups than between any two rows.
@@ -81,6 +88,20 @@ struct GroupSample {
   }
 };
 
+/// Returns the census of so many `rows`, if rows with equal features also have equal labels.
+///
+/// Such rows need not be copies, because the features may determine the label. Features are often
+/// equal by chance if the rows are short, or if only a few distinct rows exist. So a heuristic
+/// limits the number of equal rows that count as one observation.
+Census discount_copied_rows(double rows, const GroupSample& sample, const ProblemSize& size) {
+  constexpr double kMinGroups = 30;
+  const double max_copies =
+      sample.groups < kMinGroups ? 1.0 : std::max(1.0, size.row_length() * size.row_length());
+  const double copies = sample.groups > 0.0 ? sample.rows / sample.groups : 1.0;
+  return {.effective_sample_size = std::max(1.0, rows / std::min(copies, max_copies)),
+          .has_repeats = copies > max_copies};
+}
+
 }  // namespace
 
 std::size_t count_census_sums(const ProblemSize& size) {
@@ -90,46 +111,53 @@ std::size_t count_census_sums(const ProblemSize& size) {
 void add_to_census(const TrainingRows& rows, RowSpan span, const ProblemSize& size, double* sums) {
   const std::size_t last_level = count_levels(size) - 1;
   for (std::uint64_t row = span.first; row < span.last; ++row) {
-    const double weight = rows.weight(row);
-    if (weight == 0.0) continue;
+    const double sample_weight = rows.weight(row);
+    if (sample_weight == 0.0) continue;
+
+    // The low bits of the hash select a bucket. The next bits select level k with the probability
+    // 2^−(k+1). Rows with equal features therefore share a bucket.
     const std::uint64_t hash = rows.hash_features(row);
     const std::size_t level =
         std::min(last_level, static_cast<std::size_t>(std::countr_zero(hash / kBucketsPerLevel)));
     double* const bucket =
         sums + (level * kBucketsPerLevel + hash % kBucketsPerLevel) * kSumsPerBucket;
+
     bucket[kBucketRows] += 1.0;
-    bucket[kBucketWeight] += weight;
-    bucket[kBucketFractions] += weight == std::floor(weight) ? 0.0 : 1.0;
+    bucket[kBucketWeight] += sample_weight;
+    bucket[kBucketFractions] += sample_weight == std::floor(sample_weight) ? 0.0 : 1.0;
     add_tag(hash, bucket + kFeatureTags);
     add_tag(hash_label(rows, row), bucket + kLabelTags);
   }
 }
 
+// Decides from a sample of the groups of rows with equal features whether such rows are copies or
+// separate observations.
 Census read_census(std::span<const double> totals, const ProblemSize& size) {
-  constexpr double kMinMixedShare = 0.05;
   double rows = 0.0;
-  double weight = 0.0;
-  double fractions = 0.0;
+  double total_sample_weight = 0.0;
+  double rows_with_fractional_weight = 0.0;
   GroupSample sample;
   for (std::size_t i = 0; i < totals.size(); i += kSumsPerBucket) {
     rows += totals[i + kBucketRows];
-    weight += totals[i + kBucketWeight];
-    fractions += totals[i + kBucketFractions];
+    total_sample_weight += totals[i + kBucketWeight];
+    rows_with_fractional_weight += totals[i + kBucketFractions];
     sample.add(&totals[i]);
   }
-  if (!sample.are_copies()) {
-    if (sample.mixed_groups < kMinMixedShare * sample.groups) return {rows, false};
-    if (fractions > 0.0 || weight == rows) return {rows, true};
-    // If each row stands for all repeats with its label, setting it aside would bias the others.
-    return {weight, sample.has_equal_rows};
-  }
-  // Labels also agree if the features determine them. Rows are often equal by chance if they are
-  // short, or if there are only a few kinds.
-  constexpr double kMinGroups = 30;
-  const double max_copies =
-      sample.groups < kMinGroups ? 1.0 : std::max(1.0, size.row_length() * size.row_length());
-  const double copies = sample.groups > 0.0 ? sample.rows / sample.groups : 1.0;
-  return {std::max(1.0, rows / std::min(copies, max_copies)), copies > max_copies};
+
+  if (sample.are_copies()) return discount_copied_rows(rows, sample, size);
+
+  // Equal rows differ in their labels, so each row is an observation of its own.
+  constexpr double kMinMixedShare = 0.05;
+  const bool are_repeats_rare = sample.mixed_groups < kMinMixedShare * sample.groups;
+  if (are_repeats_rare) return {.effective_sample_size = rows, .has_repeats = false};
+
+  const bool lacks_frequencies = rows_with_fractional_weight > 0.0 || total_sample_weight == rows;
+  if (lacks_frequencies) return {.effective_sample_size = rows, .has_repeats = true};
+
+  // The sample weights count observations. If a single row holds all observations of its features
+  // and label, validating on that row would leave only the other labels for training. So a fully
+  // aggregated table does not count as having repeats.
+  return {.effective_sample_size = total_sample_weight, .has_repeats = sample.has_equal_rows};
 }
 
 }  // namespace hogwild::sgd

@@ -1,9 +1,10 @@
 #pragma once
 
-// How much do the rows say? A file that holds the same export twice says no more than one export,
-// and weights in kilograms say no more than weights in tonnes. But a table of passengers by class
-// and sex also has many equal rows, and there each row is an observation of its own. The labels
-// tell these apart: copies agree, whereas repeated observations often differ.
+// The census counts the independent observations among the rows, which the choice of λ needs. A
+// file that holds the same export twice has no more observations than one export, and the unit of
+// the sample weights does not matter either. But a table of passengers by class and sex also has
+// many rows with equal features, and there each row is an observation of its own. The labels tell
+// the two cases apart: copies have equal labels, whereas repeated observations often differ.
 //
 // The census finds that out from sums, so it also sees copies on different nodes. Rows are hashed
 // into buckets by their features. A bucket in which all rows have the same tag, another hash of the

@@ -22,11 +22,11 @@ constexpr std::size_t packed_index(std::size_t a, std::size_t b) {
 /// The scalars of PassKind::kGradient. Its one vector is the gradient.
 struct GradientLayout {
   enum : std::uint8_t {
-    kWeight,
+    kWeight,  ///< The total sample weight of the training rows.
     kLoss,
     kSquaredGradient,  ///< ℓ′² of the first output.
     kValidationWeight,
-    kValidationRows,  ///< Each positive weight counts as 1.
+    kValidationRows,  ///< The number of validation rows with a positive sample weight.
     kValidationLoss,
     kOverconfidence,  ///< ℓ′·score of the validation rows.
     kCurvatures,      ///< The first of the sums of ℓ″, one for each output.
@@ -62,6 +62,7 @@ struct ResidualLayout {
     const double bin = kBinsPerOctave * (std::log2(std::abs(residual)) - kMinExponent);
     return bin < kCount - 2 ? std::max(bin, 0.0) : kCount - 2;
   }
+  /// Returns the absolute residual at the position `bin`. It is the inverse of to_bin().
   [[nodiscard]] static double to_residual(double bin) {
     return std::exp2(bin / kBinsPerOctave + kMinExponent);
   }

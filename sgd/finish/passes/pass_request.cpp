@@ -17,21 +17,25 @@ struct SumCounts {
   std::size_t scalars;
 };
 
+/// Returns the sizes that the answer to `request` must have; see pass_layout.hpp.
 SumCounts count_sums(const PassRequest& request, const ProblemSize& size) {
   switch (request.kind) {
     case PassKind::kGradient:
-      return {{size.parameters()}, GradientLayout::kCurvatures + size.outputs};
+      return {.vectors = {size.parameters()},
+              .scalars = GradientLayout::kCurvatures + size.outputs};
     case PassKind::kCurvature:
-      return {{size.parameters(), size.parameters()},
-              CurvatureLayout::kHead + count_head_sums(request.hessian.head_columns, size.outputs)};
+      return {.vectors = {size.parameters(), size.parameters()},
+              .scalars = CurvatureLayout::kHead +
+                         count_head_sums(request.hessian.head_columns, size.outputs)};
     case PassKind::kCovariance: {
       const std::size_t columns = 1 + size.features;
-      return {{columns * (request.directions.size() / size.features), columns, columns}, 1};
+      return {.vectors = {columns * (request.directions.size() / size.features), columns, columns},
+              .scalars = 1};
     }
     case PassKind::kResiduals:
-      return {{}, ResidualLayout::kCount};
+      return {.vectors = {}, .scalars = ResidualLayout::kCount};
     case PassKind::kCensus:
-      return {{}, count_census_sums(size)};
+      return {.vectors = {}, .scalars = count_census_sums(size)};
   }
   std::unreachable();
 }
@@ -40,7 +44,11 @@ SumCounts count_sums(const PassRequest& request, const ProblemSize& size) {
 
 void PassSums::add(const PassSums& other) {
   if (other.scalars.empty()) return;
-  if (scalars.empty()) return void(*this = other);
+  if (scalars.empty()) {
+    *this = other;
+    return;
+  }
+
   for (std::size_t i = 0; i < vectors.size(); ++i) vectors[i].add(other.vectors[i]);
   std::ranges::transform(scalars, other.scalars, scalars.begin(), std::plus{});
 }
@@ -73,9 +81,12 @@ void code(Codec& codec, PassSums& sums, const PassRequest& request, const Proble
   const SumCounts counts = count_sums(request, size);
   codec.reserve(sizeof(float) * std::reduce(counts.vectors.begin(), counts.vectors.end()) +
                 sizeof(double) * counts.scalars);
+
   const std::size_t max_size = counts.vectors.empty() ? 0 : std::ranges::max(counts.vectors);
   codec.list(sums.vectors, counts.vectors.size(), max_size, pool);
   codec.raw(sums.scalars, counts.scalars);
+
+  // Each vector must have the size and the precision that the request asks for.
   codec.check([&] {
     return std::ranges::equal(sums.vectors, counts.vectors, [&](const PassVector& sum, auto count) {
       return sum.size() == count && sum.has_floats() == request.parameters.has_floats();
@@ -87,9 +98,10 @@ bool is_valid(const LossFunction& function, const Problem& problem) {
   const bool has_classes = !is_regression(problem.loss);
   const bool is_loss_valid =
       function.loss == problem.loss || (has_classes && traits(function.loss).has_probabilities());
-  return is_loss_valid && (function.validation == Validation::kNone || problem.validation) &&
-         function.width > 0.0 && std::isfinite(function.width) &&
-         (!has_classes || function.width <= 1.0);
+  const bool has_needed_rows = function.validation == Validation::kNone || problem.validation;
+  const bool is_width_valid = function.width > 0.0 && std::isfinite(function.width) &&
+                              (!has_classes || function.width <= 1.0);
+  return is_loss_valid && has_needed_rows && is_width_valid;
 }
 
 bool is_valid(const PassRequest& request, const Problem& problem) {
@@ -99,10 +111,11 @@ bool is_valid(const PassRequest& request, const Problem& problem) {
                                     directions <= kMaxDirections &&
                                     (directions > 0) == (request.kind == PassKind::kCovariance);
   const std::uint64_t head_size = request.hessian.head_columns * size.outputs;
+  const bool is_head_valid = head_size <= std::min(size.parameters(), kMaxSmallModelParameters);
+  const bool is_kind_valid = request.kind != PassKind::kResiduals || is_regression(problem.loss);
+
   return is_valid(request.function, problem) && request.parameters.size() == size.parameters() &&
-         are_directions_valid &&
-         head_size <= std::min(size.parameters(), kMaxSmallModelParameters) &&
-         (request.kind != PassKind::kResiduals || is_regression(problem.loss));
+         are_directions_valid && is_head_valid && is_kind_valid;
 }
 
 }  // namespace hogwild::sgd

@@ -29,16 +29,16 @@ enum class PassKind : std::uint8_t {
 /// Selects the validation rows, which only measure the model.
 enum class Validation : std::uint8_t {
   kNone,
-  kByContent,   ///< Those of Problem::validation, which SGD has skipped.
+  kByContent,   ///< The rows of Problem::validation, which SGD has skipped.
   kByPosition,  ///< The same share of the rows, by a hash of their numbers.
 };
 
-/// The most sets of validation rows.
+/// The maximum number of disjoint sets of validation rows.
 inline constexpr std::size_t kMaxFolds = 5;
 
 /// Selects the function of the parameters that a pass measures.
 struct LossFunction {
-  Loss loss = Loss::kLogistic;  ///< That of the problem, or the logistic loss in place of a hinge.
+  Loss loss = Loss::kLogistic;  ///< Problem::loss, or the logistic loss in place of a hinge.
   double width = 1.0;           ///< See LossTraits::width.
   Validation validation = Validation::kNone;
   std::uint8_t fold = 0;  ///< Selects one of kMaxFolds disjoint sets of validation rows.
@@ -54,7 +54,7 @@ struct HessianSample {
   std::uint64_t diagonal_rows = 0;  ///< 0 if the head has all columns and all rows.
 };
 
-/// The most directions that a request may have.
+/// The maximum number of directions that a request may have.
 inline constexpr std::size_t kMaxDirections = 64;
 
 /// A request for one sum over all rows.

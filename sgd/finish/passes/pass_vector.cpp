@@ -12,29 +12,41 @@
 namespace hogwild::sgd {
 namespace {
 
+/// The number of elements that are summed at a time. As doubles, they fit into the L1 cache.
+constexpr std::size_t kVectorSumTileSize = 1024;
+
+/// Sets the `count` elements of `total` from `first` on to the sum of all `terms`. Adds in double
+/// precision, and rounds only once. REQUIRES: count ≤ kVectorSumTileSize.
+template <class T>
+void sum_vector_tile(std::span<const PassVector> terms, std::size_t first, std::size_t count,
+                     T* total) {
+  double sums[kVectorSumTileSize];
+  std::fill_n(sums, count, 0.0);
+  for (const PassVector& term : terms) {
+    term.visit([&](auto values) {
+      const auto* const __restrict from = values.data() + first;
+      for (std::size_t i = 0; i < count; ++i) sums[i] += from[i];
+    });
+  }
+
+  T* const __restrict to = total + first;
+  for (std::size_t i = 0; i < count; ++i) to[i] = static_cast<T>(sums[i]);
+}
+
+/// Implements add_vectors() for a result in the precision T.
 template <class T>
 PassVector add_vectors_as(std::span<const PassVector> terms, const ArrayPool& pool,
                           unsigned threads) {
-  constexpr std::size_t kTileSize = 1024;
-  constexpr std::size_t kTermsPerTask = 1U << 17U;
   Array<T> total = pool.take<T>(terms.front().size());
   const auto add_range = [&](std::size_t first, std::size_t last) {
-    for (; first < last; first += kTileSize) {
-      const std::size_t count = std::min(kTileSize, last - first);
-      double sums[kTileSize];
-      std::fill_n(sums, count, 0.0);
-      for (const PassVector& term : terms) {
-        term.visit([&](auto values) {
-          const auto* const __restrict from = values.data() + first;
-          for (std::size_t i = 0; i < count; ++i) sums[i] += from[i];
-        });
-      }
-      T* const __restrict to = total.data() + first;
-      for (std::size_t i = 0; i < count; ++i) to[i] = static_cast<T>(sums[i]);
+    for (; first < last; first += kVectorSumTileSize) {
+      sum_vector_tile(terms, first, std::min(kVectorSumTileSize, last - first), total.data());
     }
   };
-  parallel_for_ranges(total.size(), std::max(kTileSize, kTermsPerTask / terms.size()), threads,
-                      add_range);
+
+  constexpr std::size_t kAdditionsPerTask = 1U << 17U;
+  const std::size_t range_size = std::max(kVectorSumTileSize, kAdditionsPerTask / terms.size());
+  parallel_for_ranges(total.size(), range_size, threads, add_range);
   return PassVector(std::move(total));
 }
 
@@ -55,10 +67,13 @@ bool PassVector::is_finite() const {
 
 void PassVector::add(const PassVector& term) {
   assert(term.size() == size());
+
+  // Shared elements must not change, so the sum then gets new memory.
   if (owner_.use_count() > 1) {
     *this = add_vectors(std::array{*this, term}, has_floats());
     return;
   }
+
   const auto add_to = [&]<class T>(std::span<T> total) {
     add_in_place(term.view<T>().data(), total.data(), total.size());
   };
@@ -70,7 +85,9 @@ void code(Codec& codec, PassVector& vector, std::size_t max_size, const ArrayPoo
   std::uint64_t size = vector.size();
   codec.flags(has_floats);
   codec.bounded(size, max_size);
-  codec.expect(has_floats ? size / 8 : size * sizeof(double));  // A float may take a single bit.
+
+  // Check the length of the message before allocating. A float that is 0 takes a single bit.
+  codec.expect(has_floats ? size / 8 : size * sizeof(double));
   if (!codec.ok()) return;
 
   if (has_floats) {

@@ -6,6 +6,7 @@
 
 namespace hogwild::sgd {
 
+// Each nonzero is multiplied twice per output: for the score, and for the gradient.
 double ProblemSize::cost_per_row() const {
   constexpr double kCostOfLoss = 30;  // loading the label, an exponential and a logarithm
   return static_cast<double>(outputs) * (2.0 * row_length() + kCostOfLoss);
@@ -18,7 +19,9 @@ double ProblemSize::pass_cost() const {
 }
 
 double ProblemSize::hessian_cost_per_row(std::uint64_t columns) const {
-  return static_cast<double>(count_head_sums(std::min(columns, nonzeros / rows + 2), outputs));
+  // A row has its mean number of nonzeros, rounded up, and a 1 for the intercept.
+  const std::uint64_t entries = std::min(columns, nonzeros / rows + 2);
+  return static_cast<double>(count_head_sums(entries, outputs));
 }
 
 }  // namespace hogwild::sgd

@@ -40,7 +40,7 @@ struct ProblemSize {
 /// Defines the objective: the weighted mean loss + l2/2·‖w‖² + l1·‖w‖₁, for normalized targets.
 /// It is the same on all nodes.
 struct Problem {
-  ProblemSize size{};  ///< Of all rows, wherever they are.
+  ProblemSize size{};  ///< Covers the rows of all nodes.
   Loss loss = Loss::kLogistic;
   bool is_multiclass = false;
   bool has_bias = true;
@@ -59,10 +59,10 @@ struct Problem {
   bool has_groups = false;      ///< True if the rows have groups, and so are not independent.
   /// The rows on which L2Selection::kValidation chooses `l2`, or null.
   std::shared_ptr<const ValidationRows> validation{};
-  /// The rows that count in the mean loss although no pass reaches them, or null. Only solve()
-  /// reads this and the remaining fields.
+  /// The summary of the earlier rows of an update, or null. These rows count in the mean loss,
+  /// although no pass reaches them. Only solve() reads this and the remaining fields.
   std::shared_ptr<const LaplacePrior> prior{};
-  double new_share = 1.0;               ///< The share of the total weight that the other rows have.
+  double new_share = 1.0;               ///< The new rows' share of the total sample weight.
   std::optional<double> fixed_width{};  ///< The width of the loss, unless the solver chooses it.
   /// For each feature, the number of the group with which it shares a penalty. Group 0 has the
   /// linear terms. Empty if one penalty serves all features.

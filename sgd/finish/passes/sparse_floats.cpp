@@ -38,11 +38,13 @@ BlockBitmap mark_nonzeros(std::span<const float> block) {
   return std::bit_cast<BlockBitmap>(bitmap);
 }
 
+/// Writes a bitmap of the nonzeros of `block`, followed by their values.
 void write_sparse_block(Codec& codec, std::span<const float> block) {
   BlockBitmap bitmap = mark_nonzeros(block);
   const std::span words = std::span(bitmap).first(count_bitmap_words(block));
   codec.elements(words);
 
+  // Gather the elements whose bits are set. `bits &= bits - 1` clears the lowest set bit.
   std::array<float, kSparseBlockSize> nonzeros;
   float* next = nonzeros.data();
   for (std::size_t i = 0; i < words.size(); ++i) {
@@ -58,13 +60,17 @@ void write_sparse_block(Codec& codec, std::span<const float> block) {
   codec.elements(std::span(nonzeros.data(), next));
 }
 
+/// Reads what write_sparse_block() wrote. If the input is invalid, fails `codec` and clears
+/// `block`.
 void read_sparse_block(Codec& codec, std::span<float> block) {
+  // Read the bitmap, which must have no bit beyond the end of the block.
   BlockBitmap bitmap{};
   const std::span words = std::span(bitmap).first(count_bitmap_words(block));
   codec.elements(words);
   const std::size_t last_bits = block.size() % kBitsPerWord;
   codec.check([&] { return last_bits == 0 || (words.back() >> last_bits) == 0; });
 
+  // Read one value for each set bit.
   std::size_t count = 0;
   for (const std::uint64_t word : words) count += static_cast<std::size_t>(std::popcount(word));
   std::array<float, kSparseBlockSize> nonzeros;
@@ -72,6 +78,8 @@ void read_sparse_block(Codec& codec, std::span<float> block) {
 
   std::ranges::fill(block, 0.0F);
   if (!codec.ok()) return;
+
+  // Scatter the values to the positions of the set bits. `bits &= bits - 1` clears the lowest one.
   const float* next = nonzeros.data();
   for (std::size_t i = 0; i < words.size(); ++i) {
     float* const group = &block[i * kBitsPerWord];

@@ -32,23 +32,27 @@ class ParallelPass {
     request_.directions = request.directions.convert(request.computes_in_floats, resources.pool);
   }
 
+  /// Returns the sums of `sweep` over the sample that `size` asks for. The sample is divided into
+  /// equal ranges, which are summed in parallel.
   [[nodiscard]] PassSums run(Sweep sweep, const SweepSize& size) const {
     const std::vector<RowSpan> sample = select_sample(size.sample_rows);
     std::uint64_t count = 0;
     for (const RowSpan span : sample) count += span.count();
+
     std::vector<PassSums> parts(count_ranges(size, count));
     parallel_for(parts.size(), resources_.threads, [&](std::size_t i) {
       const std::unique_ptr<BlockSummer> summer =
           make_summer(sweep, request_, problem_, resources_);
-      add_range(sample, {count * i / parts.size(), count * (i + 1) / parts.size()}, size.outputs,
-                *summer);
+      const RowSpan range{count * i / parts.size(), count * (i + 1) / parts.size()};
+      add_range(sample, range, size.outputs, *summer);
       parts[i] = summer->finish();
     });
     return add_parts(std::move(parts));
   }
 
  private:
-  /// Returns the same share of each span, since the spans may differ from each other.
+  /// Returns this call's part of a sample of `sample_rows` among all rows of the problem. It takes
+  /// the same share of each span, because the spans may have different distributions.
   [[nodiscard]] std::vector<RowSpan> select_sample(std::uint64_t sample_rows) const {
     const double share =
         std::min(1.0, static_cast<double>(sample_rows) / static_cast<double>(problem_.size.rows));
@@ -62,8 +66,9 @@ class ParallelPass {
     return sample;
   }
 
-  /// Returns the number of ranges for `rows` rows. A range must be worth starting a thread, and
-  /// clearing and adding its sums.
+  /// Returns the number of ranges into which so many `rows` are divided. Each range has its own
+  /// copy of the sums, so its rows must be worth starting a thread, and clearing and adding that
+  /// copy. All costs are rough estimates, in multiplications.
   [[nodiscard]] std::size_t count_ranges(const SweepSize& size, std::uint64_t rows) const {
     constexpr double kMinRangeCost = 3e5;
     constexpr double kDenseSpeedup = 16;
@@ -74,11 +79,17 @@ class ParallelPass {
           std::max(kMinRangeCost, cost_per_sum * static_cast<double>(size.sum_count));
       return static_cast<std::size_t>(std::clamp<double>(cost / range_cost, 1.0, max_ranges));
     };
-    // A range with a thread of its own pays if its rows cost more than clearing and adding its
-    // sums.
-    if (has_floats_ && !resources_.is_reproducible) return count_affordable(2, resources_.threads);
-    // A fixed number of ranges must cost next to nothing on one thread too, also in memory.
-    return std::bit_floor(count_affordable(20, has_floats_ ? 8 : 128));
+
+    // A wide model, whose parameters are floats, has large sums, and gets at most one range per
+    // thread.
+    if (has_floats_ && !resources_.is_reproducible) {
+      return count_affordable(/*cost_per_sum=*/2, resources_.threads);
+    }
+
+    // Otherwise the ranges, and so the rounding errors, must not depend on the number of threads.
+    // Their overhead in time and memory must then be small even on a single thread.
+    const unsigned max_fixed_ranges = has_floats_ ? 8 : 128;
+    return std::bit_floor(count_affordable(/*cost_per_sum=*/20, max_fixed_ranges));
   }
 
   /// Passes the rows at the positions `range` of the concatenated `sample` to `summer`.
@@ -86,21 +97,33 @@ class ParallelPass {
                  BlockSummer& summer) const {
     for (const RowSpan span : sample) {
       const RowSpan within{std::min(range.first, span.count()), std::min(range.last, span.count())};
+      const bool is_complete =
+          add_rows({span.first + within.first, span.first + within.last}, outputs, summer);
+      if (!is_complete) return;
+
+      // Make the rest of the range relative to the start of the next span.
       range = {range.first - within.first, range.last - within.last};
-      const std::uint64_t end = span.first + within.last;
-      for (std::uint64_t row = span.first + within.first; row < end;) {
-        auto [segment, first] = rows_.load(row, {}).value();
-        const std::uint64_t last = std::min(first + (end - row), segment->row_count());
-        const std::size_t block_rows = choose_block_rows(segment->matrix(), outputs);
-        while (first < last) {
-          if (resources_.is_cancelled && resources_.is_cancelled()) return;
-          const std::size_t count = std::min<std::uint64_t>(block_rows, last - first);
-          summer.add({*segment, first, count, row});
-          first += count;
-          row += count;
-        }
+    }
+  }
+
+  /// Passes the rows of `span` to `summer`, block by block. Returns false if the pass is cancelled.
+  bool add_rows(RowSpan span, std::size_t outputs, BlockSummer& summer) const {
+    std::uint64_t row = span.first;
+    while (row < span.last) {
+      // Load the segment that holds `row`. `first` and `last` are row numbers within that segment.
+      auto [segment, first] = rows_.load(row, {}).value();
+      const std::uint64_t last = std::min(first + (span.last - row), segment->row_count());
+      const std::size_t block_rows = choose_block_rows(segment->matrix(), outputs);
+
+      while (first < last) {
+        if (resources_.is_cancelled && resources_.is_cancelled()) return false;
+        const std::size_t count = std::min<std::uint64_t>(block_rows, last - first);
+        summer.add({.rows = *segment, .first = first, .count = count, .position = row});
+        first += count;
+        row += count;
       }
     }
+    return true;
   }
 
   /// Adds the `parts` in their order, and rounds the vectors to the precision of the request.
@@ -109,6 +132,8 @@ class ParallelPass {
     for (const PassSums& part : parts) {
       std::ranges::transform(total.scalars, part.scalars, total.scalars.begin(), std::plus{});
     }
+
+    // Take the vectors out of the parts, so that their memory is freed as soon as they are added.
     for (std::size_t i = 0; i < parts.front().vectors.size(); ++i) {
       std::vector<PassVector> terms;
       for (PassSums& part : parts) terms.push_back(std::exchange(part.vectors[i], {}));
@@ -118,12 +143,34 @@ class ParallelPass {
   }
 
   PassRequest request_;
-  bool has_floats_ = request_.parameters.has_floats();  ///< Before they are converted.
+  bool has_floats_ = request_.parameters.has_floats();  ///< The precision of the results.
   const Problem& problem_;
   const TrainingRows& rows_;
   std::span<const RowSpan> spans_;
   const PassResources& resources_;
 };
+
+/// Answers a PassKind::kCurvature. The diagonal and the dense head of the Hessian have different
+/// samples, so each takes a sweep of its own.
+PassSums sum_hessian_parts(const ParallelPass& pass, const HessianSample& sample,
+                           const ProblemSize& size) {
+  // The diagonal takes three products with each row, whereas a gradient takes two.
+  const double row_cost = size.cost_per_row();
+  PassSums sums = pass.run(Sweep::kDiagonal, {.sample_rows = sample.diagonal_rows,
+                                              .cost_per_row = 1.5 * row_cost,
+                                              .sum_count = 2 * size.parameters(),
+                                              .outputs = size.outputs});
+
+  const std::uint64_t columns = sample.head_columns;
+  const PassSums head =
+      pass.run(Sweep::kHead, {.sample_rows = columns > 0 ? sample.head_rows : 0,
+                              .cost_per_row = row_cost + size.hessian_cost_per_row(columns),
+                              .sum_count = count_head_sums(columns, size.outputs),
+                              .outputs = size.outputs});
+
+  sums.scalars.insert(sums.scalars.end(), head.scalars.begin(), head.scalars.end());
+  return sums;
+}
 
 }  // namespace
 
@@ -131,30 +178,30 @@ PassSums sum_rows(const PassRequest& request, const Problem& problem, const Trai
                   std::span<const RowSpan> spans, const PassResources& resources) {
   const ParallelPass pass(request, problem, rows, spans, resources);
   const ProblemSize& size = problem.size;
-  const std::size_t outputs = size.outputs;
-  const double row_cost = size.cost_per_row();
+  const auto sweep_all_rows = [&](Sweep sweep, std::size_t sum_count, std::size_t outputs) {
+    return pass.run(sweep, {.sample_rows = size.rows,
+                            .cost_per_row = size.cost_per_row(),
+                            .sum_count = sum_count,
+                            .outputs = outputs});
+  };
+
   switch (request.kind) {
     case PassKind::kGradient:
-      return pass.run(Sweep::kGradient, {size.rows, row_cost, size.parameters(), outputs});
-    case PassKind::kCurvature: {
-      const auto [columns, head_rows, diagonal_rows] = request.hessian;
-      PassSums sums = pass.run(Sweep::kDiagonal,
-                               {diagonal_rows, 1.5 * row_cost, 2 * size.parameters(), outputs});
-      const PassSums head = pass.run(
-          Sweep::kHead, {columns > 0 ? head_rows : 0, row_cost + size.hessian_cost_per_row(columns),
-                         count_head_sums(columns, outputs), outputs});
-      sums.scalars.insert(sums.scalars.end(), head.scalars.begin(), head.scalars.end());
-      return sums;
-    }
+      return sweep_all_rows(Sweep::kGradient, size.parameters(), size.outputs);
+    case PassKind::kCurvature:
+      return sum_hessian_parts(pass, request.hessian, size);
     case PassKind::kCovariance: {
-      const std::size_t count = request.directions.size();
-      return pass.run(Sweep::kCovariance, {kCovarianceRows, 2.0 * static_cast<double>(count), count,
-                                           count / size.features});
+      // The matrix (features, directions) takes the place of the weights (features, outputs).
+      const std::size_t entries = request.directions.size();
+      return pass.run(Sweep::kCovariance, {.sample_rows = kCovarianceRows,
+                                           .cost_per_row = 2.0 * static_cast<double>(entries),
+                                           .sum_count = entries,
+                                           .outputs = entries / size.features});
     }
     case PassKind::kResiduals:
-      return pass.run(Sweep::kResiduals, {size.rows, row_cost, ResidualLayout::kCount, outputs});
+      return sweep_all_rows(Sweep::kResiduals, ResidualLayout::kCount, size.outputs);
     case PassKind::kCensus:
-      return pass.run(Sweep::kCensus, {size.rows, row_cost, count_census_sums(size), 1});
+      return sweep_all_rows(Sweep::kCensus, count_census_sums(size), /*outputs=*/1);
   }
   std::unreachable();
 }

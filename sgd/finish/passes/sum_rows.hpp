@@ -11,7 +11,8 @@ namespace hogwild::sgd {
 struct PassResources {
   unsigned threads = 1;
   InstructionSet instruction_set = best_instruction_set();
-  /// May be empty. Any thread calls it. Once it returns true, it stays so, and the sums lack rows.
+  /// Ends the sum early, with incomplete results, if it returns true. It must then keep returning
+  /// true. May be empty. Any thread may call it.
   CancelCheck is_cancelled{};
   ArrayPool pool{};  ///< Provides the vectors.
   /// If true, the number of threads does not change the bits of a sum. Otherwise it may, if the
