@@ -27,59 +27,85 @@ class ChunkEvaluator {
   ChunkEvaluator(const Weights& weights, const TrainingRows& rows, const MetricOptions& options)
       : weights_(weights), rows_(rows), options_(options) {}
 
+  /// Returns the sums of the rows in [first, last), which it scores block by block.
   MetricSums run(std::uint64_t first, std::uint64_t last) && {
     const std::size_t outputs = rows_.output_count();
     const std::size_t block_rows = choose_block_rows(rows_.matrix(), outputs);
     std::vector<double> scores(block_rows * outputs);
     RowBlock<double> block;
+
     for (; first < last; first += block_rows) {
       const std::size_t count = std::min<std::uint64_t>(block_rows, last - first);
       block.assign(rows_.matrix(), first, count);
       block.score(weights_.w.data(), weights_.bias, scores.data());
       if (options_.adjust_scores) options_.adjust_scores(rows_, {first, first + count}, scores);
       losses_.evaluate(rows_.labels(), first, count, scores.data());
+
       for (std::size_t i = 0; i < count; ++i) {
-        const double weight = rows_.weight(first + i);
-        if (weight == 0.0) continue;
-        score_ = std::span(scores).subspan(i * outputs, outputs);
-        is_regression(loss_) ? add_value(first + i, weight, losses_.values()[i])
-                             : add_labels(first + i, weight, losses_.values()[i]);
+        const double sample_weight = rows_.weight(first + i);
+        if (sample_weight == 0.0) continue;
+        row_scores_ = std::span(scores).subspan(i * outputs, outputs);
+        if (is_regression(loss_)) {
+          add_value(first + i, sample_weight, losses_.values()[i]);
+        } else {
+          add_labels(first + i, sample_weight, losses_.values()[i]);
+        }
       }
     }
     return std::move(sums_);
   }
 
  private:
-  void add_value(std::uint64_t row, double weight, double loss) {
+  /// Adds a `row` of a regression, whose score is in `row_scores_`.
+  void add_value(std::uint64_t row, double sample_weight, double loss) {
     const auto target = static_cast<double>(rows_.target(row));
     if (traits(loss_).has_log_link()) {
-      sums_.add_rate(loss_, target, score_[0], weight);
-      if (options_.is_detailed) sums_.add_to_sample(target, to_rate(score_[0]), weight);
+      sums_.add_rate(loss_, target, row_scores_[0], sample_weight);
+      if (options_.is_detailed) sums_.add_to_sample(target, to_rate(row_scores_[0]), sample_weight);
       return;
     }
-    sums_.loss += weight * loss;
-    sums_.add_value(target, score_[0], weight);
-    if (options_.is_detailed) sums_.add_to_sample(target, score_[0], weight);
+
+    sums_.loss += sample_weight * loss;
+    sums_.add_value(target, row_scores_[0], sample_weight);
+    if (options_.is_detailed) sums_.add_to_sample(target, row_scores_[0], sample_weight);
   }
 
-  void add_labels(std::uint64_t row, double weight, double loss) {
+  /// Stores the true labels of `row` in `row_`, divided into those that the model knows and the
+  /// rest.
+  void load_true_labels(std::uint64_t row) {
     const auto positives = positive_outputs(rows_, row);
-    row_.weight = weight;
+    const std::size_t outputs = row_scores_.size();
     row_.actual.clear();
     row_.unseen.clear();
-    if (score_.size() == 1) {
+    if (outputs == 1) {  // One output decides between the classes 0 and 1.
       row_.actual.push_back(positives.empty() ? 0 : 1);
-    } else {
-      for (const std::uint32_t c : positives) {
-        c < score_.size() ? row_.actual.push_back(c)
-                          : row_.unseen.push_back(rows_.labels().unseen()[c - score_.size()]);
+      return;
+    }
+
+    // Labels that the model does not know are numbered after its outputs.
+    for (const std::uint32_t c : positives) {
+      if (c < outputs) {
+        row_.actual.push_back(c);
+      } else {
+        row_.unseen.push_back(rows_.labels().unseen()[c - outputs]);
       }
     }
+  }
+
+  /// Adds a `row` of a classification, whose scores are in `row_scores_`.
+  void add_labels(std::uint64_t row, double sample_weight, double loss) {
+    row_.weight = sample_weight;
+    load_true_labels(row);
+
     const bool is_unseen_class = row_.actual.empty() && !sums_.is_multilabel;
-    sums_.loss += weight * (is_unseen_class ? losses_.evaluate_unseen_class(score_) : loss);
-    options_.decision.predict(score_, sums_.is_multilabel, row_.predicted);
+    sums_.loss +=
+        sample_weight * (is_unseen_class ? losses_.evaluate_unseen_class(row_scores_) : loss);
+
+    options_.decision.predict(row_scores_, sums_.is_multilabel, row_.predicted);
     sums_.add_labels(row_);
-    if (options_.is_detailed) sums_.add_scores(row_, score_, traits(loss_).has_probabilities());
+    if (options_.is_detailed) {
+      sums_.add_scores(row_, row_scores_, traits(loss_).has_probabilities());
+    }
   }
 
   // Fixed after construction.
@@ -91,7 +117,7 @@ class ChunkEvaluator {
   BlockLoss<double> losses_{describe_reported_loss(
       loss_, weights_.w.size() / weights_.output_count(), weights_.unit, options_.class_weight)};
   // The current row.
-  std::span<double> score_;
+  std::span<double> row_scores_;
   ClassifiedRow row_;
   // Accumulated over all rows.
   MetricSums sums_ =
@@ -114,8 +140,12 @@ MetricSums sum_metrics(const Weights& weights, const TrainingRows& rows, RowSpan
   assert(span.first <= span.last && span.last <= rows.row_count());
   assert(weights.output_count() == rows.output_count());
   assert(options.class_weight.empty() || options.class_weight.size() == rows.output_count());
+
   // Chunks are smaller if rows have many outputs, so that the threads stay balanced.
-  const std::uint64_t step = std::max<std::uint64_t>(480, 4096 / rows.output_count());
+  const std::uint64_t chunk_rows = std::max<std::uint64_t>(480, 4096 / rows.output_count());
+
+  // Chunks are evaluated in parallel but added in order, so the total does not depend on the
+  // threads.
   MetricSums total;
   const auto add = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
     const MetricSums chunk =
@@ -123,7 +153,7 @@ MetricSums sum_metrics(const Weights& weights, const TrainingRows& rows, RowSpan
     if (turn.wait()) total += chunk;
     return Result<void>();
   };
-  parallel_for_ranges_ordered(span.count(), step, options.threads, add).value();
+  parallel_for_ranges_ordered(span.count(), chunk_rows, options.threads, add).value();
   return total;
 }
 
@@ -141,17 +171,18 @@ double zero_model_loss(const TrainingRows& rows, RowSpan span, const UpdateRule&
   const std::vector<double> scores(block_rows * outputs, rule.target.centre);
   BlockLoss<double> losses(
       describe_reported_loss(rule.loss, rows.feature_count(), rule.target.unit, rule.class_weight));
+
   double loss = 0.0;
-  double total_weight = 0.0;
+  double total_sample_weight = 0.0;
   for (std::uint64_t first = span.first; first < span.last; first += block_rows) {
     const std::size_t count = std::min<std::uint64_t>(block_rows, span.last - first);
     losses.evaluate(rows.labels(), first, count, scores.data());
     for (std::size_t i = 0; i < count; ++i) {
       loss += rows.weight(first + i) * losses.values()[i];
-      total_weight += rows.weight(first + i);
+      total_sample_weight += rows.weight(first + i);
     }
   }
-  return total_weight > 0.0 ? loss / total_weight : 0.0;
+  return total_sample_weight > 0.0 ? loss / total_sample_weight : 0.0;
 }
 
 }  // namespace hogwild::sgd

@@ -9,6 +9,7 @@
 //                     penalty() returns the rest of the objective.
 //   probability.hpp   maps scores to probabilities, and decides by a threshold.
 //   history.hpp       HistoryPoint records one evaluation of a run.
+//   update_test.hpp   UpdateTest says how well an --init model predicts the new rows.
 //   term_statistics.hpp
 //                     TermStatistics says what each column of a table is worth to the model.
 //   evaluation_report.hpp
@@ -54,12 +55,13 @@ struct MetricOptions {
   std::function<void(const TrainingRows&, RowSpan, std::span<double> scores)> adjust_scores{};
 };
 
-/// Returns the options for the loss of scores that are in the unit of the targets. The width of a
-/// robust loss has the `unit`, and corners are sharp. `class_weight` must outlive the result.
+/// Returns the options for the loss that reports show. Its scores are in the unit of the targets, a
+/// hinge is not smoothed, and a robust loss has the width kHuberWidth·`unit`. `class_weight` must
+/// outlive the result.
 [[nodiscard]] RowLossOptions describe_reported_loss(Loss loss, std::uint64_t features, double unit,
                                                     std::span<const ClassWeight> class_weight);
 
-/// Returns the sums of `weights` on the rows in `span`. Takes O(nonzeros·outputs) time.
+/// Measures the model `weights` on the rows in `span`. Takes O(nonzeros·outputs) time.
 /// REQUIRES: `weights` and `rows` have the same number of outputs; span.last ≤ rows.row_count().
 [[nodiscard]] MetricSums sum_metrics(const Weights& weights, const TrainingRows& rows, RowSpan span,
                                      const MetricOptions& options);

@@ -6,7 +6,9 @@ namespace hogwild::sgd {
 
 void set_test_results(MetricSums test, EvaluationReport& report, std::size_t positive) {
   if (test.rows == 0) return;
-  const Metrics& metrics = report.metrics = compute_metrics(std::move(test), positive);
+
+  report.metrics = compute_metrics(std::move(test), positive);
+  const Metrics& metrics = report.metrics;
   report.test_loss = metrics.mean_loss;
   report.test_accuracy = metrics.accuracy();
   if (metrics.is_regression()) {

@@ -11,17 +11,22 @@ double next_milestone_epoch(double epoch) {
       first != kFirstMilestones.end()) {
     return *first;
   }
+
+  // Later milestones are 1, 2 and 5 times a power of ten.
   double unit = 10.0;
   while (5.0 * unit <= epoch) unit *= 10.0;
-  return epoch < unit ? unit : epoch < 2.0 * unit ? 2.0 * unit : 5.0 * unit;
+  if (epoch < unit) return unit;
+  return epoch < 2.0 * unit ? 2.0 * unit : 5.0 * unit;
 }
 
 bool can_add_history_point(std::span<const HistoryPoint> points, std::uint64_t updates) {
   if (points.size() < kMaxHistoryPoints / 2) return true;
-  const std::uint64_t last = points.back().updates;
+
   constexpr std::size_t kFinalPoints = 2;  // The end of SGD, and the finished model.
-  return points.size() + kFinalPoints < kMaxHistoryPoints && updates > last &&
-         updates - last >= last / 5000;
+  const bool has_room = points.size() + kFinalPoints < kMaxHistoryPoints;
+  const std::uint64_t last = points.back().updates;
+  const bool has_advanced = updates > last && updates - last >= last / 5000;  // 0.02 %
+  return has_room && has_advanced;
 }
 
 void code(Codec& codec, HistoryPoint& point) {

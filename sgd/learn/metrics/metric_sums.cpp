@@ -19,13 +19,14 @@ void add_elements(const std::vector<T>& terms, std::vector<T>& sums) {
   for (std::size_t i = 0; i < terms.size(); ++i) sums[i] += terms[i];
 }
 
-/// Adds a group of targets whose `weight` is already part of sums.weight. Plain sums of squares
-/// would cancel for targets far from 0. Source: Chan, Golub and LeVeque, 1979.
-void add_targets(double mean, double scatter, double weight, MetricSums& sums) {
+/// Merges a group of targets into the running mean and scatter Σ (y − mean)² of `sums`. Plain sums
+/// of squares would cancel for targets far from 0. Source: Chan, Golub and LeVeque, 1979.
+/// REQUIRES: sums.weight already includes the group's total `sample_weight`.
+void add_targets(double mean, double scatter, double sample_weight, MetricSums& sums) {
   const double distance = mean - sums.target_mean;
-  const double share = weight / sums.weight;
+  const double share = sample_weight / sums.weight;
   sums.target_mean += share * distance;
-  sums.target_scatter += scatter + (sums.weight - weight) * share * distance * distance;
+  sums.target_scatter += scatter + (sums.weight - sample_weight) * share * distance * distance;
 }
 
 /// Replaces ranges of `scores` by their medians, so that at most `count` remain. The ranges narrow
@@ -34,14 +35,21 @@ void reduce_to_quantiles(std::vector<WeightedValue>& scores, std::size_t count) 
   if (scores.size() <= count) return;
   std::ranges::sort(scores, {}, &WeightedValue::value);
   const double total = measure_moments(scores).weight();
+
   std::vector<WeightedValue> quantiles;
-  double below = 0.0;
+  double below = 0.0;  // The sample weight of the scores before `next`.
   auto next = scores.begin();
   for (std::size_t i = 1; i <= count; ++i) {
+    // Range i ends at the quantile (1 − cos(π·i/count))/2.
     const double angle = std::numbers::pi * static_cast<double>(i) / static_cast<double>(count);
     const double limit = i < count ? total * (1 - std::cos(angle)) / 2 : kInfinity;
+
+    // A score belongs to the range that holds the middle of its sample weight.
     const auto first = next;
-    for (; next != scores.end() && below + next->weight / 2 <= limit; ++next) below += next->weight;
+    while (next != scores.end() && below + next->weight / 2 <= limit) {
+      below += next->weight;
+      ++next;
+    }
     if (const std::span range(first, next); !range.empty()) {
       quantiles.push_back({find_weighted_median(range), measure_moments(range).weight()});
     }
@@ -49,8 +57,24 @@ void reduce_to_quantiles(std::vector<WeightedValue>& scores, std::size_t count) 
   scores = std::move(quantiles);
 }
 
-/// Sets the ROC AUC and the average precision from the `scores` of the two classes.
+/// Removes the entries that equal `score` from the end of `ascending`, and returns their total
+/// sample weight.
+double pop_tied_scores(std::vector<WeightedValue>& ascending, double score) {
+  double sample_weight = 0.0;
+  while (!ascending.empty() && ascending.back().value == score) {
+    sample_weight += ascending.back().weight;
+    ascending.pop_back();
+  }
+  return sample_weight;
+}
+
+/// Sets two metrics from the `scores` of the rows of each class. Rows count by their sample
+/// weights.
+///
+///     ROC AUC            the share of (positive, negative) pairs in the right order; ties count ½
+///     average precision  the mean over the positive rows of the precision at that row's score
 void measure_ranking(std::array<std::vector<WeightedValue>, 2> scores, Metrics& metrics) {
+  // Scores favour class 1, so they are negated if class 0 is the positive class.
   const std::size_t positive = metrics.positive;
   for (std::vector<WeightedValue>& list : scores) {
     for (WeightedValue& score : list) score.value *= positive == 1 ? 1 : -1;
@@ -59,51 +83,93 @@ void measure_ranking(std::array<std::vector<WeightedValue>, 2> scores, Metrics& 
   const auto highest = [](const auto& list) {
     return list.empty() ? -kInfinity : list.back().value;
   };
-  const auto take_ties = [](auto& list, double score) {
-    double weight = 0.0;
-    for (; !list.empty() && list.back().value == score; list.pop_back()) {
-      weight += list.back().weight;
-    }
-    return weight;
-  };
+
+  // Lower a threshold through all distinct scores, and count the rows at or above it.
   double positives = 0.0;
   double negatives = 0.0;
   double ordered_pairs = 0.0;
   double precision_sum = 0.0;
   while (!scores[0].empty() || !scores[1].empty()) {
     const double score = std::max(highest(scores[0]), highest(scores[1]));
-    const double tied_positives = take_ties(scores[positive], score);
-    const double tied_negatives = take_ties(scores[1 - positive], score);
+    const double tied_positives = pop_tied_scores(scores[positive], score);
+    const double tied_negatives = pop_tied_scores(scores[1 - positive], score);
+
     ordered_pairs += tied_negatives * (positives + tied_positives / 2);
     positives += tied_positives;
     negatives += tied_negatives;
     precision_sum += tied_positives * positives / (positives + negatives);
   }
+
   if (positives > 0.0) metrics.average_precision = precision_sum / positives;
   if (positives * negatives > 0.0) metrics.roc_auc = ordered_pairs / (positives * negatives);
 }
 
-/// Sets the label counts and the confusion matrix, in which unseen labels follow the known labels.
+/// Sets the counts of each label. Labels that the model does not know follow the known labels.
 void list_labels(const MetricSums& sums, Metrics& metrics) {
   metrics.labels = sums.labels;
-  for (const auto& [key, weight] : sums.unseen) {
-    if (metrics.unseen.empty() || metrics.unseen.back() != key.first) {
-      metrics.unseen.push_back(key.first);
+
+  // The keys (true label, predicted class) are sorted, so the entries of a label are adjacent.
+  for (const auto& [key, rows] : sums.unseen) {
+    const float label = key.first;
+    if (metrics.unseen.empty() || metrics.unseen.back() != label) {
+      metrics.unseen.push_back(label);
       metrics.labels.emplace_back();
     }
-    metrics.labels.back().actual += weight;
+    metrics.labels.back().actual += rows;
   }
+}
+
+/// Sets the confusion matrix, unless it is too large. REQUIRES: list_labels() has been called.
+void fill_confusion_matrix(const MetricSums& sums, Metrics& metrics) {
   const std::size_t known = sums.labels.size();
   const std::size_t labels = metrics.labels.size();
   if (sums.confusion.empty() || labels > kMaxConfusionClasses) return;
+
+  // The labels that the model knows fill the upper left corner.
   metrics.confusion.resize(labels * labels);
   for (std::size_t i = 0; i < known; ++i) {
     std::copy_n(&sums.confusion[i * known], known, &metrics.confusion[i * labels]);
   }
-  for (std::size_t row = known; const auto& [key, weight] : sums.unseen) {
-    if (metrics.unseen[row - known] != key.first) ++row;
-    metrics.confusion[row * labels + key.second] = weight;
+
+  // Each unseen label gets a further row. Both lists of unseen labels are in ascending order.
+  std::size_t row = known;
+  for (const auto& [key, count] : sums.unseen) {
+    const auto [label, predicted] = key;
+    if (metrics.unseen[row - known] != label) ++row;
+    metrics.confusion[row * labels + predicted] = count;
   }
+}
+
+/// Counts a `row` of a binary model in the bin for its `probability` of class 1.
+void add_to_probability_bin(const ClassifiedRow& row, double probability,
+                            std::vector<ProbabilityBin>& bins) {
+  const auto upper_edges = std::span(kProbabilityBinEdges).subspan(1);
+  const auto index = std::ranges::lower_bound(upper_edges, probability) - upper_edges.begin();
+
+  bins.resize(kProbabilityBinEdges.size());
+  ProbabilityBin& bin = bins[static_cast<std::size_t>(index)];
+  bin.rows[row.actual[0]] += row.weight;
+  bin.probability_sum += row.weight * probability;
+}
+
+/// Returns the errors of a regression. REQUIRES: `sums` has rows.
+RegressionScores compute_regression_scores(const MetricSums& sums) {
+  RegressionScores scores{
+      .rmse = std::sqrt(sums.squared_error / sums.weight),
+      .mae = sums.absolute_error / sums.weight,
+      .r2 = sums.target_scatter > 0.0 ? 1.0 - sums.squared_error / sums.target_scatter : 0.0,
+      .mean_rmse = std::sqrt(sums.target_scatter / sums.weight)};
+
+  // A deviance is twice a mean loss. Always predicting the mean target m has the mean loss
+  // mean ℓ(y, 0) − ℓ(m, 0); see DevianceSum.
+  if (sums.deviance) {
+    const double model_loss = sums.loss / sums.weight;
+    const double baseline_loss = sums.deviance->at_zero / sums.weight -
+                                 evaluate_loss(sums.deviance->loss, sums.target_mean, 0.0).value;
+    scores.deviance =
+        Deviance{.model = 2.0 * model_loss, .baseline = 2.0 * std::max(0.0, baseline_loss)};
+  }
+  return scores;
 }
 
 }  // namespace
@@ -119,6 +185,8 @@ void MetricSums::add_labels(const ClassifiedRow& row) {
   ++rows;
   weight += row.weight;
   for (const std::uint32_t c : row.predicted) labels[c].predicted += row.weight;
+
+  // Count the true labels. A hit is a true label that was also predicted.
   std::size_t hits = 0;
   for (const std::uint32_t c : row.actual) {
     const bool is_hit =
@@ -130,6 +198,8 @@ void MetricSums::add_labels(const ClassifiedRow& row) {
   for (const float label : row.unseen) {
     unseen[{label, is_multilabel ? 0 : row.predicted[0]}] += row.weight;
   }
+
+  // The row is correct only if its predicted labels are exactly its true labels.
   if (hits == row.predicted.size() && hits == row.actual.size() + row.unseen.size()) {
     correct += row.weight;
   }
@@ -137,26 +207,28 @@ void MetricSums::add_labels(const ClassifiedRow& row) {
 
 void MetricSums::add_scores(const ClassifiedRow& row, std::span<double> outputs,
                             bool has_probabilities) {
-  if (!is_multilabel && row.actual.empty()) return;
+  const bool is_unseen_class = !is_multilabel && row.actual.empty();
+  if (is_unseen_class) return;
+
+  // Adds −ln(probability of the true answer), clipped so that it stays finite.
   const auto add_log_loss = [&](double probability) {
     log_loss -=
         row.weight * std::log(std::fmax(probability, std::numeric_limits<double>::epsilon()));
     log_loss_weight += row.weight;
   };
+
   if (is_multilabel) {
     if (!has_probabilities) return;
+    // Each label is a binary decision. The true answer has the probability sigmoid(−score) for an
+    // absent label, and for a present label too once its score is negated.
     for (const std::uint32_t c : row.actual) outputs[c] = -outputs[c];
     for (const double score : outputs) add_log_loss(sigmoid(-score));
   } else if (outputs.size() == 1) {
+    // Two classes also have ranking metrics and a calibration curve. A NaN score ranks last.
     const double score = std::isnan(outputs[0]) ? -kInfinity : outputs[0];
     const double probability = sigmoid(score);
     scores[row.actual[0]].push_back({score, row.weight});
-    const auto upper_edges = std::span(kProbabilityBinEdges).subspan(1);
-    const auto index = std::ranges::lower_bound(upper_edges, probability) - upper_edges.begin();
-    probability_bins.resize(kProbabilityBinEdges.size());
-    ProbabilityBin& bin = probability_bins[static_cast<std::size_t>(index)];
-    bin.rows[row.actual[0]] += row.weight;
-    bin.probability_sum += row.weight * probability;
+    add_to_probability_bin(row, probability, probability_bins);
     if (has_probabilities) add_log_loss(row.actual[0] == 1 ? probability : sigmoid(-score));
   } else if (has_probabilities) {
     to_probabilities(outputs, /*is_multilabel=*/false);
@@ -164,26 +236,27 @@ void MetricSums::add_scores(const ClassifiedRow& row, std::span<double> outputs,
   }
 }
 
-void MetricSums::add_value(double target, double prediction, double row_weight) {
+void MetricSums::add_value(double target, double prediction, double sample_weight) {
   const double residual = target - prediction;
   ++rows;
-  weight += row_weight;
-  absolute_error += row_weight * std::abs(residual);
-  squared_error += row_weight * residual * residual;
-  add_targets(target, 0.0, row_weight, *this);
+  weight += sample_weight;
+  absolute_error += sample_weight * std::abs(residual);
+  squared_error += sample_weight * residual * residual;
+  add_targets(target, /*scatter=*/0.0, sample_weight, *this);
 }
 
-void MetricSums::add_rate(Loss loss_function, double target, double score, double row_weight) {
-  add_value(target, to_rate(score), row_weight);
-  loss += row_weight * evaluate_loss(loss_function, target, score).value;
+void MetricSums::add_rate(Loss loss_function, double target, double score, double sample_weight) {
+  add_value(target, to_rate(score), sample_weight);
+  loss += sample_weight * evaluate_loss(loss_function, target, score).value;
   if (!deviance) deviance = {loss_function};
-  deviance->at_zero += row_weight * evaluate_loss(loss_function, target, 0.0).value;
+  deviance->at_zero += sample_weight * evaluate_loss(loss_function, target, 0.0).value;
 }
 
+// Gives the row the key (pseudo-random number)/sample_weight. operator+= keeps the lowest keys.
 // Source: priority sampling (Duffield, Lund and Thorup, 2007).
-void MetricSums::add_to_sample(double target, double prediction, double row_weight) {
+void MetricSums::add_to_sample(double target, double prediction, double sample_weight) {
   const std::uint64_t hash = mix64(rows + std::bit_cast<std::uint64_t>(target + prediction));
-  sample.push_back({static_cast<double>(hash) / row_weight, {target, prediction}});
+  sample.push_back({static_cast<double>(hash) / sample_weight, {target, prediction}});
 }
 
 MetricSums& MetricSums::operator+=(const MetricSums& other) {
@@ -192,6 +265,8 @@ MetricSums& MetricSums::operator+=(const MetricSums& other) {
   rows += other.rows;
   weight += other.weight;
   loss += other.loss;
+
+  // Add the counts of a classification.
   is_multilabel = other.is_multilabel;
   correct += other.correct;
   add_elements(other.labels, labels);
@@ -199,11 +274,15 @@ MetricSums& MetricSums::operator+=(const MetricSums& other) {
   for (const auto& [key, count] : other.unseen) unseen[key] += count;
   log_loss += other.log_loss;
   log_loss_weight += other.log_loss_weight;
+
+  // Keep all scores for the ranking metrics, until they take too much memory.
   for (const std::size_t c : {0U, 1U}) {
     scores[c].insert(scores[c].end(), other.scores[c].begin(), other.scores[c].end());
     if (scores[c].size() > kMaxExactScores) reduce_to_quantiles(scores[c], kMaxExactScores / 16);
   }
   add_elements(other.probability_bins, probability_bins);
+
+  // Add the errors of a regression.
   absolute_error += other.absolute_error;
   squared_error += other.squared_error;
   if (other.deviance) {
@@ -211,6 +290,8 @@ MetricSums& MetricSums::operator+=(const MetricSums& other) {
     deviance->at_zero += other.deviance->at_zero;
   }
   add_targets(other.target_mean, other.target_scatter, other.weight, *this);
+
+  // Keep the sampled predictions that have the lowest random keys.
   sample.insert(sample.end(), other.sample.begin(), other.sample.end());
   if (sample.size() > kMaxSampledPredictions) {
     std::ranges::nth_element(sample, sample.begin() + kMaxSampledPredictions, {},
@@ -230,6 +311,7 @@ void MetricSums::summarize() {
 
 Metrics compute_metrics(MetricSums sums, std::size_t positive) {
   if (sums.rows == 0) return {};
+
   Metrics metrics{.rows = sums.rows,
                   .weight = sums.weight,
                   .correct = sums.correct,
@@ -237,19 +319,13 @@ Metrics compute_metrics(MetricSums sums, std::size_t positive) {
                   .is_multilabel = sums.is_multilabel,
                   .probability_bins = std::move(sums.probability_bins),
                   .positive = positive};
+
   list_labels(sums, metrics);
+  fill_confusion_matrix(sums, metrics);
   if (metrics.is_binary()) measure_ranking(std::move(sums.scores), metrics);
   if (sums.log_loss_weight > 0.0) metrics.log_loss = sums.log_loss / sums.log_loss_weight;
-  metrics.regression = {
-      .rmse = std::sqrt(sums.squared_error / sums.weight),
-      .mae = sums.absolute_error / sums.weight,
-      .r2 = sums.target_scatter > 0.0 ? 1.0 - sums.squared_error / sums.target_scatter : 0.0,
-      .mean_rmse = std::sqrt(sums.target_scatter / sums.weight)};
-  if (sums.deviance) {
-    const double baseline_loss = sums.deviance->at_zero / sums.weight -
-                                 evaluate_loss(sums.deviance->loss, sums.target_mean, 0.0).value;
-    metrics.regression.deviance = {2.0 * metrics.mean_loss, 2.0 * std::max(0.0, baseline_loss)};
-  }
+
+  metrics.regression = compute_regression_scores(sums);
   for (const auto& [key, value] : sums.sample) metrics.predictions.push_back(value);
   return metrics;
 }

@@ -21,7 +21,7 @@ struct ClassifiedRow {
   std::vector<std::uint32_t> actual{};
   std::vector<float> unseen{};  ///< The values of the true labels that the model does not know.
   std::vector<std::uint32_t> predicted{};
-  double weight = 1.0;
+  double weight = 1.0;  ///< The sample weight.
 };
 
 /// The sum from which the deviance of always predicting the mean target m follows.
@@ -44,7 +44,7 @@ struct MetricSums {
   static constexpr std::size_t kMaxSummaryScores = 2048;
 
   std::uint64_t rows = 0;
-  double weight = 0.0;
+  double weight = 0.0;  ///< The total sample weight.
   /// The loss that training minimizes. A Predictor needs it only for a deviance.
   double loss = 0.0;
 
@@ -75,15 +75,17 @@ struct MetricSums {
 
   /// Adds a row of a classification.
   void add_labels(const ClassifiedRow& row);
-  /// Also adds `row` to the log loss, the ranking metrics and the curves. May overwrite `outputs`,
-  /// which holds one score per label, or only the score of the second of two classes.
+  /// Adds `row` to the log loss, the ranking metrics and the curves, which add_labels() leaves out.
+  /// May overwrite `outputs`, which holds one score per label, or only the score of the second of
+  /// two classes.
   void add_scores(const ClassifiedRow& row, std::span<double> outputs, bool has_probabilities);
   /// Adds a row of a regression.
-  void add_value(double target, double prediction, double row_weight);
+  void add_value(double target, double prediction, double sample_weight);
   /// Adds a row of a regression with the log link, and its loss. `target` is per unit of exposure.
-  void add_rate(Loss loss_function, double target, double score, double row_weight);
-  /// Also offers that row to the sample, with a chance that is proportional to its weight.
-  void add_to_sample(double target, double prediction, double row_weight);
+  void add_rate(Loss loss_function, double target, double score, double sample_weight);
+  /// Offers the row that was added last to `sample`, with a chance that is proportional to its
+  /// sample weight.
+  void add_to_sample(double target, double prediction, double sample_weight);
   /// Adds other rows of the same model. Either side may be default-constructed.
   MetricSums& operator+=(const MetricSums& other);
   /// Prepares the sums for another node: drops the sample, which quotes labels, and reduces the

@@ -74,6 +74,9 @@ double Metrics::relative_error() const {
 
 bool Metrics::is_no_better_than_guessing() const {
   if (rows == 0 || is_multilabel || !(relative_error() >= 1.0)) return false;
+
+  // Guessing among L classes has the balanced accuracy 1/L. A model that is 20 % above that detects
+  // rare classes, and counts as better.
   return is_regression() || balanced_accuracy() < 1.2 / static_cast<double>(labels.size());
 }
 

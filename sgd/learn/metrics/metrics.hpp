@@ -87,8 +87,8 @@ struct RegressionScores {
 /// Labels that occur in the rows but not in the model come last. They are never predicted, and
 /// count in every metric, as in scikit-learn.
 struct Metrics {
-  std::uint64_t rows = 0;  ///< The number of rows whose weight is not 0.
-  double weight = 0.0;     ///< The total weight of the rows.
+  std::uint64_t rows = 0;  ///< The number of rows whose sample weight is not 0.
+  double weight = 0.0;     ///< The total sample weight of the rows.
   double correct = 0.0;    ///< The rows whose predicted labels equal their true labels.
   /// The mean of the loss that training minimizes, without the regularization penalty.
   double mean_loss = 0.0;

@@ -27,7 +27,9 @@ inline void to_probabilities(std::span<double> scores, bool is_multilabel) {
     for (double& score : scores) score = sigmoid(score);
     return;
   }
-  const double highest = std::ranges::max(scores);  // It may be infinite.
+
+  // Subtracting the highest score prevents an overflow. The comparison avoids ∞ − ∞.
+  const double highest = std::ranges::max(scores);
   for (double& score : scores) score = score == highest ? 1.0 : std::exp(score - highest);
   const double sum = std::accumulate(scores.begin(), scores.end(), 0.0);
   for (double& probability : scores) probability /= sum;
@@ -70,15 +72,15 @@ class DecisionRule {
         if (scores[c] > min_score_) labels.push_back(c);
       }
     } else if (scores.size() == 1) {
-      labels[0] =
-          (positive_ == 1 ? scores[0] : -scores[0]) > min_score_ ? positive_ : 1 - positive_;
+      const double positive_score = positive_ == 1 ? scores[0] : -scores[0];
+      labels[0] = positive_score > min_score_ ? positive_ : 1 - positive_;
     } else {
       labels[0] = static_cast<std::uint32_t>(std::ranges::max_element(scores) - scores.begin());
     }
   }
 
  private:
-  double min_score_ = 0.0;
+  double min_score_ = 0.0;  ///< The log-odds of the threshold.
   std::uint32_t positive_ = 1;
 };
 

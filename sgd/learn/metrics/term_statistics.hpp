@@ -21,12 +21,12 @@ struct ColumnShare {
   friend bool operator==(const ColumnShare&, const ColumnShare&) = default;
 };
 
-/// The most shares of a model. The time to measure a row grows with the square of this number.
+/// The maximum number of ColumnShares of a model. The time to measure a row grows with its square.
 inline constexpr std::size_t kMaxColumnShares = 129;
 
 /// Weighted means over the training rows of a table or of text. They can reveal single rows.
 struct RowMoments {
-  std::vector<float> features{};  ///< Of each feature of the run, in the units of the input.
+  std::vector<float> features{};  ///< One per feature of the run, in the units of the input.
   std::vector<float> pairs{};     ///< See CrossTable::find_moment().
 
   friend bool operator==(const RowMoments&, const RowMoments&) = default;
