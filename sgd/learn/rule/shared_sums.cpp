@@ -45,13 +45,14 @@ SharedSums::SharedSums(SumsLayout layout) : layout_(layout), scalars_(layout.sca
 }
 
 void SharedSums::add(std::span<const CellDelta> deltas) {
-  // The compiler would load these members again after each atomic store.
+  // Copy the members to locals, which the compiler need not load again after each atomic store.
   const std::uint32_t scalar_count = layout_.scalar_count();
   std::int32_t* const sums = gradients_->sums_.data();
   std::uint32_t* const versions = gradients_->versions_.data();
   const std::span copied(partial_copy_);
 
-  // The cells of a wide model are far apart. Loading them first lets the cache misses overlap.
+  // Update the digest. Also prefetch the cells, which are far apart in a wide model, so that their
+  // cache misses overlap.
   std::uint64_t digest = digest_;
   for (const auto [cell, value] : deltas) {
     if (cell >= scalar_count) __builtin_prefetch(&sums[cell - scalar_count], 1);
@@ -59,6 +60,7 @@ void SharedSums::add(std::span<const CellDelta> deltas) {
   }
   digest_ = digest;
 
+  // Add the values. The part that an unfinished try_snapshot() has copied is kept up to date too.
   for (const auto [cell, value] : deltas) {
     if (cell < scalar_count) {
       add_as_only_writer(scalars_[cell], value);
@@ -70,7 +72,8 @@ void SharedSums::add(std::span<const CellDelta> deltas) {
     if (sum > kMaxSum || sum < -kMaxSum) overflowed_index_ = index;
   }
 
-  // Release: a thread that reads the new version of a tile also sees its new sums.
+  // Mark the changed tiles for the workers. With release ordering, a thread that reads the new
+  // version of a tile also sees its new sums.
   const std::uint32_t version = ++last_version_;
   for (const CellDelta& delta : deltas) {
     if (delta.cell < scalar_count) continue;
@@ -95,6 +98,7 @@ void SharedSums::install(SumsSnapshot snapshot, std::uint64_t digest) {
   digest_ = digest;
   partial_copy_.clear();
   overflowed_index_ = -1;
+
   // Each cell is stored once, so a concurrent reader sees either its old or its new value.
   for (std::uint32_t cell = 0; cell < layout_.scalar_count(); ++cell) {
     std::atomic_ref(scalars_[cell]).store(snapshot.scalars[cell], std::memory_order_relaxed);

@@ -38,10 +38,14 @@ bool LossExpansion::is_valid(std::size_t parameters) const {
 }
 
 bool LossExpansion::is_valid_except_slopes(std::size_t parameters) const {
-  return unit > 0 && width > 0 && std::isfinite(unit + width + loss + squared_slope) &&
-         has_finite_values(spreads, parameters) && has_finite_values(centres, parameters) &&
-         head_size <= parameters && std::ranges::all_of(penalty_scales, is_penalty_scale) &&
-         has_finite_values(head, head_size * (std::size_t{head_size} + 1) / 2);
+  const bool are_scalars_valid =
+      unit > 0 && width > 0 && std::isfinite(unit + width + loss + squared_slope);
+  const bool is_tail_valid =
+      has_finite_values(spreads, parameters) && has_finite_values(centres, parameters);
+  const std::size_t triangle_entries = head_size * (std::size_t{head_size} + 1) / 2;
+  const bool is_head_valid = head_size <= parameters && has_finite_values(head, triangle_entries);
+  return are_scalars_valid && is_tail_valid && is_head_valid &&
+         std::ranges::all_of(penalty_scales, is_penalty_scale);
 }
 
 // The structured bindings stop compiling if a field is added, so none can be forgotten here.

@@ -28,7 +28,7 @@ class SumsLayout {
   /// The number of 64-bit cells per output: gradient norm, intercept, loss and errors.
   static constexpr std::uint32_t kScalarsPerOutput = 4;
   static constexpr std::uint32_t kUpdatesCell = 0;  ///< The cell that counts updates.
-  /// The cell that sums the weight that rows have lost to the decay at the end of the run.
+  /// The cell that sums 1 − decay over the trained rows. It grows only during the final decay.
   static constexpr std::uint32_t kDiscountCell = 1;
   /// The number of 64-bit cells that belong to no output. They come first.
   static constexpr std::uint32_t kCommonScalars = 2;

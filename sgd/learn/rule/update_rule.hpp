@@ -13,6 +13,8 @@
 //   SharedSums    holds the cells. The network thread adds deltas, and workers read the sums.
 //   UpdateRule    holds the constants of a run: Loss, λ, preconditioner, ClassWeight, TargetScale.
 //   Weights       is the model that compute_weights() derives from a SumsSnapshot and the rule.
+//   Solution      is the model after the exact finish (sgd/finish/).
+//   ValidationRows selects the rows that SGD skips, so that the exact finish can choose λ on them.
 //
 // Terms and symbols that are used throughout sgd/learn/:
 //
@@ -74,7 +76,7 @@ struct UpdateRule {
   /// The preconditioner sv: each feature's root mean square. Larger values give shorter steps.
   std::vector<float> preconditioner;
   double l1 = 0.0;  ///< The L1 strength λ₁, converted to the scaled training rows.
-  /// The class weights of each output. Empty means that all weights are 1.
+  /// The class weights of each output. Empty means that all are 1.
   std::vector<ClassWeight> class_weight{};
   /// The factor by which training divides the objective; `lambda` and `l1` are already divided by
   /// it. Objectives that differ only by a factor therefore take the same steps. For classification
@@ -91,7 +93,7 @@ struct UpdateRule {
   [[nodiscard]] std::uint32_t feature_count() const {
     return static_cast<std::uint32_t>(preconditioner.size());
   }
-  /// Returns the number of updates at the end of the run over which the weight of a row falls,
+  /// Returns the number of updates at the end of the run over which the decay factor falls,
   /// which averages out the noise of single rows. Returns 0 if `total_updates` is 0.
   [[nodiscard]] double decay_updates() const { return total_updates / 10.0; }
   /// Returns the part of the divisor from gradient sums to weights that all features share. It

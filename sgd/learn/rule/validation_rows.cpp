@@ -10,6 +10,8 @@
 namespace hogwild::sgd {
 namespace {
 
+/// The number of arcs into which the circle of hashes is divided. A row caches its arc in one byte,
+/// where 0 means that the arc is not known yet.
 constexpr std::uint64_t kArcs = 255;
 
 }  // namespace
@@ -26,35 +28,46 @@ ValidationRows::ValidationRows(double share, std::size_t feature_count)
   reserve_large(zero_hashes_, feature_count);
 }
 
+// Returns frequency·log(input value) modulo 2³², or 0 if the input value was 0 up to rounding.
 inline std::uint32_t ValidationRows::hash_value(std::size_t index, float value) const {
   constexpr float kRoundingError = 4e-6F;
   const float input = offsets_[index] + scales_[index] * value;
   const bool is_zero = std::abs(input) <= kRoundingError * std::abs(offsets_[index]);
-  // The bits of a float are nearly its logarithm. Those of a negative one are inverted.
+
+  // Read as an integer, the bits of a float are nearly linear in its logarithm. The bits of a
+  // negative float are inverted.
   const auto bits = std::bit_cast<std::int32_t>(input);
   const auto logarithm = static_cast<std::uint32_t>(bits ^ (bits >> 31));
   return (frequencies_[index] * logarithm) & (is_zero ? 0U : ~0U);
 }
 
 void ValidationRows::add_feature(const InputFeature& feature) {
-  // The logarithm of a column far from 0 hardly varies, so it needs a higher frequency. The steps
-  // are coarse, so that the routes agree on them.
+  // Choose the size of the feature's frequency. The logarithm of a column far from 0 hardly varies,
+  // so such a column needs more bits. They grow in coarse steps, so that slightly different
+  // estimates of the spread give the same result.
   constexpr int kBitsPerStep = 7;
   int bits = frequency_bits_;
-  for (double reach = 180 * feature.spread; reach < std::abs(feature.offset) && bits < 32;
-       reach *= 1 << kBitsPerStep) {
+  double max_offset = 180 * feature.spread;  // The largest offset for which `bits` suffice.
+  while (max_offset < std::abs(feature.offset) && bits < 32) {
     bits += kBitsPerStep;
+    max_offset *= 1 << kBitsPerStep;
   }
+
+  // Derive an odd frequency and a factor in [0.5, 1) from the feature's id. The factor gives equal
+  // values of different features unrelated logarithms.
   const std::uint64_t random = mix64(std::uint64_t{feature.id} + 1);
-  // A random factor gives equal values of different features unrelated logarithms.
   const double factor = 0.5 + 0x1p-33 * static_cast<std::uint32_t>(random);
   scales_.push_back(static_cast<float>(factor * feature.scale));
   offsets_.push_back(static_cast<float>(factor * feature.offset));
   frequencies_.push_back(static_cast<std::uint32_t>(random >> (64 - bits)) | 1U);
+
+  // Sparse rows omit their zeros, so hash_row() starts from the hash of a row of zeros.
   zero_hashes_.push_back(hash_value(scales_.size() - 1, 0.0F));
   empty_row_hash_ += zero_hashes_.back();
 }
 
+// Returns the sum of hash_value() over all features. It starts from a row of zeros, and replaces
+// the terms of the stored values, so that both layouts give the same hash.
 std::uint32_t ValidationRows::hash_row(const RowMatrix& rows, std::uint64_t row) const {
   const auto features = rows.features(row);
   const auto values = rows.values(row);
@@ -62,6 +75,7 @@ std::uint32_t ValidationRows::hash_row(const RowMatrix& rows, std::uint64_t row)
   const auto add = [&](std::size_t index, float value) {
     hash += hash_value(index, value) - zero_hashes_[index];
   };
+
   if (rows.is_dense()) {
     for (std::size_t i = 0; i < values.size(); ++i) add(i, values[i]);
   } else {

@@ -1,8 +1,9 @@
 #pragma once
 
-// Which rows choose λ? If they have groups, these decide. Otherwise their features must decide, so
-// that no row is validated on its own copy, and so that every format and every division of the rows
-// gets the same λ.
+// Selects the validation rows, on which λ is chosen. A hash of a row's group decides, if the rows
+// have groups. Otherwise a hash of its features decides, so that no row is validated on its own
+// copy, and so that every route (an input format and a division of the rows among nodes) gets the
+// same λ.
 //
 // But the learner's rows are renumbered, centred and scaled, and each route does that a little
 // differently. Undoing it gives the input values only up to rounding, which an ordinary hash would
@@ -44,8 +45,12 @@ class ValidationRows {
   [[nodiscard]] bool contains(const TrainingRows& rows, std::uint64_t row,
                               unsigned fold = 0) const {
     // Relaxed ordering suffices, because all threads store the same value, which publishes nothing.
-    const std::uint8_t arc = rows.cached_hash(row).load(std::memory_order_relaxed);
-    return (arc != 0 ? arc : find_arc(rows, row)) - 1U - fold * fold_arcs_ < fold_arcs_;
+    const std::uint8_t cached_arc = rows.cached_hash(row).load(std::memory_order_relaxed);
+    const unsigned arc = cached_arc != 0 ? cached_arc : find_arc(rows, row);
+
+    // An arc before the fold's first arc wraps around, and fails the comparison too.
+    const unsigned first_arc = 1U + fold * fold_arcs_;
+    return arc - first_arc < fold_arcs_;
   }
 
  private:

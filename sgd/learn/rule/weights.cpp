@@ -10,6 +10,9 @@
 
 namespace hogwild::sgd {
 
+// Applies the formula of UpdateRule to the gradient sums S, after t updates:
+//
+//     w_j = soft(S_j, λ₁·t) / (δ + λ·t + preconditioner_j·G),  soft(z, τ) = sign(z)·max(0, |z| − τ)
 Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule) {
   const std::size_t outputs =
       (snapshot.scalars.size() - SumsLayout::kCommonScalars) / SumsLayout::kScalarsPerOutput;
@@ -17,10 +20,13 @@ Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule) {
   const auto scalar = [&](std::uint32_t cell) {
     return static_cast<double>(snapshot.scalars[cell]);
   };
+
   const double weighted_updates =
       to_weighted_updates(scalar(SumsLayout::kUpdatesCell), scalar(SumsLayout::kDiscountCell));
-  const double denominator = rule.denominator(weighted_updates);
-  const double threshold = rule.threshold(weighted_updates);
+  const double denominator = rule.denominator(weighted_updates);  // δ + λ·t
+  const double threshold = rule.threshold(weighted_updates);      // λ₁·t
+
+  // Read each output's gradient norm G, and its intercept, which is stored multiplied by G.
   std::vector<double> gradient_norm(outputs);
   Weights weights{.w = {}, .unit = rule.target.unit};
   weights.bias.resize(outputs);
@@ -29,23 +35,29 @@ Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule) {
     const double bias = scalar(SumsLayout::bias_cell(c)) * kBiasUnit / gradient_norm[c];
     weights.bias[c] = rule.target.centre + rule.target.unit * bias;
   }
+
+  // Compute the weights, in the unit of the targets.
   reserve_large(weights.w, snapshot.sums.size());
   weights.w.resize(rule.preconditioner.size() * outputs);
-  // A compile-time number of outputs lets the compiler vectorize the single-output case.
-  const auto compute = [&, unit = rule.target.unit](auto width) {
+  const auto compute = [&, unit = rule.target.unit](auto output_count) {
     for (std::size_t j = 0; j < rule.preconditioner.size(); ++j) {
       const auto preconditioner = static_cast<double>(rule.preconditioner[j]);
-      for (std::size_t c = 0; c < width; ++c) {
-        double sum = static_cast<double>(snapshot.sums[j * width + c]) * kSumUnit;
+      for (std::size_t c = 0; c < output_count; ++c) {
+        double sum = static_cast<double>(snapshot.sums[j * output_count + c]) * kSumUnit;
         if (threshold > 0.0) {
           sum = std::copysign(std::max(std::abs(sum) - threshold, 0.0), sum);
         }
-        weights.w[j * width + c] = unit * sum / (denominator + preconditioner * gradient_norm[c]);
+        weights.w[j * output_count + c] =
+            unit * sum / (denominator + preconditioner * gradient_norm[c]);
       }
     }
   };
-  constexpr std::integral_constant<std::size_t, 1> kOne;
-  outputs == 1 ? compute(kOne) : compute(outputs);
+  if (outputs == 1) {
+    // A compile-time count lets the compiler vectorize the loop over the features.
+    compute(std::integral_constant<std::size_t, 1>());
+  } else {
+    compute(outputs);
+  }
   return weights;
 }
 
