@@ -3,9 +3,10 @@
 // The BlockKernels as templates on their precision and on the size of a vector register.
 //
 // A product with sparse rows waits for memory, so it is fast only if many loads are under way at a
-// time. The branch at the end of a row is often mispredicted, which discards them. With one output,
-// the loops that miss the cache therefore run over all entries of a block at once, and other loops
-// relate entries to rows. With several outputs, the loops prefetch across the ends of rows.
+// time. The branch at the end of a row is often mispredicted, which discards those loads. With one
+// output, the loops that miss the cache therefore run over all entries of a block at once, and
+// other loops relate entries to rows. With several outputs, the loops prefetch across the ends of
+// rows.
 //
 // Like sgd_loop.hpp, this header must be included after the pragma that selects the target.
 
@@ -40,8 +41,10 @@ struct SingleOutput {
   static constexpr std::size_t kStride = 2 * kLanes;
   static_assert(kStride <= SparseBlock::kScratchPadding);
 
-  /// Returns the sum of `count` terms. Reads and ignores fewer than kStride further ones.
+  /// Returns the sum of `count` terms, two vectors at a time. It may read up to kStride − 1
+  /// elements past the end, and masks them out instead of branching.
   static T sum_terms(const T* terms, std::size_t count) {
+    // 16 masks of all ones, followed by 16 zeros. The masks from 16 − n on keep the first n terms.
     static constexpr Bits kMasks[32] = {-1, -1, -1, -1, -1, -1, -1, -1,
                                         -1, -1, -1, -1, -1, -1, -1, -1};
     typename Values::Vector sums{};
@@ -51,6 +54,8 @@ struct SingleOutput {
       sums += reinterpret_cast<Values::Vector>(Mask::at(bits) & Mask::at(mask)) +
               reinterpret_cast<Values::Vector>(Mask::at(bits + kLanes) & Mask::at(mask + kLanes));
     }
+
+    // Add up the lanes pairwise.
     T pairs[kLanes / 2];
     for (std::size_t k = 0; k < kLanes / 2; ++k) pairs[k] = sums[k] + sums[k + kLanes / 2];
     if constexpr (kLanes == 8) return (pairs[0] + pairs[2]) + (pairs[1] + pairs[3]);
@@ -58,29 +63,38 @@ struct SingleOutput {
     return pairs[0];
   }
 
+  /// Sets `scores` to X·weights. First writes the product of each entry to the scratch space
+  /// `terms`, and then sums the terms of each row.
   static void multiply(SparseBlock x, const T* __restrict weights, T* __restrict scores,
                        T* __restrict terms) {
     const std::size_t entries = x.entries();
 #pragma GCC unroll 4
     for (std::size_t k = 0; k < entries; ++k) terms[k] = x.values[k] * weights[x.features[k]];
+
     for (std::size_t i = 0; i < x.rows; ++i) {
       scores[i] = sum_terms(terms + (x.starts[i] - x.starts[0]), x.starts[i + 1] - x.starts[i]);
     }
   }
 
+  /// Adds Xᵀ·factors to `sums`, for one factor per row. `by_entry` is scratch space.
   static void add_transposed(SparseBlock x, const T* __restrict factors, T* __restrict sums,
                              T* __restrict by_entry) {
     const std::size_t entries = x.entries();
     const std::uint64_t base = x.starts[0];
-    for (std::size_t i = 0; i < x.rows; ++i) {  // The next row overwrites the excess.
-      const auto repeated = factors[i] - typename Values::Vector{};
-      for (std::size_t k = x.starts[i] - base, end = x.starts[i + 1] - base; k < end;
-           k += kStride) {
+
+    // Copy each row's factor to all its entries, two vectors at a time. What is written past the
+    // end of a row is overwritten by the next row, or lands in the padding.
+    for (std::size_t i = 0; i < x.rows; ++i) {
+      const auto repeated = factors[i] - typename Values::Vector{};  // The factor in every lane.
+      const std::size_t end = x.starts[i + 1] - base;
+      for (std::size_t k = x.starts[i] - base; k < end; k += kStride) {
         Values::at(by_entry + k) = Values::at(by_entry + k + kLanes) = repeated;
         __builtin_prefetch(x.features + entries + k);  // for the next block
         __builtin_prefetch(x.values + entries + k);
       }
     }
+
+    // This loop misses the cache, but now has no branch at the ends of the rows.
 #pragma GCC unroll 4
     for (std::size_t k = 0; k < entries; ++k) sums[x.features[k]] += x.values[k] * by_entry[k];
   }
@@ -101,6 +115,7 @@ template <class T, std::size_t kLanes, std::size_t kCount>
 struct SliceProducts {
   using Values = Lanes<T, kLanes>;
 
+  /// Returns the first output of a `vector`, moved back if the vector would reach beyond the slice.
   static std::size_t offset(const RowSlice& slice, std::size_t vector) {
     return std::min(vector * kLanes, slice.width - kLanes);
   }
@@ -115,6 +130,7 @@ struct SliceProducts {
     __builtin_prefetch(first + slice.width - 1);
   }
 
+  /// Sets scores[c] = Σ_j x_j·weights[j][c] for the row x and the outputs c of `slice`.
   static void multiply(const RowSlice& slice, const T* __restrict weights, T* __restrict scores) {
     typename Values::Vector sums[kCount] = {};
     for (std::size_t k = slice.first; k < slice.last; ++k) {
@@ -128,14 +144,18 @@ struct SliceProducts {
     for (std::size_t v = 0; v < kCount; ++v) Values::at(scores + offset(slice, v)) = sums[v];
   }
 
+  /// Adds x_j·factors[c] to sums[j][c] for the row x and the outputs c of `slice`.
   static void add_transposed(const RowSlice& slice, const T* __restrict factors, T* sums) {
     typename Values::Vector by_output[kCount];
     for (std::size_t v = 0; v < kCount; ++v) by_output[v] = Values::at(factors + offset(slice, v));
+
     for (std::size_t k = slice.first; k < slice.last; ++k) {
       prefetch(slice, k, sums);
       T* const row = sums + slice.x.features[k] * slice.outputs;
       const T value = slice.x.values[k];
-      typename Values::Vector updated[kCount];  // All loads come first, because vectors overlap.
+
+      // Load all vectors before storing any, or else overlapping outputs would be added twice.
+      typename Values::Vector updated[kCount];
       for (std::size_t v = 0; v < kCount; ++v) {
         updated[v] = Values::at(row + offset(slice, v)) + value * by_output[v];
       }
@@ -149,16 +169,24 @@ template <class T, std::size_t kBytes>
 struct BlockLoops {
   static constexpr std::size_t kLanes = kBytes / sizeof(T);
 
-  /// Calls visit(products, slice, row, first_output) for slices that cover all rows and outputs.
-  /// REQUIRES: outputs ≥ 2.
+  /// Divides the outputs of each row into slices that fit into four vector registers, and calls
+  /// visit(products, slice, row, first_output) for each. The type of `products` has the loops for
+  /// the width of that slice. REQUIRES: outputs ≥ 2.
   template <class Visit>
   static void for_each_slice(SparseBlock x, std::size_t outputs, const Visit& visit) {
     constexpr std::size_t kMaxWidth = 4 * kLanes;
     for (std::size_t row = 0; row < x.rows; ++row) {
-      RowSlice slice{x, x.starts[row] - x.starts[0], x.starts[row + 1] - x.starts[0], outputs, 0};
+      RowSlice slice{.x = x,
+                     .first = x.starts[row] - x.starts[0],
+                     .last = x.starts[row + 1] - x.starts[0],
+                     .outputs = outputs,
+                     .width = 0};
       for (std::size_t c = 0; c < outputs; c += slice.width) {
-        // No slice is left with a single output.
-        slice.width = outputs - c > kMaxWidth ? std::min(kMaxWidth, outputs - c - 2) : outputs - c;
+        // The narrowest vector has two lanes, so leave at least two outputs for the last slice.
+        const std::size_t remaining = outputs - c;
+        slice.width = remaining > kMaxWidth ? std::min(kMaxWidth, remaining - 2) : remaining;
+
+        // Choose <T, lanes, vectors> so that lanes ≤ width ≤ lanes·vectors.
         if (slice.width > 2 * kLanes) {
           visit(SliceProducts<T, kLanes, 4>(), slice, row, c);
         } else if (slice.width >= kLanes) {
@@ -174,7 +202,10 @@ struct BlockLoops {
 
   [[gnu::flatten]] static void multiply(SparseBlock x, const T* weights, std::size_t outputs,
                                         T* scores, T* scratch) {
-    if (outputs == 1) return SingleOutput<T, kLanes>::multiply(x, weights, scores, scratch);
+    if (outputs == 1) {
+      SingleOutput<T, kLanes>::multiply(x, weights, scores, scratch);
+      return;
+    }
     for_each_slice(x, outputs,
                    [&](auto products, const RowSlice& slice, std::size_t row, std::size_t c) {
                      products.multiply(slice, weights + c, scores + row * outputs + c);
@@ -183,13 +214,18 @@ struct BlockLoops {
 
   [[gnu::flatten]] static void add_transposed(SparseBlock x, const T* factors, std::size_t outputs,
                                               T* sums, T* scratch) {
-    if (outputs == 1) return SingleOutput<T, kLanes>::add_transposed(x, factors, sums, scratch);
+    if (outputs == 1) {
+      SingleOutput<T, kLanes>::add_transposed(x, factors, sums, scratch);
+      return;
+    }
     for_each_slice(x, outputs,
                    [&](auto products, const RowSlice& slice, std::size_t row, std::size_t c) {
                      products.add_transposed(slice, factors + row * outputs + c, sums + c);
                    });
   }
 
+  /// Evaluates `loss` for each score. The output arrays of `block` are passed separately, so that
+  /// they can be declared __restrict.
   template <class LossType>
   static void evaluate_each(LossType loss, const ScoreBlock<T>& block, T* __restrict values,
                             T* __restrict gradients, T* __restrict curvatures) {

@@ -7,29 +7,49 @@ namespace hogwild::sgd {
 template <class T>
 void BlockLoss<T>::evaluate(const RowLabels& labels, std::size_t first, std::size_t count,
                             const T* scores) {
-  const std::size_t outputs = outputs_ = labels.output_count();
+  outputs_ = labels.output_count();
+  const std::size_t outputs = outputs_;
   const std::size_t size = count * outputs;
   for (std::vector<T>* buffer : {&targets_, &factors_, &values_, &gradients_, &curvatures_}) {
     buffer->resize(size);
   }
+
   if (outputs > 1 && !labels.is_multilabel()) {
-    return evaluate_multiclass(labels, first, count, scores);
+    evaluate_multiclass(labels, first, count, scores);
+    return;
   }
+
+  // In all other tasks, each score has a target and a loss of its own.
   const LossTraits& loss = traits(options_.loss);
-  loss.is_regression() ? load_targets(labels, first, count) : load_signs(labels, first, count);
+  if (loss.is_regression()) {
+    load_targets(labels, first, count);
+  } else {
+    load_signs(labels, first, count);
+  }
+
   const auto offset = static_cast<T>(loss.has_log_link() ? options_.target.centre : 0.0);
+  const ScoreBlock<T> block{.size = size,
+                            .targets = targets_.data(),
+                            .scores = scores,
+                            .offset = offset,
+                            .factors = factors_.data(),
+                            .values = values_.data(),
+                            .gradients = gradients_.data(),
+                            .curvatures = curvatures_.data()};
   get_block_kernels<T>(options_.instruction_set)
-      .evaluate_scores(options_.loss, options_.width,
-                       {size, targets_.data(), scores, offset, factors_.data(), values_.data(),
-                        gradients_.data(), curvatures_.data()});
-  for (std::size_t i = 0; outputs > 1 && i < count; ++i) {
-    const T* const by_output = values_.data() + i * outputs;
-    values_[i] = vector_math::sum(outputs, [&](std::size_t c) { return by_output[c]; });
+      .evaluate_scores(options_.loss, options_.width, block);
+
+  // The loss of a multilabel row is the sum over its outputs. Compact these sums in place.
+  if (outputs > 1) {
+    for (std::size_t i = 0; i < count; ++i) {
+      const T* const by_output = values_.data() + i * outputs;
+      values_[i] = vector_math::sum(outputs, [&](std::size_t c) { return by_output[c]; });
+    }
   }
 }
 
-// Under the log link, TargetScale::centre is added to the scores instead, and the loss is divided
-// by TargetScale::rate.
+// Sets `targets_` to the normalized targets (y − centre)/unit of a regression. Under the log link,
+// the centre is added to the scores instead, and `factors_` divides the loss by TargetScale::rate.
 template <class T>
 void BlockLoss<T>::load_targets(const RowLabels& labels, std::size_t first, std::size_t count) {
   const TargetScale scale = options_.target;
@@ -40,10 +60,13 @@ void BlockLoss<T>::load_targets(const RowLabels& labels, std::size_t first, std:
   std::ranges::fill(factors_, static_cast<T>(1.0 / scale.rate));
 }
 
+// Sets `targets_` (rows, outputs) to +1 where a row has the output's label and to −1 elsewhere, and
+// `factors_` to the matching class weights.
 template <class T>
 void BlockLoss<T>::load_signs(const RowLabels& labels, std::size_t first, std::size_t count) {
   T* const __restrict signs = targets_.data();
   T* const __restrict factors = factors_.data();
+
   if (outputs_ == 1) {
     const float* const __restrict from = labels.targets().data() + first;
     const T positive = class_weight(0).positive;
@@ -54,9 +77,13 @@ void BlockLoss<T>::load_signs(const RowLabels& labels, std::size_t first, std::s
     }
     return;
   }
+
+  // Multilabel rows list only their positive labels, so first make all outputs negative.
   std::fill_n(signs, count * outputs_, T{-1});
   for (std::size_t c = 0; c < outputs_; ++c) factors[c] = class_weight(c).negative;
   for (std::size_t i = 1; i < count; ++i) std::copy_n(factors, outputs_, factors + i * outputs_);
+
+  // Then mark the positive labels. They ascend, and those that the model does not know come last.
   for (std::size_t i = 0; i < count; ++i) {
     for (const std::uint32_t c : labels.positives(first + i)) {
       if (c >= outputs_) break;
@@ -66,24 +93,29 @@ void BlockLoss<T>::load_signs(const RowLabels& labels, std::size_t first, std::s
   }
 }
 
+// Implements evaluate() for rows that each belong to one of several classes.
 template <class T>
 void BlockLoss<T>::evaluate_multiclass(const RowLabels& labels, std::size_t first,
                                        std::size_t count, const T* scores) {
   const std::size_t classes = outputs_;
+
+  // Look up each row's class and class weight. Class 0 stands in for a class that the model does
+  // not know, and the caller must ignore the results of such a row.
   classes_.resize(count);
   for (std::size_t i = 0; i < count; ++i) {
     const auto positives = labels.positives(first + i);
     classes_[i] = positives.empty() || positives[0] >= classes ? 0 : positives[0];
     factors_[i] = class_weight(classes_[i]).positive;
   }
-  ClassBlock<T> block{count,
-                      classes,
-                      classes_.data(),
-                      scores,
-                      one_vs_rest_weight(options_.features, classes),
-                      values_.data(),
-                      gradients_.data(),
-                      curvatures_.data()};
+
+  ClassBlock<T> block{.rows = count,
+                      .classes = classes,
+                      .labels = classes_.data(),
+                      .scores = scores,
+                      .one_vs_rest = one_vs_rest_weight(options_.features, classes),
+                      .values = values_.data(),
+                      .gradients = gradients_.data(),
+                      .curvatures = curvatures_.data()};
   if (options_.has_hessians) {
     added_.resize(count * classes);
     subtracted_.resize(count * classes);
@@ -92,6 +124,8 @@ void BlockLoss<T>::evaluate_multiclass(const RowLabels& labels, std::size_t firs
   }
   get_block_kernels<T>(options_.instruction_set)
       .evaluate_classes(options_.loss, options_.width, block);
+
+  // Multiply each row's results by its class weight.
   for (std::size_t i = 0; i < count; ++i) {
     const T factor = factors_[i];
     if (factor == 1) continue;
@@ -103,21 +137,34 @@ void BlockLoss<T>::evaluate_multiclass(const RowLabels& labels, std::size_t firs
 
 template <class T>
 T BlockLoss<T>::evaluate_unseen_class(std::span<const T> scores) const {
+  // Append the row's class as a further output, with the score 0.
   const auto label = static_cast<std::uint32_t>(scores.size());
   std::vector<T> all_scores(scores.begin(), scores.end());
   all_scores.push_back(0);
+
   std::vector<T> gradients(all_scores.size());
   std::vector<T> curvatures(all_scores.size());
   const T one_vs_rest = one_vs_rest_weight(options_.features, scores.size());
   T value = 0;
+  const ClassBlock<T> block{.rows = 1,
+                            .classes = all_scores.size(),
+                            .labels = &label,
+                            .scores = all_scores.data(),
+                            .one_vs_rest = one_vs_rest,
+                            .values = &value,
+                            .gradients = gradients.data(),
+                            .curvatures = curvatures.data()};
   get_block_kernels<T>(options_.instruction_set)
-      .evaluate_classes(options_.loss, options_.width,
-                        {1, all_scores.size(), &label, all_scores.data(), one_vs_rest, &value,
-                         gradients.data(), curvatures.data()});
+      .evaluate_classes(options_.loss, options_.width, block);
+
+  // Remove the appended output's term from the one-vs-rest sum, which only the hinge losses have.
   if (traits(options_.loss).has_probabilities()) return value;
-  return value - one_vs_rest * static_cast<T>(evaluate_loss(options_.loss, 1.0, 0.0).value);
+  const double own_term = evaluate_loss(options_.loss, /*target=*/1.0, /*score=*/0.0).value;
+  return value - one_vs_rest * static_cast<T>(own_term);
 }
 
+// Only a multiclass loss has entries off the diagonal; see ClassBlock::added. Unlike the
+// curvatures, they do not include the class weight factors_[row] yet.
 template <class T>
 void BlockLoss<T>::hessian(std::size_t row, T factor, T* triangle) const {
   const std::size_t first = row * outputs_;

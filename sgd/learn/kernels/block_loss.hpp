@@ -32,8 +32,8 @@ class BlockLoss {
   explicit BlockLoss(const RowLossOptions& options) : options_(options) {}
 
   /// Evaluates the `count` rows from `first` on, for their `scores` (count, outputs). Labels that
-  /// have no output are ignored. A multiclass row without another label gets results without
-  /// meaning.
+  /// have no output are ignored. If that leaves a multiclass row without a class, its results are
+  /// meaningless; use evaluate_unseen_class() for such a row.
   void evaluate(const RowLabels& labels, std::size_t first, std::size_t count, const T* scores);
   /// Returns the multiclass loss of one row whose class has no output. That class has the score 0,
   /// and no term in the one-vs-rest sum.

@@ -20,10 +20,16 @@ std::size_t choose_block_rows(const RowMatrix& rows, std::size_t outputs) {
   constexpr std::size_t kValuesPerDenseBlock = 8192;
   constexpr std::size_t kValuesPerSparseBlock = 1024;
   constexpr std::size_t kLanes = 8;
-  const std::size_t length = rows.entry_count() / std::max<std::size_t>(1, rows.row_count());
+  constexpr std::size_t kMaxRows = 256;
+
+  // Count the rows whose values and scores fit into a block, rounded down to whole vectors.
+  const std::size_t row_length = rows.entry_count() / std::max<std::size_t>(1, rows.row_count());
   const std::size_t values = rows.is_dense() ? kValuesPerDenseBlock : kValuesPerSparseBlock;
+  const std::size_t fitting_rows = values / (row_length + outputs) / kLanes * kLanes;
+
+  // A product of two dense matrices needs more rows to repay loading the weights.
   const std::size_t min_rows = rows.is_dense() && outputs > 1 ? 48 : 16;
-  return std::clamp<std::size_t>(values / (length + outputs) / kLanes * kLanes, min_rows, 256);
+  return std::clamp(fitting_rows, min_rows, kMaxRows);
 }
 
 template <class T>
@@ -31,12 +37,19 @@ void RowBlock<T>::assign(const RowMatrix& rows, std::size_t first, std::size_t c
   const std::size_t offset = rows.offset(first);
   const float* const values = rows.all_values().data() + offset;
   const std::size_t columns = rows.dense_columns();
-  if (columns == 0) {
-    sparse_ = {count, rows.starts().data() + first, rows.all_features().data() + offset, values};
+
+  const bool is_sparse = columns == 0;
+  if (is_sparse) {
+    sparse_ = {.rows = count,
+               .starts = rows.starts().data() + first,
+               .features = rows.all_features().data() + offset,
+               .values = values};
     dense_ = {};
     ensure_size(scratch_, sparse_.entries() + SparseBlock::kScratchPadding);
     return;
   }
+
+  // Rows are stored as floats, so a dense product in double precision needs a converted copy.
   sparse_ = {};
   if constexpr (std::is_same_v<T, float>) {
     dense_ = {values, count, columns};
@@ -64,12 +77,14 @@ void RowBlock<T>::square() {
 template <class T>
 void RowBlock<T>::score(const T* weights, std::span<const T> bias, T* scores) {
   const std::size_t outputs = bias.size();
-  const std::size_t rows = dense_.rows + sparse_.rows;
+  const std::size_t rows = dense_.rows + sparse_.rows;  // One of the two is 0.
   if (is_dense()) {
     kernels().dense.multiply(dense_, weights, outputs, scores);
   } else {
     kernels().multiply(sparse_, weights, outputs, scores, scratch_.data());
   }
+
+  // Add the intercepts. A single output has its own loop, which is vectorized across the rows.
   T* const __restrict out = scores;
   const T* const __restrict intercepts = bias.data();
   if (outputs == 1) {
@@ -85,10 +100,15 @@ template <class T>
 void add_column_totals(const T* matrix, std::size_t rows, std::span<double> totals) {
   constexpr std::size_t kLanes = 8;
   const std::size_t columns = totals.size();
-  std::size_t c = 0;
+
+  // A single column is contiguous, so its sum is vectorized across the rows.
   if (columns == 1) {
-    totals[c++] += vector_math::sum(rows, [&](std::size_t i) { return matrix[i]; });
+    totals[0] += vector_math::sum(rows, [&](std::size_t i) { return matrix[i]; });
+    return;
   }
+
+  // Sum eight adjacent columns at a time, and then the remaining columns one by one.
+  std::size_t c = 0;
   for (; c + kLanes <= columns; c += kLanes) {
     T sums[kLanes] = {};
     for (std::size_t i = 0; i < rows; ++i) {
@@ -110,10 +130,11 @@ ColumnAccumulator<T>::ColumnAccumulator(Array<T> sums, std::size_t outputs)
 
 template <class T>
 void ColumnAccumulator<T>::add(RowBlock<T>& block, const T* factors) {
-  constexpr std::size_t kRowsPerCarry = 4096;
-  constexpr std::size_t kFrequentFeatures = 256;
+  // The sums for the intercepts' column of ones go straight into doubles.
   const std::size_t rows = block.dense_.rows + block.sparse_.rows;
   add_column_totals(factors, rows, std::span(carried_).first(outputs_));
+
+  // Add Xᵀ·factors in the precision T. Dense blocks of another width need a new buffer.
   if (block.is_dense()) {
     const std::size_t size = outputs_ * block.dense_.columns;
     if (dense_sums_.size() != size) carry_dense_sums();
@@ -124,16 +145,28 @@ void ColumnAccumulator<T>::add(RowBlock<T>& block, const T* factors) {
                                    block.scratch_.data());
     has_sparse_rows_ = true;
   }
+
+  constexpr std::size_t kRowsPerCarry = 4096;
   recent_rows_ += rows;
-  if (std::is_same_v<T, double> || recent_rows_ < kRowsPerCarry) return;
-  recent_rows_ = 0;
-  carry_dense_sums();
-  // Every second carry covers twice as many features, every fourth four times as many, and so on.
-  // So the feature of rank r waits for at most 32·r rows. It has at most 1/r of their entries,
-  // which limits its sum to 32 times the mean row length in terms.
-  if (has_sparse_rows_) carry_sparse_sums(kFrequentFeatures << std::countr_zero(++carries_));
+  if (std::is_same_v<T, float> && recent_rows_ >= kRowsPerCarry) carry_into_doubles();
 }
 
+// Moves sums of floats into `carried_`, before they have so many terms that they lose digits.
+template <class T>
+void ColumnAccumulator<T>::carry_into_doubles() {
+  recent_rows_ = 0;
+  carry_dense_sums();
+  if (!has_sparse_rows_) return;
+
+  // Every second carry covers twice as many features, every fourth four times as many, and so on.
+  // So the r-th most frequent feature waits for at most 32·r rows. That feature has at most 1/r of
+  // all entries, so its sum collects at most about 32·(mean row length) terms.
+  constexpr std::size_t kFrequentFeatures = 256;
+  ++carries_;
+  carry_sparse_sums(kFrequentFeatures << std::countr_zero(carries_));
+}
+
+// Moves `dense_sums_` (outputs, columns) into `carried_`, which has the transposed order.
 template <class T>
 void ColumnAccumulator<T>::carry_dense_sums() {
   const std::size_t columns = dense_sums_.size() / outputs_;
@@ -146,11 +179,15 @@ void ColumnAccumulator<T>::carry_dense_sums() {
   dense_sums_.clear();
 }
 
+// Moves the sums of the first `features` features from `sums_` into `carried_`.
 template <class T>
 void ColumnAccumulator<T>::carry_sparse_sums(std::size_t features) {
   const std::size_t size = std::min(sums_.size(), (1 + features) * outputs_);
   double* const carried = ensure_size(carried_, size);
-  for (std::size_t i = outputs_; i < size; ++i) carried[i] += std::exchange(sums_[i], T{0});
+  for (std::size_t i = outputs_; i < size; ++i) {
+    carried[i] += sums_[i];
+    sums_[i] = 0;
+  }
 }
 
 template <class T>

@@ -64,6 +64,7 @@ void for_each_scored_row(const RowMatrix& rows, std::span<const double> weights,
   const std::size_t row_count = rows.row_count();
   std::vector<double> scores(std::min(block_rows, row_count) * outputs);
   RowBlock<double> block;
+
   for (std::size_t first = 0; first < row_count; first += block_rows) {
     const std::size_t count = std::min(block_rows, row_count - first);
     block.assign(rows, first, count);
@@ -96,13 +97,14 @@ class ColumnAccumulator {
   [[nodiscard]] Array<T> finish(bool has_ones) &&;
 
  private:
+  void carry_into_doubles();
   void carry_dense_sums();
   void carry_sparse_sums(std::size_t features);
 
   std::size_t outputs_;
   Array<T> sums_;                ///< The sums of sparse rows.
   std::vector<T> dense_sums_;    ///< (outputs, columns): the sums of dense rows.
-  std::vector<double> carried_;  ///< Belongs to the leading elements of `sums_`.
+  std::vector<double> carried_;  ///< finish() adds these to the leading elements of `sums_`.
   std::size_t recent_rows_ = 0;  ///< The rows since the last carry.
   std::size_t carries_ = 0;
   bool has_sparse_rows_ = false;
