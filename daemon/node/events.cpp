@@ -177,9 +177,13 @@ class EventHandler {
     if (!command.request.is_final) resources.threads = 1;
     const auto evaluate = [command, resources, spec = run.shared_spec(), rule = run.rule(),
                            data = encoded_data()](const sgd::Reducer& sum) {
-      if (!command.request.is_final) lower_thread_priority();
-      return sgd::evaluate_state(
-          command.request, *spec, *rule, data ? to_job_rows(*data) : sgd::JobRows(),
+      const sgd::JobRows rows = data ? to_job_rows(*data) : sgd::JobRows();
+      if (!command.request.is_final) {
+        lower_thread_priority();
+        return sgd::evaluate_state(command.request, *spec, *rule, rows, resources.threads);
+      }
+      return sgd::finish_training(
+          command.request, *spec, *rule, rows,
           {.resources = resources, .sum = sum, .resume = command.resume.get()});
     };
 

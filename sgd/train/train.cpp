@@ -15,6 +15,7 @@ class Training {
            TrainingObserver& observer)
       : spec_(spec), rows_(rows), resources_(resources), observer_(observer) {}
 
+  /// Runs SGD until it stops, and then the exact finish. Returns the result of train().
   std::expected<TrainedModel, LocalProgress> run() && {
     const LocalProgress& progress = trained_.progress;
     while (!progress.is_done && !stop_reason_ && !is_interrupted_()) {
@@ -22,23 +23,34 @@ class Training {
     }
     const bool has_no_model = (!trained_.state.sums || progress.updates == 0) && is_interrupted_();
     if (progress.has_overflowed || has_no_model) return std::unexpected(progress);
+
     trainer_.release();
     report_failure_of(&Training::finalize);
-    if (trained_.evaluation.is_out_of_time) stop_reason_ = StopReason::kMaxTime;
-    if (is_interrupted_()) stop_reason_ = StopReason::kInterrupted;
-    trained_.stop_reason = stop_reason_.value_or(StopReason::kEpochs);
-    trained_.rule = trainer_.rule();
-    trained_.state.solution = trained_.evaluation.solution;
-    trained_.state.terms = trained_.evaluation.terms;
-    if (trained_.state.solution) {
-      trained_.history.push_back(
-          make_history_point(trained_.evaluation, trainer_.elapsed_s(), progress.updates));
-      observer_.on_evaluation(trained_.history);
-    }
+    complete_result();
     return std::move(trained_);
   }
 
  private:
+  /// Derives the remaining fields of `trained_` from the final evaluation.
+  void complete_result() {
+    if (trained_.evaluation.is_out_of_time) stop_reason_ = StopReason::kMaxTime;
+    if (is_interrupted_()) stop_reason_ = StopReason::kInterrupted;
+    trained_.stop_reason = stop_reason_.value_or(StopReason::kEpochs);
+
+    trained_.rule = trainer_.rule();
+    trained_.state.solution = trained_.evaluation.solution;
+    trained_.state.terms = trained_.evaluation.terms;
+
+    // The result of the exact finish is the last point of the history.
+    if (trained_.state.solution) {
+      trained_.history.push_back(
+          make_history_point(trained_.evaluation, trainer_.elapsed_s(), trained_.progress.updates));
+      observer_.on_evaluation(trained_.history);
+    }
+  }
+
+  /// Runs `step`, and passes any exception to the observer, which rethrows it or interrupts
+  /// training.
   void report_failure_of(void (Training::*step)()) {
     try {
       (this->*step)();
@@ -47,17 +59,22 @@ class Training {
     }
   }
 
+  /// Trains until an evaluation is due, adds that evaluation to the history, and checks the limits.
   void train_and_evaluate() {
-    const LocalProgress& progress = trained_.progress = trainer_.train_to_next_evaluation();
+    trained_.progress = trainer_.train_to_next_evaluation();
+    const LocalProgress& progress = trained_.progress;
+
     const auto sums = std::make_shared<const SumsSnapshot>(trainer_.snapshot());
     trained_.state.sums = sums;
-    trained_.evaluation = evaluate_state({.sums = sums}, spec_, trainer_.rule(), rows_,
-                                         {.resources = {resources_.threads}});
+    trained_.evaluation =
+        evaluate_state({.sums = sums}, spec_, trainer_.rule(), rows_, resources_.threads);
+
     std::vector<HistoryPoint>& history = trained_.history;
     history.push_back(make_history_point(trained_.evaluation, progress.train_s, progress.updates));
     set_progressive_metrics(spec_, scalars_, sums->scalars, history.back());
     scalars_ = sums->scalars;
     observer_.on_evaluation(history);
+
     stop_reason_ = find_stop_reason(spec_, {progress.updates, trainer_.elapsed_s()}, history);
   }
 
@@ -72,9 +89,11 @@ class Training {
         .resources = {resources_.threads, resources_.instructions, is_interrupted_},
         .is_out_of_time = [this] { return trainer_.is_out_of_time(); },
         .on_pass = [this](std::uint64_t pass) { observer_.on_pass(pass); }};
+
+    // Without training rows, finish_training() makes no pass over them, not even for the metrics.
     JobRows rows = rows_;
     if (observer_.check_interrupt() == Interrupt::kAtOnce) rows.train = nullptr;
-    trained_.evaluation = evaluate_state(request, spec_, trainer_.rule(), rows, options);
+    trained_.evaluation = finish_training(request, spec_, trainer_.rule(), rows, options);
   }
 
   // Fixed after construction.
@@ -85,6 +104,7 @@ class Training {
   const CancelCheck is_interrupted_ = [this] {
     return observer_.check_interrupt() != Interrupt::kNone;
   };
+
   // The progress.
   LocalTrainer trainer_{*rows_.train,
                         spec_.rule(),

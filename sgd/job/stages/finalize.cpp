@@ -15,7 +15,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The steps of a final evaluation. Each step adds its results to the report.
+/// One call of finish_training(). Each step adds its results to the report.
 class Finalizer {
  public:
   Finalizer(const EvaluationRequest& request, const RunSpec& spec, const UpdateRule& rule,
@@ -28,25 +28,26 @@ class Finalizer {
         report_{.number = request.number} {}
 
   EvaluationReport run() && {
-    if (spec_.settings.finish != Finish::kNone && (!spec_.initial || test_update())) finish();
+    if (spec_.settings.finish != Finish::kNone) {
+      const bool may_finish = !spec_.initial || test_update();
+      if (may_finish) run_exact_finish();
+    }
     model_ = report_.solution ? report_.solution
                               : std::make_shared<const Solution>(Solution{compute_sgd_weights()});
-    const auto is_finite = [](double value) { return std::isfinite(value); };
-    if (is_finite(compute_penalty()) && std::ranges::all_of(model_->weights.bias, is_finite)) {
+
+    if (is_model_finite()) {
       measure_all_partitions();
     } else {
       report_.is_checked = report_.has_diverged = true;
     }
-    if (rows_.test != nullptr && !spec_.has_private_test()) {
-      set_test_results(
-          sum_test_metrics(model_->weights, spec_, rule_, *rows_.test, /*partitions=*/{},
-                           /*is_final=*/true, options_.resources.threads, report_.terms.get()),
-          report_, spec_.constants.positive);
-    }
+
+    // Private test rows have been measured together with the partitions that they belong to.
+    if (rows_.test != nullptr && !spec_.has_private_test()) measure_shared_test_rows();
     return std::move(report_);
   }
 
  private:
+  /// Returns the total of `request` over all partitions, or nullopt if the sum has failed.
   [[nodiscard]] std::optional<ReduceAnswer> sum(ReduceRequest request) const {
     if (options_.sum) return options_.sum(std::move(request));
     return answer_reduction(request, spec_, rule_, rows_, spec_.partitions(), options_.resources);
@@ -56,42 +57,60 @@ class Finalizer {
     return ModelState{request_.sums}.weights(spec_, rule_);
   }
 
-  /// Takes the model of SGD, or that of `saved`, to the minimum. Returns null if neither this
-  /// process nor an earlier coordinator has made a pass.
+  /// Returns false if this process must make no pass of the exact finish.
+  [[nodiscard]] bool may_make_passes() const {
+    return !request_.skips_finish && !request_.lacks_memory;
+  }
+
+  /// Computes the sums for one `pass` of the solver. Returns nullopt to cancel the solver.
+  [[nodiscard]] std::optional<PassSums> sum_pass(const SolverPass& pass) {
+    report_.is_out_of_time = options_.is_out_of_time && options_.is_out_of_time();
+    if (!may_make_passes() || report_.is_out_of_time) return std::nullopt;
+
+    if (options_.on_pass) options_.on_pass(pass.state.passes);
+    auto total = sum({.pass = std::make_shared<const SolverPass>(pass)});
+    if (!total) return std::nullopt;
+    return std::move(total->pass);
+  }
+
+  /// Minimizes the objective, starting from the model of SGD, or from the pass that an earlier
+  /// coordinator has `saved`. Returns null if neither that coordinator nor this one has made a
+  /// pass.
   [[nodiscard]] std::shared_ptr<const Solution> fit(const ReduceRequest& saved) {
-    const bool may_sum = !request_.skips_finish && !request_.lacks_memory;
-    if (!may_sum && !saved.pass) return nullptr;
-    const auto sum_pass = [&](const SolverPass& pass) -> PassFunction::result_type {
-      report_.is_out_of_time = options_.is_out_of_time && options_.is_out_of_time();
-      if (!may_sum || report_.is_out_of_time) return std::nullopt;
-      if (options_.on_pass) options_.on_pass(pass.state.passes);
-      auto total = sum({.pass = std::make_shared<const SolverPass>(pass)});
-      if (!total) return std::nullopt;
-      return std::move(total->pass);
-    };
+    if (!may_make_passes() && !saved.pass) return nullptr;
+
     Problem problem = make_problem(spec_, rule_);
     problem.penalty_groups = list_penalty_groups(spec_);
     problem.scales = choose_first_scales(spec_);
     Weights start = compute_sgd_weights();
     if (spec_.initial) add_earlier_rows(spec_, start, problem);
+
+    const PassResources& resources = options_.resources;
+    const auto make_pass = [this](const SolverPass& pass) { return sum_pass(pass); };
     Solution solution =
-        solve(problem, std::move(start), sum_pass,
-              {saved.pass.get(), options_.resources.threads, options_.resources.pool});
-    options_.resources.pool.release();
+        solve(problem, std::move(start), make_pass,
+              {.resume = saved.pass.get(), .threads = resources.threads, .pool = resources.pool});
+
+    // Free the memory that the model does not need.
+    resources.pool.release();
     if (solution.expansion && !keeps_slopes(spec_)) {
       solution.expansion->slopes = std::vector<float>();
     }
 
-    // Half an update could neither be continued nor repeated.
+    // Discard an update (--init) that was cut short. A later update could not continue from a model
+    // without an expansion, and repeating this update on that model would count its rows twice.
     if (spec_.initial && !solution.expansion) return nullptr;
     return solution.passes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;
   }
 
-  /// Reports the test of the initial model on the new rows. Returns true if the finish may go on. A
-  /// coordinator that resumes collects the results again, so that it can report them.
+  /// Tests the --init model on the new rows, in the two steps of update_check.hpp. Returns true if
+  /// the finish may go on. A coordinator that resumes repeats the test, in order to report its
+  /// figures.
   [[nodiscard]] bool test_update() {
     const bool was_accepted_earlier = options_.resume != nullptr;
     UpdateTest& test = report_.update_test;
+
+    // Judge the model's predictions. If one process has read all rows, it has done so already.
     if (spec_.is_read_in_parts()) {
       const auto predicted = sum({.kind = ReduceKind::kUpdateTest});
       if (!predicted) return was_accepted_earlier;
@@ -101,6 +120,7 @@ class Finalizer {
     }
     if (!test.is_suspicious || spec_.settings.is_forced) return true;
 
+    // Confirm the suspicion on the rows as training sees them, without the clamping of prediction.
     const auto initial = std::make_shared<const Solution>(Solution{compute_sgd_weights()});
     const auto unclamped = sum({.kind = ReduceKind::kMetrics, .model = initial});
     if (!unclamped) return was_accepted_earlier;
@@ -108,7 +128,8 @@ class Finalizer {
     return !test.is_refused;
   }
 
-  void finish() {
+  /// Sets the solution in the report. An earlier coordinator may have computed it already.
+  void run_exact_finish() {
     const ReduceRequest saved = options_.resume != nullptr ? *options_.resume : ReduceRequest();
     report_.solution = saved.model ? saved.model : fit(saved);
     report_.lacks_memory = request_.lacks_memory && !is_finished();
@@ -122,6 +143,13 @@ class Finalizer {
     return penalty(model_->weights, rule_, model_->lambda_ratio);
   }
 
+  /// Returns false if a parameter is infinite or NaN. The penalty covers all but the intercepts.
+  [[nodiscard]] bool is_model_finite() const {
+    const auto is_finite = [](double value) { return std::isfinite(value); };
+    return is_finite(compute_penalty()) && std::ranges::all_of(model_->weights.bias, is_finite);
+  }
+
+  /// Returns true if the model's objective is so far above `baseline` that training has diverged.
   [[nodiscard]] bool is_worse_than(double baseline, double mean_loss) const {
     const FinalModel model{.objective = compute_penalty() + mean_loss,
                            .updates = request_.sums->updates(),
@@ -135,7 +163,7 @@ class Finalizer {
     if (!sums) return std::nullopt;
     TermStatistics terms = measure_terms(spec_, model_->weights, sums->moments);
 
-    // The moments are as many as the features, and the members do not need them yet.
+    // Keep the moments out of the request: there is one per feature, and no member needs them yet.
     RowMoments moments = std::exchange(terms.moments, {});
     auto total = sum({.kind = ReduceKind::kMetrics,
                       .model = model_,
@@ -149,6 +177,14 @@ class Finalizer {
     return total;
   }
 
+  void measure_shared_test_rows() {
+    set_test_results(
+        sum_test_metrics(model_->weights, spec_, rule_, *rows_.test, /*partitions=*/{},
+                         /*is_final=*/true, options_.resources.threads, report_.terms.get()),
+        report_, spec_.constants.positive);
+  }
+
+  /// Measures the model on all training rows and private test rows, and checks for divergence.
   void measure_all_partitions() {
     const auto total = spec_.recipe ? sum_metrics_and_terms()
                                     : sum({.kind = ReduceKind::kMetrics, .model = model_});
@@ -161,9 +197,11 @@ class Finalizer {
     report_.objective = compute_penalty() + report_.train_loss;
     report_.train_accuracy = metrics.accuracy();
     if (metrics.is_regression()) report_.train_rmse = metrics.regression.rmse;
+
+    // The baseline is the mean loss of a model whose weights are all 0.
     const double baseline = metrics.rows > 0 ? training.zero_loss / metrics.weight : 0.0;
     report_.is_checked = true;
-    // The best model for the earlier and the new rows need not be good for the new ones.
+    // An update is exempt: the best model for all rows so far may fit the new rows alone badly.
     report_.has_diverged = !spec_.initial && is_worse_than(baseline, report_.train_loss);
   }
 
@@ -179,23 +217,29 @@ class Finalizer {
 }  // namespace
 
 EvaluationReport evaluate_state(const EvaluationRequest& request, const RunSpec& spec,
-                                const UpdateRule& rule, const JobRows& rows,
-                                const EvaluationOptions& options) {
-  if (request.is_final) return Finalizer(request, spec, rule, rows, options).run();
+                                const UpdateRule& rule, const JobRows& rows, unsigned threads) {
   EvaluationReport report{.number = request.number};
-  if (rows.test != nullptr) {
-    // Reading the segments of other members is not worth a point on the curve.
-    std::vector<Partition> loaded = spec.partitions();
-    std::erase_if(loaded, [&](const Partition& each) {
-      return each.rows == 0 || each.test_rows == 0 || rows.train == nullptr ||
-             !rows.train->is_loaded(each.first_row);
-    });
-    set_test_results(sum_test_metrics(ModelState{request.sums}.weights(spec, rule), spec, rule,
-                                      *rows.test, loaded,
-                                      /*is_final=*/false, options.resources.threads),
-                     report, spec.constants.positive);
-  }
+  if (rows.test == nullptr) return report;
+
+  // With --split, use only the held-out rows of the segments that are loaded. One point on the
+  // learning curve is not worth reading the segments of other members.
+  std::vector<Partition> loaded = spec.partitions();
+  std::erase_if(loaded, [&](const Partition& partition) {
+    return partition.rows == 0 || partition.test_rows == 0 || rows.train == nullptr ||
+           !rows.train->is_loaded(partition.first_row);
+  });
+
+  const Weights weights = ModelState{request.sums}.weights(spec, rule);
+  set_test_results(
+      sum_test_metrics(weights, spec, rule, *rows.test, loaded, /*is_final=*/false, threads),
+      report, spec.constants.positive);
   return report;
+}
+
+EvaluationReport finish_training(const EvaluationRequest& request, const RunSpec& spec,
+                                 const UpdateRule& rule, const JobRows& rows,
+                                 const EvaluationOptions& options) {
+  return Finalizer(request, spec, rule, rows, options).run();
 }
 
 HistoryPoint make_history_point(const EvaluationReport& report, double t_seconds,
@@ -218,6 +262,7 @@ void set_progressive_metrics(const RunSpec& spec, std::span<const std::int64_t> 
   };
   const double updates = increase(SumsLayout::kUpdatesCell);
   if (updates <= 0 || spec.initial) return;
+
   const std::uint32_t outputs = spec.constants.labels.output_count();
   double loss = 0.0;
   double errors = 0.0;
@@ -225,8 +270,10 @@ void set_progressive_metrics(const RunSpec& spec, std::span<const std::int64_t> 
     loss += increase(SumsLayout::loss_cell(c)) * kLossUnit;
     errors += increase(SumsLayout::errors_cell(c));
   }
+
   point.train_loss = spec.loss_scale() * loss / updates;
-  // Sample weights average 1 over all rows, but may exceed that between two points.
+  // Errors count with their sample weights. These average 1 over all rows, but can be larger
+  // between two points, so the error rate can exceed 1.
   if (!spec.constants.labels.is_regression()) {
     point.train_accuracy = std::max(0.0, 1.0 - errors / (updates * outputs));
   }

@@ -6,7 +6,7 @@
 
 namespace hogwild::sgd {
 
-/// Holds the resources and the callbacks of evaluate_state().
+/// Holds the resources and the callbacks of finish_training().
 struct EvaluationOptions {
   PassResources resources{};
   /// Returns true once --max-time is reached, which ends the exact finish. May be empty.
@@ -17,25 +17,34 @@ struct EvaluationOptions {
   std::function<void(std::uint64_t pass)> on_pass{};  ///< If set, is called before each exact pass.
 };
 
-/// Measures the state in `request` on the test rows. `rule` is the update rule of the job `spec`.
+/// Measures the model of SGD in `request` on the test rows, for a point of the learning curve.
+/// `rule` is the update rule of the job `spec`. Without test rows, all metrics are unknown.
 ///
-/// A final request first finalizes the job with sums over all partitions: it runs the exact finish
-/// and checks for divergence. The report shows each of these steps
-/// only if it was done. A sum without a total therefore leads to an incomplete outcome, whereas
-/// missing or unreadable test rows only leave the test metrics unknown.
-///
-/// Makes passes over the rows, so do not call it on the network thread.
+/// Makes a pass over the test rows, so do not call it on the network thread.
 [[nodiscard]] EvaluationReport evaluate_state(const EvaluationRequest& request, const RunSpec& spec,
                                               const UpdateRule& rule, const JobRows& rows,
-                                              const EvaluationOptions& options = {});
+                                              unsigned threads);
+
+/// Does all that follows SGD: runs the exact finish from the state in `request`, measures the final
+/// model, and checks it for divergence. `rule` is the update rule of the job `spec`.
+///
+/// These steps need sums over all partitions. If a sum fails, its step is missing from the report,
+/// and the outcome of the job is incomplete. Missing test rows only leave the test metrics unknown.
+///
+/// Makes passes over all rows, so do not call it on the network thread.
+[[nodiscard]] EvaluationReport finish_training(const EvaluationRequest& request,
+                                               const RunSpec& spec, const UpdateRule& rule,
+                                               const JobRows& rows,
+                                               const EvaluationOptions& options = {});
 
 /// Returns the point of the history for `report`, whose model was reached after `t_seconds` and
 /// `updates`.
 [[nodiscard]] HistoryPoint make_history_point(const EvaluationReport& report, double t_seconds,
                                               std::uint64_t updates);
 
-/// Sets the training loss and accuracy of `point` to those that SGD has seen between two values of
-/// SumsSnapshot::scalars, if it has made updates. With --init, they describe no model of the run.
+/// Sets the training loss and accuracy of `point` to the means over the rows that SGD has trained
+/// on between two values of SumsSnapshot::scalars. Does nothing if there were no such rows, or with
+/// --init, where the model of SGD is not used.
 void set_progressive_metrics(const RunSpec& spec, std::span<const std::int64_t> before,
                              std::span<const std::int64_t> after, HistoryPoint& point);
 

@@ -3,13 +3,14 @@
 // sgd/job/stages/ has the decisions that a job makes before, during and after its epochs. `train`,
 // `local`, `node` and the simulator all call them, and differ only in who runs the epochs.
 //
-//   derive_spec()       settings and summaries to the constants of a RunSpec (this file)
-//   plan_job()          that spec to the defaults (this file)
-//   find_stop_reason()  progress and history to a reason to stop (stop_rule.hpp)
-//   evaluate_state()    sums and rows to metrics; at the end also the exact finish and the check
-//                       for divergence (finalize.hpp, divergence.hpp)
-//   answer_reduction()  one request of that finalization to its sum over some rows (reduction.hpp)
-//   advise()            the result to a warning for the user (advice.hpp)
+//   derive_spec()       derives the constants of a RunSpec from the data summaries (this file)
+//   plan_job()          completes that spec with the defaults (this file)
+//   evaluate_state()    measures the model on the test rows while SGD runs (finalize.hpp)
+//   find_stop_reason()  decides when SGD stops (stop_rule.hpp)
+//   finish_training()   runs the exact finish, measures the final model, and checks it for
+//                       divergence (finalize.hpp, divergence.hpp)
+//   answer_reduction()  computes one sum over rows for finish_training() (reduction.hpp)
+//   advise()            turns the result into warnings for the user (advice.hpp)
 //
 // derive_outcome() (sgd/job/stages/outcome.hpp) then checks that no planned step is missing.
 

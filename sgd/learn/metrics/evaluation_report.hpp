@@ -15,7 +15,7 @@
 namespace hogwild::sgd {
 
 /// A request of a Run or of train() to compute the loss and other metrics of a model.
-/// evaluate_state() responds with an EvaluationReport.
+/// evaluate_state() responds with an EvaluationReport, or finish_training() if `is_final` is true.
 struct EvaluationRequest {
   /// Identifies the request. The report must repeat it.
   std::uint64_t number = 0;

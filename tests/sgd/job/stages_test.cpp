@@ -34,7 +34,7 @@ struct SmallJob {
   [[nodiscard]] EvaluationReport finalize(const JobRows& rows,
                                           const EvaluationOptions& options = {}) const {
     const auto zeros = std::make_shared<const SumsSnapshot>(SharedSums(spec.layout()).snapshot());
-    return evaluate_state({.is_final = true, .sums = zeros}, spec, spec.rule(), rows, options);
+    return finish_training({.is_final = true, .sums = zeros}, spec, spec.rule(), rows, options);
   }
   [[nodiscard]] bool skips_a_step(const EvaluationReport& result) const {
     return derive_outcome(spec, result, {}).shortfall == Shortfall::kStepSkipped;
