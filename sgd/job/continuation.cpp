@@ -20,45 +20,79 @@ float to_finite_float(double value) {
 
 float to_stored_share(double share) { return static_cast<float>(std::clamp(share, 0.0, 1.0)); }
 
-/// Returns the ids that the `features` of `model` have in the rows of `recipe`.
+/// Returns the ids that the `features` of `model` have under `recipe`. The ids shift if an update
+/// starts to use a column that the model's recipe has ignored.
 std::vector<std::uint32_t> to_present_ids(std::vector<std::uint32_t> features,
                                           const LinearModel& model, const SharedRecipe& recipe) {
   if (!model.recipe || !recipe) return features;
   return translate_features(std::move(features), *model.recipe, *recipe);
 }
 
-/// Returns the entries and the sketches in `profile`, whose features have these `ids`.
+/// Rebuilds the column statistics of the earlier rows from the value sketches in `profile`, whose
+/// features have these `ids`. Only the leading features have a sketch.
 ColumnSummary restore_columns(const DataProfile& profile, std::span<const std::uint32_t> ids) {
   ColumnSummary columns{.max_norm = profile.max_norm};
   for (const std::uint32_t id : ids) columns.features.push_back({id});
-  std::size_t next = 0;
+
+  std::size_t first = 0;  // The sketches lie one after the other in profile.values.
   for (std::uint32_t j = 0; j < profile.sizes.size(); ++j) {
     ColumnSketch& sketch = columns.sketches.emplace_back(ColumnSketch{j});
-    Moments entries;
-    for (const std::size_t end = next + profile.sizes[j]; next < end; ++next) {
-      sketch.values.push_back({profile.values[next], profile.shares[next]});
-      if (profile.values[next] != 0.0F) entries.add(profile.values[next], profile.shares[next]);
-      keep_extreme(columns.features[j].extreme, profile.values[next]);
+    Moments nonzeros;
+    for (std::size_t i = first; i < first + profile.sizes[j]; ++i) {
+      const float value = profile.values[i];
+      sketch.values.push_back({value, profile.shares[i]});
+      if (value != 0.0F) nonzeros.add(value, profile.shares[i]);
+      keep_extreme(columns.features[j].extreme, value);
     }
-    // The shares are rounded, but a column without zeros must have the share 1.
-    columns.entries.push_back(to_entry_stats(entries, measure_moments(sketch.values).weight()));
+    first += profile.sizes[j];
+
+    // The stored shares are rounded, and need not add up to 1. Dividing by their actual total gives
+    // a column without zeros a share of exactly 1.
+    const double total_share = measure_moments(sketch.values).weight();
+    columns.entries.push_back(to_entry_stats(nonzeros, total_share));
     columns.features[j].root_mean_square =
         to_finite_float(std::sqrt(columns.entries[j].mean_square()));
   }
   return columns;
 }
 
+/// Rebuilds the label statistics from the `profile` of `model`, for so many `rows` with this
+/// `total_weight`.
+LabelSummary restore_label_summary(const LinearModel& model, const DataProfile& profile,
+                                   double rows, double total_weight) {
+  LabelSummary labels{.is_multilabel = model.is_multilabel};
+  for (std::size_t i = 0; i < profile.labels.size(); ++i) {
+    if (model.is_regression()) {
+      labels.targets.push_back({profile.labels[i], rows * profile.label_shares[i]});
+    } else {
+      labels.classes.push_back(
+          {.label = profile.labels[i], .weight = total_weight * profile.label_shares[i]});
+    }
+  }
+  return labels;
+}
+
+/// Returns the index in the run `spec` of each of the `features` of its initial model, or
+/// FeatureIndex::kNoIndex for a feature that the run lacks.
+Array<std::uint32_t> find_indices_in_run(const std::vector<std::uint32_t>& features,
+                                         const RunSpec& spec) {
+  return FeatureIndex::make_compact(spec.constants.feature_ids)
+      .to_indices(to_present_ids(features, spec.initial->model, spec.recipe));
+}
+
 /// Returns the expansion of the initial model, or null if it has none for the loss of the run.
 const LossExpansion* find_expansion(const RunSpec& spec) {
   const LinearModel& model = spec.initial->model;
-  const bool fits =
-      model.loss == spec.settings.loss && model.intercept.empty() != spec.settings.bias;
-  return model.state && fits ? &model.state->expansion : nullptr;
+  const bool has_intercept = !model.intercept.empty();
+  const bool has_same_form =
+      model.loss == spec.settings.loss && has_intercept == spec.settings.bias;
+  return model.state && has_same_form ? &model.state->expansion : nullptr;
 }
 
+/// Returns the share of the new rows in the total sample weight of the earlier and the new rows.
 double compute_new_share(const RunSpec& spec) {
-  const double weight = spec.constants.total_weight();
-  return weight / (weight + spec.initial->weigh(weight));
+  const double new_weight = spec.constants.total_weight();
+  return new_weight / (new_weight + spec.initial->weigh(new_weight));
 }
 
 /// Returns true if the residuals of the new rows alone may set the width of a robust loss.
@@ -77,44 +111,57 @@ LossExpansion scale_loss(LossExpansion expansion, double factor) {
   return expansion;
 }
 
-/// Returns the expansion of the initial model with its slopes, which the model may omit.
+/// Returns the quadratic expansion of the loss that `model` has saved, including its slopes.
+///
+/// A large model omits the slopes, because they follow from its weights: at the minimum, the slope
+/// of the loss cancels that of the L2 penalty, so slope = −λ·w/(scale²·unit).
 /// REQUIRES: `model` has a state.
 LossExpansion restore_expansion(const LinearModel& model) {
   const TrainingState& state = *model.state;
   LossExpansion expansion = state.expansion;
-  if (state.scales.empty()) return expansion;
+  if (state.scales.empty()) return expansion;  // The slopes were saved.
+
   const std::size_t outputs = model.output_count();
-  const auto rows = FeatureIndex::make_compact(model.feature).to_indices(state.features);
+  const auto weight_rows = FeatureIndex::make_compact(model.feature).to_indices(state.features);
   expansion.slopes.resize(expansion.spreads.size());
   const std::vector<double>& penalty_scales = expansion.penalty_scales;
   const auto groups = model.recipe ? find_penalty_groups(*model.recipe, state.features)
-                                   : std::vector<std::uint32_t>(rows.size());
-  for (std::size_t j = 0; j < rows.size(); ++j) {
-    if (rows[j] == FeatureIndex::kNoIndex) continue;
-    const double scale = state.scales[std::min(j, state.scales.size() - 1)] *
-                         (groups[j] < penalty_scales.size() ? penalty_scales[groups[j]] : 1.0);
+                                   : std::vector<std::uint32_t>(weight_rows.size());
+
+  for (std::size_t j = 0; j < weight_rows.size(); ++j) {
+    if (weight_rows[j] == FeatureIndex::kNoIndex) continue;  // Its weights and slopes are 0.
+
+    const double feature_scale = state.scales[std::min(j, state.scales.size() - 1)];
+    const double group_scale = groups[j] < penalty_scales.size() ? penalty_scales[groups[j]] : 1.0;
+    const double scale = feature_scale * group_scale;
     const double penalty = model.settings->lambda / (scale * scale * expansion.unit);
     for (std::size_t c = 0; c < outputs; ++c) {
-      expansion.slopes[(j + 1) * outputs + c] =
-          to_finite_float(-penalty * model.orientation() * model.weight[rows[j] * outputs + c]);
+      const std::size_t parameter = (j + 1) * outputs + c;  // The intercepts come first.
+      expansion.slopes[parameter] = to_finite_float(-penalty * model.orientation() *
+                                                    model.weight[weight_rows[j] * outputs + c]);
     }
   }
   return expansion;
 }
 
-/// Converts the `saved` expansion of the initial model to the run, whose targets have this `unit`.
+/// Fills `prior` with the `saved` quadratic expansion of the initial model's loss. Converts it to
+/// the feature order and the scales of the run `spec`, whose targets have this `unit`.
+///
+/// If a feature is multiplied by s, the slope of its weight grows by s, and the curvature by s².
 void import_expansion(const LossExpansion& saved, const RunSpec& spec, double unit,
                       LaplacePrior& prior) {
   const RunConstants& constants = spec.constants;
   const LinearModel& model = spec.initial->model;
   const std::size_t outputs = constants.labels.output_count();
-  const auto indices = FeatureIndex::make_compact(constants.feature_ids)
-                           .to_indices(to_present_ids(model.state->features, model, spec.recipe));
-  const double ratio = saved.unit / unit;
+  const auto indices = find_indices_in_run(model.state->features, spec);
+
+  const double unit_ratio = saved.unit / unit;
   prior.is_measured = true;
-  prior.loss = ratio * ratio * saved.loss;
-  prior.squared_slope = ratio * ratio * saved.squared_slope;
-  std::vector<double> scales(saved.head_size);
+  prior.loss = unit_ratio * unit_ratio * saved.loss;
+  prior.squared_slope = unit_ratio * unit_ratio * saved.squared_slope;
+
+  // Move each parameter to its new position. The intercepts come first, and stay as they are.
+  std::vector<double> head_scales(saved.head_size);
   for (std::size_t from = 0; from < saved.slopes.size(); ++from) {
     std::size_t to = from;
     double scale = 1.0;
@@ -123,63 +170,83 @@ void import_expansion(const LossExpansion& saved, const RunSpec& spec, double un
       if (j == FeatureIndex::kNoIndex) continue;
       to = (j + 1) * outputs + from % outputs;
       scale = constants.total_scale(j);
-      prior.slopes.data()[to] = ratio * scale * saved.slopes[from];
+      prior.slopes.data()[to] = unit_ratio * scale * saved.slopes[from];
       prior.centres.data()[to] = scale * (saved.centres[from] - constants.subtracted_mean(j));
     }
     prior.diagonal.data()[to] = std::pow(scale * saved.spreads[from], 2);
+
     if (from >= saved.head_size) continue;
     prior.head_index[to] = static_cast<int>(from);
-    scales[from] = scale;
+    head_scales[from] = scale;
   }
+
+  // The head is the dense block of the Hessian for the leading parameters. It keeps its order.
   prior.head.resize(saved.head_size, saved.head_size);
   for (std::uint32_t a = 0; a < saved.head_size; ++a) {
     for (std::uint32_t b = 0; b < saved.head_size; ++b) {
-      prior.head(b, a) = scales[a] * scales[b] * saved.head[packed_index(a, b)];
+      prior.head(b, a) = head_scales[a] * head_scales[b] * saved.head[packed_index(a, b)];
     }
   }
 }
 
-/// Sets the slopes and a least curvature of `prior`, for an initial model without an expansion.
+/// Guesses the slopes and a minimum curvature of the earlier rows' loss, and stores them in
+/// `prior`. This is for an initial model that has saved no expansion of its loss.
 void guess_expansion(const RunSpec& spec, const Problem& problem, LaplacePrior& prior) {
   const ObjectiveSettings old = spec.initial->model.settings.value_or(
       ObjectiveSettings{spec.settings.lambda, spec.settings.l1});
   const double scale = std::ldexp(1.0, spec.constants.scale_exponent);
-  // A few new rows have no curvature in most directions, so rows of independent columns join them.
+
+  // The solver will assume that the earlier rows have the curvature of the new ones. A few new rows
+  // have none in most directions, so add that of some imagined rows with independent columns. The
+  // second derivative is 1 for the squared loss, and at most 1/4 for the logistic loss.
   constexpr double kAssumedRows = 100;
   const std::size_t outputs = problem.size.outputs;
+  const double row_curvature =
+      is_regression(problem.loss) ? 1.0 : 0.25 / static_cast<double>(outputs);
   const double curvature =
-      (is_regression(problem.loss) ? 1.0 : 0.25 / static_cast<double>(outputs)) * kAssumedRows /
-      (kAssumedRows + static_cast<double>(problem.size.rows));
-  std::fill_n(prior.diagonal.data(), outputs, curvature);
+      row_curvature * kAssumedRows / (kAssumedRows + static_cast<double>(problem.size.rows));
+  std::fill_n(prior.diagonal.data(), outputs, curvature);  // The intercepts come first.
+
   for (std::size_t i = outputs; i < problem.size.parameters(); ++i) {
     const double w = prior.origin.data()[i];
     if (w == 0.0) continue;
-    // The earlier rows have held the weight against the penalty, even if no new row has its
-    // feature.
+
+    // The weight was at a minimum, so the slope of the loss cancelled that of the penalties:
+    // slope = −(λ + λ₁/|w|)·w, here in the solver's units. That slope keeps the weight in place
+    // even if no new row has its feature.
     const double penalty = scale *
                            (scale * old.lambda + old.l1 / problem.target.unit / std::abs(w)) /
                            problem.target.rate;
     prior.slopes.data()[i] = -penalty * w;
-    prior.diagonal.data()[i] =
-        penalty + curvature * std::pow(spec.constants.preconditioner[i / outputs - 1], 2);
+    const float root_mean_square = spec.constants.preconditioner[i / outputs - 1];
+    prior.diagonal.data()[i] = penalty + curvature * std::pow(root_mean_square, 2);
   }
 }
 
 /// Returns Problem::scales for a run whose initial model has these `scales`.
 ///
-/// A wide model gains features with each update, and cannot test whether a useless term has begun
-/// to matter, as the calendar does after its first days. So the verdict of the earlier rows counts
-/// only for their share. Test: test_daily_tables_are_as_good_as_all_at_once.
+/// A scale below 1 penalizes a term that the earlier rows found useless. A large model cannot test
+/// whether such a term has begun to matter, as the calendar does after its first days. So the scale
+/// moves back towards 1, and becomes scale^(share of the earlier rows).
+/// Test: test_daily_tables_are_as_good_as_all_at_once.
 std::vector<double> inherit_penalty_scales(std::vector<double> scales, const RunSpec& spec) {
   if (!spec.settings.is_lambda_automatic || spec.settings.l1 > 0.0 ||
       plan_selection(spec) == L2Selection::kEvidence) {
     return {};
   }
   if (is_small_model(spec.layout().features(), spec.layout().outputs())) return scales;
+
   for (double& scale : scales) {
     scale = std::max(scale, std::pow(scale, 1.0 - compute_new_share(spec)));
   }
   return scales;
+}
+
+/// Returns TrainingState::scales: the scales of the features, without repetitions of the last one.
+std::vector<float> list_stored_scales(const RunConstants& constants) {
+  if (!constants.is_standardized()) return {1.0F};
+  const auto scales = std::span(constants.feature_scale).first(constants.find_uniform_tail() + 1);
+  return std::vector<float>(scales.begin(), scales.end());
 }
 
 }  // namespace
@@ -187,8 +254,12 @@ std::vector<double> inherit_penalty_scales(std::vector<double> scales, const Run
 DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encoding) {
   const ColumnSummary& columns = summary.columns;
   const auto rows = static_cast<double>(columns.rows);
-  DataProfile profile{rows, columns.total_weight(), static_cast<double>(columns.nonzeros) / rows,
-                      columns.max_norm};
+  DataProfile profile{.rows = rows,
+                      .weight = columns.total_weight(),
+                      .row_length = static_cast<double>(columns.nonzeros) / rows,
+                      .max_norm = columns.max_norm};
+
+  // Store the distribution of the labels.
   if (encoding.is_regression()) {
     for (const auto [target, count] : summary.labels.targets) {
       profile.labels.push_back(target);
@@ -202,7 +273,9 @@ DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encodi
           to_stored_share(count.weight / profile.weight);
     }
   }
-  // The rare features of text are not scaled.
+
+  // Store a sketch of each feature's values, from which an update derives the scales. The rare
+  // features of text come last, and need no sketch because they are not scaled.
   std::size_t count = columns.entries.size();
   while (count > kMaxSparseTableColumns && columns.entries[count - 1].share < kRareFraction) {
     --count;
@@ -221,6 +294,8 @@ DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encodi
 DataSummary summarize_earlier_rows(const InitialModel& initial, const DataSummary& new_rows,
                                    const SharedRecipe& recipe) {
   const LinearModel& model = initial.model;
+
+  // If the model has no summary of its rows, assume that they resemble the new rows.
   TrainingState assumed;
   if (!model.state) {
     for (const FeatureSize& feature : new_rows.columns.features) {
@@ -230,12 +305,15 @@ DataSummary summarize_earlier_rows(const InitialModel& initial, const DataSummar
   }
   const TrainingState& state = model.state ? *model.state : assumed;
   const DataProfile& profile = state.profile;
-  const double weight = initial.weigh(new_rows.columns.total_weight());
-  const double rows =
-      std::clamp(std::round(profile.rows * weight / profile.weight), 1.0, double{kMaxRunRows});
+
+  // --forget may limit the total sample weight. The number of rows shrinks in proportion.
+  const double total_weight = initial.weigh(new_rows.columns.total_weight());
+  const double rows = std::clamp(std::round(profile.rows * total_weight / profile.weight), 1.0,
+                                 double{kMaxRunRows});
+
   const auto ids = model.state ? to_present_ids(state.features, model, recipe) : state.features;
   DataSummary summary{.columns = restore_columns(profile, ids),
-                      .labels = {.is_multilabel = model.is_multilabel},
+                      .labels = restore_label_summary(model, profile, rows, total_weight),
                       .array_columns = model.array_columns};
   ColumnSummary& columns = summary.columns;
 
@@ -243,23 +321,15 @@ DataSummary summarize_earlier_rows(const InitialModel& initial, const DataSummar
   if (model.state) {
     for (FeatureSize& feature : columns.features) feature.count = FeatureSize::kMaxCount;
   }
-  // Each weight needs its feature. combine_columns() merges the duplicates.
+  // Make sure that every feature with a weight is listed. combine_columns() merges the duplicates.
   for (const std::uint32_t id : to_present_ids(model.feature, model, recipe)) {
     columns.features.push_back({.id = id, .count = FeatureSize::kMaxCount});
   }
 
   columns.rows = columns.sampled_rows = static_cast<std::uint64_t>(rows);
   columns.nonzeros = static_cast<std::uint64_t>(std::min(rows * profile.row_length, 0x1p62));
-  columns.mean_weight = weight / rows;
+  columns.mean_weight = total_weight / rows;
   columns.scale_exponent = new_rows.columns.scale_exponent;
-  for (std::size_t i = 0; i < profile.labels.size(); ++i) {
-    if (model.is_regression()) {
-      summary.labels.targets.push_back({profile.labels[i], rows * profile.label_shares[i]});
-    } else {
-      summary.labels.classes.push_back(
-          {.label = profile.labels[i], .weight = weight * profile.label_shares[i]});
-    }
-  }
   return summary;
 }
 
@@ -269,31 +339,34 @@ bool keeps_slopes(const RunSpec& spec) {
 
 TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
   const RunConstants& constants = spec.constants;
-  std::vector<float> scales;
-  if (!keeps_slopes(spec)) {
-    scales = {1.0F};
-    if (constants.is_standardized()) {
-      const auto first = constants.feature_scale.begin();
-      scales.assign(first, first + static_cast<std::ptrdiff_t>(constants.find_uniform_tail() + 1));
-    }
-  }
   const std::size_t outputs = constants.labels.output_count();
-  std::vector<double> units(expansion.head_size, 1.0);
+  const bool has_slopes = keeps_slopes(spec);
+
+  // Undo the standardization of each feature. Its parameters follow the `outputs` intercepts.
+  std::vector<double> head_units(expansion.head_size, 1.0);
   for (std::size_t j = 0; j < constants.feature_ids.size(); ++j) {
     const double unit = 1.0 / constants.total_scale(j);
     for (std::size_t i = (j + 1) * outputs; i < (j + 2) * outputs; ++i) {
-      if (scales.empty()) expansion.slopes[i] = to_finite_float(unit * expansion.slopes[i]);
+      if (has_slopes) expansion.slopes[i] = to_finite_float(unit * expansion.slopes[i]);
       expansion.spreads[i] = to_finite_float(unit * expansion.spreads[i]);
       expansion.centres[i] =
           to_finite_float(unit * expansion.centres[i] + constants.subtracted_mean(j));
-      if (i < units.size()) units[i] = unit;
+      if (i < head_units.size()) head_units[i] = unit;
     }
   }
-  for (std::size_t a = 0; a < units.size(); ++a) {
-    for (std::size_t b = 0; b <= a; ++b) expansion.head[packed_index(a, b)] *= units[a] * units[b];
+
+  // The head is the dense block of the Hessian, so each entry has the units of two parameters.
+  for (std::size_t a = 0; a < head_units.size(); ++a) {
+    for (std::size_t b = 0; b <= a; ++b) {
+      expansion.head[packed_index(a, b)] *= head_units[a] * head_units[b];
+    }
   }
-  return {constants.feature_ids, constants.profile,
-          scale_loss(std::move(expansion), spec.target().rate), std::move(scales)};
+
+  // The solver has divided the loss by TargetScale::rate.
+  return {.features = constants.feature_ids,
+          .profile = constants.profile,
+          .expansion = scale_loss(std::move(expansion), spec.target().rate),
+          .scales = has_slopes ? std::vector<float>() : list_stored_scales(constants)};
 }
 
 bool can_revise_lambda(const RunSpec& spec) { return find_expansion(spec) != nullptr; }
@@ -302,12 +375,14 @@ Weights import_weights(const RunSpec& spec) {
   const LinearModel& model = spec.initial->model;
   const RunConstants& constants = spec.constants;
   const std::size_t outputs = model.output_count();
+
   Weights weights{std::vector<double>(spec.layout().sum_count()), model.intercept,
                   spec.target().unit};
   weights.bias.resize(outputs);
   weights.bias[0] = model.orientation() * weights.bias[0] - constants.labels.offset;
-  const auto indices = FeatureIndex::make_compact(constants.feature_ids)
-                           .to_indices(to_present_ids(model.feature, model, spec.recipe));
+
+  // The run trains on z = (x − mean)·scale, and w·x = (w/scale)·z + w·mean.
+  const auto indices = find_indices_in_run(model.feature, spec);
   for (std::size_t i = 0; i < model.weight.size(); ++i) {
     const std::uint32_t j = indices[i / outputs];
     if (j == FeatureIndex::kNoIndex) continue;
@@ -329,14 +404,19 @@ void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& prob
       .diagonal = zeros,
       .centres = zeros,
       .head_index = std::vector(problem.size.parameters(), LaplacePrior::kNotInHead)};
+
+  // The prior is a quadratic around the initial model: its intercepts, and then its weights.
   for (std::uint32_t c = 0; c < weights.output_count(); ++c) {
     prior.origin[c] = (weights.bias[c] - centre) / unit;
   }
   prior.origin.tail(count) = Eigen::VectorXd::Map(weights.w.data(), count) / unit;
+
   if (const LossExpansion* saved = find_expansion(spec)) {
     import_expansion(scale_loss(restore_expansion(spec.initial->model), 1.0 / rate), spec, unit,
                      prior);
     problem.scales = inherit_penalty_scales(saved->penalty_scales, spec);
+
+    // The expansion was made for one width of a hinge's corners or of the Huber loss, so keep it.
     if (!traits(problem.loss).is_robust()) {
       problem.fixed_width = std::min(1.0, saved->width);
     } else if (!can_revise_width(spec)) {
@@ -345,6 +425,7 @@ void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& prob
   } else {
     guess_expansion(spec, problem, prior);
   }
+
   problem.prior = std::make_shared<const LaplacePrior>(std::move(prior));
   problem.new_share = compute_new_share(spec);
 }
@@ -355,13 +436,13 @@ void add_earlier_moments(const RunSpec& spec, RowMoments& moments) {
   const RowMoments& earlier = model.state->moments;
   if (earlier.features.empty() || earlier.pairs.size() != moments.pairs.size()) return;
 
-  const auto indices = FeatureIndex::make_compact(spec.constants.feature_ids)
-                           .to_indices(to_present_ids(model.state->features, model, spec.recipe));
+  const auto indices = find_indices_in_run(model.state->features, spec);
   std::vector<float> reordered(moments.features.size());
   for (std::size_t i = 0; i < earlier.features.size(); ++i) {
     if (indices[i] != FeatureIndex::kNoIndex) reordered[indices[i]] = earlier.features[i];
   }
 
+  // mean of all rows = (1 − share)·earlier mean + share·new mean
   const auto mix = [share = compute_new_share(spec)](double before, double now) {
     return to_finite_float(std::lerp(before, now, share));
   };

@@ -72,13 +72,17 @@ struct FeatureRuns {
   std::vector<Statistics> runs;  ///< One for each marked id. Features before the first have zeros.
 };
 
+/// Returns the run-length encoding of the statistics of `features`.
 FeatureRuns compress_features(std::span<const FeatureSize> features) {
   FeatureRuns compressed;
   compressed.ids.reserve(features.size());
   compressed.runs.reserve(features.size());  // Untouched pages cost no memory.
-  for (FeatureRuns::Statistics previous; const FeatureSize& feature : features) {
+
+  FeatureRuns::Statistics previous;
+  for (const FeatureSize& feature : features) {
     const FeatureRuns::Statistics current{feature.root_mean_square, feature.extreme, feature.count};
-    const bool starts_run = std::exchange(previous, current) != current;
+    const bool starts_run = current != previous;
+    previous = current;
     compressed.ids.push_back(feature.id | (starts_run ? FeatureRuns::kStartsRun : 0));
     if (starts_run) compressed.runs.push_back(current);
   }
@@ -89,8 +93,10 @@ FeatureRuns compress_features(std::span<const FeatureSize> features) {
 std::vector<FeatureSize> decompress_features(const FeatureRuns& compressed) {
   std::vector<FeatureSize> features;
   features.reserve(compressed.ids.size());
+
   auto next_run = compressed.runs.begin();
-  for (FeatureRuns::Statistics run; const std::uint32_t id : compressed.ids) {
+  FeatureRuns::Statistics run;
+  for (const std::uint32_t id : compressed.ids) {
     if (id >= FeatureRuns::kStartsRun) run = *next_run++;
     features.push_back(
         {id & ~FeatureRuns::kStartsRun, run.root_mean_square, run.extreme, run.count});
@@ -98,6 +104,7 @@ std::vector<FeatureSize> decompress_features(const FeatureRuns& compressed) {
   return features;
 }
 
+/// Encodes or decodes `features` in the form of FeatureRuns.
 void code_features(Codec& codec, std::vector<FeatureSize>& features) {
   FeatureRuns compressed = compress_features(features);
   codec.array(compressed.ids, kMaxFeatures);
@@ -107,6 +114,7 @@ void code_features(Codec& codec, std::vector<FeatureSize>& features) {
   if (codec.is_reading() && codec.ok()) features = decompress_features(compressed);
 }
 
+/// Returns the statistics of the labels of all `parts` together.
 LabelSummary combine_labels(Summaries parts) {
   LabelSummary all;
   std::map<double, ClassCount> classes;
@@ -115,12 +123,14 @@ LabelSummary combine_labels(Summaries parts) {
     all.may_be_classes &= labels.may_be_classes;
     all.may_be_targets &= labels.may_be_targets;
     all.is_multilabel |= labels.is_multilabel;
-    for (const auto& [label, rows, weight] : labels.classes) {
+
+    for (const auto& [label, rows, sample_weight] : labels.classes) {
       ClassCount& count = classes[label];
-      count = {label, count.rows + rows, count.weight + weight};
+      count = {label, count.rows + rows, count.weight + sample_weight};
     }
     std::ranges::copy(labels.targets, std::back_inserter(all.targets));
   }
+
   all.may_be_classes &= classes.size() <= kMaxOutputs;
   if (all.may_be_classes) {
     for (const auto& [label, count] : classes) all.classes.push_back(count);
@@ -145,6 +155,7 @@ static void code(Codec& codec, ColumnSummary& columns) {
   codec.counter(columns.nonzeros);
   codec.fixed(columns.mean_weight, columns.mean_squared_weight, columns.max_norm);
   codec.zigzag(columns.scale_exponent, kMaxScaleExponent);
+
   code_features(codec, columns.features);
   codec.array(columns.entries, columns.features.size());
   codec.list(columns.sketches, columns.entries.size());
@@ -175,6 +186,7 @@ void code(Codec& codec, DataSummary& summary) {
   codec.list(summary.ranges, kMaxFeatures);
   code(codec, summary.shard_statistics);
   codec.array(summary.groups, kMinGroups);
+
   // Unlike a shard, a segment may have no rows.
   codec.check([&] {
     return summary.segments.empty() ? summary.rows() > 0
@@ -206,6 +218,7 @@ DataSummary combine_summaries(std::span<const DataSummary* const> parts) {
     std::ranges::copy(part->ranges, std::back_inserter(all.ranges));
     for (const std::uint32_t group : part->groups) all.add_group(group);
   }
+
   std::ranges::sort(all.segments, {}, &SegmentSummary::index);
   all.columns = combine_columns(columns);
   return all;

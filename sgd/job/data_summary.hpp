@@ -1,6 +1,6 @@
 #pragma once
 
-// Every route derives the constants of a run from the same statistics, by the same rules:
+// However the rows are divided, the constants of a run follow from the same statistics and rules:
 //
 //   summarize_rows()   returns the DataSummary of the rows that one process has read
 //   merge_summaries()  decides the RunConstants, from summaries that cover all rows
@@ -71,12 +71,13 @@ struct DataSummary {
   std::vector<ColumnRange> ranges{};       ///< For a table; they widen those of the recipe.
   /// The answer of a shard that fits its recipe with the others; see shard_statistics.hpp.
   std::shared_ptr<const ShardStatistics> shard_statistics{};
-  /// The smallest values of RowBatch::group, held out or not: all, or kMinGroups of them.
+  /// The kMinGroups smallest values of RowBatch::group, or all if there are fewer. They include the
+  /// groups of held-out rows, and serve to check that there are enough groups.
   std::vector<std::uint32_t> groups{};
 
   [[nodiscard]] std::uint64_t rows() const { return columns.rows; }
   [[nodiscard]] InputSchema schema() const;
-  /// Adds `group` to `groups`, if it belongs there.
+  /// Adds `group` to `groups`, if it is among the kMinGroups smallest so far.
   void add_group(std::uint32_t group);
 
   friend bool operator==(const DataSummary&, const DataSummary&) = default;

@@ -15,16 +15,20 @@ namespace {
 
 /// Returns the mean squared norm of the standardized rows. No feature counts as more than 1.
 double mean_squared_norm(const RunSpec& spec) {
+  // The preconditioner is each feature's root mean square, but has a floor for absent features.
+  const float floor = compute_preconditioner({0.0}, spec.constants.rows).front();
+
   double sum = 0.0;
-  const float absent = compute_preconditioner({0.0}, spec.constants.rows).front();
-  for (const double root : spec.constants.preconditioner) {
-    if (root > absent) {
-      sum += std::min(1.0, std::ldexp(root * root, -2 * spec.constants.scale_exponent));
+  for (const double root_mean_square : spec.constants.preconditioner) {
+    if (root_mean_square > floor) {
+      sum += std::min(
+          1.0, std::ldexp(root_mean_square * root_mean_square, -2 * spec.constants.scale_exponent));
     }
   }
   return sum;
 }
 
+/// Decides whether an exact finish follows SGD, and whether that finish also chooses λ.
 Finish choose_finish(const RunSpec& spec) {
   const RunSettings& settings = spec.settings;
   if (settings.solver == SolverKind::kSgd || (spec.nonzeros == 0 && !spec.initial)) {
@@ -35,8 +39,8 @@ Finish choose_finish(const RunSpec& spec) {
                                                           : Finish::kExact;
 }
 
-/// Returns the epochs that SGD alone gets at least. Those over dense rows are cheap, and SGD needs
-/// more of them, because dense columns are usually correlated.
+/// Returns the minimum number of epochs of a run without a finish. Dense rows get more epochs,
+/// because these are cheap, and because SGD converges slowly on their usually correlated columns.
 double min_epochs(const ProblemSize& size) {
   constexpr double kDenseWorkBudget = 2e10;  // multiplications, which take about a second
   constexpr double kDenseEpochs = 20;
@@ -45,6 +49,7 @@ double min_epochs(const ProblemSize& size) {
                     kDenseEpochs);
 }
 
+/// Returns the number of epochs for a job that sets no length itself.
 double choose_epochs(const RunSpec& spec, const ProblemSize& size) {
   if (spec.settings.finish != Finish::kNone) {
     // On many rows, a pass of the finish costs about as much as an epoch, and achieves more.
@@ -56,36 +61,49 @@ double choose_epochs(const RunSpec& spec, const ProblemSize& size) {
                   default_epochs(spec.nonzeros, spec.constants.labels.output_count()));
 }
 
-/// Returns the number of rows, with those of the initial model as rows of the present mean weight.
+/// Returns the number of rows that the model learns from. The rows of an initial model count as
+/// their total sample weight divided by the mean sample weight of the new rows.
 double count_learned_rows(const RunSpec& spec) {
   return static_cast<double>(spec.constants.rows) *
          (spec.learned_weight() / spec.constants.total_weight());
+}
+
+/// Returns the default for λ·n, where n is the number of rows. See default_lambda() for the
+/// formula.
+double choose_prior_strength(const RunSpec& spec) {
+  const bool starts_search = spec.settings.finish == Finish::kExactWithLambda;
+  const LossTraits& loss = traits(spec.settings.loss);
+
+  // Longer rows reach the same scores with smaller weights, so they need a larger λ.
+  const double squared_norm = mean_squared_norm(spec);
+  double strength = starts_search || loss.has_probabilities() ? squared_norm / 10.0
+                                                              : std::min(1.0, 4.0 * squared_norm);
+
+  // The hinge needs smaller scores than the logistic loss, so its search starts a step higher.
+  if (spec.validation_share() > 0 && !loss.is_smooth) strength *= LambdaSearch::kFactor;
+  if (squared_norm == 0.0) strength = 1.0;
+  if (starts_search) strength *= compute_class_dispersion(spec);
+
+  // Under the log link, the loss may grow with the unit of the targets, but the weights do not.
+  if (loss.has_log_link()) strength *= spec.loss_scale();
+  return strength;
 }
 
 }  // namespace
 
 double default_lambda(const RunSpec& spec) {
   if (spec.settings.l1 > 0) return 0.0;
-  const double weight = spec.constants.total_weight();
-  if (const auto lambda = spec.initial ? spec.initial->model.find_lambda() : std::nullopt) {
-    // The prior stays the same, and more rows outweigh it more.
-    return std::min(kMaxPenalty,
-                    *lambda * spec.initial->trained_weight(weight) / spec.learned_weight());
+
+  // An update keeps the prior of its initial model, which means that λ·n stays the same.
+  const auto initial_lambda = spec.initial ? spec.initial->model.find_lambda() : std::nullopt;
+  if (initial_lambda) {
+    const double earlier_weight = spec.initial->trained_weight(spec.constants.total_weight());
+    return std::min(kMaxPenalty, *initial_lambda * earlier_weight / spec.learned_weight());
   }
+
   const double rows = count_learned_rows(spec);
-  // Longer rows reach the same scores with smaller weights, so they need a larger λ.
-  const double norm = mean_squared_norm(spec);
-  const bool is_provisional = spec.settings.finish == Finish::kExactWithLambda;
-  const LossTraits& loss = traits(spec.settings.loss);
-  double strength =
-      is_provisional || loss.has_probabilities() ? norm / 10.0 : std::min(1.0, 4.0 * norm);
-  // The hinge needs smaller scores than the logistic loss, so its search starts a step higher.
-  if (spec.validation_share() > 0 && !loss.is_smooth) strength *= LambdaSearch::kFactor;
-  if (norm == 0.0) strength = 1.0;
-  if (is_provisional) strength *= compute_class_dispersion(spec);
-  // Under the log link, the loss may grow with the unit of the targets, but the weights do not.
-  if (loss.has_log_link()) strength *= spec.loss_scale();
-  strength = std::min(strength, kMaxPenalty * rows);
+  const double strength = std::min(choose_prior_strength(spec), kMaxPenalty * rows);
+  // Round to three significant digits.
   return parse_number<double>(fmt::format("{:.3g}", strength / rows)).value_or(0.0);
 }
 
@@ -105,7 +123,9 @@ void apply_defaults(RunSpec& spec) {
   RunSettings& settings = spec.settings;
   settings.finish = choose_finish(spec);
   if (settings.is_lambda_automatic) settings.lambda = default_lambda(spec);
-  if (spec.initial) {  // The shortest SGD that a run can have; see continuation.hpp.
+
+  // An update does not use SGD (see continuation.hpp), so make SGD as short as a run allows.
+  if (spec.initial) {
     settings.epochs = 0;
     settings.updates = 1;
   }

@@ -13,16 +13,20 @@ namespace hogwild::sgd {
   return is_regression ? Loss::kSquared : Loss::kLogistic;
 }
 
-/// Returns the λ of SGD, from which a finish starts its search. For n rows with the mean squared
-/// norm k, it is k/(10·n) for the logistic loss and before a search, and otherwise min(1, 4·k)/n,
-/// usually LIBLINEAR's C = 1. Returns 0 with L1 regularization. With --init, the λ of the model
-/// falls as the rows add up. Before a search, n is divided by compute_class_dispersion().
+/// Returns the λ of SGD, from which a finish may start to search for a better λ. For n rows with
+/// the mean squared norm k, it is:
+///
+///   k/(10·n)        for the logistic loss, and as the start of a search
+///   min(1, 4·k)/n   otherwise, which is usually LIBLINEAR's C = 1
+///   0               with L1 regularization
+///
+/// For a search, n is divided by compute_class_dispersion(). With --init, the model keeps its λ·n.
 [[nodiscard]] double default_lambda(const RunSpec& spec);
 
-/// Returns the λ below which the new rows of an update cannot lower that of a classifier:
-/// k/(100·n), with n as before a search. That prior lets scores have a deviation of 10. The loss is
-/// flat so far out, so the quadratic of the earlier rows would show the gain of a weaker prior, but
-/// not its overfitting.
+/// Returns the smallest λ to which an update may lower the λ of a classifier: k/(100·n), with k and
+/// n as for a search. Under that prior, scores have a standard deviation of 10. The loss is flat at
+/// such scores, so the quadratic that stands for the earlier rows would show the gain of a still
+/// weaker prior, but not its overfitting.
 /// Test: test_updates_do_not_drive_the_lambda_of_a_classifier_towards_zero.
 [[nodiscard]] double min_revised_lambda(const RunSpec& spec);
 

@@ -13,20 +13,26 @@
 namespace hogwild::sgd {
 namespace {
 
+// The numbers of the penalty groups; see find_penalty_groups().
+constexpr std::uint32_t kLinearPenaltyGroup = 0;
+constexpr std::uint32_t kHashedPenaltyGroup = 1;
 constexpr std::uint32_t kFirstCrossGroup = 2;
 
 /// Returns the mean of c^`power` over all rows and outputs, where c is the class weight.
 double average_class_weights(const RunSpec& spec, int power) {
-  const std::vector<ClassWeight> weights = spec.class_weights();
-  if (weights.empty()) return 1.0;
-  const bool is_multiclass = weights.size() > 1 && !spec.constants.labels.is_multilabel;
+  const std::vector<ClassWeight> class_weights = spec.class_weights();
+  if (class_weights.empty()) return 1.0;
+
+  // In a multiclass problem, a row has only the weight of its own class. Otherwise each output
+  // weights the row as a positive or as a negative example.
+  const bool is_multiclass = class_weights.size() > 1 && !spec.constants.labels.is_multilabel;
   double sum = 0.0;
-  for (std::size_t c = 0; c < weights.size(); ++c) {
+  for (std::size_t c = 0; c < class_weights.size(); ++c) {
     const double share = spec.constants.positive_shares[c];
-    sum += share * std::pow(weights[c].positive, power);
-    if (!is_multiclass) sum += (1.0 - share) * std::pow(weights[c].negative, power);
+    sum += share * std::pow(class_weights[c].positive, power);
+    if (!is_multiclass) sum += (1.0 - share) * std::pow(class_weights[c].negative, power);
   }
-  return is_multiclass ? sum : sum / static_cast<double>(weights.size());
+  return is_multiclass ? sum : sum / static_cast<double>(class_weights.size());
 }
 
 }  // namespace
@@ -40,6 +46,8 @@ double compute_class_dispersion(const RunSpec& spec) {
 }
 
 Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
+  // The rule's penalties are for the loss divided by loss_scale, whereas the solver divides the
+  // loss by unit²·rate.
   const double scale = rule.loss_scale / (rule.target.unit * rule.target.unit * rule.target.rate);
   return {.size = measure_problem(spec),
           .loss = rule.loss,
@@ -70,8 +78,10 @@ L2Selection plan_selection(const RunSpec& spec) {
 std::vector<std::uint32_t> find_penalty_groups(const Recipe& recipe,
                                                std::span<const std::uint32_t> features) {
   const FeatureLayout layout(recipe);
-  std::map<std::uint32_t, std::uint32_t> by_first_feature{{0, 0}};
-  by_first_feature[layout.first_hashed] = 1;
+
+  // A group consists of ranges of feature ids. Map the first id of each range to its group.
+  std::map<std::uint32_t, std::uint32_t> by_first_feature{{0, kLinearPenaltyGroup}};
+  by_first_feature[layout.first_hashed] = kHashedPenaltyGroup;
   std::uint32_t group = kFirstCrossGroup;
   for (std::size_t i = 0; i < layout.crosses.size(); ++i, ++group) {
     if (layout.crosses[i].count > 0) by_first_feature[layout.crosses[i].first] = group;
@@ -81,6 +91,7 @@ std::vector<std::uint32_t> find_penalty_groups(const Recipe& recipe,
     if (counts.calendar > 0) by_first_feature[layout.columns[i].calendar] = group;
     if (counts.listed > 0) by_first_feature[layout.columns[i].listed] = group;
   }
+
   std::vector<std::uint32_t> groups;
   for (const std::uint32_t id : features) {
     groups.push_back(std::prev(by_first_feature.upper_bound(id))->second);
@@ -91,13 +102,16 @@ std::vector<std::uint32_t> find_penalty_groups(const Recipe& recipe,
 std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec) {
   if (!spec.recipe || spec.recipe->format == InputFormat::kText) return {};
   std::vector<std::uint32_t> groups = find_penalty_groups(*spec.recipe, spec.constants.feature_ids);
-  if (std::ranges::adjacent_find(groups, std::not_equal_to()) == groups.end()) return {};
+  const bool has_single_group =
+      std::ranges::adjacent_find(groups, std::not_equal_to()) == groups.end();
+  if (has_single_group) return {};
   return groups;
 }
 
 // The cells of a cross can also express the effect of one of its columns. With equal penalties they
 // take 1/(n + 1) of it, if the other column has n levels, and a row in an unseen cell loses that
-// part. Validation rows do not notice, whereas the exact evidence does.
+// part. The exact evidence notices this loss, but validation rows do not. So if validation rows
+// choose λ, the crosses start with a smaller scale, which is a stronger penalty.
 // Test: test_a_cross_leaves_the_effect_of_a_column_to_that_column.
 std::vector<double> choose_first_scales(const RunSpec& spec) {
   constexpr double kCrossScale = 0.5;
@@ -105,6 +119,7 @@ std::vector<double> choose_first_scales(const RunSpec& spec) {
       plan_selection(spec) != L2Selection::kValidation) {
     return {};
   }
+
   std::vector<double> scales(kFirstCrossGroup, 1.0);
   scales.resize(kFirstCrossGroup + spec.recipe->crosses.size(), kCrossScale);
   return scales;
@@ -117,16 +132,21 @@ std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
                         .loss = spec.settings.loss,
                         .l1 = spec.settings.l1,
                         .chooses_l2 = spec.settings.finish == Finish::kExactWithLambda};
-  // The bytes for each parameter. A coordinator also has the encoded request, the saved one, its
-  // own answer, and one that it decodes. An answer has up to two floats.
-  const std::uint64_t messages =
+
+  // The next three sizes are bytes per parameter. A message takes up to two floats. Beside the
+  // answers that it holds, a coordinator has four messages: the encoded request, the saved request,
+  // its own answer, and an answer that it is decoding.
+  const std::uint64_t message_bytes =
       spec.initial_members.size() > 1 ? (kMaxHeldAnswers + 4) * 2 * sizeof(float) : 0;
-  const std::uint64_t prior = spec.initial ? 4 * sizeof(double) + sizeof(int) : 0;  // LaplacePrior
+  const std::uint64_t prior_bytes =
+      spec.initial ? 4 * sizeof(double) + sizeof(int) : 0;  // LaplacePrior
   // The penalties of a table's terms: their scales before and after a change, and the shares.
-  const std::uint64_t scales =
+  const std::uint64_t scale_bytes =
       spec.recipe && spec.recipe->term_count() > 1 ? 4 * sizeof(double) : 0;
+
   // The names of the features do not count, because they come after the solver has ended.
-  return estimate_solver_bytes(problem) + (messages + prior + scales) * size.parameters() +
+  return estimate_solver_bytes(problem) +
+         (message_bytes + prior_bytes + scale_bytes) * size.parameters() +
          estimate_learner_bytes({spec.layout()}, /*threads=*/1);
 }
 
@@ -134,19 +154,19 @@ std::string describe_finish(const RunSpec& spec, const Solution& solution) {
   std::string line =
       fmt::format("{} exact {}: ", solution.passes, solution.passes == 1 ? "pass" : "passes");
   if (solution.gap) {
-    // Rounding must not make the bound look better than it is.
-    line +=
-        fmt::format("the objective is within {:.2g}% of its minimum",
-                    100 * (*solution.gap <= kGapTolerance ? kGapTolerance : 1.05 * *solution.gap));
+    // Rounding to two digits can lower a number by up to 5 %, and the bound must remain true.
+    const double bound = *solution.gap <= kGapTolerance ? kGapTolerance : 1.05 * *solution.gap;
+    line += fmt::format("the objective is within {:.2g}% of its minimum", 100 * bound);
   } else {
     line += solution.has_converged ? "the objective no longer falls" : "the objective still falls";
   }
   if (spec.settings.finish != Finish::kExactWithLambda || solution.is_cancelled) return line;
+
+  const bool was_chosen = solution.lambda_ratio != 1.0 || spec.initial;
   return fmt::format("{}; lambda {:.3g} {}", line, spec.final_lambda(&solution),
-                     solution.lambda_ratio != 1.0 || spec.initial
-                         ? "was chosen from the data"
-                         : "is a default, because the rows are too few or "
-                           "too alike to choose it; --lambda sets it");
+                     was_chosen ? "was chosen from the data"
+                                : "is a default, because the rows are too few or "
+                                  "too alike to choose it; --lambda sets it");
 }
 
 }  // namespace hogwild::sgd

@@ -12,23 +12,27 @@ namespace hogwild::sgd {
 
 /// Returns the size of the problem that all training rows of `spec` pose.
 [[nodiscard]] ProblemSize measure_problem(const RunSpec& spec);
-/// Returns the weighted loss that stands for one nat: mean(c²)/mean(c) for the class weights c of
-/// the rows, or 1 without class weights. Every rule for λ takes the effect of these weights from
-/// here.
+
+/// Returns mean(c²)/mean(c) for the class weights c of the rows, or 1 without class weights. That
+/// much weighted loss is one unit of log likelihood. All rules for λ use this correction.
 ///
 /// Class weights add no evidence: 100 rows of weight 25 remain 100 observations. The weighted mean
 /// loss of n rows is only as precise as a plain mean of n·mean(c)²/mean(c²) rows, which is their
 /// effective number (Kish 1965), and it is mean(c) times as large. The log likelihood is therefore
 /// −n·loss/dispersion. Sample weights get no such correction, because they may be precisions.
 [[nodiscard]] double compute_class_dispersion(const RunSpec& spec);
+
 /// Returns the problem that the finish of `spec` solves. `rule` is spec.rule().
 [[nodiscard]] Problem make_problem(const RunSpec& spec, const UpdateRule& rule);
-/// Returns the penalty group of each of the `features` of `recipe`. Group 0 has the linear terms,
-/// and group 1 the hashed features. Each cross is another, and then each column, with its curve,
-/// its categories or its calendar. So the numbers stay if an update takes up a column.
+
+/// Returns the penalty group of each of the `features` of `recipe`. The weights of a group share
+/// one L2 strength. Group 0 has the linear terms, and group 1 the hashed features. Then comes a
+/// group for each cross, and one for the curve, the categories or the calendar of each column.
+/// Ignored columns are counted too, so the numbers stay the same if an update starts to use such a
+/// column.
 [[nodiscard]] std::vector<std::uint32_t> find_penalty_groups(
     const Recipe& recipe, std::span<const std::uint32_t> features);
-/// Returns Problem::penalty_groups.
+/// Returns the penalty group of each feature index, or nothing if all share one penalty.
 [[nodiscard]] std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec);
 /// Returns Problem::scales for a run without an initial model.
 [[nodiscard]] std::vector<double> choose_first_scales(const RunSpec& spec);
@@ -42,7 +46,7 @@ inline constexpr std::size_t kMaxHeldAnswers = 3;
 /// Returns one line for the user that says how the finish of `spec` ended, and with which λ.
 [[nodiscard]] std::string describe_finish(const RunSpec& spec, const Solution& solution);
 
-/// Returns how the finish of `spec` comes by its λ.
+/// Returns the method by which the finish of `spec` chooses λ.
 [[nodiscard]] L2Selection plan_selection(const RunSpec& spec);
 
 }  // namespace hogwild::sgd

@@ -30,10 +30,11 @@ class WeightConverter {
     constexpr double kMax = std::numeric_limits<float>::max();
     constexpr double kMin = std::numeric_limits<float>::min();
     constexpr double kNegligibleWeight = 1e-12;
+
     const double exact = weight * scale;
-    const bool fits = std::abs(exact) <= kMax &&
-                      (std::abs(exact) >= kMin || std::abs(weight) < kNegligibleWeight * unit_);
-    return uses_floats_ && fits ? static_cast<float>(exact) : exact;
+    const bool may_underflow = std::abs(weight) < kNegligibleWeight * unit_;
+    const bool fits_float = std::abs(exact) <= kMax && (std::abs(exact) >= kMin || may_underflow);
+    return uses_floats_ && fits_float ? static_cast<float>(exact) : exact;
   }
 
  private:
@@ -41,8 +42,8 @@ class WeightConverter {
   bool uses_floats_;
 };
 
-/// Returns the intercepts for the original data, by undoing the centring of the features. It uses
-/// the converted weights, or a large mean would magnify their rounding.
+/// Returns the intercepts for features that are not centred: b − Σ w·mean. It uses the weights as
+/// they are stored, because a large mean would otherwise magnify their rounding errors.
 std::vector<double> unstandardize_intercepts(const Weights& weights, const RunConstants& constants,
                                              const WeightConverter& converter) {
   std::vector<double> intercept = weights.bias;
@@ -58,8 +59,9 @@ std::vector<double> unstandardize_intercepts(const Weights& weights, const RunCo
   return intercept;
 }
 
-/// Returns the recipe of `model` with the run's features that got no weight, so that prediction can
-/// tell them from unknown values. It leaves out the indices `unseen`.
+/// Returns a copy of the recipe of `model` that lists the features that occurred in training but
+/// got no weight, so that prediction can tell them from unknown values. `unseen` has the ascending
+/// indices of the run's features that no training row has.
 SharedRecipe list_unweighted_features(const LinearModel& model, const RunConstants& constants,
                                       std::span<const std::uint32_t> unseen) {
   if (model.recipe->format == InputFormat::kText) return model.recipe;
@@ -81,58 +83,60 @@ SharedRecipe list_unweighted_features(const LinearModel& model, const RunConstan
   std::erase_if(features, [&](std::uint32_t feature) {
     return feature < is_weighted.size() && is_weighted[feature];
   });
+
   std::ranges::sort(features);
   features.erase(std::ranges::unique(features).begin(), features.end());
   return recipe;
 }
 
-}  // namespace
-
-LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const FeatureIndex* order,
-                            unsigned threads, const TermStatistics& terms) {
-  const RunConstants& constants = spec.constants;
-  LinearModel model = make_empty_model(constants.labels, constants.positive);
-  model.loss = spec.settings.loss;
-  const WeightConverter converter(weights, spec);
-  if (spec.settings.bias) model.intercept = unstandardize_intercepts(weights, constants, converter);
-
-  const std::size_t outputs = model.output_count();
-  const FeatureIndex computed = order == nullptr
-                                    ? FeatureIndex::from_features(constants.feature_ids, threads)
-                                    : FeatureIndex{};
-  const FeatureIndex& features = order == nullptr ? computed : *order;
-  model.feature_count = features.id_count();
-  model.array_columns = constants.array_columns;
+/// Sets the features and the weights of `model`, in the order of the input's ids and in its units.
+/// Omits features whose weights are all 0. `features` maps the ids to the indices of `weights`.
+void export_feature_weights(const Weights& weights, const RunConstants& constants,
+                            const FeatureIndex& features, const WeightConverter& converter,
+                            unsigned threads, LinearModel& model) {
   constexpr std::size_t kChunks = 256;
+  constexpr std::size_t kPrefetchDistance = 32;  // in features
+  const std::size_t outputs = model.output_count();
   // The rare features at the end all have the same scale, which saves millions of lookups.
   const std::size_t first_uniform = constants.find_uniform_tail();
-  const double unit = constants.total_scale(first_uniform);
-  reserve_large(model.feature, features.size());  // untouched pages cost no memory
-  reserve_large(model.weight, features.size() * outputs);
-  const auto add_chunk = [&](std::size_t chunk_index, std::size_t /*last*/, OrderedTicket& turn) {
-    constexpr std::size_t kPrefetchDistance = 32;  // in features
-    const auto indices = features.list_partition(chunk_index, kChunks);
+  const double uniform_scale = constants.total_scale(first_uniform);
+
+  // Returns a model with only the features of one range of ids.
+  const auto convert_chunk = [&](std::size_t chunk_index) {
+    const auto indices = features.list_partition(chunk_index, kChunks);  // pairs (id, index)
     LinearModel chunk;
     chunk.feature.resize(indices.size());
     chunk.weight.resize(indices.size() * outputs);
-    std::size_t count = 0;
+
+    std::size_t kept = 0;
     for (std::size_t i = 0; i < indices.size(); ++i) {
-      const std::size_t prefetched =
-          indices[std::min(i + kPrefetchDistance, indices.size() - 1)].second;
-      __builtin_prefetch(&weights.w[prefetched * outputs]);
+      const std::size_t ahead = std::min(i + kPrefetchDistance, indices.size() - 1);
+      __builtin_prefetch(&weights.w[indices[ahead].second * outputs]);
+
       const auto [feature, index] = indices[i];
-      const double factor = index < first_uniform ? constants.total_scale(index) : unit;
+      const double scale = index < first_uniform ? constants.total_scale(index) : uniform_scale;
       bool is_used = false;
       for (std::size_t c = 0; c < outputs; ++c) {
-        const double weight = converter.convert(weights.w[index * outputs + c], factor);
-        chunk.weight[count * outputs + c] = weight;
+        const double weight = converter.convert(weights.w[index * outputs + c], scale);
+        chunk.weight[kept * outputs + c] = weight;
         is_used |= weight != 0;
       }
-      chunk.feature[count] = feature;
-      count += is_used ? 1U : 0U;  // branchless, because zero weights are unpredictable
+
+      // The next feature overwrites an unused one. A branch would often be mispredicted.
+      chunk.feature[kept] = feature;
+      kept += is_used ? 1U : 0U;
     }
-    chunk.feature.resize(count);
-    chunk.weight.resize(count * outputs);
+
+    chunk.feature.resize(kept);
+    chunk.weight.resize(kept * outputs);
+    return chunk;
+  };
+
+  // Convert the chunks in parallel, and append them in order.
+  reserve_large(model.feature, features.size());  // Untouched pages cost no memory.
+  reserve_large(model.weight, features.size() * outputs);
+  const auto add_chunk = [&](std::size_t chunk_index, std::size_t /*last*/, OrderedTicket& turn) {
+    const LinearModel chunk = convert_chunk(chunk_index);
     if (turn.wait()) {
       model.feature.insert(model.feature.end(), chunk.feature.begin(), chunk.feature.end());
       model.weight.insert(model.weight.end(), chunk.weight.begin(), chunk.weight.end());
@@ -140,25 +144,54 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
     return Result<void>();
   };
   parallel_for_ranges_ordered(kChunks, 1, threads, add_chunk).value();
+}
 
+}  // namespace
+
+LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const FeatureIndex* order,
+                            unsigned threads, const TermStatistics& terms) {
+  const RunConstants& constants = spec.constants;
+  const FeatureIndex computed = order == nullptr
+                                    ? FeatureIndex::from_features(constants.feature_ids, threads)
+                                    : FeatureIndex{};
+  const FeatureIndex& features = order == nullptr ? computed : *order;
+
+  LinearModel model = make_empty_model(constants.labels, constants.positive);
+  model.loss = spec.settings.loss;
+  model.feature_count = features.id_count();
+  model.array_columns = constants.array_columns;
+
+  // Convert the parameters to the ids and the units of the input.
+  const WeightConverter converter(weights, spec);
+  if (spec.settings.bias) model.intercept = unstandardize_intercepts(weights, constants, converter);
+  export_feature_weights(weights, constants, features, converter, threads, model);
   model.term_means = terms.means;
   model.column_shares = terms.shares;
+
+  // In training, a positive score favours the larger label. In a model, it favours the positive
+  // class.
   if (constants.positive == 0) {
     for (auto* numbers : {&model.weight, &model.intercept, &model.term_means}) {
       std::ranges::transform(*numbers, numbers->begin(), std::negate());
     }
   }
+  if (spec.settings.bias) model.intercept[0] += constants.labels.offset;
+
+  // Add the settings that prediction needs.
   model.threshold = spec.settings.threshold;
   model.recipe = spec.recipe;
   if (model.recipe) {
     model.recipe = list_unweighted_features(model, constants, terms.unseen_features);
   }
-  if (spec.settings.bias) model.intercept[0] += constants.labels.offset;
   if (spec.initial && !model.recipe) model.class_names = spec.initial->model.class_names;
+
+  // Record how the model was trained, for a later update.
   model.rows =
       static_cast<std::uint64_t>(std::clamp(std::nearbyint(spec.learned_weight()), 1.0, 0x1p62));
-  model.settings = {spec.settings.lambda, spec.settings.l1, spec.settings.class_weight.to_string(),
-                    spec.settings.is_lambda_automatic};
+  model.settings = {.lambda = spec.settings.lambda,
+                    .l1 = spec.settings.l1,
+                    .class_weight = spec.settings.class_weight.to_string(),
+                    .is_lambda_automatic = spec.settings.is_lambda_automatic};
   return model;
 }
 
@@ -170,19 +203,25 @@ Weights ModelState::weights(const RunSpec& spec, const UpdateRule& rule) const {
 LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateRule& rule,
                             const FeatureIndex* order, unsigned threads) {
   if (!state.terms) state.terms = std::make_shared<const TermStatistics>();
+
+  // Without an exact finish, the result is the model of SGD. An update never uses that model.
   if (!state.solution) {
     if (spec.initial) return spec.initial->model;
     const Weights weights = compute_weights(*state.sums, rule);
-    state.sums.reset();
+    state.sums.reset();  // Makes room for the model.
     return to_linear_model(weights, spec, order, threads, *state.terms);
   }
+
   const Solution& solution = *state.solution;
   LinearModel model = to_linear_model(solution.weights, spec, order, threads, *state.terms);
   model.settings->lambda = spec.final_lambda(&solution);
+
+  // Keep the summary of the rows from which --init can continue.
   if (solution.expansion) {
     model.state = export_state(*solution.expansion, spec);
     model.state->moments = state.terms->moments;
-    model.state->profile.weight = spec.learned_weight();  // Segments count held-out rows too.
+    // With --split, the profile's own total includes the held-out rows.
+    model.state->profile.weight = spec.learned_weight();
   }
   return model;
 }
@@ -190,16 +229,18 @@ LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateR
 FeatureInfo make_feature_info(const LinearModel& model, const RunSpec& spec) {
   FeatureInfo info = make_feature_info(model, spec.feature_names);
   if (info.features.empty()) return info;
+
   const RunConstants& constants = spec.constants;
   const auto order = FeatureIndex::make_compact(constants.feature_ids);
   for (std::size_t i = 0; i < model.feature.size(); ++i) {
     const std::uint32_t index = order.to_index(model.feature[i]);
     if (index == FeatureIndex::kNoIndex) return make_feature_info(model);  // A forged spec.
+
     const double spread = constants.preconditioner[index] / constants.total_scale(index);
     const double mean = constants.subtracted_mean(index);
     info.spread.push_back(spread);
-    info.frequency.push_back(mean != 0.0 ? mean
-                                         : spread * spread);  // for a 0/1 feature, E[x²] = E[x]
+    // The frequency of a 0/1 feature is its mean. If it is not centred, use E[x] = E[x²] = spread².
+    info.frequency.push_back(mean != 0.0 ? mean : spread * spread);
   }
   return info;
 }

@@ -11,13 +11,19 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns the validation rows of `spec`, or null if it needs none.
+/// Returns the selector of the rows on which `spec` chooses λ, or null if it needs none.
+///
+/// The selector looks at the original values of a row, so that the format of the input does not
+/// change its choice. Each feature tells it how to restore them: original = scale·value + offset.
 std::shared_ptr<const ValidationRows> select_validation_rows(const RunSpec& spec) {
   if (spec.validation_share() == 0.0) return nullptr;
   const RunConstants& constants = spec.constants;
   const std::vector<const Column*> columns = list_number_columns(spec.recipe);
   const auto rows =
       std::make_shared<ValidationRows>(spec.validation_share(), constants.feature_ids.size());
+
+  // Undo both standardizations: that of the run, and before it that of a table's number columns,
+  // which have the lowest feature ids.
   const double common_scale = std::ldexp(1.0, constants.scale_exponent);
   const NumberScale unchanged{.deviation = 1.0};
   std::vector<bool> is_feature(columns.size());
@@ -31,6 +37,7 @@ std::shared_ptr<const ValidationRows> select_validation_rows(const RunSpec& spec
                        .offset = column.mean + column.divisor() * constants.subtracted_mean(j),
                        .spread = scale * common_scale});
   }
+
   // A recipe leaves out constant columns, which other formats keep.
   for (std::uint32_t id = 0; id < columns.size(); ++id) {
     const double value = columns[id]->scale()->mean;
@@ -42,15 +49,20 @@ std::shared_ptr<const ValidationRows> select_validation_rows(const RunSpec& spec
 }  // namespace
 
 double RunSpec::loss_scale() const {
+  // For counts, the scale is rate·E[y²]/E[y]² = rate·(1 + (stddev/mean)²).
   if (traits(settings.loss).has_log_link()) {
     const TargetStats& stats = constants.target_stats;
-    return target().rate *
-           (1.0 + (stats.mean > 0.0 ? std::pow(stats.stddev / stats.mean, 2) : 0.0));
+    const double relative_variance =
+        stats.mean > 0.0 ? std::pow(stats.stddev / stats.mean, 2) : 0.0;
+    return target().rate * (1.0 + relative_variance);
   }
+
   if (is_regression(settings.loss)) return target().unit * target().unit;
+
+  // For classes, the scale is the largest class weight times the slope of the loss at the score 0.
   float largest = 0.0F;
-  for (const ClassWeight weight : class_weights()) {
-    largest = std::max({largest, weight.positive, weight.negative});
+  for (const ClassWeight class_weight : class_weights()) {
+    largest = std::max({largest, class_weight.positive, class_weight.negative});
   }
   const double slope = std::max(1.0, -evaluate_loss(settings.loss, 1.0, 0.0).gradient);
   return slope * (largest > 0.0F ? static_cast<double>(largest) : 1.0);
@@ -66,35 +78,44 @@ TargetScale RunSpec::target() const {
 }
 
 double RunSpec::learned_weight() const {
-  const double weight = constants.total_weight();
-  return initial ? weight + initial->weigh(weight) : weight;
+  const double new_weight = constants.total_weight();
+  return initial ? new_weight + initial->weigh(new_weight) : new_weight;
 }
 
 double RunSpec::validation_share() const {
   constexpr double kEnoughRows = 5'000;
+  constexpr double kMinShare = 0.05;
   constexpr double kMaxShare = 0.2;
   if (plan_selection(*this) != L2Selection::kValidation) return 0.0;
   if (constants.has_groups) return kMaxShare;
-  return std::clamp(kEnoughRows / static_cast<double>(constants.rows), 0.05, kMaxShare);
+  return std::clamp(kEnoughRows / static_cast<double>(constants.rows), kMinShare, kMaxShare);
 }
 
 UpdateRule RunSpec::rule() const {
   const double scale = loss_scale();
   const TargetScale target = this->target();
+
+  // The trained weights are those of the standardized features divided by c =
+  // 2^scale_exponent·unit, and the loss is divided by `scale`. So λ becomes λ·c²/scale, and λ₁
+  // becomes λ₁·c/scale.
   const double lambda =
       std::ldexp(settings.lambda, 2 * constants.scale_exponent) * target.unit * target.unit / scale;
+  const double l1 = std::ldexp(settings.l1, constants.scale_exponent) * target.unit / scale;
+
+  // A feature with outliers has a standard deviation of `ratio` times its unit. Shorten its steps
+  // to those that it would take if it had been divided by that deviation.
   std::vector<float> preconditioner = constants.preconditioner;
-  // These features then take the steps that they would take with their deviation as their unit.
   for (const OutlierFeature& outlier : constants.outliers) {
     preconditioner[outlier.index] *= outlier.ratio;
   }
+
   return {
       .loss = settings.loss,
       .has_bias = settings.bias,
       .lambda = lambda,
       .delta = initial_denominator(settings.loss, std::min(initial_members.size(), max_trainers())),
       .preconditioner = std::move(preconditioner),
-      .l1 = std::ldexp(settings.l1, constants.scale_exponent) * target.unit / scale,
+      .l1 = l1,
       .class_weight = class_weights(),
       .loss_scale = scale,
       .target = target,

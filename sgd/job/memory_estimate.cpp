@@ -37,6 +37,7 @@ std::uint64_t estimate_file_bytes(const ModelShape& model, OptionalFiles files) 
   // The initial model of an update is serialized first, and then copied into it.
   const std::uint64_t checkpoint_bytes =
       sizeof(float) * (4 * features + 7 * weights) + 2 * estimate_initial_model_bytes(model);
+
   // A line of the CSV file has an id and a weight. With a recipe, it also has a name and an effect.
   const std::uint64_t csv_bytes = (model.has_recipe ? 96 : 36) * weights;
   return (files.has_checkpoints ? checkpoint_bytes : 0) + (files.has_weights_csv ? csv_bytes : 0);

@@ -18,8 +18,9 @@ std::string format_source_value(const Column& column, float value) {
   return column.format_number(scale.mean + scale.divisor() * static_cast<double>(value));
 }
 
-/// Returns true if the isolated `value` may stand for a missing one; see ColumnScale::gap. Many
-/// good columns have a moderate gap, so there it takes a value that is customary for the purpose.
+/// Returns true if `value`, which a `gap` separates from the rest of its column, may stand for a
+/// missing value; see ColumnScale::gap. Many good columns have a moderate gap, so such a gap counts
+/// only for a customary placeholder, such as -1, 999 or a date.
 bool may_be_placeholder(std::string_view value, float gap) {
   constexpr float kWideGap = 0.9F;
   const bool is_customary = parse_date(value, DateOrder::kBySeparator) || value == "-1" ||
@@ -36,6 +37,8 @@ std::string describe_outliers(std::span<const OutlierFeature> outliers,
   if (outliers.empty()) return {};
   const std::vector<const Column*> columns = list_number_columns(recipe);
   const Column unnamed{.reading = NumericColumn()};
+
+  // Sort the features into those with extreme values, and those with too little precision.
   std::vector<std::string> findings;
   std::vector<std::string> blurred;
   for (const OutlierFeature& outlier : outliers) {
@@ -44,6 +47,7 @@ std::string describe_outliers(std::span<const OutlierFeature> outliers,
     const std::string name =
         column.name.empty() ? std::to_string(id + 1) : quote_value(column.name);
     const std::string value = format_source_value(column, outlier.extreme);
+
     if (outlier.is_blurred) {
       blurred.push_back(name);
     } else if (outlier.ratio >= kMinReportedRatio) {
@@ -54,6 +58,8 @@ std::string describe_outliers(std::span<const OutlierFeature> outliers,
           fmt::format("the value {} of feature {} lies far from all its others", value, name));
     }
   }
+
+  // Each of the two kinds gets one warning, with its remedy.
   std::vector<std::string> warnings;
   if (!findings.empty()) {
     warnings.push_back(

@@ -17,21 +17,25 @@ constexpr double kRecoveryShare = 0.2;
 
 }  // namespace
 
-// Blocks differ in size, and the counts do not say by how much. Full blocks give an upper bound on
-// the repeats, which is exact if there are none. The mean size gives the rows of the first visits,
-// which is exact at the end of an epoch. With the smaller of the two results, repeats never use up
-// the run's updates while blocks are left.
+// The counts are of blocks, which differ in size, so the repeated rows can only be estimated. This
+// takes the smaller of two estimates.
 std::uint64_t estimate_repeated_updates(const RunSpec& spec, const BlockCounts& counts,
                                         std::uint64_t updates) {
   const BlockCounts::Visits visits = counts.visits();
   if (visits.extra == 0) return 0;
+
+  // The first estimate subtracts the first visits from all updates, with blocks of the mean size.
+  // It is exact at the end of an epoch.
   const std::uint64_t rows = spec.constants.rows;
   const double epochs_done =
       static_cast<double>(visits.first) / static_cast<double>(counts.blocks_per_epoch());
   const double surplus = static_cast<double>(updates) - epochs_done * static_cast<double>(rows);
+
+  // The second is an upper bound: every repeated block had the full size.
   const double full_blocks = static_cast<double>(visits.extra) * BlockSampler::rows_per_block(rows);
-  const double limit = spec.max_updates();
   double repeated = std::clamp(surplus, 0.0, full_blocks);
+
+  const double limit = spec.max_updates();
   if (repeated > kMaxHealthyShare * limit) repeated += kRecoveryShare * limit;
   return static_cast<std::uint64_t>(std::min(repeated, static_cast<double>(updates)));
 }

@@ -28,16 +28,23 @@ bool RunConstants::has_valid_scales() const {
 
 std::vector<Partition> RunSpec::partitions() const {
   std::vector<Partition> partitions;
+
+  // With --shard, each shard is a partition, and numbers its own rows from 0.
   for (const ShardKey& shard : constants.shards) partitions.push_back({0, shard.rows, shard});
-  for (Partition last; const SegmentSummary& segment : constants.segments) {
-    last = partitions.emplace_back(Partition{.first_row = last.first_row + last.rows,
-                                             .rows = segment.rows,
-                                             .bytes = segment.bytes,
-                                             .first_test_row = last.first_test_row + last.test_rows,
-                                             .test_rows = segment.test_rows,
-                                             .parsed_by = segment.parsed_by});
+
+  // With --split, each segment is a partition, and starts where the previous one ends.
+  Partition previous;
+  for (const SegmentSummary& segment : constants.segments) {
+    partitions.push_back({.first_row = previous.first_row + previous.rows,
+                          .rows = segment.rows,
+                          .bytes = segment.bytes,
+                          .first_test_row = previous.first_test_row + previous.test_rows,
+                          .test_rows = segment.test_rows,
+                          .parsed_by = segment.parsed_by});
+    previous = partitions.back();
   }
   if (!partitions.empty()) return partitions;
+
   // Rows that all members have are cut into a few hundred ranges of whole blocks.
   const std::uint64_t step = std::max<std::uint64_t>(std::bit_floor(constants.rows / 256), 256);
   for (std::uint64_t first = 0; first < constants.rows; first += step) {
@@ -85,14 +92,16 @@ namespace {
 
 /// Returns true if all feature ids are distinct and within the supported range.
 bool are_valid_feature_ids(std::vector<std::uint32_t> features) {
-  const std::uint32_t last = features.empty() ? 0 : std::ranges::max(features);
-  if (last >= kMaxFeatures) return false;
+  const std::uint32_t max_id = features.empty() ? 0 : std::ranges::max(features);
+  if (max_id >= kMaxFeatures) return false;
+
   // Every checkpoint runs this check, so sort only if a bitmap would be much larger than the ids.
-  if (last / 512 > features.size()) {
+  if (max_id / 512 > features.size()) {
     std::ranges::sort(features);
     return std::ranges::adjacent_find(features) == features.end();
   }
-  std::vector<bool> is_seen(last + 1);
+
+  std::vector<bool> is_seen(max_id + 1);
   for (const std::uint32_t feature : features) {
     if (is_seen[feature]) return false;
     is_seen[feature] = true;
@@ -131,41 +140,57 @@ bool are_valid_shards(const RunConstants& constants) {
           std::ranges::adjacent_find(shards, std::greater_equal{}) == shards.end());
 }
 
+/// Returns true if `constants`, which may come from the network, are safe to train with.
 bool is_valid(const RunConstants& constants) {
   const auto is_share = [](double share) { return share >= 0 && share <= 1; };
-  return constants.has_valid_scales() && constants.rows > 0 && constants.mean_weight > 0 &&
-         constants.mean_squared_weight > 0 && std::isfinite(constants.mean_weight) &&
-         are_valid_labels(constants.labels.labels) && std::isfinite(constants.labels.offset) &&
-         (constants.positive == 1 || constants.labels.is_binary()) &&
-         !constants.preconditioner.empty() && are_valid_feature_ids(constants.feature_ids) &&
-         std::ranges::all_of(constants.positive_shares, is_share) && are_valid_shards(constants) &&
-         count_segment_rows(constants.segments) == (constants.files_id == 0 ? 0 : constants.rows);
+  const bool has_rows = constants.rows > 0 && constants.mean_weight > 0 &&
+                        constants.mean_squared_weight > 0 && std::isfinite(constants.mean_weight);
+  const bool has_labels = are_valid_labels(constants.labels.labels) &&
+                          std::isfinite(constants.labels.offset) &&
+                          (constants.positive == 1 || constants.labels.is_binary()) &&
+                          std::ranges::all_of(constants.positive_shares, is_share);
+  if (!has_rows || !has_labels) return false;
+
+  const bool has_features = constants.has_valid_scales() && !constants.preconditioner.empty() &&
+                            are_valid_feature_ids(constants.feature_ids);
+  const std::uint64_t rows_in_segments = constants.files_id == 0 ? 0 : constants.rows;
+  return has_features && are_valid_shards(constants) &&
+         count_segment_rows(constants.segments) == rows_in_segments;
 }
 
 }  // namespace
 
 std::expected<void, std::string> validate_run_spec(const RunSpec& spec) {
   if (!is_finish_possible(spec)) return std::unexpected("the finish does not match the run");
-  if (spec.settings.is_split ? spec.settings.is_sharded : spec.constants.files_id != 0) {
+
+  // The division of the rows must match the settings.
+  const bool is_split_and_sharded = spec.settings.is_split && spec.settings.is_sharded;
+  const bool has_segments_without_split = !spec.settings.is_split && spec.constants.files_id != 0;
+  if (is_split_and_sharded || has_segments_without_split) {
     return std::unexpected("the --split setting does not match the run's data");
   }
-  if (spec.settings.is_sharded == spec.constants.shards.empty()) {
+  const bool has_shards = !spec.constants.shards.empty();
+  if (spec.settings.is_sharded != has_shards) {
     return std::unexpected("the --shard setting does not match the run's data");
   }
   if (spec.settings.divides_rows() && spec.block_count() > BlockCounts::kMaxBlocksPerEpoch) {
     return std::unexpected(std::to_string(spec.constants.rows) +
                            " rows are too many to divide; the limit is 17 billion");
   }
+
   const LabelEncoding& labels = spec.constants.labels;
   const auto valid =
       validate_model_size(spec.constants.preconditioner.size(), labels.output_count());
   if (!valid) return valid;
+
   if (spec.initial && (spec.initial->model.is_multilabel != labels.is_multilabel ||
                        spec.initial->model.ascending_labels() != labels.labels)) {
     return std::unexpected(
         "--init: the model has other labels than the run, or only one per row; train a new model "
         "on all files");
   }
+
+  // Some options need a certain loss or certain labels.
   if (spec.recipe && spec.recipe->has_column(&ColumnTraits::needs_counts) &&
       !traits(spec.settings.loss).has_exposures) {
     return std::unexpected("only counts have an exposure column; use " +
@@ -220,6 +245,7 @@ static void code(Codec& codec, DataProfile& profile, std::size_t features) {
   codec.check([&] { return profile.is_valid(features); });
 }
 
+/// Encodes or decodes the initial model as a model file. An empty file stands for no model.
 static void code(Codec& codec, std::shared_ptr<const InitialModel>& initial) {
   std::string file = initial ? serialize_model(initial->model).value() : "";
   std::uint64_t max_weight = initial ? initial->max_weight : 0;
@@ -227,13 +253,14 @@ static void code(Codec& codec, std::shared_ptr<const InitialModel>& initial) {
   if (file.empty()) return;
   codec.fixed(max_weight);
   if (!codec.is_reading()) return;
+
   auto model = parse_model(file, {});
   codec.check([&] { return model.has_value(); });
   if (model) initial = std::make_shared<InitialModel>(InitialModel{std::move(*model), max_weight});
 }
 
-/// Codes a constant of each of `count` features. The rare features come last and mostly have equal
-/// constants, so the repetitions of the last value are left out.
+/// Encodes or decodes one value for each of `count` features. The rare features come last and
+/// mostly have equal values, so the repetitions of the last value are left out.
 static void code_feature_constants(Codec& codec, std::vector<float>& values, std::size_t count) {
   const auto to_bits = [](float value) { return std::bit_cast<std::uint32_t>(value); };
   std::size_t sent = values.size();
@@ -241,7 +268,11 @@ static void code_feature_constants(Codec& codec, std::vector<float>& values, std
   codec.bounded(sent, count);
   codec.check([&] { return sent > 0 && (codec.is_reading() || values.size() == count); });
   if (!codec.ok()) return;
-  if (!codec.is_reading()) return codec.elements(std::span(values).first(sent));
+
+  if (!codec.is_reading()) {
+    codec.elements(std::span(values).first(sent));
+    return;
+  }
 
   reserve_large(values, count);
   values.resize(sent);
@@ -249,16 +280,21 @@ static void code_feature_constants(Codec& codec, std::vector<float>& values, std
   values.resize(count, values.back());
 }
 
+/// Encodes or decodes `constants`, depending on the direction of `codec`. Decoding validates them.
 static void code(Codec& codec, RunConstants& constants) {
   codec.bounded(constants.rows, kMaxRunRows);
   codec.zigzag(constants.scale_exponent, kMaxScaleExponent);
   codec.fixed(constants.train_fingerprint, constants.test_fingerprint);
   codec.flags(constants.labels.is_multilabel, constants.has_groups);
+
+  // The labels and the sample weights.
   codec.bounded(constants.positive, 1);
   codec.array(constants.labels.labels, kMaxOutputs);
   codec.raw(constants.positive_shares, constants.labels.output_count());
   code(codec, constants.target_stats);
   codec.fixed(constants.labels.offset, constants.mean_weight, constants.mean_squared_weight);
+
+  // The features and their scales.
   codec.array(constants.feature_ids, kMaxFeatures);
   const std::size_t features = constants.feature_ids.size();
   code_feature_constants(codec, constants.preconditioner, features);
@@ -270,9 +306,12 @@ static void code(Codec& codec, RunConstants& constants) {
     code_feature_constants(codec, constants.feature_mean, features);
   }
   codec.list(constants.outliers, features);
+
+  // The division of the rows.
   codec.counter(constants.files_id);
   codec.list(constants.segments, kMaxSegments);
   codec.array(constants.shards, kMaxInitialMembers);
+
   code(codec, constants.profile, features);
   codec.counter(constants.dropped.features, constants.dropped.nonzeros);
   codec.bounded(constants.single_row_features, features);
@@ -288,10 +327,12 @@ void code(Codec& codec, RunSpec& spec) {
   codec.counter(spec.nonzeros, spec.reading_time_ms);
   codec.array(spec.initial_members, kMaxInitialMembers);
   code(codec, spec.recipe);
+
   HashedNames& names = spec.feature_names;
   codec.array(names.features, kMaxFeatures);
   codec.raw(names.terms, names.features.size());
   codec.array(names.joined, Codec::kAnySize);
+
   code(codec, spec.initial);
   if (spec.initial) code(codec, spec.update_test);
   codec.check([&] { return is_consistent(spec); });

@@ -17,6 +17,10 @@
 // to_linear_model() (export_model.hpp) converts the weights back to the feature ids and units of
 // the input data.
 //
+// options/ has the options, the settings and the comparison of jobs. stages/ has the steps of a
+// job, from its plan to its outcome. exact_finish.hpp poses the run's problem to sgd/finish/, and
+// continuation.hpp adds the rows of an --init model to that problem.
+//
 // A feature id is a feature's 0-based number in the input data. A feature index is its position in
 // the run's own order, in which frequent features come first.
 
@@ -46,8 +50,8 @@
 
 namespace hogwild::sgd {
 
-/// The statistics of one segment of a Source that is read with
-/// --split. They are collected in a pass before the run starts.
+/// The statistics of one segment of the input with --split. They are collected before the run
+/// starts.
 struct SegmentSummary {
   std::uint64_t rows = 0;
   std::uint64_t fingerprint = 0;  ///< a hash of the rows, to detect a changed file
@@ -104,7 +108,8 @@ struct RunConstants {
   /// Returns the factor by which the input values of feature `index` are multiplied for training.
   /// Multiplying a trained weight by this factor gives the weight for the unscaled input.
   [[nodiscard]] double total_scale(std::size_t index) const {
-    // This is 2^scale_exponent. A call of std::ldexp() would dominate the loops over all features.
+    // Build 2^scale_exponent from its bits: a double has 52 bits of mantissa, and its exponent has
+    // the bias 1023. A call of std::ldexp() would dominate the loops over all features.
     const auto scale =
         std::bit_cast<double>((static_cast<std::uint64_t>(scale_exponent) + 1023) << 52U);
     return is_standardized() ? scale * static_cast<double>(feature_scale[index]) : scale;
@@ -120,7 +125,7 @@ struct RunConstants {
     while (first > 0 && feature_scale[first - 1] == feature_scale.back()) --first;
     return first;
   }
-  /// Returns false if a factor or a centre is unusable, as only forged or absurd data make it.
+  /// Returns false if a scale or a mean is unusable, which takes forged or absurd data.
   [[nodiscard]] bool has_valid_scales() const;
 
   friend bool operator==(const RunConstants&, const RunConstants&) = default;
@@ -146,7 +151,8 @@ struct InitialModel {
     if (model.state) return model.state->profile.weight;
     return model.rows > 0 ? static_cast<double>(model.rows) : assumed;
   }
-  /// Returns the weight that these rows get beside new rows of the total weight `new_weight`.
+  /// Returns the total sample weight with which the model's rows count in an update, after
+  /// --forget. `new_weight` is the total sample weight of the new rows.
   [[nodiscard]] double weigh(double new_weight) const {
     return std::min(trained_weight(new_weight), static_cast<double>(max_weight));
   }
@@ -245,7 +251,7 @@ struct RunSpec {
 /// Returns the total number of rows in `segments`.
 [[nodiscard]] std::uint64_t count_segment_rows(const std::vector<SegmentSummary>& segments);
 
-/// Returns true if one of `segments` far exceeds the fair share of each of `members` nodes.
+/// Returns true if one of `segments` has over 1.5 times the fair share of each of `members` nodes.
 [[nodiscard]] bool has_too_few_segments(const std::vector<SegmentSummary>& segments,
                                         std::size_t members);
 

@@ -34,19 +34,23 @@ void set_features(const ColumnSummary& columns, const StandardizationOptions& op
   constants.outliers = std::move(standardization.outliers);
   constants.scale_exponent = columns.scale_exponent;
   if (standardization.changes_rows()) {
+    // The factor that all features share is a power of two, and is stored separately.
     constants.scale_exponent = std::ilogb(standardization.common_factor);
     for (float& factor : standardization.factor) factor /= standardization.common_factor;
     constants.feature_scale = std::move(standardization.factor);
     constants.feature_mean = std::move(standardization.mean);
   }
+
+  // The preconditioner follows from each feature's mean square after centring and scaling.
   std::vector<double> mean_squares(columns.features.size());
   constants.feature_ids.resize(columns.features.size());
   for (std::uint32_t j = 0; j < columns.features.size(); ++j) {
     constants.feature_ids[j] = columns.features[j].id;
     const double centre = constants.subtracted_mean(j);
-    const double root = centre == 0.0 ? columns.features[j].root_mean_square
-                                      : std::sqrt(columns.entry_stats(j).mean_square(centre));
-    mean_squares[j] = std::pow(root * constants.total_scale(j), 2);
+    const double root_mean_square = centre == 0.0
+                                        ? columns.features[j].root_mean_square
+                                        : std::sqrt(columns.entry_stats(j).mean_square(centre));
+    mean_squares[j] = std::pow(root_mean_square * constants.total_scale(j), 2);
   }
   constants.preconditioner = compute_preconditioner(mean_squares, constants.rows);
 }
@@ -66,7 +70,7 @@ std::vector<double> derive_positive_shares(const DataSummary& all, const LabelEn
     double& share = shares[encoding.find_output(static_cast<float>(count.label))];
     share = std::min(1.0, share + count.weight / all.columns.total_weight());
   }
-  if (encoding.is_binary()) shares.erase(shares.begin());
+  if (encoding.is_binary()) shares.erase(shares.begin());  // Only the second class has an output.
   return shares;
 }
 
@@ -94,18 +98,24 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
                                                           LabelKind kind) {
   const LabelSummary& labels = all.labels;
   const bool is_regression = are_targets(labels, kind);
-  if (is_regression ? !labels.may_be_targets : !labels.may_be_classes) {
+  const bool is_possible = is_regression ? labels.may_be_targets : labels.may_be_classes;
+  if (!is_possible) {
     return std::unexpected(
         fmt::format("some nodes have labels that cannot be read as {}; check --loss",
                     is_regression ? "numbers" : "classes"));
   }
-  // Only an intercept can take up an offset, and only if the targets may have any value.
+
+  // Targets may be shifted only if an intercept can undo the shift, and if they may have any value.
   const bool has_offset =
       settings.bias && (kind == LabelKind::kRegression || kind == LabelKind::kGuess);
   if (is_regression) return LabelEncoding::regression(has_offset ? choose_offset(all) : 0.0);
+
   if (auto valid = validate_declared_labels(labels, settings.labels); !valid) {
     return std::unexpected("a shard has " + valid.error());
   }
+
+  // Every class gets an output, even if only held-out rows have it. But at least two classes must
+  // be declared or occur in the training rows.
   std::set<float> classes(settings.labels.begin(), settings.labels.end());
   std::set<float> trained = classes;
   for (const ClassCount& count : labels.classes) {
@@ -119,6 +129,7 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
                     "with --labels",
                     all.rows(), format_label(*trained.begin(), list_class_names(recipe))));
   }
+
   if (!labels.is_multilabel && settings.labels.empty()) {
     if (auto valid = validate_class_count(classes.size(), all.rows()); !valid) {
       return std::unexpected(valid.error());
@@ -127,7 +138,8 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
   return LabelEncoding{{classes.begin(), classes.end()}, labels.is_multilabel};
 }
 
-/// Returns the index of the class that is likely to be the one of interest.
+/// Returns the index of the likely class of interest: the first if it is clearly rarer, else the
+/// second.
 std::uint32_t guess_positive(const RunConstants& constants) {
   // Without this margin, classes of about equal size would change places from sample to sample.
   constexpr double kMaxRareShare = 0.45;
@@ -148,7 +160,8 @@ std::expected<std::uint32_t, std::string> choose_positive(const RunSettings& set
 
   if (given.empty()) {
     if (const auto named = find_positive_by_name(names)) return *named;
-    // The guess may flip with the next rows, so it must not decide any prediction.
+    // The guess may flip with other rows. That is harmless, unless a threshold applies to the
+    // class.
     if (!settings.threshold) return guess_positive(constants);
     return std::unexpected(fmt::format(
         "--threshold needs to know which class it is for; add --positive '{}' or --positive '{}'",
@@ -259,9 +272,10 @@ void set_distributions(const DataSummary& all, const LabelEncoding& encoding,
   if (settings.solver != SolverKind::kSgd) constants.profile = make_profile(all, encoding);
 }
 
-/// Takes the `fraction` of test rows out of the segments in `constants`. Without groups, the
-/// number of a row decides, as on one machine, and it is known only now that all segments have been
-/// counted.
+/// Takes the `fraction` of test rows out of the row counts of the segments in `constants`.
+///
+/// Without groups, a row's number in the whole input decides whether it is held out, as on one
+/// machine. These numbers are known only now that all segments have been counted.
 std::expected<void, std::string> hold_out_of_segments(double fraction, RunConstants& constants) {
   HoldoutSelector selector(fraction);
   for (SegmentSummary& segment : constants.segments) {
@@ -269,8 +283,52 @@ std::expected<void, std::string> hold_out_of_segments(double fraction, RunConsta
                                              : selector.count_next(segment.rows);
     segment.rows -= segment.test_rows;
   }
-  const std::uint64_t all = std::exchange(constants.rows, count_segment_rows(constants.segments));
-  return validate_holdout(all - constants.rows, all, constants.has_groups);
+
+  const std::uint64_t all_rows = constants.rows;
+  constants.rows = count_segment_rows(constants.segments);
+  return validate_holdout(all_rows - constants.rows, all_rows, constants.has_groups);
+}
+
+/// Returns the `summaries` that have rows, sorted by fingerprint. A fixed order is needed, because
+/// it affects the rounding and the order of the rare features.
+std::vector<const DataSummary*> sort_nonempty_summaries(
+    std::span<const DataSummary* const> summaries) {
+  std::vector<const DataSummary*> parts;
+  for (const DataSummary* summary : summaries) {
+    if (summary->rows() > 0) parts.push_back(summary);
+  }
+  std::ranges::sort(parts, {}, &DataSummary::fingerprint);
+  return parts;
+}
+
+/// Checks that the `parts` fit together, and that a model can be learned from their total, `all`.
+std::expected<void, std::string> validate_summary_parts(std::span<const DataSummary* const> parts,
+                                                        const DataSummary& all,
+                                                        const SharedRecipe& recipe,
+                                                        bool is_update) {
+  if (all.columns.features.empty()) return std::unexpected(kNoFeaturesMessage);
+  if (all.columns.mean_weight == 0) return std::unexpected(kNoWeightMessage);
+
+  for (const DataSummary* part : parts) {
+    if (part->groups.empty() != all.groups.empty()) return std::unexpected(kMixedGroupsMessage);
+  }
+  if (auto valid = validate_widths(parts, all.array_columns); !valid) return valid;
+  return validate_groups(all, recipe, is_update);
+}
+
+/// Adds the rows of the `initial` model to `all`. Fails if `all` has a class that the model lacks.
+std::expected<void, std::string> add_earlier_summary(const InitialModel& initial,
+                                                     const SharedRecipe& recipe, DataSummary& all) {
+  const auto valid = validate_declared_labels(all.labels, initial.model.ascending_labels());
+  if (!valid) return std::unexpected("the rows have " + valid.error());
+
+  const DataSummary earlier = summarize_earlier_rows(initial, all, recipe);
+  all = combine_summaries(std::array{&earlier, &std::as_const(all)});
+
+  // Sort the rare features, so that an update does not inherit their order from an earlier run.
+  const auto rare_features = std::span(all.columns.features).subspan(all.columns.entries.size());
+  std::ranges::sort(rare_features, {}, &FeatureSize::id);
+  return {};
 }
 
 }  // namespace
@@ -292,16 +350,13 @@ std::expected<RunConstants, std::string> merge_summaries(
     const SharedRecipe& recipe, LabelKind kind, const InitialModel* initial) {
   const std::unexpected<std::string> impossible(
       "the data summaries of the members have impossible row counts or values");
-  // Sort the summaries, because the rounding and the order of the rare features depend on their
-  // order.
-  std::vector<const DataSummary*> parts;
-  for (const DataSummary* summary : summaries) {
-    if (summary->rows() > 0) parts.push_back(summary);
-  }
-  std::ranges::sort(parts, {}, &DataSummary::fingerprint);
+
+  const std::vector<const DataSummary*> parts = sort_nonempty_summaries(summaries);
   const auto test_fingerprint = find_test_fingerprint(parts);
   if (!test_fingerprint) return std::unexpected(test_fingerprint.error());
   DataSummary all = combine_summaries(parts);
+
+  // These constants describe the rows of this run alone.
   RunConstants constants;
   constants.rows = all.rows();
   constants.segments = merge_segments(summaries);
@@ -309,33 +364,22 @@ std::expected<RunConstants, std::string> merge_summaries(
   constants.test_fingerprint = *test_fingerprint;
   constants.mean_weight = all.columns.mean_weight;
   constants.mean_squared_weight = all.columns.mean_squared_weight;
-  if (all.rows() > kMaxRunRows || constants.segments.size() > kMaxSegments) return impossible;
-  if (all.columns.features.empty()) return std::unexpected(kNoFeaturesMessage);
-  if (all.columns.mean_weight == 0) return std::unexpected(kNoWeightMessage);
-
   constants.has_groups = !all.groups.empty();
-  auto valid = validate_widths(parts, all.array_columns);
-  if (valid) valid = validate_groups(all, recipe, initial != nullptr);
-  if (std::ranges::any_of(
-          parts, [&](auto* part) { return part->groups.empty() == constants.has_groups; })) {
-    return std::unexpected(kMixedGroupsMessage);
-  }
+  if (all.rows() > kMaxRunRows || constants.segments.size() > kMaxSegments) return impossible;
+  auto valid = validate_summary_parts(parts, all, recipe, /*is_update=*/initial != nullptr);
   if (!valid) return std::unexpected(valid.error());
-  if (initial != nullptr) {
-    valid = validate_declared_labels(all.labels, initial->model.ascending_labels());
-    if (!valid) return std::unexpected("the rows have " + valid.error());
-    const DataSummary earlier = summarize_earlier_rows(*initial, all, recipe);
-    all = combine_summaries(std::array{&earlier, &std::as_const(all)});
-    // Sort the rare features, so that an update does not inherit their order from an earlier run.
-    std::ranges::sort(std::span(all.columns.features).subspan(all.columns.entries.size()), {},
-                      &FeatureSize::id);
-  }
 
-  // A joiner without the --init model cannot tell which features an update keeps. Its constants are
-  // provisional anyway.
+  // The features, the labels and the scales also cover the rows of an --init model.
+  if (initial != nullptr) valid = add_earlier_summary(*initial, recipe, all);
+  if (!valid) return std::unexpected(valid.error());
+
+  // Drop the rare features. A joiner without the --init model skips this step, because it cannot
+  // tell which features the update keeps. The constants of the run will replace its own anyway.
   const bool lacks_initial_model = !settings.init.empty() && initial == nullptr;
   if (!lacks_initial_model) valid = apply_min_count(settings.min_count, all.columns, constants);
   if (!valid) return std::unexpected(valid.error());
+
+  // Decide the task, and with it the outputs of the model.
   const auto encoding = choose_encoding(all, settings, recipe, kind);
   if (!encoding) return std::unexpected(encoding.error());
   valid = validate_model_size(all.columns.features.size(), encoding->output_count());
@@ -346,6 +390,8 @@ std::expected<RunConstants, std::string> merge_summaries(
   const auto positive = choose_positive(settings, constants, list_class_names(recipe));
   if (!positive) return std::unexpected(positive.error());
   constants.positive = *positive;
+
+  // Record how the rows are divided.
   if (settings.holdout > 0 && !constants.segments.empty()) {
     valid = hold_out_of_segments(settings.holdout, constants);
   }
@@ -364,7 +410,8 @@ std::vector<std::uint64_t> find_segment_starts(
   for (const auto& summary : summaries) parts.push_back(summary.get());
 
   std::vector<std::uint64_t> starts;
-  for (std::uint64_t rows = 0; const SegmentSummary& segment : merge_segments(parts)) {
+  std::uint64_t rows = 0;
+  for (const SegmentSummary& segment : merge_segments(parts)) {
     starts.push_back(rows);
     rows += segment.rows;
   }
@@ -372,6 +419,8 @@ std::vector<std::uint64_t> find_segment_starts(
 }
 
 Encoding make_encoding(const RunConstants& constants, unsigned threads) {
+  // List the scales only up to the last feature that has its own. One more entry, the common scale,
+  // then stands for all further features.
   const Encoding::Scale common{.factor = std::ldexp(1.0F, constants.scale_exponent)};
   std::vector<Encoding::Scale> scales;
   for (std::size_t j = 0; j < constants.feature_scale.size(); ++j) {
@@ -382,12 +431,13 @@ Encoding make_encoding(const RunConstants& constants, unsigned threads) {
     scales.push_back(scale);
   }
   scales.push_back(common);
-  return {FeatureIndex::from_features(constants.feature_ids, threads),
-          constants.labels,
-          std::move(scales),
-          constants.mean_weight,
-          constants.mean_squared_weight,
-          constants.dropped.features > 0};
+
+  return {.index = FeatureIndex::from_features(constants.feature_ids, threads),
+          .labels = constants.labels,
+          .scales = std::move(scales),
+          .mean_weight = constants.mean_weight,
+          .mean_squared_weight = constants.mean_squared_weight,
+          .drops_features = constants.dropped.features > 0};
 }
 
 std::uint64_t hash_encoding(const RunConstants& constants) {

@@ -23,6 +23,7 @@ struct OptionValue {
   std::string text{};  ///< For messages.
 };
 
+/// Returns the option `member` of `job`. The loss has an overload, as it may follow from the rows.
 template <typename Value>
 std::optional<Value> get_option(const Job& job, std::optional<Value> JobOptions::*member) {
   return job.options.*member;
@@ -31,14 +32,18 @@ std::optional<Loss> get_option(const Job& job, std::optional<Loss> JobOptions::*
   return job.loss();
 }
 
+/// Returns the hash and the text of the option `member` of `job`, or nullopt if it is unset.
+/// `position` is the option's place in for_each_option().
 std::optional<OptionValue> find_value(const Job& job, std::uint64_t position, auto member,
                                       OptionUnit unit) {
   const auto omitted = std::ranges::find(job.omitted, position, &OmittedOption::position);
   if (omitted != job.omitted.end()) return OptionValue{omitted->hash, "a long value"};
+
   const auto value = get_option(job, member);
   if (!value) return std::nullopt;
   std::string text = format_setting(*value);
   const std::uint64_t hash = hash_chunk(text);
+
   if constexpr (std::same_as<decltype(value), const std::optional<double>>) {
     if (unit == OptionUnit::kPercent) text = fmt::format("{:g}%", 100 * *value);
     if (unit == OptionUnit::kSeconds) text += 's';
@@ -52,19 +57,27 @@ bool excludes(const Job& job, std::optional<Loss> JobOptions::* /*member*/) {
   return job.is_stated && job.rows;
 }
 
+/// Returns the first option on which the two jobs disagree, if there is one.
 std::optional<JobConflict> find_option_conflict(const Job& job, const Job& other) {
   const bool is_complete = job.omitted.empty() && other.omitted.empty();
   std::optional<JobConflict> conflict;
   std::uint64_t next_position = 0;
+
   for_each_option([&](const char* name, auto member, OptionUnit unit) {
     const std::uint64_t position = next_position++;
-    if (conflict || (is_complete && get_option(job, member) == get_option(other, member))) return;
+    if (conflict) return;
+    if (is_complete && get_option(job, member) == get_option(other, member)) return;
+
+    // An abridged job has only the hash of a long value, so compare hashes.
     const auto own = find_value(job, position, member, unit);
     const auto theirs = find_value(other, position, member, unit);
-    const bool differs = own && theirs ? own->hash != theirs->hash
-                         : own         ? excludes(other, member)
-                                       : theirs && excludes(job, member);
-    if (!differs) return;
+    if (!own && !theirs) return;
+    if (own && theirs && own->hash == theirs->hash) return;
+
+    // An option that only one job sets is no conflict, unless the other job asks for its absence.
+    if (!own && !excludes(job, member)) return;
+    if (!theirs && !excludes(other, member)) return;
+
     conflict = {Subject::kOption, std::string("--") + name, own.value_or(OptionValue()).text,
                 theirs.value_or(OptionValue()).text};
   });
@@ -77,18 +90,25 @@ const char* find_contradicting_option(const TableOptions& table, const SharedRec
     const bool is_same = table.recipe == recipe || hash_recipe(table.recipe) == hash_recipe(recipe);
     return is_same ? nullptr : "--recipe";
   }
+
   const auto differs = [](const auto& given, const auto& value) { return given && given != value; };
-  const bool is_last = table.label == "last" && recipe->label_position == recipe->columns.size();
-  if (differs(table.label, recipe->label_column) && !is_last) return "--label";
+  const bool names_label_as_last =
+      table.label == "last" && recipe->label_position == recipe->columns.size();
+  if (differs(table.label, recipe->label_column) && !names_label_as_last) return "--label";
+
   for (const std::string& cross : table.crosses) {
-    const auto is_it = [&](const Cross& each) { return each.format(recipe->columns) == cross; };
-    if (std::ranges::none_of(recipe->crosses, is_it)) return "--cross";
+    const auto is_same_cross = [&](const Cross& each) {
+      return each.format(recipe->columns) == cross;
+    };
+    if (std::ranges::none_of(recipe->crosses, is_same_cross)) return "--cross";
   }
+
   if (differs(table.has_auto_features, recipe->has_auto_features)) return "--auto-features";
   if (differs(table.has_char_ngrams, recipe->has_char_ngrams)) return "--char-ngrams";
   if (differs(table.has_splines, recipe->has_splines)) return "--splines";
   if (differs(table.hash_bits, recipe->hash_bits)) return "--hash";
   if (differs(table.ngrams, recipe->ngrams)) return "--ngrams";
+
   for (const DeclaredColumn& declared : table.columns) {
     const auto column = std::ranges::find(recipe->columns, declared.name, &Column::name);
     if (!declared.matches(column != recipe->columns.end() ? *column : Column())) return "--columns";
@@ -101,7 +121,7 @@ std::string format_identity(std::uint64_t fingerprint) {
   return fingerprint == 0 ? "" : hex(fingerprint);
 }
 
-// A difference in one fingerprint may follow from a difference in an earlier one.
+/// Returns the first fingerprint that both jobs know, and on which they disagree.
 std::optional<JobConflict> find_row_conflict(const RowIdentity& rows, const RowIdentity& other) {
   std::optional<JobConflict> conflict;
   const auto compare = [&](Subject subject, const char* option, auto member) {
@@ -109,6 +129,8 @@ std::optional<JobConflict> find_row_conflict(const RowIdentity& rows, const RowI
     conflict = {subject, option, format_identity(*(rows.*member)),
                 format_identity(*(other.*member))};
   };
+
+  // Causes come before their effects: other files, for example, also give another recipe.
   compare(Subject::kFiles, "--train", &RowIdentity::files_id);
   compare(Subject::kTrain, "--train", &RowIdentity::train);
   compare(Subject::kRecipe, "--recipe", &RowIdentity::recipe);
@@ -135,8 +157,10 @@ Job state_job(const JobOptions& given, std::optional<RowIdentity> rows) {
 Job require_job(const JobOptions& given, std::optional<RowIdentity> rows) {
   Job job{.options = given, .rows = std::move(rows)};
   if (!job.rows) return job;
+
   // Leaving out --shard is a statement about the rows, and not a request for a default.
   job.options.is_sharded = given.is_sharded.value_or(false);
+  // A joiner without test rows accepts those of the job.
   if (job.rows->test == 0U) job.rows->test.reset();
   // Rows that are not divided have a fingerprint that covers their recipe.
   if (job.rows->files_id == 0U && !given.table.recipe) job.rows->recipe.reset();
@@ -148,8 +172,8 @@ Job abridge(Job job) {
   std::uint64_t position = 0;
   for_each_option([&](const char*, auto member, OptionUnit) {
     auto& value = job.options.*member;
-    if (const std::string text = value ? format_setting(*value) : "";
-        text.size() > kMaxUnabridgedBytes) {
+    const std::string text = value ? format_setting(*value) : "";
+    if (text.size() > kMaxUnabridgedBytes) {
       job.omitted.push_back({position, hash_chunk(text)});
       value.reset();
     }
@@ -160,11 +184,13 @@ Job abridge(Job job) {
 
 std::uint64_t hash_job(const Job& job) {
   RowIdentity rows = job.rows.value_or(RowIdentity());
-  rows.loss.reset();
+  rows.loss.reset();  // The loss is hashed below, as an option.
   std::uint64_t hash = hash_chunk(encode(rows));
+
   std::uint64_t position = 0;
   for_each_option([&](const char*, auto member, OptionUnit unit) {
-    hash = mix64(hash) + find_value(job, position++, member, unit).value_or(OptionValue()).hash;
+    hash = mix64(hash) + find_value(job, position, member, unit).value_or(OptionValue()).hash;
+    ++position;
   });
   return std::max<std::uint64_t>(1, hash);
 }
@@ -178,6 +204,7 @@ std::string JobConflict::describe(std::string_view source) const {
   const std::string hint =
       "; if files were added or changed, give --train a pattern that matches only the original "
       "files";
+
   switch (subject) {
     case Subject::kOption:
       return option + " is " + values;
@@ -200,11 +227,13 @@ std::string JobConflict::describe(std::string_view source) const {
 }
 
 std::optional<JobConflict> find_conflict(const Job& job, const Job& other) {
+  // A job without --seed accepts any seed.
   if (!job.options.seed && other.options.seed) {
     Job seeded = job;
     seeded.options.seed = other.options.seed;
     return find_conflict(seeded, other);
   }
+
   if (auto conflict = find_option_conflict(job, other)) return conflict;
   if (const SharedRecipe& recipe = other.options.table.recipe) {
     if (const char* const option = find_contradicting_option(job.options.table, recipe)) {

@@ -79,9 +79,9 @@ struct JobConflict {
   [[nodiscard]] std::string describe(std::string_view source) const;
 };
 
-/// Returns the most likely cause of all differences, unless a node with `job` can take part in the
-/// `other` job. A node without --seed accepts any seed. TableOptions must fit the recipe of
-/// `other`, if it has one.
+/// Returns nullopt if a node with `job` can take part in the `other` job. Otherwise returns the
+/// difference that most likely causes all others. A node without --seed accepts any seed. The
+/// TableOptions of `job` must fit the recipe of `other`, if it has one.
 [[nodiscard]] std::optional<JobConflict> find_conflict(const Job& job, const Job& other);
 
 /// Encodes or decodes `job`, depending on the direction of `codec`. Of a job that is not stated,

@@ -14,12 +14,15 @@ void fall_back(Value& value, const Value& fallback) {
 }
 
 void fall_back(TableOptions& table, const TableOptions& fallback) {
-  [&](auto... members) { (fall_back(table.*members, fallback.*members), ...); }(
-      &TableOptions::format, &TableOptions::label, &TableOptions::classes, &TableOptions::columns,
-      &TableOptions::crosses, &TableOptions::has_splines, &TableOptions::has_char_ngrams,
-      &TableOptions::has_auto_features, &TableOptions::hash_bits, &TableOptions::ngrams,
-      &TableOptions::delimiter, &TableOptions::decimal_separator, &TableOptions::quoting,
-      &TableOptions::has_header, &TableOptions::recipe);
+  const auto fall_back_each = [&](auto... members) {
+    (fall_back(table.*members, fallback.*members), ...);
+  };
+  fall_back_each(&TableOptions::format, &TableOptions::label, &TableOptions::classes,
+                 &TableOptions::columns, &TableOptions::crosses, &TableOptions::has_splines,
+                 &TableOptions::has_char_ngrams, &TableOptions::has_auto_features,
+                 &TableOptions::hash_bits, &TableOptions::ngrams, &TableOptions::delimiter,
+                 &TableOptions::decimal_separator, &TableOptions::quoting,
+                 &TableOptions::has_header, &TableOptions::recipe);
 }
 
 /// Codes `value`, which must lie between `min` and `max` if it is set.
@@ -46,22 +49,27 @@ static void code(Codec& codec, DeclaredColumn& column) {
   code_setting(codec, column.zone);
 }
 
+/// Encodes or decodes `table`. Decoding accepts only values within the ranges of their options.
 static void code(Codec& codec, TableOptions& table) {
   code_within(codec, table.format, InputFormat::kText, InputFormat::kTable);
   code_setting(codec, table.label);
   codec.strings(table.classes, kMaxOutputs, Codec::kAnySize);
   codec.list(table.columns, kMaxFeatures);
   codec.strings(table.crosses, kMaxFeatures, Codec::kAnySize);
+
   code_setting(codec, table.has_splines);
   code_setting(codec, table.has_char_ngrams);
   code_setting(codec, table.has_auto_features);
   code_within(codec, table.hash_bits, 1U, 24U);
   code_within(codec, table.ngrams, 1U, 5U);
+
   code_within(codec, table.delimiter, '\t', '~');
   code_within(codec, table.decimal_separator, ',', '.');
   code_within(codec, table.quoting, Quoting{}, Quoting{kQuotingNames.size() - 1});
   code_setting(codec, table.has_header);
   code(codec, table.recipe);
+
+  // The ranges of characters above include a few that cannot be separators.
   codec.check([&] {
     return std::ranges::is_sorted(table.classes) && table.decimal_separator != '-' &&
            !std::string_view("\"\n\r").contains(table.delimiter.value_or(','));
@@ -84,15 +92,16 @@ JobOptions JobOptions::with_defaults() const {
                   .bias = true,
                   .is_forced = false,
                   .min_loss = 0.0,
-                  .loss_interval = Interval{false, 1000},
-                  .broadcast_interval = Interval{false, mode == Mode::kSync ? 20U : 5U},
+                  .loss_interval = Interval{.in_updates = false, .amount = 1000},
+                  .broadcast_interval =
+                      Interval{.in_updates = false, .amount = mode == Mode::kSync ? 20U : 5U},
                   .expect = 1,
                   .is_sharded = false,
                   .is_split = false,
                   .min_count = 1});
 }
 
-// An update reads its rows differently, because it may take up columns that its recipe ignores.
+// `init` is among these options, because an update may read columns that its recipe has ignored.
 JobOptions JobOptions::reading_options() const {
   return {.loss = loss,
           .bias = bias,
@@ -109,7 +118,8 @@ JobOptions JobOptions::reading_options() const {
 
 LabelKind JobOptions::label_kind() const {
   if (loss) return traits(*loss).targets;
-  return threshold || positive || class_weight || labels ? LabelKind::kClasses : LabelKind::kGuess;
+  const bool implies_classes = threshold || positive || class_weight || labels;
+  return implies_classes ? LabelKind::kClasses : LabelKind::kGuess;
 }
 
 RunSettings resolve_settings(const JobOptions& given, std::uint64_t default_seed) {
@@ -146,6 +156,7 @@ RunSettings resolve_settings(const JobOptions& given, std::uint64_t default_seed
 
 RecipeOptions resolve_recipe_options(const TableOptions& table) {
   const RecipeOptions defaults;
+  // --auto-features makes word pairs, curves and character n-grams the default.
   const bool is_automatic = table.has_auto_features.value_or(defaults.has_auto_features);
   return {.hash_bits = table.hash_bits.value_or(defaults.hash_bits),
           .ngrams = table.ngrams.value_or(is_automatic ? 2 : defaults.ngrams),

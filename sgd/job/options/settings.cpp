@@ -63,9 +63,11 @@ std::string hash_text(std::string_view text) {
 void code(Codec& codec, RunSettings& settings) {
   for_each_setting(settings, [&](const char*, auto& value) { code_setting(codec, value); });
   codec.flags(settings.is_loss_automatic);
+
+  constexpr std::size_t kMaxHashDigits = 16;  // 64 bits in hexadecimal
   codec.check([&] {
-    return settings.recipe.size() <= 16 && std::max(settings.lambda, settings.l1) <= kMaxPenalty &&
-           settings.holdout < 1;
+    return settings.recipe.size() <= kMaxHashDigits &&
+           std::max(settings.lambda, settings.l1) <= kMaxPenalty && settings.holdout < 1;
   });
 }
 

@@ -76,9 +76,9 @@ struct RunSettings {
   bool is_lambda_automatic = false;  ///< true if apply_defaults() chooses `lambda`
   Finish finish = Finish::kNone;
   /// The period between evaluations.
-  Interval loss_interval{false, 1000};
+  Interval loss_interval{.in_updates = false, .amount = 1000};
   /// The period between deltas, or a round's length.
-  Interval broadcast_interval{false, 5};
+  Interval broadcast_interval{.in_updates = false, .amount = 5};
   std::uint32_t expect = 1;     ///< the number of members to wait for before starting
   std::uint64_t seed = 0;       ///< seeds the order in which rows are sampled
   bool is_sharded = false;      ///< true if each member trains on its own private shard

@@ -22,7 +22,9 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
   if (history.size() < 2) return {};
   const HistoryPoint& last = history.back();
   const HistoryPoint& previous = history[history.size() - 2];
-  // With private test rows, the last point covers other rows than the points before it.
+
+  // Look for overfitting. Private test rows cannot show it, because their last point covers other
+  // rows than the points before it.
   if (!spec.has_private_test()) {
     const HistoryPoint* best = &last;
     for (const HistoryPoint& point : history) {
@@ -34,9 +36,13 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
           "--lambda may give a better model",
           spec.to_epochs(best->updates));
     }
-    if (best != &last || last.test_loss > (1 - kLossTolerance) * previous.test_loss) return {};
+
+    const bool has_levelled_off =
+        best != &last || last.test_loss > (1 - kLossTolerance) * previous.test_loss;
+    if (has_levelled_off) return {};
   }
-  // Only a cluster evaluates within the first epoch, where the loss falls in every run.
+
+  // Look for a training loss that still falls. Within the first epoch, it does so in every run.
   if (previous.updates < spec.constants.rows) return {};
   const double min_fall = std::max(kLossTolerance * previous.train_loss, kMinTrainingLossFall);
   if (has_reached_limit && previous.train_loss - last.train_loss > min_fall) {
@@ -50,14 +56,18 @@ std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics
   if (!metrics.is_binary() || !traits(spec.settings.loss).has_probabilities()) {
     return "--class-weight balanced may find the rare classes";
   }
+
   const LabelCounts& rare =
       metrics.labels[metrics.labels[0].actual < metrics.labels[1].actual ? 0 : 1];
   if (rare.predicted >= rare.actual) return {};
+
   // A threshold at the share of the positive class maximizes the balanced accuracy.
   const double rare_share = rare.actual / metrics.weight;
+  // Print enough decimals to reach the first significant digit.
   const int decimals = rare_share > 0.0 && rare_share < 0.01
                            ? static_cast<int>(std::ceil(-std::log10(rare_share)))
                            : 2;
+
   // Advice may be uploaded, so it must not quote the name of a class.
   if (!find_positive_by_name(list_class_names(spec.recipe))) {
     return fmt::format("--threshold {:.{}f} may find the rare class, if --positive names it",
@@ -65,6 +75,16 @@ std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics
   }
   return fmt::format("--threshold {:.{}f} may find the rare class",
                      metrics.labels[metrics.positive].actual / metrics.weight, decimals);
+}
+
+/// Returns the remedy for a run that --max-time has cut short.
+std::string suggest_more_time(const RunSpec& spec) {
+  std::string remedy = "--max-time cut training short: more time may give a better model";
+  if (spec.validation_share() > 0) {
+    remedy += fmt::format(", also because {:.0f}% of the rows were set aside for choosing lambda",
+                          100 * spec.validation_share());
+  }
+  return remedy;
 }
 
 }  // namespace
@@ -76,14 +96,18 @@ bool is_far_from_optimum(const EvaluationReport& result) {
 std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& result,
                                   std::span<const HistoryPoint> history, StopReason reason) {
   constexpr double kMinDominantClassShare = 0.8;
+
+  // These failures make all other advice pointless.
   if (result.has_diverged) return std::string(kDivergedWarning);
   if (result.update_test.is_refused) return std::string(kRefusedUpdateWarning);
   if (result.lacks_memory) return std::string(kMemoryWarning);
+
   std::optional<std::string> advice;
   const auto add = [&](const std::string& text) { advice = advice ? *advice + "; " + text : text; };
   const Metrics& metrics = result.metrics;
   const bool has_reached_limit = reason == StopReason::kEpochs || reason == StopReason::kUpdates ||
                                  reason == StopReason::kMaxTime;
+
   if (spec.has_test_rows() && metrics.rows == 0) {
     add("the test metrics are missing, because the test rows were not available at the end of the "
         "run, or all have the weight 0: hogwild predict can measure the model");
@@ -92,21 +116,19 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
     add(fmt::format("--min-loss {} was not reached within the limit of {:.4g} epochs",
                     spec.settings.min_loss, spec.to_epochs(history.back().updates)));
   }
-  const bool is_cut_short =
-      spec.settings.solver == SolverKind::kAuto && reason == StopReason::kMaxTime;
-  std::string remedy = is_cut_short
-                           ? "--max-time cut training short: more time may give a better model"
-                           : diagnose_length(spec, result, history, has_reached_limit);
-  if (is_cut_short && spec.validation_share() > 0) {
-    remedy += fmt::format(", also because {:.0f}% of the rows were set aside for choosing lambda",
-                          100 * spec.validation_share());
-  }
+
   if (is_far_from_optimum(result) && !result.solution->is_cancelled) {
     add(result.solution->is_lambda_at_bound
             ? "the search for lambda ended at the limit of its range, so a better model may exist: "
               "set --lambda"
             : "the exact passes ended before the optimum: a larger --lambda needs fewer of them");
   }
+
+  // The advice ends with at most one remedy. One for the length of training takes precedence.
+  const bool is_cut_short =
+      spec.settings.solver == SolverKind::kAuto && reason == StopReason::kMaxTime;
+  std::string remedy = is_cut_short ? suggest_more_time(spec)
+                                    : diagnose_length(spec, result, history, has_reached_limit);
   if (metrics.is_no_better_than_guessing()) {
     add(fmt::format("the model is no better than always predicting the {}",
                     metrics.is_regression() ? "mean" : "largest class"));

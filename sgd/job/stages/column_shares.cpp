@@ -13,12 +13,12 @@
 namespace hogwild::sgd {
 namespace {
 
-/// All other columns get one share together.
+/// The number of columns that are measured one by one. All further columns get one share together.
 constexpr std::size_t kMaxMeasuredColumns = kMaxColumnShares - 1;
 
 /// The column of a table from which each feature of a run comes.
 struct FeatureColumns {
-  /// The columns, the crosses, and last a name for all of them that have hashed features.
+  /// The names of the columns and crosses. One last name is for hashed features of unknown origin.
   std::vector<std::string> names{};
   std::vector<std::size_t> column{};  ///< For each feature index, an index of `names`.
 };
@@ -30,7 +30,7 @@ std::string format_group_name(std::span<const std::string> names) {
   return fmt::format("{}, {} and {} more", names[0], names[1], names.size() - 2);
 }
 
-/// Returns the column or the pair of each feature of a run.
+/// Returns the column, or the cross of two columns, from which each feature of a run comes.
 FeatureColumns find_feature_columns(const RunTerms& terms) {
   const Recipe& recipe = terms.layout().recipe();
   FeatureColumns found;
@@ -51,32 +51,39 @@ FeatureColumns find_feature_columns(const RunTerms& terms) {
   return found;
 }
 
-/// Returns how many rows give the variance of the scores with a standard error of 5 %. It takes
-/// many if rare values have large effects: a contribution c has E[c⁴] <= max(c²) E[c²].
+/// Returns the size of a sample that gives the variance of the scores with a relative standard
+/// error of 5 %. The sample must be large if rare values have large effects.
+///
+/// For the contributions c of the features, that size is about Σ E[c⁴]/(0.05·Σ E[c²])². The fourth
+/// moments are unknown, so this uses the bound E[c⁴] ≤ max(c²)·E[c²].
 std::uint64_t count_needed_rows(const RunConstants& constants, const Recipe& recipe,
                                 const Weights& weights) {
   constexpr double kStandardError = 0.05;
-  std::vector<double> widths;  // of the numbers, by feature id; categories and words are at most 1
+
+  // Find the range of each number column, by feature id. Categories and words are at most 1.
+  std::vector<double> widths;
   for (const Column& column : recipe.columns) {
     const NumberScale* const scale = column.scale();
     if (scale == nullptr) continue;
     const bool is_known = scale->range && scale->range->min < scale->range->max;
     widths.push_back(is_known ? (scale->range->max - scale->range->min) / scale->divisor() : 1.0);
   }
+
   const std::size_t outputs = weights.output_count();
   double second_moment = 0.0;
   double fourth_moment = 0.0;
   for (std::size_t index = 0; index < constants.feature_ids.size(); ++index) {
     const std::uint32_t id = constants.feature_ids[index];
-    const double largest = constants.total_scale(index) * (id < widths.size() ? widths[id] : 1.0);
-    double square = 0.0;
+    const double max_value = constants.total_scale(index) * (id < widths.size() ? widths[id] : 1.0);
+    double squared_weight = 0.0;
     for (const double weight : std::span(weights.w).subspan(index * outputs, outputs)) {
-      square += weight * weight;
+      squared_weight += weight * weight;
     }
     const double spread = constants.preconditioner[index];
-    second_moment += square * spread * spread;
-    fourth_moment += square * spread * spread * square * largest * largest;
+    second_moment += squared_weight * spread * spread;
+    fourth_moment += squared_weight * spread * spread * squared_weight * max_value * max_value;
   }
+
   const double rows = fourth_moment / std::pow(kStandardError * second_moment, 2);
   return rows < static_cast<double>(constants.rows) ? static_cast<std::uint64_t>(rows)
                                                     : constants.rows;
@@ -86,11 +93,11 @@ std::uint64_t count_needed_rows(const RunConstants& constants, const Recipe& rec
 template <typename Number>
 struct ContributionMoments {
   ContributionMoments(std::span<Number> all, std::size_t columns)
-      : weight(all[0]),
+      : total_weight(all[0]),
         products(all.subspan(1, columns * columns)),
         sums(all.subspan(1 + columns * columns)) {}
 
-  Number& weight;
+  Number& total_weight;        ///< The sum of the sample weights.
   std::span<Number> products;  ///< (columns, columns), of all outputs; only the lower triangle.
   std::span<Number> sums;      ///< (outputs, columns)
 };
@@ -110,7 +117,8 @@ class Redundancy {
     precision_ = correlation_.ldlt().solve(Eigen::MatrixXd::Identity(scale.size(), scale.size()));
   }
 
-  /// Returns the variance of the scores that the columns outside `group` cannot reproduce.
+  /// Returns the variance of the scores that the columns outside `group` cannot reproduce. That is
+  /// sᵀ·P⁻¹·s, for the group's standard deviations s and its block P of the precision matrix.
   [[nodiscard]] double compute_loss(const ColumnGroup& group) const {
     const Eigen::MatrixXd block = precision_(group, group);
     const Eigen::VectorXd spread = spread_(group);
@@ -123,9 +131,12 @@ class Redundancy {
     ColumnGroup alone(static_cast<std::size_t>(spread_.size()));
     std::iota(alone.begin(), alone.end(), 0);
     std::vector<ColumnGroup> groups;
-    // Similar columns that do matter alone may still include copies.
+
+    // Try sets of similar columns first. If the columns of such a set do matter alone, some of them
+    // may still be copies of each other, which the second, stricter round finds.
     for (const double min_inflation : {kSimilarInflation, kCopyInflation}) {
-      for (ColumnGroup rest = std::exchange(alone, {}); !rest.empty();) {
+      ColumnGroup rest = std::exchange(alone, {});
+      while (!rest.empty()) {
         const ColumnGroup group = take_collinear(rest, min_inflation);
         double loss_alone = 0.0;
         for (const Eigen::Index i : group) loss_alone += compute_loss({i});
@@ -136,6 +147,7 @@ class Redundancy {
         }
       }
     }
+
     for (const Eigen::Index i : alone) groups.push_back({i});
     return groups;
   }
@@ -154,28 +166,40 @@ class Redundancy {
     return std::max(std::abs(correlation_(i, j)), std::abs(partial)) > kMinCorrelation;
   }
 
-  /// Removes the last of `columns` and all that collinear pairs connect to it, and returns them.
+  /// Removes and returns the connected component of the last of `columns`, in the graph whose edges
+  /// are the collinear pairs. This is a breadth-first search.
   ColumnGroup take_collinear(ColumnGroup& columns, double min_inflation) const {
     ColumnGroup group{columns.back()};
     columns.pop_back();
+
     for (std::size_t next = 0; next < group.size(); ++next) {
-      for (const Eigen::Index other : std::exchange(columns, {})) {
-        (are_collinear(group[next], other, min_inflation) ? group : columns).push_back(other);
+      const ColumnGroup candidates = std::exchange(columns, {});
+      for (const Eigen::Index other : candidates) {
+        if (are_collinear(group[next], other, min_inflation)) {
+          group.push_back(other);
+        } else {
+          columns.push_back(other);
+        }
       }
     }
+
     std::ranges::sort(group);
     return group;
   }
 
-  Eigen::VectorXd spread_;
+  Eigen::VectorXd spread_;  ///< The standard deviation of each column's contribution.
   Eigen::MatrixXd correlation_;
   Eigen::MatrixXd precision_;  ///< The inverse of correlation_.
 };
 
+/// Returns the shares of the columns in descending order, given the `covariance` of their
+/// contributions. `names` and `terms` have one entry per column.
 std::vector<ColumnShare> rank_columns(std::span<const std::string> names,
                                       std::span<const std::optional<std::uint32_t>> terms,
                                       const Eigen::MatrixXd& covariance) {
   if (!covariance.allFinite() || covariance.sum() <= 0.0) return {};
+
+  // Each group of columns gets the variance of the scores that would be lost without it.
   const Redundancy redundancy(covariance);
   std::vector<ColumnShare> shares;
   double total = 0.0;
@@ -190,10 +214,63 @@ std::vector<ColumnShare> rank_columns(std::span<const std::string> names,
     }
     total += shares.back().share;
   }
+
+  // Normalize the shares, and drop those that are 0 or NaN.
   for (ColumnShare& column : shares) column.share /= total;
   std::erase_if(shares, [](const ColumnShare& column) { return !(column.share > 0.0); });
   std::ranges::sort(shares, std::ranges::greater{}, &ColumnShare::share);
   return shares;
+}
+
+/// Returns Σ (weight·spread)² over the features of each of the `columns`. That would be the mean
+/// square of the column's contribution if its features were uncorrelated.
+std::vector<double> estimate_column_squares(const FeatureColumns& columns, const TermLayout& layout,
+                                            const RunSpec& spec, const Weights& weights) {
+  const std::size_t outputs = weights.output_count();
+  std::vector<double> squares(columns.names.size());
+  for (std::size_t index = 0; index < columns.column.size(); ++index) {
+    const double spread = spec.constants.preconditioner[index];
+    for (const double weight : std::span(weights.w).subspan(index * outputs, outputs)) {
+      squares[columns.column[index]] += weight * spread * weight * spread;
+    }
+  }
+
+  // A column may have all of its effect in a cross, so each cross also counts for its columns.
+  for (const CrossTable& table : layout.tables()) {
+    for (const TableSide& side : table.sides) {
+      squares[side.column()] += squares[table.features.term];
+    }
+  }
+  return squares;
+}
+
+/// Returns the indices of up to kMaxMeasuredColumns positive `squares`, the largest first.
+std::vector<std::size_t> select_measured_columns(const std::vector<double>& squares) {
+  std::vector<std::pair<double, std::size_t>> largest;
+  for (std::size_t i = 0; i < squares.size(); ++i) {
+    if (squares[i] > 0.0) largest.emplace_back(-squares[i], i);
+  }
+  std::sort(largest.begin(), largest.end());
+  largest.resize(std::min(largest.size(), kMaxMeasuredColumns));
+
+  std::vector<std::size_t> indices;
+  for (const auto& [negated_square, index] : largest) indices.push_back(index);
+  return indices;
+}
+
+/// Adds one row to `total`. Its `contributions` have the shape [outputs, columns].
+void add_row_contributions(const std::vector<double>& contributions, std::size_t columns,
+                           double sample_weight, ContributionMoments<double> total) {
+  total.total_weight += sample_weight;
+  for (std::size_t first = 0; first < contributions.size(); first += columns) {
+    for (std::size_t i = 0; i < columns; ++i) {
+      const double weighted = sample_weight * contributions[first + i];
+      total.sums[first + i] += weighted;
+      for (std::size_t j = 0; j <= i; ++j) {
+        total.products[i * columns + j] += weighted * contributions[first + j];
+      }
+    }
+  }
 }
 
 }  // namespace
@@ -205,30 +282,14 @@ ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& wei
   if (statistics == nullptr || recipe->term_count() < 2) return;
   const TermLayout& layout = run_terms_.emplace(spec, weights, *statistics).layout();
 
+  // The cost of the covariances is quadratic in the columns, so measure only the strongest ones.
   const FeatureColumns columns = find_feature_columns(*run_terms_);
-  const std::size_t outputs = weights.output_count();
-  std::vector<double> squares(columns.names.size());
-  for (std::size_t index = 0; index < columns.column.size(); ++index) {
-    const double spread = spec.constants.preconditioner[index];
-    for (const double weight : std::span(weights.w).subspan(index * outputs, outputs)) {
-      squares[columns.column[index]] += weight * spread * weight * spread;
-    }
-  }
-  // A column may have all of its effect in a pair.
-  for (const CrossTable& table : layout.tables()) {
-    for (const TableSide& side : table.sides) {
-      squares[side.column()] += squares[table.features.term];
-    }
-  }
+  const std::vector<std::size_t> measured =
+      select_measured_columns(estimate_column_squares(columns, layout, spec, weights));
 
-  std::vector<std::pair<double, std::size_t>> largest;
-  for (std::size_t i = 0; i < columns.names.size(); ++i) {
-    if (squares[i] > 0.0) largest.emplace_back(-squares[i], i);
-  }
-  std::sort(largest.begin(), largest.end());
-  largest.resize(std::min(largest.size(), kMaxMeasuredColumns));
-  std::vector position(squares.size(), static_cast<std::uint32_t>(largest.size()));
-  for (const auto& [square, i] : largest) {
+  // Give each measured column a position in `names_`. All others share the last position.
+  std::vector position(columns.names.size(), static_cast<std::uint32_t>(measured.size()));
+  for (const std::size_t i : measured) {
     position[i] = static_cast<std::uint32_t>(names_.size());
     names_.push_back(columns.names[i]);
     terms_.push_back(i < recipe->term_count() ? std::optional(static_cast<std::uint32_t>(i))
@@ -236,14 +297,16 @@ ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& wei
   }
   names_.emplace_back("(the other features)");
   terms_.emplace_back();
+
   for (const std::size_t i : columns.column) column_.push_back(position[i]);
   for (std::size_t term = 0; term < recipe->term_count(); ++term) {
     positions_.push_back(position[layout.find_owner(term)]);
   }
 
+  // Sample as many rows as are cheap, or more if the precision needs them.
   constexpr std::uint64_t kCheapProducts = 20'000'000;  // a few milliseconds
-  const auto cheap_rows = std::clamp<std::uint64_t>(
-      kCheapProducts / (names_.size() * names_.size() * outputs), 500, 10'000);
+  const std::size_t products_per_row = names_.size() * names_.size() * weights.output_count();
+  const auto cheap_rows = std::clamp<std::uint64_t>(kCheapProducts / products_per_row, 500, 10'000);
   stride_ = spec.constants.rows /
             std::max(cheap_rows, count_needed_rows(spec.constants, *recipe, weights));
 }
@@ -262,6 +325,9 @@ void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
   double span_weight = 0.0;
   for (std::uint64_t i = 0; i < span.count(); ++i) span_weight += rows.weight(span.first + i);
   const ContributionMoments total(moments, columns);
+
+  // The contributions of the current row, of the shape [outputs, columns]. They consist of the
+  // scores of its features, and of the effects that move from the crosses to their columns.
   std::vector<double> contributions(outputs * columns);
   const auto add_feature = [&](std::uint32_t index, float value) {
     for (std::size_t c = 0; c < outputs; ++c) {
@@ -276,26 +342,21 @@ void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
   RunRowDecoder::Buffer buffer{DecodedRow(run_terms_->layout())};
   for (std::uint64_t row = span.first; row < span.first + span.count(); ++row) {
     if (rows.weight(row) == 0.0) continue;
-    // A row is sampled if the shuffle put it in the first places. Heavier rows get more of them.
+
+    // The rows are shuffled, so taking a row if it is among the first `places` samples it with the
+    // probability places/count. That probability is about relative_weight/stride.
     const double relative_weight = rows.weight(row) * count / span_weight;
     const double places =
         stride <= 1.0 ? count : std::min(count, std::ceil(relative_weight * count / stride));
     if (static_cast<double>(row - span.first) >= places) continue;
+
     std::ranges::fill(contributions, 0.0);
     rows.for_each_nonzero(row, add_feature);
     run_terms_->move_effects(rows, row, buffer, add_effect);
 
-    const double weight = rows.weight(row) * count / places;
-    total.weight += weight;
-    for (std::size_t first = 0; first < contributions.size(); first += columns) {
-      for (std::size_t i = 0; i < columns; ++i) {
-        const double weighted = weight * contributions[first + i];
-        total.sums[first + i] += weighted;
-        for (std::size_t j = 0; j <= i; ++j) {
-          total.products[i * columns + j] += weighted * contributions[first + j];
-        }
-      }
-    }
+    // Dividing by the row's probability makes the sums unbiased.
+    const double sample_weight = rows.weight(row) * count / places;
+    add_row_contributions(contributions, columns, sample_weight, total);
   }
 }
 
@@ -307,9 +368,12 @@ std::vector<ColumnShare> ColumnContributions::compute_shares(
   using MatrixView = Eigen::Map<const Eigen::MatrixXd>;  // Column-major, so it transposes.
   const MatrixView products(total.products.data(), columns, columns);
   const MatrixView sums(total.sums.data(), columns, std::ssize(total.sums) / columns);
+
+  // covariance = (Σ c·cᵀ − (Σ c)·(Σ c)ᵀ/n)/n, for the contributions c and the total sample weight
+  // n.
   Eigen::MatrixXd scatter = products.selfadjointView<Eigen::Upper>();
-  scatter -= sums.lazyProduct(sums.transpose()) / total.weight;
-  return rank_columns(names_, terms_, scatter / total.weight);
+  scatter -= sums.lazyProduct(sums.transpose()) / total.total_weight;
+  return rank_columns(names_, terms_, scatter / total.total_weight);
 }
 
 }  // namespace hogwild::sgd

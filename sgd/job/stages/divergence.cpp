@@ -24,7 +24,7 @@ constexpr double kNegligibleObjective = 1e-6;
 /// the objective of a healthy run may rise far above its start before it falls.
 bool is_short_run(std::uint64_t updates, const RunSpec& spec) {
   // With a tiny time limit, small data get any number of epochs, depending on the machine's speed.
-  // It may also end after the last epoch, but before a finish that would have repaired the model.
+  // The time may also run out after the last epoch, but before the finish has repaired the model.
   const bool has_full_length = spec.settings.finish == Finish::kNone && spec.max_updates() > 0 &&
                                static_cast<double>(updates) >= spec.max_updates();
   if (spec.settings.max_time_s > 0 && !has_full_length) return updates < kMaxShortRunUpdates;

@@ -35,16 +35,17 @@ class LossSummer {
   }
 
  private:
+  /// Evaluates the losses of the current block, adds them to the total, and starts a new block.
   void flush() {
     const std::size_t count = scores_.size() / labels_.output_count();
     losses_.evaluate(labels_, row_, count, scores_.data());
     scores_.clear();
 
     for (std::size_t i = 0; i < count; ++i, ++row_) {
-      const double weight = labels_.weights().empty() ? 1.0F : labels_.weights()[row_];
-      if (weight == 0.0) continue;
-      total_ += weight * losses_.values()[i];
-      if (visit_) visit_(row_, weight * losses_.values()[i]);
+      const double sample_weight = labels_.weights().empty() ? 1.0F : labels_.weights()[row_];
+      if (sample_weight == 0.0) continue;
+      total_ += sample_weight * losses_.values()[i];
+      if (visit_) visit_(row_, sample_weight * losses_.values()[i]);
     }
   }
 
@@ -93,6 +94,8 @@ Result<TrainingSums> InitialModelTester::measure(Batches& batches, unsigned thre
   return total;
 }
 
+/// Predicts the rows of `batch`. Returns their metrics, with the losses of the initial model and of
+/// a model without weights. Calls `visit`, unless it is empty, with the model's loss on each row.
 Result<TrainingSums> InitialModelTester::measure_batch(RowBatch& batch,
                                                        const LossVisitor& visit) const {
   const auto labels = encode_labels(RowSelection({&batch, 1}), labels_);
@@ -108,6 +111,7 @@ Result<TrainingSums> InitialModelTester::measure_batch(RowBatch& batch,
     zero_loss.add(zero_scores_);
   };
 
+  // The predictor reads batch.rows, so swap in the rows as prediction sees them for this one call.
   if (batch.rows_as_predicted) std::swap(batch.rows, *batch.rows_as_predicted);
   auto stats = predictor_.predict(batch, PredictionFormat::kScores, add_row);
   if (batch.rows_as_predicted) std::swap(batch.rows, *batch.rows_as_predicted);
@@ -158,9 +162,12 @@ std::string InitialModelTester::describe_strongest_value(const RowMatrix& rows,
 
   double max_effect = 0.0;
   FeatureEntry strongest;
+
+  // Find the entry with the largest |weight·value|.
   rows.for_each_nonzero(row, [&](std::uint32_t feature, float value) {
     const auto found = std::ranges::equal_range(model_.feature, feature);
     if (found.empty() || (model_.recipe && feature >= columns.size())) return;
+
     const auto index = static_cast<std::size_t>(found.begin() - model_.feature.begin());
     for (const double weight : std::span(model_.weight).subspan(index * outputs, outputs)) {
       const double effect = std::abs(weight * double{value});
@@ -174,6 +181,8 @@ std::string InitialModelTester::describe_strongest_value(const RowMatrix& rows,
     return fmt::format(", and its most influential value is {} in feature {}", strongest.value,
                        strongest.feature + 1);
   }
+
+  // Undo the standardization, to show the number as the table has it.
   const Column& column = *columns[strongest.feature];
   const double value = column.scale()->mean + double{strongest.value} * column.scale()->divisor();
   return fmt::format(R"(, and its most influential number is {} in the column "{}")",

@@ -18,8 +18,8 @@ constexpr double kMaxRelativeError = 0.02;
 /// The leading columns or features are the fewest that have this share together.
 constexpr double kLeadingShare = 0.9;
 
-/// Returns the zero-based leading features by the variance of their effects, the largest first.
-/// The list ends after `max_count` features.
+/// Returns the ids of the fewest features whose effects have kLeadingShare of the total variance,
+/// the largest first. The list ends after `max_count` features.
 std::vector<std::uint32_t> find_leading_features(const LinearModel& model,
                                                  const RunConstants& constants,
                                                  std::size_t max_count) {
@@ -50,7 +50,8 @@ std::vector<std::uint32_t> find_leading_features(const LinearModel& model,
   std::ranges::sort_heap(largest, std::greater());
 
   std::vector<std::uint32_t> features;
-  for (double sum = 0.0; const auto& [variance, feature] : largest) {
+  double sum = 0.0;
+  for (const auto& [variance, feature] : largest) {
     if (sum >= kLeadingShare * total) break;
     features.push_back(feature);
     sum += variance;
@@ -63,7 +64,8 @@ std::string name_sources(std::span<const ColumnShare> columns,
                          std::span<const std::uint32_t> features) {
   constexpr std::size_t kMaxNames = 2;
   std::vector<std::string> names;
-  for (double sum = 0.0; const ColumnShare& column : columns | std::views::take(kMaxNames)) {
+  double sum = 0.0;
+  for (const ColumnShare& column : columns | std::views::take(kMaxNames)) {
     if (sum < kLeadingShare) names.push_back(quote_value(column.name));
     sum += column.share;
   }
@@ -81,6 +83,9 @@ double find_relative_error(const RunSpec& spec, const EvaluationReport& result) 
   if (is_regression(spec.settings.loss)) {
     return std::pow(result.train_rmse / constants.target_stats.stddev, 2);
   }
+
+  // Compare the error rate with that of always predicting the largest class. Two classes have only
+  // one entry in `shares`.
   const std::vector<double>& shares = constants.positive_shares;
   double majority = shares.size() == 1 ? 1 - shares[0] : 0;
   for (const double share : shares) majority = std::max(majority, share);
@@ -93,9 +98,9 @@ std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel&
                                          const EvaluationReport& result) {
   constexpr std::uint64_t kMinRows = 50;  // Fewer rows may fit by chance.
   const std::uint64_t rows = spec.constants.rows;
-  if (rows < kMinRows || !(find_relative_error(spec, result) < kMaxRelativeError)) {
-    return std::nullopt;
-  }
+  if (rows < kMinRows) return std::nullopt;
+  const bool is_almost_perfect = find_relative_error(spec, result) < kMaxRelativeError;
+  if (!is_almost_perfect) return std::nullopt;
 
   // Many features, such as words, can fit any training rows, whereas a leak needs only a few.
   const auto max_leaking = static_cast<std::size_t>(std::sqrt(static_cast<double>(rows)));
@@ -103,7 +108,7 @@ std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel&
   const bool may_be_memorized = features.size() > max_leaking;
   if (result.metrics.rows == 0 && may_be_memorized) return std::nullopt;
 
-  if (spec.recipe) features.clear();  // Their numbers mean nothing to the user.
+  if (spec.recipe) features.clear();  // The ids of a recipe's features mean nothing to the user.
   const bool may_have_groups =
       spec.recipe && spec.recipe->format == InputFormat::kTable && !spec.constants.has_groups;
   return fmt::format(

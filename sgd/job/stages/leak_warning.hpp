@@ -13,7 +13,6 @@ namespace hogwild::sgd {
 /// derived from the label. `result` is its final evaluation. The warning names the leading columns.
 [[nodiscard]] std::optional<std::string> describe_leak(const RunSpec& spec,
                                                        const LinearModel& model,
-
                                                        const EvaluationReport& result);
 
 }  // namespace hogwild::sgd

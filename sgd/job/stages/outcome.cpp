@@ -8,8 +8,10 @@
 namespace hogwild::sgd {
 namespace {
 
+/// Returns true if the exact finish, if one was planned, and the check for divergence were done.
 bool has_all_steps(const RunSpec& spec, const EvaluationReport& result, StopReason reason) {
-  // With --max-time, the user has asked for the model so far. With --init, there is none.
+  // With --max-time, the user accepts a partly finished model. An update (--init) has no such
+  // model.
   const bool is_finished = (reason == StopReason::kMaxTime && !spec.initial) ||
                            (result.solution && !result.solution->is_cancelled);
   return result.is_checked && (spec.settings.finish == Finish::kNone || is_finished);
@@ -22,6 +24,7 @@ bool has_lost_stop_rule(const RunSettings& settings, const EvaluationReport& res
          reason != StopReason::kMinLoss;
 }
 
+/// Returns the first reason, in order of precedence, why the job was not done as stated.
 std::optional<Shortfall> find_shortfall(const RunSpec& spec, const EvaluationReport& result,
                                         const RunEnd& end) {
   if (end.stop_reason == StopReason::kInterrupted) return Shortfall::kInterrupted;

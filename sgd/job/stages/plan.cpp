@@ -29,6 +29,8 @@ void note_dropped_categories(std::span<const std::uint32_t> kept, Recipe& recipe
 std::expected<RunSpec, std::string> derive_spec(
     const RunSettings& settings, const LocalData& data,
     std::span<const std::shared_ptr<const DataSummary>> summaries) {
+  // Add up the summaries. A copy of the recipe takes the ranges of values that any of them has
+  // seen.
   const auto recipe = data.recipe ? std::make_shared<Recipe>(*data.recipe) : nullptr;
   std::vector<const DataSummary*> parts;
   std::uint64_t rows = 0;
@@ -39,6 +41,7 @@ std::expected<RunSpec, std::string> derive_spec(
     nonzeros += summary->columns.nonzeros;
     if (recipe) widen_ranges(summary->ranges, *recipe);
   }
+
   const LabelKind kind = data.guesses_task ? LabelKind::kGuess : to_label_kind(settings.loss);
   auto constants = merge_summaries(parts, settings, recipe, kind, data.initial.get());
   if (!constants) return std::unexpected(constants.error());
@@ -50,9 +53,13 @@ std::expected<RunSpec, std::string> derive_spec(
   for (SegmentSummary& segment : constants->segments) {
     segment.bytes = data.segment_bytes.at(segment.index);
   }
+
+  // Count only the nonzeros that are trained on. The summaries include the features that
+  // --min-count has dropped, and with --split also the held-out rows, which are taken to have the
+  // mean length.
   nonzeros -= std::min(nonzeros, constants->dropped.nonzeros);
-  // Segments count their held-out rows too.
-  nonzeros -= nonzeros / rows * (rows - constants->rows);
+  const std::uint64_t held_out_rows = rows - constants->rows;
+  nonzeros -= nonzeros / rows * held_out_rows;
 
   RunSpec spec{.settings = settings,
                .constants = std::move(*constants),
@@ -62,6 +69,8 @@ std::expected<RunSpec, std::string> derive_spec(
                .initial = data.initial,
                .nonzeros = nonzeros,
                .update_test = data.update_test};
+
+  // Complete the settings that depend on the labels.
   const LabelEncoding& labels = spec.constants.labels;
   spec.settings.positive =
       labels.is_binary() ? format_label(labels.labels[spec.constants.positive]) : "";

@@ -13,7 +13,7 @@ namespace hogwild::sgd {
 namespace {
 
 /// Calls `visit` with each loaded segment of `rows` that overlaps `span`, and with the overlap. A
-/// long overlap comes in parts, between which a sum can end.
+/// long overlap is divided into parts, so that `visit` can notice a cancellation soon.
 void for_each_loaded_part(const TrainingRows& rows, RowSpan span,
                           const std::function<void(const TrainingRows&, RowSpan)>& visit) {
   constexpr std::uint64_t kMaxPartRows = 1U << 20U;
@@ -31,7 +31,8 @@ std::vector<RowSpan> to_shuffled_spans(std::span<const Partition> partitions, co
   const bool is_shuffled_as_a_whole = !spec.is_read_in_parts();
   std::vector<RowSpan> spans;
   for (const Partition& partition : partitions) {
-    if (is_shuffled_as_a_whole && !spans.empty() && spans.back().last == partition.first_row) {
+    const bool is_adjacent = !spans.empty() && spans.back().last == partition.first_row;
+    if (is_shuffled_as_a_whole && is_adjacent) {
       spans.back().last += partition.rows;
     } else if (partition.rows > 0) {
       spans.push_back({partition.first_row, partition.first_row + partition.rows});
@@ -51,6 +52,8 @@ bool load_spans(const TrainingRows& rows, std::vector<RowSpan> spans,
   return is_complete;
 }
 
+/// Measures the model of `request` on the `rows` in `spans`, beside a model whose weights are all
+/// 0. The sums are incomplete if `is_abandoned` has returned true.
 TrainingSums sum_training_metrics(const ReduceRequest& request, const RunSpec& spec,
                                   const UpdateRule& rule, const TrainingRows& rows,
                                   std::span<const RowSpan> spans, unsigned threads,
@@ -59,6 +62,7 @@ TrainingSums sum_training_metrics(const ReduceRequest& request, const RunSpec& s
   UpdateRule zero_rule = rule;
   zero_rule.target.unit = weights.unit;  // The exact finish changes the Huber width.
   const ColumnContributions columns(spec, weights, request.terms.get());
+
   TrainingSums sums{.column_moments = std::vector<double>(columns.moment_count())};
   const auto add_part = [&](const TrainingRows& segment, RowSpan span) {
     if (is_abandoned && is_abandoned()) return;
@@ -82,6 +86,7 @@ TrainingSums add_initial_sums(const TrainingRows& rows, std::span<const RowSpan>
   return total;
 }
 
+/// Returns the sums of a MomentSummer over the `rows` in `spans`.
 std::vector<float> sum_moments(const RunSpec& spec, const TrainingRows& rows,
                                std::span<const RowSpan> spans, unsigned threads,
                                const CancelCheck& is_abandoned) {
@@ -122,29 +127,36 @@ std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const
                                              std::span<const Partition> partitions,
                                              const PassResources& resources,
                                              const CancelCheck& is_abandoned) try {
+  // Cancelling ends only the passes of the finish and the loading of rows, because the model so far
+  // should still be measured. Abandoning ends every kind of sum.
   const auto is_set = [](const CancelCheck& check) { return check && check(); };
   const CancelCheck is_cancelled = [&] {
     return is_set(resources.is_cancelled) || is_set(is_abandoned);
   };
   const CancelCheck& must_end = request.kind == ReduceKind::kPass ? is_cancelled : is_abandoned;
   if (rows.train == nullptr || is_set(must_end)) return std::nullopt;
+
   const TrainingRows& train = *rows.train;
   const std::vector<RowSpan> spans = to_shuffled_spans(partitions, spec);
   if (!load_spans(train, spans, {.threads = resources.threads, .is_cancelled = is_cancelled})) {
     return std::nullopt;
   }
+
   ReduceAnswer answer;
   switch (request.kind) {
     case ReduceKind::kReading:
     case ReduceKind::kStatistics:
-      return std::nullopt;
+      return std::nullopt;  // The loader answers these requests.
     case ReduceKind::kUpdateTest:
       answer.training = add_initial_sums(train, spans);
       break;
     case ReduceKind::kPass:
       answer.pass = sum_rows(request.pass->request, make_problem(spec, rule), train, spans,
-                             {resources.threads, resources.instruction_set, is_cancelled,
-                              resources.pool, spec.settings.is_reproducible()});
+                             {.threads = resources.threads,
+                              .instruction_set = resources.instruction_set,
+                              .is_cancelled = is_cancelled,
+                              .pool = resources.pool,
+                              .is_reproducible = spec.settings.is_reproducible()});
       break;
     case ReduceKind::kMoments:
       answer.moments = sum_moments(spec, train, spans, resources.threads, is_abandoned);
@@ -160,6 +172,7 @@ std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const
       }
       break;
   }
+
   if (is_set(must_end)) return std::nullopt;  // The answer may lack rows.
   return answer;
 } catch (const UnreadableRows&) {
@@ -169,24 +182,33 @@ std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const
 MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec, const UpdateRule& rule,
                             const TrainingRows& test, std::span<const Partition> partitions,
                             bool is_final, unsigned threads, const TermStatistics* terms) {
-  MetricOptions options{rule.loss, threads, rule.class_weight, spec.decision_rule(), is_final};
+  MetricOptions options{.loss = rule.loss,
+                        .threads = threads,
+                        .class_weight = rule.class_weight,
+                        .decision = spec.decision_rule(),
+                        .is_detailed = is_final};
+
+  // Treat the values that training has not seen as prediction would.
   std::optional<RunTerms> imputer;
   if (terms != nullptr) {
-    options.adjust_scores =
-        std::bind_front(&RunTerms::impute, &imputer.emplace(spec, weights, *terms));
+    imputer.emplace(spec, weights, *terms);
+    options.adjust_scores = std::bind_front(&RunTerms::impute, &*imputer);
   }
 
   MetricSums sums;
   const auto add = [&](const TrainingRows& segment, RowSpan span) {
     sums += sum_metrics(weights, segment, span, options);
   };
-  if (spec.has_private_test() && !spec.constants.segments.empty()) {
+  const bool is_held_out_of_segments = spec.has_private_test() && !spec.constants.segments.empty();
+  if (is_held_out_of_segments) {
     for (const Partition& each : partitions) {
       for_each_loaded_part(test, {each.first_test_row, each.first_test_row + each.test_rows}, add);
     }
   } else {
     add(test, {0, test.row_count()});
   }
+
+  // Training has subtracted an offset from the targets. Reports show the sample without that shift.
   for (auto& [key, values] : sums.sample) {
     for (double& value : values) value += spec.constants.labels.offset;
   }

@@ -38,7 +38,7 @@ struct ReduceRequest {
   /// For kMetrics, the means and the unseen features of a final model with a recipe. Otherwise
   /// null.
   std::shared_ptr<const TermStatistics> terms{};
-  /// For kStatistics, what shards that fit a recipe together have told so far.
+  /// For kStatistics, the statistics so far of the shards that fit a recipe together.
   std::shared_ptr<const ShardStatistics> shard_statistics{};
   /// For kStatistics, the number of the first row of each segment. It is empty unless
   /// RunSettings::needs_segment_starts(), and an earlier reduction has counted the rows.
@@ -76,7 +76,8 @@ struct ReduceAnswer {
   void add(ReduceAnswer other);
 };
 
-/// Returns the total over all partitions of a job, or nullopt if it is not to be had.
+/// A function that returns the total over all partitions of a job, or nullopt if the sum has
+/// failed.
 using Reducer = std::function<std::optional<ReduceAnswer>(ReduceRequest)>;
 
 /// Answers `request` for `partitions` of the job `spec`, whose update rule is `rule`. Returns
@@ -90,7 +91,7 @@ using Reducer = std::function<std::optional<ReduceAnswer>(ReduceRequest)>;
     const CancelCheck& is_abandoned = {});
 
 /// Returns the sums of `weights` on the `test` rows. May throw UnreadableRows.
-/// Of rows that segments hold out, only those of `partitions` count. If `is_final`, the sums
+/// With --split, only the held-out rows of `partitions` count. If `is_final`, the sums
 /// include the details. With `terms`, new values are imputed as in prediction.
 [[nodiscard]] MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec,
                                           const UpdateRule& rule, const TrainingRows& test,

@@ -16,15 +16,21 @@ StepwiseEvaluation::Step StepwiseEvaluation::advance(std::optional<ReduceAnswer>
   return std::move(step_);
 }
 
+/// Runs the evaluation on `thread_`, and leaves its result or its exception for advance().
 void StepwiseEvaluation::run_body() {
   struct Abandoned {};  // Unwinds the stack of the body.
+
+  // Passes `request` to the caller of advance(), and sleeps until the next call brings the total.
+  const auto await_total = [this](ReduceRequest request) {
+    step_ = std::move(request);
+    give_turn(Turn::kCaller);
+    const Turn next = await_end_of(Turn::kCaller);
+    if (next == Turn::kAbandoned) throw Abandoned();
+    return std::move(total_);
+  };
+
   try {
-    step_ = body_([this](ReduceRequest request) {
-      step_ = std::move(request);
-      give_turn(Turn::kCaller);
-      if (await_end_of(Turn::kCaller) == Turn::kAbandoned) throw Abandoned();
-      return std::move(total_);
-    });
+    step_ = body_(await_total);
   } catch (...) {
     error_ = std::current_exception();
   }

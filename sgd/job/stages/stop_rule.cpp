@@ -18,9 +18,11 @@ bool meets_min_loss(const RunSettings& settings, const HistoryPoint& point) {
 std::optional<StopReason> find_stop_reason(const RunSpec& spec, const JobProgress& progress,
                                            std::span<const HistoryPoint> history) {
   const RunSettings& settings = spec.settings;
-  const std::uint64_t rows = spec.constants.rows;
-  if (settings.epochs > 0 && !progress.must_finish_epoch &&
-      static_cast<double>(progress.updates) >= settings.epochs * static_cast<double>(rows)) {
+  const double updates_of_all_epochs = settings.epochs * static_cast<double>(spec.constants.rows);
+  const bool has_done_epochs =
+      static_cast<double>(progress.updates) >= updates_of_all_epochs && !progress.must_finish_epoch;
+
+  if (settings.epochs > 0 && has_done_epochs) {
     return StopReason::kEpochs;
   }
   if (settings.updates > 0 && progress.updates >= settings.updates) return StopReason::kUpdates;

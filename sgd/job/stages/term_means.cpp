@@ -19,6 +19,7 @@ float to_moment(double value) {
   return static_cast<float>(std::clamp(value, -kMax, kMax));
 }
 
+/// Returns the term (the column or cross) of each feature index, or RunTerms::kUnknownTerm.
 std::vector<std::uint32_t> find_feature_terms(const RunSpec& spec, const TermLayout& layout) {
   const Recipe& recipe = *spec.recipe;
   std::vector<std::uint32_t> hashed_terms;
@@ -26,6 +27,7 @@ std::vector<std::uint32_t> find_feature_terms(const RunSpec& spec, const TermLay
     if (recipe.find_hashed_role(term)) hashed_terms.push_back(term);
   }
 
+  // The id of a feature tells its term, unless the feature is hashed and several terms hash.
   const std::uint32_t unnamed = hashed_terms.size() == 1 ? hashed_terms[0] : RunTerms::kUnknownTerm;
   std::vector<std::uint32_t> terms;
   terms.reserve(spec.constants.feature_ids.size());
@@ -33,6 +35,7 @@ std::vector<std::uint32_t> find_feature_terms(const RunSpec& spec, const TermLay
     terms.push_back(id < layout.features().first_hashed ? layout.locate(id).term : unnamed);
   }
 
+  // For those remaining features, use the terms that were recorded with their names.
   const HashedNames& names = spec.feature_names;
   if (hashed_terms.size() < 2 || names.features.empty()) return terms;
   const FeatureIndex order = FeatureIndex::make_compact(spec.constants.feature_ids);
@@ -46,18 +49,19 @@ std::vector<std::uint32_t> find_feature_terms(const RunSpec& spec, const TermLay
   return terms;
 }
 
+/// Converts the `sums` of a MomentSummer to means, with the features in the units of the input.
 RowMoments average_moment_sums(const RunConstants& constants, std::span<const float> sums) {
-  const double weight = std::max(sums[0], std::numeric_limits<float>::min());
+  const double total_weight = std::max(sums[0], std::numeric_limits<float>::min());
   const std::size_t features = constants.feature_ids.size();
 
   RowMoments moments;
   moments.features.reserve(features);
   for (std::size_t j = 0; j < features; ++j) {
-    const double centred = sums[1 + j] / weight / constants.total_scale(j);
+    const double centred = sums[1 + j] / total_weight / constants.total_scale(j);
     moments.features.push_back(to_moment(centred + constants.subtracted_mean(j)));
   }
   for (const float sum : sums.subspan(1 + features)) {
-    moments.pairs.push_back(to_moment(sum / weight));
+    moments.pairs.push_back(to_moment(sum / total_weight));
   }
   return moments;
 }
@@ -85,10 +89,10 @@ class TermAverager {
     if (!layout_.tables().empty()) index_ = FeatureIndex::make_compact(spec_.constants.feature_ids);
     for (const CrossTable& table : layout_.tables()) {
       if (table.is_hashed()) continue;
-      for_each_cell(table, index_,
-                    [&](std::uint32_t /*i*/, std::uint32_t /*j*/, std::uint32_t index) {
-                      add_weights(index, moments_.features[index], slot(table.slot));
-                    });
+      const auto add_cell = [&](std::uint32_t /*i*/, std::uint32_t /*j*/, std::uint32_t index) {
+        add_weights(index, moments_.features[index], slot(table.slot));
+      };
+      for_each_cell(table, index_, add_cell);
       if (table.is_pair()) purify(table);
     }
     return std::move(means_);
@@ -97,6 +101,7 @@ class TermAverager {
  private:
   using RowMajorMatrix = Eigen::Matrix<double, Eigen::Dynamic, Eigen::Dynamic, Eigen::RowMajor>;
 
+  /// Returns one row of the result, which has a number for each output.
   [[nodiscard]] double* slot(std::size_t index) { return &means_[index * outputs_]; }
 
   /// Adds `factor` times the weights of a feature index, in the units of the input, to `sums`.
@@ -105,10 +110,11 @@ class TermAverager {
     for (std::size_t c = 0; c < outputs_; ++c) sums[c] += factor * weights_.w[index * outputs_ + c];
   }
 
-  /// Adds the mean score of each feature to its term, except for the listed cells.
+  /// Adds the mean score of each feature, weight·E[x], to the mean of its term. Skips the unhashed
+  /// cells of crosses, which run() adds table by table.
   void average_features() {
     const std::vector<std::uint32_t> terms = find_feature_terms(spec_, layout_);
-    std::vector<double> unnamed(outputs_);
+    std::vector<double> unassigned_mean(outputs_);
     std::vector<double> listed_shares(spec_.recipe->term_count());
     for (std::size_t j = 0; j < terms.size(); ++j) {
       const double mean = moments_.features[j];
@@ -116,15 +122,18 @@ class TermAverager {
       if (origin.kind != FeatureOrigin::Kind::kHashed) listed_shares[origin.term] += mean;
 
       if (terms[j] == RunTerms::kUnknownTerm) {
-        add_weights(j, mean, unnamed.data());
+        add_weights(j, mean, unassigned_mean.data());
       } else if (origin.kind != FeatureOrigin::Kind::kCell) {
         add_weights(j, mean, slot(layout_.first_slot(terms[j]) + origin.lane));
       }
     }
 
-    // Dividing this mean by a guess would give a useless column a large constant contribution.
+    // The hashed features of unknown terms count only if one term has nearly all of them. Dividing
+    // their mean among several terms by a guess would give a useless column a large contribution.
     if (const auto term = find_main_hashed_term(listed_shares)) {
-      for (std::size_t c = 0; c < outputs_; ++c) slot(layout_.first_slot(*term))[c] += unnamed[c];
+      for (std::size_t c = 0; c < outputs_; ++c) {
+        slot(layout_.first_slot(*term))[c] += unassigned_mean[c];
+      }
     }
   }
 
@@ -134,6 +143,9 @@ class TermAverager {
       std::span<const double> listed_shares) const {
     constexpr double kUsualWords = 20.0;
     constexpr double kMinMainShare = 0.9;
+
+    // Estimate each term's hashed features per row. A level is hashed if the recipe does not list
+    // it.
     std::vector<double> counts(listed_shares.size());
     for (std::size_t term = 0; term < counts.size(); ++term) {
       const std::optional<FeatureRole> role = spec_.recipe->find_hashed_role(term);
@@ -142,7 +154,8 @@ class TermAverager {
           role == FeatureRole::kWord ? kUsualWords : std::max(0.0, 1.0 - listed_shares[term]);
     }
 
-    // The cells of a slope are no indicators, and its products have a mean near 0.
+    // That estimate fails for a cross with a number, whose features are not 0 or 1. Their mean is
+    // near 0, because the number is centred, so leave such crosses out.
     for (const CrossTable& table : layout_.tables()) {
       if (std::ranges::any_of(table.sides, &TableSide::is_slope)) counts[table.features.term] = 0.0;
     }
@@ -154,6 +167,7 @@ class TermAverager {
     return std::nullopt;
   }
 
+  /// Returns the mean product of the moment `i` of the first side and the moment `j` of the second.
   [[nodiscard]] double moment(const CrossTable& table, std::size_t i, std::size_t j) const {
     return moments_.pairs[table.find_moment(i, j)];
   }
@@ -164,15 +178,17 @@ class TermAverager {
     return side == 0 ? moment(table, i, constant) : moment(table, constant, i);
   }
 
-  /// Returns true if level `i` of `side` gets an effect. Beside a slope, the effect of a level
-  /// tells the mean number of its rows, so a level of a few rows gets none.
+  /// Returns true if level `i` of `side` gets an effect, for which it must occur in the rows. In a
+  /// cross with a number, the effect would reveal the mean of that number over the level's rows, so
+  /// a level with fewer than five rows gets none.
   [[nodiscard]] bool has_effect(const CrossTable& table, std::size_t side, std::size_t i) const {
     constexpr double kMinRowsBesideSlope = 4.5;
     const double square = margin(table, side, table.sides[side].squared_moment(i));
     if (table.sides[side].is_slope || !table.sides[1 - side].is_slope) return square > 0.0;
 
     const RunConstants& constants = spec_.constants;
-    return square * spec_.learned_weight() / constants.mean_weight > kMinRowsBesideSlope;
+    const double level_rows = square * spec_.learned_weight() / constants.mean_weight;
+    return level_rows > kMinRowsBesideSlope;
   }
 
   /// Returns true if some level has rows, but gets no effect.
@@ -190,16 +206,20 @@ class TermAverager {
     return static_cast<int>(1 + (side == 0 ? 0 : table.sides[0].level_count) + i);
   }
 
-  /// Returns the lower triangle of the mean products of the constant and the levels of both sides.
+  /// Returns the lower triangle of E[z·zᵀ], the matrix of the normal equations of purify(). For a
+  /// row, z consists of the constant 1, the levels of the first side, and those of the second.
   [[nodiscard]] Eigen::SparseMatrix<double> make_gram_matrix(const CrossTable& table) const {
-    // The levels of a side add up to the constant, and columns may be copies, which should get
-    // equal parts. So the matrix needs a ridge, which must exceed the rounding errors of the
-    // moments.
-    // Two similar numbers need a larger one, or they would get large and opposite slopes by chance.
+    // The matrix is singular without a ridge: the levels of a side add up to the constant, and the
+    // two columns may be copies. The ridge must exceed the rounding errors of the moments. Two
+    // similar numbers need a larger ridge, or they would get large and opposite slopes by chance.
     const double ridge = std::ranges::all_of(table.sides, &TableSide::is_slope) ? 1e-3 : 1e-5;
 
-    // The constant would act as the effect of the levels that must have none.
+    // If some levels must get no effect, leave out the constant, which would act as their effect.
     const bool has_constant = !has_withheld_level(table);
+
+    // Add the diagonal and the constant's column. Two levels of one side never occur together. A
+    // level without an effect gets a row of the identity matrix, which separates it from the
+    // others.
     std::vector<Eigen::Triplet<double>> entries{{0, 0, 1.0}};
     for (std::size_t side = 0; side < 2; ++side) {
       for (std::size_t i = 0; i < table.sides[side].level_count; ++i) {
@@ -214,6 +234,7 @@ class TermAverager {
       }
     }
 
+    // Add the products of the levels of different sides.
     for (std::size_t i = 0; i < table.sides[0].level_count; ++i) {
       for (std::size_t j = 0; j < table.sides[1].level_count; ++j) {
         const double product = moment(table, i, j);
@@ -233,6 +254,9 @@ class TermAverager {
   /// reach the same result by moving means in turn, which is slow if the columns are correlated.
   void purify(const CrossTable& table) {
     const Eigen::SparseMatrix<double> gram = make_gram_matrix(table);
+
+    // The right-hand side of the normal equations is E[z·score], with z as in make_gram_matrix().
+    // Each cell adds to the constant and to its two levels.
     RowMajorMatrix products = RowMajorMatrix::Zero(gram.rows(), static_cast<int>(outputs_));
     for_each_cell(table, index_, [&](std::uint32_t i, std::uint32_t j, std::uint32_t index) {
       add_weights(index, moment(table, i, j), &products(0, 0));
@@ -246,6 +270,7 @@ class TermAverager {
     if (solver.info() != Eigen::Success) return;  // Only forged moments have no solution.
     const Eigen::MatrixXd effects = solver.solve(Eigen::MatrixXd(products));
 
+    // Store the effect of each level, and the mean effect of each side.
     for (std::size_t side = 0; side < 2; ++side) {
       for (std::size_t i = 0; i < table.sides[side].level_count; ++i) {
         if (!has_effect(table, side, i)) continue;
@@ -297,12 +322,16 @@ void RunRowDecoder::read(const TrainingRows& rows, std::uint64_t row, Buffer& bu
     }
   });
 
-  // A centred feature is absent if it has its mean, and a 0 comes back with a rounding error.
+  // A centred feature has no entry if it equals its mean, so visit all of these features. An
+  // original 0 comes back with the rounding error of a few floats, and must count as absent.
+  constexpr double kRelativeRoundingError = 0x1p-20;
   for (const std::uint32_t index : centred_) {
     const double mean = constants_.subtracted_mean(index);
-    const double value =
-        mean + std::exchange(buffer.centred_values[index], 0.0F) / constants_.total_scale(index);
-    if (std::abs(value) > 0x1p-20 * std::abs(mean)) buffer.row.add(origins_[index], value);
+    const double value = mean + buffer.centred_values[index] / constants_.total_scale(index);
+    buffer.centred_values[index] = 0.0F;
+    if (std::abs(value) > kRelativeRoundingError * std::abs(mean)) {
+      buffer.row.add(origins_[index], value);
+    }
   }
 }
 
@@ -314,6 +343,8 @@ MomentSummer::MomentSummer(const RunSpec& spec) : layout_(*spec.recipe), sums_(c
   index_cells(spec.constants);
 }
 
+/// Prepares the fast path of add_pairs(). A row in the cell (i, j) of two indicators counts for
+/// four moments, as in a contingency table: the cell, its two margins, and the total.
 void MomentSummer::index_cells(const RunConstants& constants) {
   const FeatureIndex order = FeatureIndex::make_compact(constants.feature_ids);
   is_cell_.resize(order.size());
@@ -346,10 +377,14 @@ void MomentSummer::add(const TrainingRows& rows, RowSpan span, unsigned threads)
     if (decoder_) add_pairs(rows, part, sums.last(layout_.pair_moment_count()));
   };
 
-  // A chunk has its own sums, so its rows must take much longer than adding these to the total.
+  // Each chunk of rows gets its own copy of the sums. Make the chunks so long that summing their
+  // rows takes much more time than adding that copy to the total.
   const std::uint64_t row_length = 1 + rows.nonzero_count() / (1 + rows.row_count());
-  const std::uint64_t step = std::max<std::uint64_t>(8192, 16 * sums_.size() / row_length);
-  if (span.count() <= step) return add_rows(span, sums_);
+  const std::uint64_t chunk_rows = std::max<std::uint64_t>(8192, 16 * sums_.size() / row_length);
+  if (span.count() <= chunk_rows) {
+    add_rows(span, sums_);
+    return;
+  }
 
   const auto add_chunk = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
     std::vector<double> chunk(sums_.size());
@@ -357,47 +392,54 @@ void MomentSummer::add(const TrainingRows& rows, RowSpan span, unsigned threads)
     if (turn.wait()) std::ranges::transform(sums_, chunk, sums_.begin(), std::plus());
     return Result<void>();
   };
-  parallel_for_ranges_ordered(span.count(), step, threads, add_chunk).value();
+  parallel_for_ranges_ordered(span.count(), chunk_rows, threads, add_chunk).value();
 }
 
+/// Adds the sample weights of the rows to sums[0], and their weighted feature j to sums[1 + j].
 void MomentSummer::add_features(const TrainingRows& rows, RowSpan span,
                                 std::span<double> sums) const {
   double* const totals = sums.data() + 1;
   for (std::uint64_t row = span.first; row < span.last; ++row) {
-    const double weight = rows.weight(row);
-    sums[0] += weight;
+    const double sample_weight = rows.weight(row);
+    sums[0] += sample_weight;
     const std::uint32_t* index = rows.features(row).data();
-    for (const float value : rows.values(row)) totals[*index++] += weight * value;
+    for (const float value : rows.values(row)) totals[*index++] += sample_weight * value;
   }
 }
 
-// Most rows have a cell of each pair, which tells both levels. Only the others need decoding.
+/// Adds the rows in `span` to `sums`, the moments of the crosses of two columns (pairs).
 void MomentSummer::add_pairs(const TrainingRows& rows, RowSpan span, std::span<double> sums) const {
   RunRowDecoder::Buffer buffer{DecodedRow(layout_)};
   std::vector<std::uint32_t> cells;
   for (std::uint64_t row = span.first; row < span.last; ++row) {
     const std::span<const std::uint32_t> indices = rows.features(row);
     const std::span<const float> values = rows.values(row);
+
+    // Collect the row's features that are cells of pairs, without a branch per feature.
     if (cells.size() < indices.size()) cells.resize(indices.size());
-    std::size_t count = 0;
+    std::size_t cell_count = 0;
     for (std::size_t i = 0; i < indices.size(); ++i) {
-      cells[count] = indices[i];
-      count += is_cell_[indices[i]] & unsigned{values[i] > 0.0F};  // A centred 0 is negative.
+      cells[cell_count] = indices[i];
+      cell_count += is_cell_[indices[i]] & unsigned{values[i] > 0.0F};  // A centred 0 is negative.
     }
 
-    const double weight = rows.weight(row);
-    if (count == pair_count_) {
-      for (const std::uint32_t cell : std::span(cells).first(count)) {
-        for (const std::uint32_t moment : cell_moments_[cell]) sums[moment] += weight;
+    // Most rows have a cell of each pair, which tells both levels. Only the other rows need
+    // decoding.
+    const double sample_weight = rows.weight(row);
+    if (cell_count == pair_count_) {
+      for (const std::uint32_t cell : std::span(cells).first(cell_count)) {
+        for (const std::uint32_t moment : cell_moments_[cell]) sums[moment] += sample_weight;
       }
     } else {
       decoder_->read(rows, row, buffer);
-      add_decoded_row(buffer.row, weight, sums);
+      add_decoded_row(buffer.row, sample_weight, sums);
     }
   }
 }
 
-void MomentSummer::add_decoded_row(const DecodedRow& row, double weight,
+/// Adds `row` to the `sums` of each pair: all products of a moment of one side and one of the
+/// other.
+void MomentSummer::add_decoded_row(const DecodedRow& row, double sample_weight,
                                    std::span<double> sums) const {
   // Calls visit(moment, value) for the moments of `side` that a row with `level` has.
   const auto for_each_moment = [](const TableSide& side, SideLevel level, const auto& visit) {
@@ -411,7 +453,7 @@ void MomentSummer::add_decoded_row(const DecodedRow& row, double weight,
     const CellLevels levels = row.find_levels(table);
     for_each_moment(table.sides[0], levels[0], [&](std::size_t i, double a) {
       for_each_moment(table.sides[1], levels[1], [&](std::size_t j, double b) {
-        sums[table.find_moment(i, j)] += weight * a * b;
+        sums[table.find_moment(i, j)] += sample_weight * a * b;
       });
     });
   }
@@ -429,18 +471,22 @@ TermStatistics measure_terms(const RunSpec& spec, const Weights& weights,
                              std::span<const float> sums) {
   TermStatistics statistics{.moments = average_moment_sums(spec.constants, sums)};
   if (spec.initial) add_earlier_moments(spec, statistics.moments);
+
   statistics.means = TermAverager(spec, weights, statistics.moments).run();
   // A model that has diverged must still have a valid file.
   std::ranges::replace_if(
       statistics.means, [](double mean) { return !std::isfinite(mean); }, 0.0);
 
-  // The numbers come first. They can have the mean 0 although they occur.
+  // A feature is unseen in training if its mean and its weights are all 0. That does not hold for
+  // the number columns, which have the lowest ids: they are centred, so their mean can be 0 anyway.
   const std::size_t numbers = list_number_columns(spec.recipe).size();
   const std::size_t outputs = weights.output_count();
   for (std::uint32_t j = 0; j < spec.constants.feature_ids.size(); ++j) {
     if (statistics.moments.features[j] != 0.0F || spec.constants.feature_ids[j] < numbers) continue;
-    const auto own = std::span(weights.w).subspan(j * outputs, outputs);
-    if (std::ranges::count(own, 0.0) == std::ssize(own)) statistics.unseen_features.push_back(j);
+    const auto feature_weights = std::span(weights.w).subspan(j * outputs, outputs);
+    if (std::ranges::count(feature_weights, 0.0) == std::ssize(feature_weights)) {
+      statistics.unseen_features.push_back(j);
+    }
   }
   return statistics;
 }
@@ -472,10 +518,13 @@ void RunTerms::impute(const TrainingRows& rows, RowSpan span, std::span<double> 
 
   RunRowDecoder::Buffer buffer{DecodedRow(layout_)};
   for (std::uint64_t row = span.first; row < span.last; ++row) {
-    const std::span<double> own = scores.subspan((row - span.first) * weights_.output_count());
+    const std::span<double> row_scores =
+        scores.subspan((row - span.first) * weights_.output_count());
     decoder_->read(rows, row, buffer);
-    decomposition_.impute(buffer.row, [own](std::size_t /*term*/, std::size_t output,
-                                            double amount) { own[output] += amount; });
+    decomposition_.impute(buffer.row,
+                          [row_scores](std::size_t /*term*/, std::size_t output, double amount) {
+                            row_scores[output] += amount;
+                          });
   }
 }
 

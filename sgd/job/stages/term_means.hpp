@@ -36,6 +36,7 @@ class RunRowDecoder {
   RunRowDecoder(const RunConstants& constants, const TermLayout& layout,
                 std::span<const std::uint32_t> unseen = {});
 
+  /// Sets buffer.row to the values of `row`, with the run's standardization undone.
   void read(const TrainingRows& rows, std::uint64_t row, Buffer& buffer) const;
 
  private:
@@ -65,14 +66,14 @@ class MomentSummer {
   void index_cells(const RunConstants& constants);
   void add_features(const TrainingRows& rows, RowSpan span, std::span<double> sums) const;
   void add_pairs(const TrainingRows& rows, RowSpan span, std::span<double> sums) const;
-  void add_decoded_row(const DecodedRow& row, double weight, std::span<double> sums) const;
+  void add_decoded_row(const DecodedRow& row, double sample_weight, std::span<double> sums) const;
 
   TermLayout layout_;
   std::optional<RunRowDecoder> decoder_;  ///< Only pairs need it.
   std::size_t pair_count_ = 0;
-  /// For each feature index, 1 if it is the cell of two indicators, and the moments that it then
-  /// has.
+  /// For each feature index, 1 if the feature is a cell in a pair of two indicators.
   std::vector<std::uint8_t> is_cell_;
+  /// For each such cell, the indices of the moments for which its rows count.
   std::vector<std::array<std::uint32_t, 4>> cell_moments_;
   std::vector<double> sums_;
 };

@@ -6,13 +6,14 @@
 namespace hogwild::sgd {
 namespace {
 
-/// A model of fewer rows may be wrong about anything, and little is lost with it.
+/// A model of fewer rows never refuses an update: it may well be wrong, and is cheap to lose.
 constexpr double kMinEarlierRows = 50;
 
 /// Returns the share of the new rows whose class no earlier row has, or 0 if that is unknown.
 double measure_new_classes(const RunSpec& spec, const Metrics& metrics) {
   const std::optional<TrainingState>& state = spec.initial->model.state;
   if (!state || metrics.is_regression() || metrics.is_multilabel) return 0.0;
+
   double known = 0.0;
   for (std::size_t i = 0; i < state->profile.labels.size(); ++i) {
     const auto k = spec.constants.labels.find_output(static_cast<float>(state->profile.labels[i]));
@@ -23,20 +24,22 @@ double measure_new_classes(const RunSpec& spec, const Metrics& metrics) {
   return std::max(0.0, 1.0 - known / metrics.weight);
 }
 
-/// Returns the largest credible loss, as a multiple of the loss of no model.
+/// Returns the largest credible loss on the new rows, as a multiple of the loss of a zero model.
 ///
-/// On real days the ratio is mostly below 1, and after a change of a unit it is above 9. Single
-/// rows may be surprising, so all rows together get the further loss of 25 rows without a model.
-/// Rows of a new class must be surprising, and do no harm while other rows hold the balance.
-/// Tests: test_ordinary_days_and_single_rows_are_accepted,
+/// On real daily data the ratio is mostly below 1, and after a change of a unit it is above 9.
+/// Single rows may be surprising, so the total may be higher by the zero model's loss on 25 rows.
+/// Rows of a new class are bound to have a high loss, and are harmless if they are at most half of
+/// the rows. Tests: test_ordinary_days_and_single_rows_are_accepted,
 /// test_a_file_of_only_a_new_class_does_not_destroy_the_model.
 double find_max_loss_ratio(const RunSpec& spec, const Metrics& metrics) {
   constexpr double kMaxRatio = 4;
   constexpr double kSpareRows = 25;
   constexpr double kMaxRatioOfNewClass = 100;
-  const double new_classes = measure_new_classes(spec, metrics);
-  return kMaxRatio + kSpareRows / static_cast<double>(metrics.rows) +
-         (2 * new_classes <= 1 ? kMaxRatioOfNewClass * new_classes : 0.0);
+
+  const double new_class_share = measure_new_classes(spec, metrics);
+  const double new_class_allowance =
+      2 * new_class_share <= 1 ? kMaxRatioOfNewClass * new_class_share : 0.0;
+  return kMaxRatio + kSpareRows / static_cast<double>(metrics.rows) + new_class_allowance;
 }
 
 /// Returns true if clearly fewer predictions are right than if they were shuffled. The loss does
@@ -45,17 +48,21 @@ bool is_worse_than_chance(const Metrics& metrics) {
   constexpr double kMaxShareOfChance = 0.8;
   constexpr double kMinStandardErrors = 5;
   if (metrics.is_regression() || metrics.is_multilabel) return false;
+
+  // Shuffled predictions have the accuracy Σ P(actual = k)·P(predicted = k).
   double chance = 0.0;
   for (const LabelCounts& label : metrics.labels) {
     chance += (label.actual / metrics.weight) * (label.predicted / metrics.weight);
   }
-  const double error = std::sqrt(chance * (1 - chance) / static_cast<double>(metrics.rows));
+
+  const double standard_error =
+      std::sqrt(chance * (1 - chance) / static_cast<double>(metrics.rows));
   return metrics.accuracy() <
-         std::min(kMaxShareOfChance * chance, chance - kMinStandardErrors * error);
+         std::min(kMaxShareOfChance * chance, chance - kMinStandardErrors * standard_error);
 }
 
-/// Returns about the mean loss of no model on all rows of a regression. The new targets alone may
-/// all be near the mean, and would then have none.
+/// Estimates the mean loss of a zero model on the earlier and the new rows of a regression. The new
+/// rows alone are no safe baseline, because their loss is nearly 0 if they all lie near the mean.
 double estimate_usual_baseline(const RunSpec& spec) {
   const TargetScale target = spec.target();
   const TargetStats& stats = spec.constants.target_stats;
@@ -63,21 +70,23 @@ double estimate_usual_baseline(const RunSpec& spec) {
   return stats.mean > 0 ? target.rate * std::pow(stats.stddev / stats.mean, 2) / 2 : 0;
 }
 
-/// Returns true if the targets of a regression seem to have another unit than before. Then no model
-/// is as far off as the initial one, so their ratio shows nothing. The mean absolute error is
-/// hardly affected by a few extreme targets.
-/// Test: test_a_day_in_another_unit_is_refused.
+/// Returns true if the targets of a regression seem to have another unit than before. The zero
+/// model is then as far off as the initial model, so the ratio of their losses shows nothing.
+/// Instead, this compares the mean absolute error, which a few extreme targets hardly affect, with
+/// the standard deviation of the earlier targets. Test: test_a_day_in_another_unit_is_refused.
 bool are_targets_absurd(const RunSpec& spec, const Metrics& metrics) {
   constexpr double kMaxDeviations = 5;
   constexpr double kSpareDeviations = 100;
   const std::optional<TrainingState>& state = spec.initial->model.state;
   if (!metrics.is_regression() || !state || traits(spec.settings.loss).is_robust()) return false;
+
   Moments earlier;
   for (std::size_t i = 0; i < state->profile.labels.size(); ++i) {
     if (const double share = state->profile.label_shares[i]; share > 0) {
       earlier.add(state->profile.labels[i], share);
     }
   }
+
   const double limit = kMaxDeviations + kSpareDeviations / static_cast<double>(metrics.rows);
   return earlier.deviation() > 0 && metrics.regression.mae > limit * earlier.deviation();
 }
@@ -129,6 +138,7 @@ bool contradicts_model(const RunSpec& spec, const TrainingSums& sums) {
   const double zero_loss = sums.zero_loss / metrics.weight;
   const double baseline =
       std::max(zero_loss, metrics.is_regression() ? estimate_usual_baseline(spec) : 0.0);
+
   // The negation also catches a loss that is NaN.
   const bool is_loss_absurd =
       baseline > 0 && !(metrics.mean_loss <= find_max_loss_ratio(spec, metrics) * baseline);
