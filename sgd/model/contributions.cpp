@@ -25,6 +25,8 @@ ModelTerms::ModelTerms(const LinearModel& model, const FeatureIndex& index)
   name_contributions();
   if (!model.term_means.empty() && can_impute(*model.recipe)) assign_marks();
 
+  // Compute the part of the contributions that all rows share: each term gives its mean on the
+  // training rows to the intercept, which is the last contribution.
   const std::size_t count = names_.size();
   const std::size_t intercept = count - 1;
   constants_.resize(outputs_ * count);
@@ -37,19 +39,23 @@ ModelTerms::ModelTerms(const LinearModel& model, const FeatureIndex& index)
   });
 }
 
+/// Sets `names_`, and the position of each term's contribution among them.
 void ModelTerms::name_contributions() {
   const Recipe& recipe = layout_.recipe();
   std::set<std::string> taken;
   const auto add_name = [&](std::string name) {
-    while (!taken.insert(name).second) name += '_';
+    while (taken.contains(name)) name += '_';
+    taken.insert(name);
     names_.push_back(std::move(name));
   };
 
   positions_.resize(recipe.term_count());
   for (std::size_t term = 0; term < recipe.term_count(); ++term) {
-    if (const std::size_t owner = layout_.find_owner(term); owner != term) {
-      positions_[term] = positions_[owner];
-    } else if (term >= recipe.columns.size() || recipe.columns[term].traits().has_features()) {
+    const std::size_t owner = layout_.find_owner(term);
+    const bool is_cross = term >= recipe.columns.size();
+    if (owner != term) {
+      positions_[term] = positions_[owner];  // A cross within one column counts for that column.
+    } else if (is_cross || recipe.columns[term].traits().has_features()) {
       positions_[term] = names_.size();
       add_name(recipe.format == InputFormat::kText ? "text" : recipe.term_name(term));
     }
@@ -59,8 +65,12 @@ void ModelTerms::name_contributions() {
   add_name("intercept");
 }
 
-// Decoding every row would slow prediction down. A known category has the mark 1, so the sum shows
-// if one is absent. A new missing number has a mark that exceeds all of them together.
+/// Prepares a checksum that finds the rows that need imputing, because decoding every row is slow.
+///
+/// Each feature gets a number, its mark. A category that training has seen has the mark 1, so the
+/// marks of an ordinary row add up to `usual_marks_`, one per categorical column. An unseen
+/// category makes the sum too small. A missing number that training has never seen makes the sum
+/// too large.
 void ModelTerms::assign_marks() {
   const Recipe& recipe = layout_.recipe();
   usual_marks_ =
@@ -74,6 +84,7 @@ void ModelTerms::assign_marks() {
       const std::uint32_t end = first.listed + column.count_features().listed;
       for (std::uint32_t id = first.listed; id < end; ++id) marks_[id] = is_known(id) ? 1 : 0;
     } else if (column.scale() != nullptr && !is_known(first.missing)) {
+      // A missing number needs imputing only in crosses, and in the calendar of a date.
       const bool has_levels = !recipe.crosses.empty() || layout_.count_lanes(i) > 1;
       if (has_levels) marks_[first.missing] = usual_marks_ + 1;
     }
@@ -90,6 +101,7 @@ bool ModelTerms::is_known(std::uint32_t feature) const {
          std::ranges::binary_search(layout_.recipe().unweighted_features, feature);
 }
 
+/// Returns true if the marks of `row` have an unusual sum; see assign_marks().
 bool ModelTerms::may_have_unseen_value(const RowMatrix& rows, std::size_t row) const {
   if (marks_.empty()) return false;
 
@@ -123,6 +135,7 @@ void ModelTerms::split(const RowBatch& rows, std::size_t row, DecodedRow& scratc
     contributions[c * names_.size() + positions_[term]] += amount;
   };
 
+  // Add weight·value to the term from which each feature comes.
   contributions = constants_;
   for (std::size_t term = 0; term < positions_.size(); ++term) {
     const EntryLists& entries = (*rows.term_entries)[term];
@@ -135,9 +148,11 @@ void ModelTerms::split(const RowBatch& rows, std::size_t row, DecodedRow& scratc
       }
     }
   }
-  // A model of counts has one output.
+
+  // The exposure comes just before the intercept. A model of counts has only one output.
   if (!rows.exposure.empty()) contributions[names_.size() - 2] = std::log(rows.exposure[row]);
 
+  // Impute unseen values, and move the effects of single columns out of their crosses.
   const bool should_impute = may_have_unseen_value(rows.rows, row);
   if (!should_impute && layout_.pair_moment_count() == 0) return;
   decode(rows.rows, row, scratch);

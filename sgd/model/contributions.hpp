@@ -61,8 +61,8 @@ class ModelTerms {
   std::vector<std::size_t> positions_;  ///< For each term with features, an index of `names_`.
   std::vector<double> constants_;       ///< The contributions of a row without features.
 
-  /// A number for each feature of a column, and a last one for all others. In a row of known
-  /// values, they add up to `usual_marks_`. It is empty if the model imputes nothing.
+  /// The mark of each feature of a column, and a last 0 for all other features; see assign_marks().
+  /// Empty if the model imputes nothing.
   std::vector<std::uint32_t> marks_;
   std::uint32_t usual_marks_ = 0;
 };

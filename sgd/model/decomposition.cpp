@@ -3,8 +3,9 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Returns true if `side` has its average effect in `row`. Besides a new category, that holds for a
-/// substitute without a level: the mean of 0 and 1 is no value, and a missing date has no weekday.
+/// Returns true if `row` has no level on `side`, and so gets the side's average effect. That
+/// happens for a new category, and for a missing number whose substitute, the column's mean, has no
+/// level: the mean of a 0/1 column is neither 0 nor 1, and a missing date has no weekday.
 bool counts_as_average(const TableSide& side, SideLevel level, const DecodedRow& row) {
   if (side.is_slope || level.multiplier != 0.0) return false;
   return row.has_unseen_category(side.column()) || row.has_substitute(side.column());
@@ -12,6 +13,7 @@ bool counts_as_average(const TableSide& side, SideLevel level, const DecodedRow&
 
 }  // namespace
 
+/// Returns weight·value for the feature of the cell of `table` at `levels`.
 double Decomposition::score_cell(const CrossTable& table, const CellLevels& levels,
                                  std::size_t output) const {
   const std::uint32_t feature = table.find_feature(levels[0].index, levels[1].index);
@@ -35,10 +37,12 @@ double Decomposition::sum_cross_effects(std::size_t column, std::size_t lane,
   double sum = 0.0;
   for (const CrossTable& table : layout_.tables()) {
     if (table.is_pair()) {
+      // A pair gives the column only the effect of the column's own side.
       for (const TableSide& side : table.sides) {
         if (is_own(side)) sum += compute_effect(side, side.find_level(value), output);
       }
     } else if (!table.is_hashed() && is_own(table.sides[0])) {
+      // A cross within the column, such as its bins or its square, belongs to it entirely.
       CellLevels levels{kUnitLevel, kUnitLevel};
       for (std::size_t i = 0; i < table.sides.size(); ++i) {
         levels[i] = table.sides[i].find_level(value);
@@ -54,10 +58,12 @@ void Decomposition::impute(const DecodedRow& row, const Sink& add) const {
     for (std::size_t lane = 0; lane < layout_.count_lanes(column); ++lane) {
       if (row.has_indicator(column, lane)) continue;
 
-      // The further lanes are the calendar of a date.
+      // Lane 0 is the column's own value. Further lanes are the calendar of a date, such as its
+      // weekday, which a missing date lacks.
       const bool is_average =
           lane == 0 ? row.has_unseen_category(column) : row.has_substitute(column);
-      for (std::size_t c = 0; is_average && c < outputs_; ++c) {
+      if (!is_average) continue;
+      for (std::size_t c = 0; c < outputs_; ++c) {
         add(column, c, mean(layout_.first_slot(column) + lane, c));
       }
     }
@@ -66,28 +72,32 @@ void Decomposition::impute(const DecodedRow& row, const Sink& add) const {
   for (const CrossTable& table : layout_.tables()) impute_cell(table, row, add);
 }
 
+/// Passes to `add` the score that `row` lacks in one cross `table`, if it has an unseen value
+/// there.
 void Decomposition::impute_cell(const CrossTable& table, const DecodedRow& row,
                                 const Sink& add) const {
   const CellLevels levels = row.find_levels(table);
   std::array<bool, 2> is_average{};
-  bool bins_substitute = false;
+  bool has_binned_substitute = false;
   for (std::size_t i = 0; i < table.sides.size(); ++i) {
     const TableSide& side = table.sides[i];
     is_average[i] = counts_as_average(side, levels[i], row);
-    bins_substitute |= side.factor->has_points() && row.has_substitute(side.column());
+    has_binned_substitute |= side.factor->has_points() && row.has_substitute(side.column());
   }
 
   const std::size_t term = table.features.term;
   if (is_average[0] || is_average[1]) {
-    // The other column keeps the effect that it has in this pair on average.
+    // The row has no cell, and gets the mean of the table. If its other column is known, it also
+    // gets the average effect of that column's level.
     const std::size_t other = is_average[0] ? 1 : 0;
     const bool keeps_effect = table.is_pair() && !is_average[other];
     for (std::size_t c = 0; c < outputs_; ++c) {
       add(term, c, mean(table.slot, c));
       if (keeps_effect) add(term, c, compute_effect(table.sides[other], levels[other], c));
     }
-  } else if (bins_substitute && !row.has_cell(table) && !table.is_hashed()) {
-    // The row came with the cell of a missing number, which has no weight.
+  } else if (has_binned_substitute && !row.has_cell(table) && !table.is_hashed()) {
+    // Training has seen no missing number in this column, so the row's cell has no weight. Use the
+    // cell of the bin that holds the substitute, the column's mean.
     for (std::size_t c = 0; c < outputs_; ++c) add(term, c, score_cell(table, levels, c));
   }
 }

@@ -14,7 +14,7 @@
 //   the cell of a pair                 = mean + effect of side 0 + effect of side 1 + rest
 //
 // The means go to the intercept, and the effects to their columns. The run measures them once; see
-// sgd/job/stages/term_means.hpp.
+// sgd/job/stages/term_means.hpp. term_layout.hpp explains lanes, pairs, sides and slots.
 
 #include <cstddef>
 #include <cstdint>
@@ -49,10 +49,11 @@ class Decomposition {
                                       std::size_t output) const {
     return level.multiplier * mean(side.level_slot(level.index), output) - mean(side.slot, output);
   }
-  /// Returns what remains in the cell at `levels`. REQUIRES: `table` is not hashed.
+  /// Returns the score of the cell at `levels`, minus the table's mean and, in a pair, minus the
+  /// effects of both sides. REQUIRES: `table` is not hashed.
   [[nodiscard]] double compute_rest(const CrossTable& table, const CellLevels& levels,
                                     std::size_t output) const;
-  /// Returns all that the crosses give to a `lane` of `column` that has `value`.
+  /// Returns the total effect that moves from all crosses to a `lane` of `column` that has `value`.
   [[nodiscard]] double sum_cross_effects(std::size_t column, std::size_t lane,
                                          const CrossValue& value, std::size_t output) const;
 

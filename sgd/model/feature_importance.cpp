@@ -48,9 +48,11 @@ class EffectMatrix {
         outputs_(model.output_count()),
         effects_(info.features.size() * outputs_) {
     if (info.spread.empty()) return;
+
     std::copy_n(model.weight.data(), effects_.size(), effects_.data());
     if (!model.term_means.empty()) add_effects_of_pairs(model);
     centre_categories();
+
     const std::vector<double> spreads = cap_word_spreads();
     for (std::size_t i = 0; i < info.features.size(); ++i) {
       for (std::size_t k = i * outputs_; k < (i + 1) * outputs_; ++k) {
@@ -78,7 +80,7 @@ class EffectMatrix {
     return std::span(effects_).subspan(i * outputs_, outputs_);
   }
 
-  /// Returns the name of feature `i`. That of a number says whether it `is_rising`.
+  /// Returns the name of feature `i`. A number gets a prefix such as "higher" if it `is_rising`.
   [[nodiscard]] std::string name(std::size_t i, bool is_rising) const {
     const Column* const column = find_number_column(i);
     const std::string name = to_display_name(info_.features[i].name);
@@ -86,8 +88,8 @@ class EffectMatrix {
   }
 
  private:
-  /// Adds the average effects of each pair to the features of its columns, as far as these have the
-  /// same levels. The weight of a category alone may even have the wrong sign.
+  /// Adds the average effect that a number or a category has in each cross to its own feature.
+  /// Without that part, the weight of a category may even have the wrong sign.
   void add_effects_of_pairs(const LinearModel& model) {
     const TermLayout layout(*recipe_);
     for (std::size_t i = 0; i < info_.features.size(); ++i) {
@@ -98,7 +100,10 @@ class EffectMatrix {
       for (const CrossTable& table : layout.tables()) {
         if (!table.is_pair()) continue;
         for (const TableSide& side : table.sides) {
-          if (side.column() != column || side.lane != lane || side.factor->has_points()) continue;
+          const bool is_own_side = side.column() == column && side.lane == lane;
+          // The bins of a number correspond to no single feature of its column.
+          if (!is_own_side || side.factor->has_points()) continue;
+
           const SideLevel level = side.find_level({.position = static_cast<double>(position)});
           for (std::size_t c = 0; c < outputs_; ++c) {
             effects_[i * outputs_ + c] +=
@@ -109,22 +114,27 @@ class EffectMatrix {
     }
   }
 
+  /// Subtracts from each category's effect the mean over the rows of its column, Σ
+  /// frequency·effect.
   void centre_categories() {
     std::map<std::optional<std::uint32_t>, std::vector<std::size_t>> categories;
     for (std::size_t i = 0; i < info_.features.size(); ++i) {
       const auto& [name, role, term] = info_.features[i];
       if (role == FeatureRole::kCategory) categories[term].push_back(i);
     }
+
     for (const auto& [column, features] : categories) {
       for (std::size_t c = 0; c < outputs_; ++c) {
         double sum = 0.0;
-        double rows = 0.0;
+        double total_frequency = 0.0;
         for (const std::size_t i : features) {
           sum += info_.frequency[i] * effects_[i * outputs_ + c];
-          rows += info_.frequency[i];
+          total_frequency += info_.frequency[i];
         }
+
+        // The frequencies add up to less than 1 if some categories have no weight, and count as 0.
         for (const std::size_t i : features) {
-          effects_[i * outputs_ + c] -= sum / std::max(1.0, rows);
+          effects_[i * outputs_ + c] -= sum / std::max(1.0, total_frequency);
         }
       }
     }
@@ -135,17 +145,22 @@ class EffectMatrix {
   [[nodiscard]] std::vector<double> cap_word_spreads() const {
     constexpr std::size_t kCappedWords = 200;
     std::vector<double> spreads = info_.spread;
+
+    // Group the spreads of the words by their text column.
     std::map<std::optional<std::uint32_t>, std::vector<double*>> words;
     for (std::size_t i = 0; i < info_.features.size(); ++i) {
       const auto& [name, role, term] = info_.features[i];
       if (role == FeatureRole::kWord && !name.empty()) words[term].push_back(spreads.data() + i);
     }
-    for (auto& [column, text] : words) {
-      const auto last =
-          text.begin() + static_cast<std::ptrdiff_t>(std::min(kCappedWords, text.size() / 20));
-      std::ranges::nth_element(text, last,
+
+    for (auto& [column, word_spreads] : words) {
+      // In a small vocabulary, cap only the most frequent twentieth.
+      const std::size_t capped = std::min(kCappedWords, word_spreads.size() / 20);
+      std::ranges::nth_element(word_spreads,
+                               word_spreads.begin() + static_cast<std::ptrdiff_t>(capped),
                                [](const double* a, const double* b) { return *a > *b; });
-      for (auto word = text.begin(); word != last; ++word) **word = **last;
+      const double cap = *word_spreads[capped];
+      for (std::size_t i = 0; i < capped; ++i) *word_spreads[i] = cap;
     }
     return spreads;
   }
@@ -162,8 +177,9 @@ std::vector<double> compute_scores(const LinearModel& model, const ScoreLine& li
   std::vector<double> scores(outputs);
   for (const auto [feature, value] : line.parts) {
     const auto found = std::ranges::equal_range(model.feature, feature);
+    if (found.empty()) continue;
     const auto row = static_cast<std::size_t>(found.begin() - model.feature.begin());
-    for (std::size_t c = 0; c < outputs && !found.empty(); ++c) {
+    for (std::size_t c = 0; c < outputs; ++c) {
       scores[c] += value * model.weight[row * outputs + c];
     }
   }
@@ -179,31 +195,194 @@ std::vector<FeatureImportance> list_largest_effects(const LinearModel& model,
   const std::size_t per_label =
       std::clamp(kMaxListedFeatures / labels, kMinFeaturesPerLabel, kMaxFeaturesPerLabel);
   const EffectMatrix all(model, info);
+
   std::vector<FeatureImportance> effects;
-  for (std::size_t label = 0; label < labels && effects.size() < kMaxListedFeatures; ++label) {
+  for (std::size_t label = 0; label < labels; ++label) {
+    if (effects.size() >= kMaxListedFeatures) break;
+
     // With a single output, negative effects favour the second label.
     const double sign = label < outputs ? 1.0 : -1.0;
     const auto signed_effect = [&](std::size_t i) {
       return sign * all.row(i)[label < outputs ? label : 0];
     };
+
+    // Collect the features that favour this label. Negating their effects sorts the largest first.
     std::vector<std::pair<double, std::size_t>> found;
     for (std::size_t i = 0; i < info.features.size(); ++i) {
       if (role && info.features[i].role != role) continue;
-      // A low number can speak for a class. With a single output, the other list says so already.
+      // A low number can favour a class too. With a single output, that would only repeat the high
+      // number in the list of the other label.
       const bool counts_both_ways = outputs > 1 && all.find_number_column(i) != nullptr;
       const double effect = counts_both_ways ? std::abs(signed_effect(i)) : signed_effect(i);
       if (effect > 0.0 && !info.features[i].name.empty()) found.emplace_back(-effect, i);
     }
+
     const std::size_t count = std::min(per_label, found.size());
     std::partial_sort(found.begin(), found.begin() + static_cast<std::ptrdiff_t>(count),
                       found.end());
-    for (const auto& [effect, i] : std::span(found).first(count)) {
+    for (const auto& [negated_effect, i] : std::span(found).first(count)) {
       effects.push_back({.name = all.name(i, signed_effect(i) > 0.0),
                          .label = output_name(model, label, info),
-                         .effect = -effect});
+                         .effect = -negated_effect});
     }
   }
   return effects;
+}
+
+/// One call of to_weights_csv().
+class WeightsCsvFormatter {
+ public:
+  WeightsCsvFormatter(const LinearModel& model, const FeatureInfo& info)
+      : model_(model), info_(info), label_fields_(outputs_) {
+    if (!is_named_ && outputs_ == 1) return;
+    for (std::size_t c = 0; c < outputs_; ++c) {
+      label_fields_[c] = ',';
+      append_field(escape_formula(output_name(model, c, info)), label_fields_[c]);
+    }
+  }
+
+  std::string run() && {
+    // Reserve the text at once, because growing it would double the memory.
+    const std::size_t typical_line_bytes = is_named_ ? 72 : 36;
+    out_.reserve(typical_line_bytes * model_.nonzero_weights());
+
+    out_ += header();
+    if (!model_.intercept.empty()) append({.id = 0, .weights = model_.intercept.data()});
+    if (!is_named_) {
+      append_features_by_id();
+      return std::move(out_);
+    }
+
+    append_features_by_effect();
+    if (model_.recipe) {
+      append_unweighted_numbers();
+      append_derived_scores();
+    }
+    return std::move(out_);
+  }
+
+ private:
+  /// A feature, an intercept or a derived score. It gets one line per output.
+  struct Entry {
+    std::optional<std::uint32_t> id{};  ///< One-based. Unset for a derived score.
+    const double* weights = nullptr;    ///< One per output.
+    std::string_view name{};
+    const double* effects = nullptr;  ///< One per output, or null if unknown.
+    const Column* number = nullptr;   ///< Set if the feature is this column's standardized value.
+  };
+
+  [[nodiscard]] const char* header() const {
+    if (is_named_) return "id,weight,name,label,effect,mean,deviation\n";
+    return outputs_ == 1 ? "id,weight\n" : "id,weight,label\n";
+  }
+
+  /// Appends the lines of `entry`. Only number columns and derived scores list weights of 0.
+  void append(const Entry& entry) {
+    const bool omits_zeros = entry.id && entry.number == nullptr;
+    for (std::size_t c = 0; c < outputs_; ++c) {
+      if (omits_zeros && entry.weights[c] == 0.0) continue;
+
+      if (entry.id) append_number(*entry.id, out_);
+      out_ += ',';
+      append_number(entry.weights[c], out_);
+      if (is_named_) {
+        append_named_fields(entry, c);
+      } else {
+        out_ += label_fields_[c];
+      }
+      out_ += '\n';
+    }
+  }
+
+  /// Appends `,name,label,effect,mean,deviation`. Unknown fields stay empty.
+  void append_named_fields(const Entry& entry, std::size_t output) {
+    out_ += ',';
+    append_field(escape_formula(entry.name), out_);
+    out_ += label_fields_[output];
+    out_ += ',';
+    if (entry.effects != nullptr) append_number(entry.effects[output], out_);
+    out_ += ',';
+    if (entry.number != nullptr) append_number(entry.number->scale()->mean, out_);
+    out_ += ',';
+    if (entry.number != nullptr) append_number(entry.number->scale()->divisor(), out_);
+  }
+
+  void append_features_by_id() {
+    for (std::size_t i = 0; i < model_.feature.size(); ++i) {
+      append({.id = model_.feature[i] + 1, .weights = &model_.weight[i * outputs_]});
+    }
+  }
+
+  /// Appends the features in descending order of their largest effect. Leaves out the basis
+  /// functions of curves, for which append_derived_scores() lists the scores at the knots.
+  void append_features_by_effect() {
+    const EffectMatrix effects(model_, info_);
+    std::vector<std::pair<double, std::size_t>> order;
+    for (std::size_t i = 0; i < model_.feature.size(); ++i) {
+      double largest = 0.0;
+      for (const double effect : effects.row(i)) largest = std::max(largest, std::abs(effect));
+      order.emplace_back(-largest, i);
+    }
+    std::stable_sort(order.begin(), order.end());
+
+    for (const auto& [negated_effect, i] : order) {
+      if (info_.features[i].role == FeatureRole::kCurve) continue;
+      append({.id = model_.feature[i] + 1,
+              .weights = &model_.weight[i * outputs_],
+              .name = info_.features[i].name,
+              .effects = effects.has_effect(i) ? effects.row(i).data() : nullptr,
+              .number = effects.find_number_column(i)});
+    }
+  }
+
+  /// Appends the number columns without a weight. Crosses and curves need their mean and deviation.
+  void append_unweighted_numbers() {
+    const std::vector<double> zeros(outputs_);
+    const std::vector<const Column*> numbers = list_number_columns(model_.recipe);
+    for (std::uint32_t feature = 0; feature < numbers.size(); ++feature) {
+      if (std::ranges::binary_search(model_.feature, feature)) continue;
+      append({.id = feature + 1,
+              .weights = zeros.data(),
+              .name = numbers[feature]->name,
+              .effects = info_.spread.empty() ? nullptr : zeros.data(),
+              .number = numbers[feature]});
+    }
+  }
+
+  /// Appends the scores that belong to no single feature, such as that of an unseen category.
+  void append_derived_scores() {
+    const TermLayout layout(*model_.recipe);
+    for (std::size_t i = 0; i < model_.recipe->columns.size(); ++i) {
+      const Column& column = model_.recipe->columns[i];
+      if (!model_.term_means.empty() && averages_unseen_categories(column)) {
+        const std::string name = column.name + "@unseen";
+        append({.weights = &model_.term_means[layout.first_slot(i) * outputs_], .name = name});
+      }
+
+      for (const ScoreLine& line : column.list_score_lines(layout.features().columns[i])) {
+        const std::vector<double> scores = compute_scores(model_, line);
+        const std::string name = column.name + line.suffix;
+        append({.weights = scores.data(), .name = name});
+      }
+    }
+  }
+
+  const LinearModel& model_;
+  const FeatureInfo& info_;
+  const std::size_t outputs_ = model_.output_count();
+  const bool is_named_ = !info_.features.empty();
+  /// For each output, ",LABEL", or "" if the table has no such column.
+  std::vector<std::string> label_fields_;
+  std::string out_;
+};
+
+/// Returns the line above the features that favour `label`, or above the columns if it is empty.
+std::string format_importance_heading(const std::string& label, bool is_regression) {
+  if (label.empty()) return "what matters most:\n";
+
+  std::string outcome = '"' + label + '"';
+  if (is_regression) outcome = label == "more" ? "a higher value" : "a lower value";
+  return "what predicts " + outcome + " (weight times spread):\n";
 }
 
 }  // namespace
@@ -215,81 +394,7 @@ FeatureInfo make_feature_info(const LinearModel& model, const HashedNames& names
 }
 
 std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info) {
-  const std::size_t outputs = model.output_count();
-  const bool is_named = !info.features.empty();
-  std::string out = is_named       ? "id,weight,name,label,effect,mean,deviation\n"
-                    : outputs == 1 ? "id,weight\n"
-                                   : "id,weight,label\n";
-  // Growing would double the memory.
-  const std::size_t typical_line_bytes = is_named ? 72 : 36;
-  out.reserve(typical_line_bytes * model.nonzero_weights());
-  std::vector<std::string> label_fields(outputs);
-  if (is_named || outputs > 1) {
-    for (std::size_t c = 0; c < outputs; ++c) {
-      append_field(escape_formula(output_name(model, c, info)), label_fields[c] += ',');
-    }
-  }
-  const auto append_lines = [&](std::optional<std::uint32_t> id, const double* weight,
-                                std::string_view name, const double* effect, const Column* number) {
-    for (std::size_t c = 0; c < outputs; ++c) {
-      if (id && weight[c] == 0.0 && number == nullptr) continue;
-      if (id) append_number(*id, out);
-      append_number(weight[c], out += ',');
-      if (is_named) append_field(escape_formula(name), out += ',');
-      out += label_fields[c];
-      if (is_named) out += ',';
-      if (effect != nullptr) append_number(effect[c], out);
-      if (number != nullptr) {
-        append_number(number->scale()->mean, out += ',');
-        append_number(number->scale()->divisor(), out += ',');
-      }
-      out += is_named && number == nullptr ? ",,\n" : "\n";
-    }
-  };
-  if (!model.intercept.empty()) append_lines(0, model.intercept.data(), {}, nullptr, nullptr);
-  if (!is_named) {
-    for (std::size_t i = 0; i < model.feature.size(); ++i) {
-      append_lines(model.feature[i] + 1, &model.weight[i * outputs], {}, nullptr, nullptr);
-    }
-    return out;
-  }
-  const EffectMatrix effects(model, info);
-  std::vector<std::pair<double, std::size_t>> order;
-  for (std::size_t i = 0; i < model.feature.size(); ++i) {
-    double largest = 0.0;
-    for (const double effect : effects.row(i)) largest = std::max(largest, std::abs(effect));
-    order.emplace_back(-largest, i);
-  }
-  std::stable_sort(order.begin(), order.end());
-  for (const auto& [negated_effect, i] : order) {
-    if (info.features[i].role == FeatureRole::kCurve) continue;
-    append_lines(model.feature[i] + 1, &model.weight[i * outputs], info.features[i].name,
-                 effects.has_effect(i) ? effects.row(i).data() : nullptr,
-                 effects.find_number_column(i));
-  }
-  if (!model.recipe) return out;
-  // Crosses and curves need the mean and the deviation of a number, even if it has no weight.
-  const std::vector<double> zeros(outputs);
-  const std::vector<const Column*> numbers = list_number_columns(model.recipe);
-  for (std::uint32_t feature = 0; feature < numbers.size(); ++feature) {
-    if (!std::ranges::binary_search(model.feature, feature)) {
-      append_lines(feature + 1, zeros.data(), numbers[feature]->name,
-                   info.spread.empty() ? nullptr : zeros.data(), numbers[feature]);
-    }
-  }
-  const TermLayout layout(*model.recipe);
-  for (std::size_t i = 0; i < model.recipe->columns.size(); ++i) {
-    const Column& column = model.recipe->columns[i];
-    if (!model.term_means.empty() && averages_unseen_categories(column)) {
-      append_lines(std::nullopt, &model.term_means[layout.first_slot(i) * outputs],
-                   column.name + "@unseen", nullptr, nullptr);
-    }
-    for (const ScoreLine& line : column.list_score_lines(layout.features().columns[i])) {
-      append_lines(std::nullopt, compute_scores(model, line).data(), column.name + line.suffix,
-                   nullptr, nullptr);
-    }
-  }
-  return out;
+  return WeightsCsvFormatter(model, info).run();
 }
 
 std::size_t count_unnamed_features(const LinearModel& model) {
@@ -329,17 +434,16 @@ std::string format_feature_importance(std::span<const FeatureImportance> effects
                                       bool is_regression) {
   const auto is_large = [](const FeatureImportance& effect) { return effect.effect >= 1000.0; };
   const int decimals = std::ranges::any_of(effects, is_large) ? 0 : 4;
+
   std::string text;
   const std::string* label = nullptr;
   for (const FeatureImportance& effect : effects) {
     if (label == nullptr || effect.label != *label) {
       label = &effect.label;
-      const std::string outcome = !is_regression     ? '"' + *label + '"'
-                                  : *label == "more" ? "a higher value"
-                                                     : "a lower value";
-      text += label->empty() ? "what matters most:\n"
-                             : "what predicts " + outcome + " (weight times spread):\n";
+      text += format_importance_heading(*label, is_regression);
     }
+
+    // An entry without a label is a whole column, whose effect is its share.
     const std::string name = shorten_name(effect.name);
     text += label->empty() ? fmt::format("{:7.0f} %  {}\n", 100.0 * effect.effect, name)
                            : fmt::format("{:9.{}f}  {}\n", effect.effect, decimals, name);

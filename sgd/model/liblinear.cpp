@@ -16,7 +16,7 @@ std::string_view choose_liblinear_solver(const LinearModel& model) {
 
 std::string format_liblinear_header(const LinearModel& model) {
   std::string labels = model.is_regression() ? "" : "\nlabel";
-  for (const float label : model.labels) (labels += ' ') += format_label(label);
+  for (const float label : model.labels) labels += ' ' + format_label(label);
   // LIBLINEAR writes nr_class 2 for regression models.
   return fmt::format("solver_type {}\nnr_class {}{}\nnr_feature {}\nbias {}\nw\n",
                      choose_liblinear_solver(model), std::max<std::size_t>(model.labels.size(), 2),
@@ -35,6 +35,7 @@ void append_weight_line(std::span<const double> weights, std::string& text) {
 WriteResult write_liblinear(const LinearModel& model, const ByteSink& write) {
   constexpr std::size_t kMaxNumbers = std::size_t{1} << 28U;
   constexpr std::size_t kFlushBytes = std::size_t{1} << 20U;
+
   if (traits(model.loss).liblinear_solver.empty()) {
     return std::unexpected(fmt::format("LIBLINEAR has no {} loss; use the table of weights (.csv)",
                                        to_string(model.loss)));
@@ -47,19 +48,25 @@ WriteResult write_liblinear(const LinearModel& model, const ByteSink& write) {
         model.feature_count, outputs > 1 ? fmt::format(" and {} labels", outputs) : "",
         kMaxNumbers));
   }
+
+  // The format has a line for every feature id, whereas the model stores only nonzero weights.
   std::string zeros;
   append_weight_line(std::vector<double>(outputs), zeros);
   std::string text = format_liblinear_header(model);
-  for (std::size_t id = 0, row = 0; id < model.feature_count; ++id) {
+  std::size_t row = 0;  // The next of the model's features.
+  for (std::size_t id = 0; id < model.feature_count; ++id) {
     if (row < model.feature.size() && model.feature[row] == id) {
-      append_weight_line(std::span(model.weight).subspan(row++ * outputs, outputs), text);
+      append_weight_line(std::span(model.weight).subspan(row * outputs, outputs), text);
+      ++row;
     } else {
       text += zeros;
     }
+
     if (text.size() < kFlushBytes) continue;
     if (auto written = write(text); !written) return written;
     text.clear();
   }
+
   append_weight_line(model.intercept, text);
   return write(text);
 }

@@ -25,7 +25,7 @@ char choose_output_delimiter(TableFormat format, const TableFile& input) {
 /// Thread safety: join() may be called concurrently.
 class TableJoiner {
  public:
-  /// Creates a joiner whose output has the columns and the syntax of the batch `first`, as `table`.
+  /// Creates a joiner that writes the format `table`, with the columns of the batch `first`.
   TableJoiner(const Predictor& predictor, PredictionFormat format, const RowBatch& first,
               TableFormat table)
       : predictor_(predictor),
@@ -37,19 +37,24 @@ class TableJoiner {
   /// Returns the header line, or nothing if the input has none.
   [[nodiscard]] std::string format_header(const Recipe& recipe) const {
     if (!first_->has_header) return {};
+
+    // Start with the columns of the input. A new column gets underscores until its name is unique.
     std::vector<std::string> names = first_->names;
     std::ranges::copy(first_->header, names.begin());  // Repeated names stay as they were.
     std::set<std::string> taken(names.begin(), names.end());
     const auto add = [&](std::string name) {
-      while (!taken.insert(name).second) name += '_';
+      while (taken.contains(name)) name += '_';
+      taken.insert(name);
       names.push_back(std::move(name));
     };
+
     add("predicted_" + (recipe.label_column.empty() ? "label" : recipe.label_column));
     const LinearModel& model = predictor_.model();
     const bool has_scores = format_ == PredictionFormat::kScores;
     if (format_ != PredictionFormat::kLabels && !model.is_regression()) {
       // Two classes have a single score, which belongs to the first class.
-      for (std::size_t i = 0; i < (has_scores ? model.output_count() : model.labels.size()); ++i) {
+      const std::size_t count = has_scores ? model.output_count() : model.labels.size();
+      for (std::size_t i = 0; i < count; ++i) {
         add((has_scores ? "score_" : "probability_") + predictor_.label_name(i));
       }
     }
@@ -58,21 +63,27 @@ class TableJoiner {
         add("contribution_" + key);
       }
     }
+
     std::string line;
     for (const std::string& name : names) append(name, line);
-    line.back() = '\n';
+    line.back() = '\n';  // Replaces the last delimiter.
     return line;
   }
 
   /// Appends the records of `batch` to `out`, each extended by its prediction.
   [[nodiscard]] Result<PredictionStats> join(const RowBatch& batch, std::string& out) const {
     const TableChunk& chunk = *batch.records;
-    // Later files may have their columns in another order.
+
+    // Find each output column in this batch's file, which may order its columns unlike the first
+    // file.
     std::vector<std::size_t> fields;
     for (const std::string& name : first_->names) {
       fields.push_back(chunk.file->names == first_->names ? fields.size()
                                                           : chunk.file->find_field(name));
     }
+
+    // Read the records in step with the predictions. `next` is the current row's place in
+    // `records`.
     const auto reader = make_batch_reader(chunk);
     RecordBatch records;
     std::size_t next = 0;
@@ -82,23 +93,31 @@ class TableJoiner {
         if (!reader->read(fields, records)) return;
         next = 0;
       }
+
       for (const ValueArray& column : records.columns) {
         text.clear();
         column.append_text(next, chunk.file->decimal_separator, text);
         append(text, out);
       }
       ++next;
-      if (!row.labels.empty()) append(escape_formula(predictor_.label_name(row.labels[0])), out);
-      const bool has_scores = format_ == PredictionFormat::kScores || row.labels.empty();
-      for (const double number : has_scores ? row.scores : row.probabilities) {
-        append(format_score(number), out);
-      }
-      for (const double number : row.contributions) append(format_score(number), out);
-      out.back() = '\n';
+      append_prediction(row, out);
     });
   }
 
  private:
+  /// Appends the new columns of one row, and ends the line.
+  void append_prediction(const RowPrediction& row, std::string& out) const {
+    const bool is_regression = row.labels.empty();
+    if (!is_regression) append(escape_formula(predictor_.label_name(row.labels[0])), out);
+
+    const bool has_scores = format_ == PredictionFormat::kScores || is_regression;
+    for (const double number : has_scores ? row.scores : row.probabilities) {
+      append(format_score(number), out);
+    }
+    for (const double number : row.contributions) append(format_score(number), out);
+    out.back() = '\n';  // Replaces the last delimiter.
+  }
+
   void append(std::string_view field, std::string& out) const {
     append_field(field, out, delimiter_);
     out += delimiter_;
@@ -143,15 +162,20 @@ Result<PredictionStats> predict_source(Source& source, const std::string& name,
   const SharedRecipe recipe = source.findings().recipe;
   std::optional<TableJoiner> joiner;
   std::once_flag has_joiner;
+
   // Batches access these variables only in their turn, one at a time.
   bool has_header = false;
   PredictionStats sum;
   InputSchema given;
+
+  // Several threads call this at once, each with its own batch.
   const auto predict = [&](RowBatch batch, const OrderedTicket& turn) -> Result<void> {
     const auto valid = validate_input(trained, InputSchema::from_rows({&batch, 1}),
                                       recipe || options.is_converted);
     if (!valid) return file_error(name, valid.error());
-    // Files are read one at a time, so the earliest batch is from the first file with columns.
+
+    // The first batch sets the columns of the output. Files are read one at a time, so that batch
+    // is from the first file with columns, whichever thread comes first.
     std::call_once(has_joiner, [&] {
       if (options.table) joiner.emplace(predictor, options.format, batch, *options.table);
     });
@@ -159,13 +183,19 @@ Result<PredictionStats> predict_source(Source& source, const std::string& name,
     auto stats =
         joiner ? joiner->join(batch, lines) : predictor.predict_lines(batch, options.format, lines);
     if (!stats) return std::unexpected(stats.error());
+
+    // Wait for all earlier batches, so that the output has the order of the input.
     if (!turn.wait()) return {};
-    if (joiner && !std::exchange(has_header, true)) lines.insert(0, joiner->format_header(*recipe));
+    if (joiner && !has_header) {
+      lines.insert(0, joiner->format_header(*recipe));
+      has_header = true;
+    }
     sum += std::move(*stats);
     given.add(batch);
     const WriteResult written = write(lines);
     return written ? Result<void>() : file_error(name, written.error());
   };
+
   const auto done = stream_rows(source, name, options.reading, predict);
   if (!done) return std::unexpected(done.error());
   if (const auto note = describe_input_assumption(trained, given); note && !recipe) {

@@ -79,9 +79,9 @@ struct RowPrediction {
 /// in the model's label order. The lines of a multilabel model are valid svmlight text.
 /// Any contributions follow as TERM:NUMBER, or with several outputs as LABEL:TERM:NUMBER.
 ///
-/// Unknown features are ignored, apart from Decomposition::impute().
-/// A row counts as correct if its set of labels equals the predicted
-/// set, so a row with an unknown label is always wrong.
+/// Unknown features are ignored, apart from Decomposition::impute(). A row counts as correct if its
+/// set of labels equals the predicted set, so a row with an unknown label is always wrong.
+///
 /// Thread safety: all methods are const, and may be called concurrently.
 class Predictor {
  public:

@@ -36,9 +36,10 @@ struct FullChart {
 struct SideAxis {
   ChartAxis axis{};
   std::vector<SideLevel> levels{};  ///< Parallel to ChartAxis::levels.
-  std::optional<double>
-      missing_frequency{};  ///< Set if the last level is missing, and has no cells.
+  /// The frequency of missing values, if they are the last level and have no cells in the pair.
+  std::optional<double> missing_frequency{};
 
+  /// Returns the frequency of level `i` if it has no cells, and otherwise nullopt.
   [[nodiscard]] std::optional<double> find_own_frequency(std::size_t i) const {
     return i + 1 == levels.size() ? missing_frequency : std::nullopt;
   }
@@ -54,7 +55,9 @@ SideAxis make_point_axis(const Factor& factor, const Column& source, bool has_mi
 
   SideAxis result{{factor.format(source), AxisKind::kSteps}};
   const std::vector<std::string> names = factor.list_levels(source);
-  for (std::uint32_t i = 0; i < (has_missing ? names.size() : positions.size()); ++i) {
+  // The level of missing values comes last, and has no position.
+  const std::size_t level_count = has_missing ? names.size() : positions.size();
+  for (std::uint32_t i = 0; i < level_count; ++i) {
     result.axis.levels.push_back(i < positions.size() ? ChartLevel{names[i], positions[i]}
                                                       : ChartLevel());
     result.levels.push_back({i, 1.0});
@@ -66,7 +69,8 @@ SideAxis make_point_axis(const Factor& factor, const Column& source, bool has_mi
 void add_steps(const std::set<double>& edges, std::set<double>& corners) {
   corners.insert(edges.begin(), edges.end());
 
-  // Between two integers, such as hours, the line would show values that no row has.
+  // A step needs a second point just before its edge. On an axis of integers, such as hours, use
+  // the previous integer, because no row has a value in between.
   const bool are_integers =
       std::ranges::all_of(corners, [](double number) { return number == std::floor(number); });
   for (const double edge : edges) {
@@ -102,8 +106,9 @@ class ChartPlanner {
     return columns_[column].plan_charts(layout_.features().columns[column], numbers);
   }
 
-  /// Returns the numbers between which the contribution of `column` is a straight line. If its
-  /// values have weights of their own, the numbers between them mean nothing.
+  /// Returns the values of a number `column` at which its chart needs a point, because the line has
+  /// a corner or a step there. If each distinct value has its own weight, returns only these
+  /// values.
   [[nodiscard]] std::vector<double> list_chart_numbers(std::size_t column) const {
     constexpr int kParabolaSegments = 32;
     const NumberScale* const scale = columns_[column].scale();
@@ -113,6 +118,7 @@ class ChartPlanner {
     std::set<double> corners{min, max};
     for (const double knot : columns_[column].list_knots()) corners.insert(knot);
 
+    // The crosses of the column add the edges of their bins.
     std::set<double> edges;
     for (const CrossTable& table : layout_.tables()) {
       int slopes = 0;
@@ -123,14 +129,19 @@ class ChartPlanner {
         edges.insert(points.begin(), points.end());
         slopes += side.is_slope ? 1 : 0;
       }
-      for (int i = 1; slopes == 2 && i < kParabolaSegments; ++i) {
+
+      // A number that is crossed with itself gives a parabola, which is drawn in short segments.
+      if (slopes != 2) continue;
+      for (int i = 1; i < kParabolaSegments; ++i) {
         corners.insert(std::lerp(min, max, static_cast<double>(i) / kParabolaSegments));
       }
     }
+
     add_steps(edges, corners);
     return {corners.begin(), corners.end()};
   }
 
+  /// Returns how common `feature` is. The result is positive if and only if training has seen it.
   [[nodiscard]] double find_frequency(std::uint32_t feature) const {
     constexpr double kMinFrequency = 1e-12;
     if (!terms_.is_known(feature)) return 0.0;
@@ -141,6 +152,8 @@ class ChartPlanner {
     return std::max(kMinFrequency, std::abs(info_.frequency[index]));
   }
 
+  /// Returns the contribution of a `lane` of `column` at `point`: the scores of its features, plus
+  /// its effects in crosses, minus its mean.
   [[nodiscard]] double score_point(std::size_t column, std::size_t lane, const ColumnPoint& point,
                                    std::size_t output) const {
     double score = decomposition_.sum_cross_effects(column, lane, point.value, output) -
@@ -149,7 +162,8 @@ class ChartPlanner {
       score += value * terms_.find_weight(feature, output);
     }
 
-    // The charts of the calendar have no level for a missing date.
+    // The calendar's charts have no level for a missing date, so the trend's chart shows their part
+    // too.
     if (lane == 0 && std::isnan(point.value.position)) {
       for (std::size_t other = 1; other < layout_.count_lanes(column); ++other) {
         score += score_point(column, other, {}, output);
@@ -158,8 +172,11 @@ class ChartPlanner {
     return score;
   }
 
+  /// Returns the chart of one `lane` of `column`, with the axis and the points of `plan`.
   [[nodiscard]] FullChart make_column_chart(std::size_t column, std::size_t lane,
                                             ChartPlan plan) const {
+    // The points of a number all count alike. Other levels are as frequent as their indicator
+    // feature.
     const bool has_numbers = columns_[column].scale() != nullptr;
     std::vector<double> frequencies;
     for (std::size_t i = 0; i < plan.points.size(); ++i) {
@@ -176,13 +193,18 @@ class ChartPlanner {
     return chart;
   }
 
+  /// Returns the axis for one `side` of the chart of a pair, with the side's level at each point.
   [[nodiscard]] SideAxis make_side_axis(const TableSide& side) const {
     const Column& source = columns_[side.column()];
-    const double missing = source.scale() != nullptr
-                               ? find_frequency(layout_.features().columns[side.column()].missing)
-                               : 0.0;
-    if (side.factor->has_points()) return make_point_axis(*side.factor, source, missing > 0.0);
+    const double missing_frequency =
+        source.scale() != nullptr
+            ? find_frequency(layout_.features().columns[side.column()].missing)
+            : 0.0;
+    if (side.factor->has_points()) {
+      return make_point_axis(*side.factor, source, missing_frequency > 0.0);
+    }
 
+    // Without bins, reuse the axis of the column's own chart. A slope needs only its two ends.
     const NumberRange range = side.is_slope ? source.scale()->find_chart_range() : NumberRange();
     const ChartPlan plan = plan_column(side.column(), std::array{range.min, range.max})[side.lane];
     SideAxis result{{plan.axis.name, plan.axis.kind, plan.axis.unit}};
@@ -192,15 +214,17 @@ class ChartPlanner {
       result.levels.push_back(side.find_level(plan.points[i].value));
     }
 
-    // A missing number has no cells, but the pair still takes back the effects of its sides.
-    if (missing > 0.0) {
-      result.missing_frequency = missing;
+    // A missing number has no cell in the pair. It still needs a level, because the pair's mean and
+    // the effects of its sides are subtracted in such rows too.
+    if (missing_frequency > 0.0) {
+      result.missing_frequency = missing_frequency;
       result.axis.levels.emplace_back();
       result.levels.emplace_back();
     }
     return result;
   }
 
+  /// Returns the chart of a pair, which shows the part of its scores that neither column has alone.
   [[nodiscard]] FullChart make_pair_chart(const CrossTable& table) const {
     const SideAxis down = make_side_axis(table.sides[0]);
     const SideAxis across = make_side_axis(table.sides[1]);
@@ -241,6 +265,7 @@ std::size_t count_readable_levels(AxisKind kind, std::size_t other_levels) {
 /// Returns the levels of each axis that training has seen. Those that add most to the variance of
 /// the scores come first.
 std::array<std::vector<std::size_t>, 2> rank_levels(const FullChart& chart, std::size_t outputs) {
+  // Each cell adds frequency·score² to its level on both axes. Unseen levels stay unset.
   std::array<std::vector<std::optional<double>>, 2> variances;
   variances[0].resize(chart.axes[0].levels.size());
   variances[1].resize(chart.axes.size() == 2 ? chart.axes[1].levels.size() : 1);
@@ -268,7 +293,8 @@ std::array<std::vector<std::size_t>, 2> rank_levels(const FullChart& chart, std:
   return ranked;
 }
 
-/// Keeps `count` of the `ranked` levels of `axis`, in the order in which a chart shows them.
+/// Keeps `count` of the `ranked` levels of `axis`, and sorts them by position. Categories and steps
+/// keep their most important levels.
 void choose_levels(const ChartAxis& axis, std::size_t count, std::vector<std::size_t>& ranked) {
   const bool is_line = axis.kind != AxisKind::kCategories && axis.kind != AxisKind::kSteps;
   if (!is_line) ranked.resize(count);
@@ -284,16 +310,18 @@ void choose_levels(const ChartAxis& axis, std::size_t count, std::vector<std::si
 /// A chart whose levels have been chosen.
 class ChartGrid {
  public:
+  /// Keeps as many of the levels of `chart` as a reader can take in.
   ChartGrid(FullChart chart, std::size_t outputs) {
     std::array<std::vector<std::size_t>, 2> levels = rank_levels(chart, outputs);
-    const std::array seen{levels[0].size(), levels[1].size()};
+    const std::array seen_counts{levels[0].size(), levels[1].size()};
     for (std::size_t a = 0; a < chart.axes.size(); ++a) {
       const ChartAxis& axis = chart.axes[a];
-      const std::size_t count = std::min(seen[a], count_readable_levels(axis.kind, seen[1 - a]));
+      const std::size_t count =
+          std::min(seen_counts[a], count_readable_levels(axis.kind, seen_counts[1 - a]));
       choose_levels(axis, count, levels[a]);
 
       ChartAxis& shown = axes_.emplace_back(shorten_name(axis.name), axis.kind, axis.unit);
-      shown.omitted = seen[a] - count;
+      shown.omitted = seen_counts[a] - count;
       for (const std::size_t i : levels[a]) {
         shown.levels.push_back({shorten_name(axis.levels[i].name), axis.levels[i].position});
       }
@@ -366,6 +394,7 @@ std::vector<RankedTerm> select_terms(const LinearModel& model, const ChartPlanne
     terms.push_back({term, static_cast<std::size_t>(share - shares.begin())});
   }
 
+  // Give each term its charts, except for the flat ones.
   planner.for_each_chart([&](FullChart chart) {
     RankedTerm& ranked = terms[chart.term];
     ChartGrid grid(std::move(chart), model.output_count());
@@ -375,12 +404,15 @@ std::vector<RankedTerm> select_terms(const LinearModel& model, const ChartPlanne
     ranked.grids.push_back(std::move(grid));
   });
 
+  // Keep the leading terms, until they have kMaxCharts together.
   std::ranges::sort(terms, {}, [](const RankedTerm& each) {
     return std::tuple(each.rank, -each.height, each.term);
   });
   std::size_t kept = 0;
-  for (std::size_t charts = 0; kept < terms.size() && charts < kMaxCharts; ++kept) {
+  std::size_t charts = 0;
+  while (kept < terms.size() && charts < kMaxCharts) {
     charts += terms[kept].grids.size();
+    ++kept;
   }
   terms.resize(kept);
   return terms;
@@ -404,8 +436,10 @@ std::vector<TermChart> compute_term_charts(const LinearModel& model, const Featu
 
   std::vector<std::string> labels(
       std::min<std::size_t>(model.output_count(), count_fitting_outputs(terms)));
-  for (std::size_t c = 0; c < labels.size() && !model.is_regression(); ++c) {
-    labels[c] = format_label(model.labels[c], recipe.classes);
+  if (!model.is_regression()) {
+    for (std::size_t c = 0; c < labels.size(); ++c) {
+      labels[c] = format_label(model.labels[c], recipe.classes);
+    }
   }
 
   std::vector<TermChart> charts;

@@ -12,6 +12,8 @@ std::size_t count_column_lanes(const Column& column) {
   return column.count_features().calendar > 0 ? kDateLanes : 1;
 }
 
+/// Returns the sides that `factor` gives to a cross. There is only one, except for a whole date,
+/// which has a slope for its trend, and then a side for each part of the calendar.
 std::vector<TableSide> list_table_sides(const Factor& factor, const Column& source) {
   if (!factor.has_slope(source)) {
     return {{.factor = &factor,
@@ -22,7 +24,8 @@ std::vector<TableSide> list_table_sides(const Factor& factor, const Column& sour
   std::vector<TableSide> sides{{.factor = &factor, .is_slope = true}};
   for (std::size_t lane = 1; lane < count_column_lanes(source); ++lane) {
     const auto [first, count] = kCalendarParts[lane - 1];
-    sides.push_back({&factor, lane, 1 + first, count});
+    sides.push_back(
+        {.factor = &factor, .lane = lane, .first_level = 1 + first, .level_count = count});
   }
   return sides;
 }
@@ -73,12 +76,15 @@ SideLevel TableSide::find_level(const CrossValue& value) const {
 // ── TermLayout ──
 
 TermLayout::TermLayout(const Recipe& recipe) : recipe_(recipe), features_(recipe) {
+  // Number the rows (slots) of LinearModel::term_means. A column has one for the mean of each lane.
   std::size_t slots = 0;
   for (const Column& column : recipe.columns) {
     first_slots_.push_back(slots);
     slots += count_column_lanes(column);
   }
 
+  // Each table of a cross has a slot for its mean. In a pair, each side has one more for its mean
+  // effect, and one for each level.
   for (std::size_t i = 0; i < recipe.crosses.size(); ++i) {
     first_slots_.push_back(slots);
     for (auto& table : list_cross_tables(recipe.crosses[i], recipe.columns, features_.crosses[i])) {
@@ -104,6 +110,9 @@ std::size_t TermLayout::find_owner(std::size_t term) const {
 }
 
 FeatureOrigin TermLayout::locate(std::uint32_t feature) const {
+  // The ids form consecutive blocks: numbers, missing flags, calendars, listed categories and
+  // curves, cells of crosses, and hash buckets. Within a block, the terms follow each other in
+  // order.
   using Kind = FeatureOrigin::Kind;
   if (feature >= features_.first_hashed) return {};
   if (feature >= features_.first_cell) {
@@ -112,6 +121,8 @@ FeatureOrigin TermLayout::locate(std::uint32_t feature) const {
     return {.kind = Kind::kCell, .term = cross->term, .index = feature - cross->first};
   }
 
+  // `search` finds the feature's column in one block. Its argument `first` selects the member that
+  // has each column's first id in that block.
   const std::vector<ColumnFeatures>& columns = features_.columns;
   const auto search = [&](std::uint32_t ColumnFeatures::*first, Kind kind) {
     const auto column = std::prev(std::ranges::upper_bound(columns, feature, {}, first));
@@ -119,6 +130,7 @@ FeatureOrigin TermLayout::locate(std::uint32_t feature) const {
                          .term = static_cast<std::uint32_t>(column - columns.begin()),
                          .index = feature - (*column).*first};
   };
+
   if (feature < columns[0].missing) return search(&ColumnFeatures::value, Kind::kNumber);
   if (feature < columns[0].calendar) return search(&ColumnFeatures::missing, Kind::kMissing);
   if (feature < columns[0].listed) {
@@ -148,6 +160,7 @@ CellLevels DecodedRow::find_levels(const CrossTable& table) const {
   return levels;
 }
 
+/// Returns the level that the row has on one side of `table`.
 SideLevel DecodedRow::find_level(const CrossTable& table, std::size_t side_index) const {
   const TableSide& side = table.sides[side_index];
   if (!side.factor->has_points()) {
@@ -163,6 +176,7 @@ SideLevel DecodedRow::find_level(const CrossTable& table, std::size_t side_index
   return side.find_level({.position = restore_number(*side.factor)});
 }
 
+/// Returns the row's original number in the column of `factor`, by undoing its standardization.
 double DecodedRow::restore_number(const Factor& factor) const {
   const TermValue& value = terms_[factor.column];
   if (value.is_missing) return kMissingNumber;
@@ -171,7 +185,8 @@ double DecodedRow::restore_number(const Factor& factor) const {
   const double distance = value.standardized * scale.divisor();
   const double number = scale.mean + distance;
 
-  // A number that misses a point only by the rounding of a few floats was that point.
+  // Snap to a bin edge or a listed value if only the rounding of a few floats separates it from
+  // the number.
   const double error = 0x1p-20 * std::abs(distance);
   const auto point = std::ranges::lower_bound(factor.points, number - error);
   return point != factor.points.end() && *point <= number + error ? *point : number;

@@ -9,6 +9,16 @@
 
 #include "sgd/table/recipe/recipe.hpp"
 
+// The parts into which the explanation of a model divides its terms, the columns and the crosses:
+//
+//   lane        one value that a column gives to a row; only a date has several, such as its
+//   weekday table       the cells of a cross, for one lane of each of its factors side        one
+//   dimension of a table. Its levels are categories or bins, or it is a slope, whose
+//               only level is multiplied by a number
+//   pair        an unhashed table whose two sides come from different columns or lanes
+//   slot        a row of LinearModel::term_means, with one mean or effect for each output
+//   substitute  the number that stands in for a missing one: the mean of its column
+
 namespace hogwild::sgd {
 
 /// A date has a lane of CrossValue for its trend, and one for each part of the calendar.
@@ -60,7 +70,7 @@ struct TableSide {
 /// The cells of a cross among which a row has at most one. Only a whole date gives a cross several
 /// tables, because it has several lanes.
 struct CrossTable {
-  CrossFeatures features{};        ///< Of the whole cross.
+  CrossFeatures features{};        ///< The features of the whole cross.
   std::uint32_t width = 1;         ///< The number of levels of the whole second factor.
   std::vector<TableSide> sides{};  ///< One or two.
   std::size_t slot = 0;            ///< The slot of the table's mean.
@@ -116,7 +126,7 @@ class TermLayout {
   }
   /// Returns the column to which `term` belongs if it is a cross within one, and otherwise `term`.
   [[nodiscard]] std::size_t find_owner(std::size_t term) const;
-  /// Takes O(log terms) time.
+  /// Returns the term and the meaning of the feature with this id. Takes O(log terms) time.
   [[nodiscard]] FeatureOrigin locate(std::uint32_t feature) const;
 
  private:
@@ -159,6 +169,7 @@ class DecodedRow {
     }
   }
 
+  /// Returns the levels that the row has on the sides of `table`.
   [[nodiscard]] CellLevels find_levels(const CrossTable& table) const;
   /// Returns true if the row has the feature of a listed cell of the cross of `table`.
   [[nodiscard]] bool has_cell(const CrossTable& table) const {
@@ -174,7 +185,8 @@ class DecodedRow {
   [[nodiscard]] bool has_unseen_category(std::size_t column) const;
 
  private:
-  /// A category has the value 1, up to rounding. The words of a text share that length.
+  /// Tells hashed categories from words. A category has the value 1, up to rounding. A text is
+  /// scaled to the length 1, so each of several words has a smaller value.
   static constexpr double kMinHashedCategoryValue = 0.999;
 
   struct TermValue {
