@@ -24,10 +24,12 @@ std::size_t max_ranges_per_epoch(std::uint64_t rows) {
   return static_cast<std::size_t>(rows / BlockSampler::rows_per_block(rows) + 3);
 }
 
+/// Returns a power of two that holds at least one epoch, and many epochs of small data.
 std::size_t queue_capacity(std::uint64_t rows) {
   return std::bit_ceil(std::max<std::size_t>(max_ranges_per_epoch(rows), 4096));
 }
 
+/// Returns the update limit of `spec` as an integer, or UINT64_MAX if there is no limit.
 std::uint64_t max_updates(const RunSpec& spec) {
   const double limit = std::ceil(spec.max_updates());
   return limit > 0 && limit < 0x1p64 ? static_cast<std::uint64_t>(limit) : UINT64_MAX;
@@ -50,37 +52,47 @@ LocalTrainer::LocalTrainer(const TrainingRows& rows, UpdateRule rule, const RunS
       queue_(queue_capacity(row_count_)),
       pool_(std::in_place,
             WorkerContext{rows, rule_, *sums_, *pending_, queue_, control_, kernels, threads},
-            nullptr, std::move(set_up_worker)),
+            /*on_all_exited=*/nullptr, std::move(set_up_worker)),
       read_clock_(std::move(read_clock)) {
   sampler_.start(0, {});
 }
 
+/// Queues the rows up to the end of `epoch`, as far as the queue and the update limit allow.
 void LocalTrainer::fill_queue(std::uint64_t epoch) {
   const std::uint64_t epochs_that_fit =
       queue_capacity(row_count_) / max_ranges_per_epoch(row_count_);
-  const std::uint64_t last = std::min(epoch, pushed_updates_ / row_count_ + epochs_that_fit);
-  const std::uint64_t end = last < max_updates_ / row_count_ ? last * row_count_ : max_updates_;
-  while (pushed_updates_ < end) {
+  const std::uint64_t last_epoch = std::min(epoch, pushed_updates_ / row_count_ + epochs_that_fit);
+  const std::uint64_t end_updates =
+      last_epoch < max_updates_ / row_count_ ? last_epoch * row_count_ : max_updates_;
+
+  while (pushed_updates_ < end_updates) {
     auto range = *sampler_.next();
-    range.count =
-        static_cast<std::uint32_t>(std::min<std::uint64_t>(range.count, end - pushed_updates_));
+    range.count = static_cast<std::uint32_t>(
+        std::min<std::uint64_t>(range.count, end_updates - pushed_updates_));
     const bool is_pushed = queue_.push(range);
     assert(is_pushed);
     pushed_updates_ += range.count;
   }
+
   static_cast<void>(sampler_.take_finished(0));  // Lets the sampler forget these blocks.
 }
 
+/// Runs the workers until the queue is empty or training must stop. Then adds their gradients to
+/// the sums.
 void LocalTrainer::run_workers() {
   pool_->start();
+
+  // join() has no timeout. So another thread joins, while this one polls for a reason to stop.
   const auto ended = std::async(std::launch::async, [this] { pool_->join(); });
-  do {
+  for (;;) {
     if (should_stop()) {
       pool_->stop();
       ended.wait();
     }
-  } while (ended.wait_for(std::min(kInterruptPollInterval, seconds_left())) !=
-           std::future_status::ready);
+    const auto timeout = std::min(kInterruptPollInterval, seconds_left());
+    if (ended.wait_for(timeout) == std::future_status::ready) break;
+  }
+
   pending_->publish_to(*sums_);
 }
 
@@ -103,12 +115,13 @@ bool LocalTrainer::is_done() const {
 }
 
 std::uint64_t LocalTrainer::next_evaluation_epoch() const {
-  const std::uint64_t done = sums_->updates() / row_count_;
-  if (!is_small_ || settings_.stops_on_test_loss() || done == 0) return done + 1;
-  return static_cast<std::uint64_t>(next_milestone_epoch(static_cast<double>(done)));
+  const std::uint64_t epochs_done = sums_->updates() / row_count_;
+  if (!is_small_ || settings_.stops_on_test_loss() || epochs_done == 0) return epochs_done + 1;
+  return static_cast<std::uint64_t>(next_milestone_epoch(static_cast<double>(epochs_done)));
 }
 
 LocalProgress LocalTrainer::train_to_next_evaluation() {
+  // The queue may be too small for all epochs up to the evaluation, so refill it as needed.
   const std::uint64_t epoch = next_evaluation_epoch();
   do {
     queue_.reopen();
@@ -121,7 +134,7 @@ LocalProgress LocalTrainer::train_to_next_evaluation() {
       .train_s = elapsed_s(), .updates = sums_->updates(), .nonzeros = pool_->nonzeros()};
   progress.has_overflowed = control_.has_overflowed.load();
   progress.is_done = is_done();
-  if (progress.is_done) pool_.reset();  // Its memory serves the last snapshot.
+  if (progress.is_done) pool_.reset();  // Makes room for the caller's last snapshot.
   return progress;
 }
 

@@ -65,7 +65,7 @@ class LocalTrainer {
   [[nodiscard]] std::chrono::duration<double> seconds_left() const;
 
   std::uint64_t row_count_;  ///< Rows per epoch.
-  bool is_small_;
+  bool is_small_;            ///< True if epochs are so short that only some are evaluated.
   UpdateRule rule_;
   const RunSettings& settings_;
   CancelCheck is_interrupted_;  ///< May be empty.

@@ -60,8 +60,8 @@ struct TrainingResources {
 /// The result of train().
 struct TrainedModel {
   ModelState state{};             ///< to_linear_model() converts it to the units of the input.
-  UpdateRule rule{};              ///< That of the job. Deriving it again would visit every feature.
-  EvaluationReport evaluation{};  ///< The final one; see derive_outcome().
+  UpdateRule rule{};              ///< The job's rule, which would take O(features) to derive again.
+  EvaluationReport evaluation{};  ///< The final evaluation; see derive_outcome().
   std::vector<HistoryPoint> history{};  ///< All evaluations, oldest first.
   LocalProgress progress{};
   StopReason stop_reason = StopReason::kEpochs;

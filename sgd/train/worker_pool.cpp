@@ -6,19 +6,23 @@
 
 namespace hogwild::sgd {
 
-// The look-ahead multiplies a worker's steps by the number of workers in the cluster, and steps
-// shrink like 1/√t after t rows. So the workers that a run can bear grow with the root of its rows.
-// More workers overshoot, and leave noise in the weights that takes many passes to remove.
 unsigned choose_worker_count(const TrainingRows& rows, const RunSpec& spec, std::size_t nodes,
                              unsigned max_workers) {
   constexpr std::uint64_t kMinWorkPerWorker = 500'000;  // Multiplications per epoch.
   constexpr double kRowsPerSquaredWorker = 1'000;
+
+  // The look-ahead multiplies a worker's steps by the number of workers in the cluster, and steps
+  // shrink like 1/√t after t rows. So a run is stable with up to √(rows/1000) workers in all. More
+  // workers overshoot, and leave noise in the weights that takes many passes to remove.
   auto run_rows = static_cast<double>(spec.constants.rows);
   if (spec.max_updates() > 0) run_rows = std::min(run_rows, spec.max_updates());
-  const std::uint64_t stable =
+  const std::uint64_t max_stable_workers =
       static_cast<std::uint64_t>(std::sqrt(run_rows / kRowsPerSquaredWorker)) / nodes;
-  const std::uint64_t busy = rows.nonzero_count() * rows.output_count() / kMinWorkPerWorker;
-  return static_cast<unsigned>(std::clamp<std::uint64_t>(std::min(stable, busy), 1, max_workers));
+
+  const std::uint64_t max_busy_workers =
+      rows.nonzero_count() * rows.output_count() / kMinWorkPerWorker;
+  return static_cast<unsigned>(
+      std::clamp<std::uint64_t>(std::min(max_stable_workers, max_busy_workers), 1, max_workers));
 }
 
 WorkerPool::WorkerPool(const WorkerContext& context, std::function<void()> on_all_exited,
@@ -40,7 +44,9 @@ void WorkerPool::start() {
     threads_.emplace_back([this, i] {
       if (set_up_worker_) set_up_worker_(i);
       workers_[i]->run();
-      if (--running_ == 0 && on_all_exited_) on_all_exited_();
+
+      const unsigned still_running = --running_;
+      if (still_running == 0 && on_all_exited_) on_all_exited_();
     });
   }
 }

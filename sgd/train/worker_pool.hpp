@@ -18,7 +18,8 @@ namespace hogwild::sgd {
 [[nodiscard]] unsigned choose_worker_count(const TrainingRows& rows, const RunSpec& spec,
                                            std::size_t nodes, unsigned max_workers);
 
-/// Is called on the thread of the `worker` before it trains, as to pin it to a CPU. May be empty.
+/// A callback that runs on each worker's thread before it trains, for example to pin the thread to
+/// a CPU. May be empty.
 using WorkerSetup = std::function<void(std::size_t worker)>;
 
 /// Runs each Worker on its own thread. The pool can be restarted after join(), and the workers
