@@ -14,7 +14,8 @@ namespace {
 
 using ErrorCause = sgd::DataError::Cause;
 
-/// Returns `result`, in which a missing file is a fault of the storage if it `was_present`.
+/// Returns `result`, but reports a missing file as a storage fault, which is retried, if the file
+/// `was_present` earlier.
 sgd::Result<void> blame_storage(sgd::Result<void> result, bool was_present) {
   if (!result && was_present && result.error().cause == ErrorCause::kInaccessible) {
     result.error().cause = ErrorCause::kUnreadable;
@@ -22,14 +23,17 @@ sgd::Result<void> blame_storage(sgd::Result<void> result, bool was_present) {
   return result;
 }
 
-/// Runs `step`, and fails if one of its probes has taken a fault of the storage for an answer.
+/// Runs `step`, and fails if it has met a storage fault, even one that it has not reported. A
+/// probe, such as the test whether a weight file exists, takes a fault for the answer "no".
 sgd::Result<void> check_probes(const std::function<sgd::Result<void>()>& step) {
-  sgd::take_storage_fault();
+  sgd::take_storage_fault();  // Forgets any earlier fault.
   const sgd::Result<void> result = step();
   if (const auto fault = sgd::take_storage_fault()) return std::unexpected(*fault);
   return result;
 }
 
+/// Lists the local files of `input` with their sizes and times, so that later changes can be
+/// noticed.
 sgd::Result<void> stamp_files(LocatedInput& input) {
   using enum sgd::DataSource::Kind;
   const sgd::DataSource& source = input.source;
@@ -37,6 +41,7 @@ sgd::Result<void> stamp_files(LocatedInput& input) {
   if (source.kind == kSynthetic || source.kind == kLyrl2004 || sgd::is_bucket_url(source.path)) {
     return {};
   }
+
   std::vector<std::string> paths;
   for (const std::string& path : sgd::list_source_files(source.text)) {
     paths.push_back(path);
@@ -44,6 +49,7 @@ sgd::Result<void> stamp_files(LocatedInput& input) {
       paths.push_back(path + std::string(sgd::kWeightSuffix));
     }
   }
+
   for (const std::string& path : paths) {
     auto stamp = sgd::stamp_file(path);
     if (!stamp) return std::unexpected(stamp.error());
@@ -53,22 +59,27 @@ sgd::Result<void> stamp_files(LocatedInput& input) {
   return {};
 }
 
-/// Returns a hash of evenly spaced blocks of `file`, from its first to its last byte. It is one of
-/// `file_count` files that share the sample. Of a compressed file it takes only the end, which
-/// usually has a checksum, because the header may have a name and a time.
+/// Returns a hash of evenly spaced blocks of `file`, including the first and the last. The samples
+/// of all `file_count` files of an input have about kSampleBytes together.
+///
+/// For a compressed file, it hashes only the trailer, which usually has a checksum. The header may
+/// have a name and a time, which differ between files of equal content.
 sgd::Result<std::uint64_t> hash_sample(const sgd::FileStamp& file, std::size_t file_count) {
   constexpr std::uint64_t kSampleBytes = 4 << 20;
   constexpr std::uint64_t kBlockBytes = 16'384;
   constexpr std::uint64_t kTrailerBytes = 8;
+
   const bool is_compressed = sgd::is_compressed_file(file.path);
   std::vector<std::byte> block(std::min(file.bytes, is_compressed ? kTrailerBytes : kBlockBytes));
   const std::uint64_t steps =
       is_compressed ? 0 : std::min(file.bytes, kSampleBytes / file_count) / kBlockBytes;
-  const std::uint64_t last = file.bytes - block.size();
+  const std::uint64_t last_offset = file.bytes - block.size();
+
   const sgd::InputFile reader(file.path);
   std::uint64_t hash = 0;
   for (std::uint64_t i = 0; i <= steps; ++i) {
-    if (const auto done = reader.read_at(i == steps ? last : last * i / steps, block); !done) {
+    const std::uint64_t offset = i == steps ? last_offset : last_offset * i / steps;
+    if (const auto done = reader.read_at(offset, block); !done) {
       return std::unexpected(done.error());
     }
     hash = sgd::mix64(hash) + sgd::hash_chunk(block);
@@ -84,6 +95,7 @@ class GuardedSource final : public sgd::Source {
         handlers_(std::move(handlers)),
         is_repeatable_(input_.is_repeatable()) {}
 
+  /// Opens the wrapped source, with retries, and takes over its list of segments.
   sgd::Result<void> open(const sgd::SourceOptions& options) {
     const auto open_once = [&]() -> sgd::Result<void> {
       auto opened = sgd::open_source(input_.source, options);
@@ -94,6 +106,7 @@ class GuardedSource final : public sgd::Source {
     };
     const auto done = make_retry().run([&] { return diagnose(check_probes(open_once)); });
     if (!done) return done;
+
     input_.was_present = true;
     may_accept_copies_ = options.is_divided;
     if (sgd::is_bucket_url(input_.source.path)) bucket_version_ = findings().version;
@@ -103,31 +116,13 @@ class GuardedSource final : public sgd::Source {
 
   sgd::SourceFindings& findings() override { return source_->findings(); }
 
-  // Equal files give equal batches, so a further attempt skips those that the sink has.
+  /// Reads `segment`, and starts over after a storage fault. `sink` still gets each batch only
+  /// once.
   sgd::Result<void> read(std::size_t segment, const sgd::ReadOptions& options,
                          const sgd::BatchSink& sink) override {
     ReadRetry retry = make_retry(options.is_cancelled);
-    std::uint32_t delivered = 0;
-    return retry.run([&]() -> sgd::Result<void> {
-      if (!options.is_verified) {
-        if (auto same = check_probes([this] { return accept_copies(); }); !same) {
-          return blame_storage(same, input_.was_present);
-        }
-      }
-      const auto deliver = [&, first = delivered](sgd::RowBatch batch,
-                                                  const sgd::OrderedTicket& ticket) {
-        if (ticket.position() < first) return sgd::Result<void>();
-        sgd::Result<void> taken = sink(std::move(batch), ticket);
-        if (taken && ticket.wait()) {
-          delivered = ticket.position() + 1;
-          retry.note_progress();
-        }
-        return taken;
-      };
-      const auto done = check_probes([&] { return source_->read(segment, options, deliver); });
-      if (options.is_cancelled && options.is_cancelled()) return done;
-      return diagnose(done, options.is_verified);
-    });
+    std::uint32_t delivered = 0;  // The number of batches that the sink has taken.
+    return retry.run([&] { return attempt_read(segment, options, sink, retry, delivered); });
   }
 
   sgd::Result<bool> confirm() override {
@@ -145,9 +140,38 @@ class GuardedSource final : public sgd::Source {
   }
 
  private:
+  /// Returns the retry policy for one operation. A pipe cannot be read again, so it gets no
+  /// retries.
   [[nodiscard]] ReadRetry make_retry(const sgd::CancelCheck& is_cancelled = {}) const {
-    return ReadRetry(
-        handlers_, is_repeatable_ ? is_cancelled : [] { return true; });
+    if (!is_repeatable_) return ReadRetry(handlers_, /*is_cancelled=*/[] { return true; });
+    return ReadRetry(handlers_, is_cancelled);
+  }
+
+  /// Makes one attempt of read(), and advances `delivered` for each batch that `sink` takes.
+  sgd::Result<void> attempt_read(std::size_t segment, const sgd::ReadOptions& options,
+                                 const sgd::BatchSink& sink, ReadRetry& retry,
+                                 std::uint32_t& delivered) {
+    // If the caller verifies the rows by their fingerprint, the times of the files do not matter.
+    if (!options.is_verified) {
+      const auto unchanged = check_probes([this] { return accept_copies(); });
+      if (!unchanged) return blame_storage(unchanged, input_.was_present);
+    }
+
+    // Equal files give equal batches, so skip the batches that earlier attempts have delivered.
+    const std::uint32_t first_new = delivered;
+    const auto deliver = [&](sgd::RowBatch batch, const sgd::OrderedTicket& ticket) {
+      if (ticket.position() < first_new) return sgd::Result<void>();
+      sgd::Result<void> taken = sink(std::move(batch), ticket);
+      if (taken && ticket.wait()) {
+        delivered = ticket.position() + 1;
+        retry.note_progress();
+      }
+      return taken;
+    };
+
+    const auto done = check_probes([&] { return source_->read(segment, options, deliver); });
+    if (options.is_cancelled && options.is_cancelled()) return done;
+    return diagnose(done, options.is_verified);
   }
 
   /// Returns `result` with its true cause: a file that vanishes or changes can look invalid.
@@ -170,6 +194,8 @@ class GuardedSource final : public sgd::Source {
         return sgd::changed_file_error(file.path);
       }
     }
+
+    // An input in a bucket has one version for all of its objects.
     if (!bucket_version_) return {};
     const auto now = source_->fetch_version();
     if (!now) return blame_storage(std::unexpected(now.error()), input_.was_present);
@@ -180,30 +206,36 @@ class GuardedSource final : public sgd::Source {
     return {};
   }
 
-  // Usually only one node reads a segment, so sizes alone would let other files pass.
+  /// Sets the version of a divided input from samples of its files, for the nodes to compare.
+  /// Usually only one node reads a segment, so different files of equal sizes would otherwise go
+  /// unnoticed.
   sgd::Result<void> sample_files() {
     samples_.clear();
     sgd::InputVersion version;
     for (const sgd::FileStamp& file : input_.files) {
       const auto hash = hash_sample(file, input_.files.size());
       if (!hash) return std::unexpected(hash.error());
-      version.hash = sgd::mix64(version.hash) + samples_.emplace_back(*hash);
+      samples_.push_back(*hash);
+      version.hash = sgd::mix64(version.hash) + *hash;
       version.changed_unix_ms = std::max(version.changed_unix_ms, file.changed_unix_ms);
     }
     if (!findings().version) findings().version = version;
     return {};
   }
 
-  /// Adopts the times of files that were touched or copied again while the node waited for its
-  /// peers. No row has been read yet, so the test that the copy of a peer must pass is enough.
+  /// Accepts files that were touched or copied again between open() and the first read, while the
+  /// node waited for its peers. Fails if their sizes or samples differ. No row has been read yet,
+  /// so this check suffices, as it does for the copies that other nodes have.
   sgd::Result<void> accept_copies() {
     const std::lock_guard lock(mutex_);
     if (!may_accept_copies_) return {};
+
     for (std::size_t i = 0; i < input_.files.size(); ++i) {
       sgd::FileStamp& file = input_.files[i];
       const auto now = sgd::stamp_file(file.path);
       if (!now) return std::unexpected(now.error());
       if (!now->is_regular || now->modified_ns == file.modified_ns) continue;
+
       const auto hash = hash_sample(*now, input_.files.size());
       if (!hash) return std::unexpected(hash.error());
       if (now->bytes != file.bytes || *hash != samples_[i]) {
@@ -211,12 +243,14 @@ class GuardedSource final : public sgd::Source {
       }
       file = *now;
     }
+
     if (bucket_version_) {
       const auto now = source_->fetch_version();
       if (!now) return std::unexpected(now.error());
       if (now->hash != bucket_version_->hash) return sgd::changed_file_error(input_.source.path);
       bucket_version_ = *now;
     }
+
     may_accept_copies_ = false;
     return {};
   }
@@ -261,12 +295,17 @@ DataResult<LocatedInput> locate_input(const std::string& text,
     input.source = std::move(*source);
     return blame_storage(stamp_files(input), was_present);
   };
+
   bool is_retry = false;
   const auto done = ReadRetry(handlers).run([&] {
-    const auto found = check_probes(locate);
-    // The files may have returned just after their format was guessed without them.
-    return std::exchange(is_retry, true) && found ? check_probes(locate) : found;
+    sgd::Result<void> found = check_probes(locate);
+    // The files may have returned in the middle of this attempt, after their format was guessed
+    // without them. So repeat a retry that has succeeded.
+    if (is_retry && found) found = check_probes(locate);
+    is_retry = true;
+    return found;
   });
+
   if (usage_error) return data_failure(kUsage, *usage_error);
   if (!done) return bad_data(done.error());
   return input;

@@ -28,12 +28,15 @@ void warn_of_retries(const sgd::DataError& error) {
 }
 
 void ReadRetry::note_progress() {
-  if (std::exchange(waiting_since_, {})) handlers_.on_wait_ended();
+  if (!waiting_since_) return;
+  waiting_since_.reset();
+  handlers_.on_wait_ended();
 }
 
 bool ReadRetry::back_off(const sgd::DataError& error) {
   const auto should_stop = [this] { return is_cancelled_ && is_cancelled_(); };
   if (error.cause != sgd::DataError::Cause::kUnreadable || should_stop()) return false;
+
   const auto now = std::chrono::steady_clock::now();
   if (!waiting_since_) {
     handlers_.on_wait_started(error);
@@ -41,6 +44,8 @@ bool ReadRetry::back_off(const sgd::DataError& error) {
   }
   const auto waited = now - *waiting_since_;
   if (waited >= timeout_) return false;
+
+  // Sleep as long as the wait has lasted so far, which doubles the delay with each attempt.
   const auto next_attempt_at = now + std::min<std::chrono::nanoseconds>(waited, kMaxReadRetryDelay);
   do {
     std::this_thread::sleep_for(kMinReadRetryDelay);
@@ -53,14 +58,18 @@ std::optional<StallDetector::Stall> StallDetector::poll() {
   const auto earlier = std::exchange(calls_, {});
   std::optional<Stall> longest;
   has_seen_progress_ = false;
+
   for (const sgd::StorageCall::Pending& call : sgd::StorageCall::list_pending()) {
-    Observation& seen = calls_[call.id] = {read_clock(call.cpu_clock)};
+    Observation& seen = calls_[call.id];
+    seen = {.cpu_time = read_clock(call.cpu_clock)};
     const auto before = earlier.find(call.id);
-    if (before == earlier.end()) continue;
+    if (before == earlier.end()) continue;  // The call has started since the last poll.
     if (seen.cpu_time - before->second.cpu_time >= kMinReadCpuTime) {
       has_seen_progress_ = true;
       continue;
     }
+
+    // The call has stalled for one more second. Keep the CPU time of its last progress.
     seen = before->second;
     ++seen.stalled_for;
     if (!longest || seen.stalled_for > longest->duration) longest = {call.file, seen.stalled_for};
@@ -73,10 +82,12 @@ std::optional<sgd::Result<sgd::Batches>> read_detached(DetachedRead read,
   std::packaged_task<sgd::Result<sgd::Batches>(const sgd::CancelCheck&)> task(std::move(read));
   auto result = task.get_future();
   std::jthread thread([task = std::move(task)](const std::stop_token& stop) mutable {
+    // Run the task as a temporary, which is destroyed before the read counts as ended.
     std::exchange(task, {})([&stop] { return stop.stop_requested(); });
     --detached_read_count;
   });
   ++detached_read_count;
+
   while (result.wait_for(kMinReadRetryDelay) != std::future_status::ready) {
     if (!should_abandon()) continue;
     thread.request_stop();

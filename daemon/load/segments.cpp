@@ -17,6 +17,7 @@
 namespace hogwild::daemon {
 namespace {
 
+/// Returns the limits for the rows that a node keeps with --split.
 sgd::StorageLimits find_split_limits(const ReadHandlers& handlers) {
   sgd::StorageLimits limits = find_storage_limits();
   // The rest is for the solver, and for the segments that are being read.
@@ -38,13 +39,17 @@ class SplitSegments::Encoder {
         slots_(spec.constants.segments.size()) {
     if (spec.settings.holdout > 0) holdout_ = spec.settings.holdout;
     if (spec.initial) tester_.emplace(spec);
+
     std::uint64_t first_row = 0;
     for (std::size_t i = 0; i < slots_.size(); ++i) {
-      const sgd::SegmentSummary& summary = slots_[i].summary = spec.constants.segments[i];
-      slots_[i].first_row = std::exchange(first_row, first_row + summary.rows + summary.test_rows);
+      const sgd::SegmentSummary& summary = spec.constants.segments[i];
+      slots_[i].summary = summary;
+      slots_[i].first_row = first_row;
+      first_row += summary.rows + summary.test_rows;
     }
   }
 
+  /// Returns the encoded rows of the segment `index`. The first call encodes and caches them.
   sgd::Result<sgd::EncodedRows> load(std::size_t index, const sgd::CancelCheck& is_cancelled) {
     Slot& slot = slots_[index];
     const std::lock_guard lock(slot.mutex);
@@ -52,6 +57,7 @@ class SplitSegments::Encoder {
     auto batches = files_->take(slot.summary, is_cancelled);
     if (!batches) return std::unexpected(batches.error());
 
+    // An update must test its initial model on the rows before they are encoded.
     std::shared_ptr<const sgd::TrainingSums> initial_sums;
     if (tester_) {
       auto sums = tester_->measure(*batches, /*threads=*/1);
@@ -71,7 +77,12 @@ class SplitSegments::Encoder {
     }
 
     encoded->rows.set_initial_sums(std::move(initial_sums));
-    if (!store.is_overfull()) return slot.encoded.emplace(*encoded);
+    if (!store.is_overfull()) {
+      slot.encoded.emplace(*encoded);
+      return *slot.encoded;
+    }
+
+    // Neither memory nor disk has room for these rows, so they are dropped after each use.
     encoded->rows.set_transient();
     encoded->held_out.set_transient();
     return encoded;
@@ -106,11 +117,13 @@ SplitSegments::SplitSegments(std::unique_ptr<sgd::Source> source, std::string na
       read_mutexes_(source_->segment_bytes().size()) {}
 
 void SplitSegments::describe(sgd::LocalData& data) const {
+  // The id of the files is a nonzero hash of their samples and of the sizes of the segments.
   auto [hash, changed_unix_ms] = source_->findings().version.value();
   data.segment_bytes = source_->segment_bytes();
   for (const std::uint64_t bytes : data.segment_bytes) hash = sgd::mix64(hash + bytes);
   data.files_id = hash % sgd::ByteReader::kMaxCounter + 1;
   data.files_changed_unix_ms = changed_unix_ms;
+
   // The threads can share a segment of plain text, but only one can decompress a file.
   const std::vector<std::string> files = sgd::list_source_files(name_);
   if (sgd::is_parquet(files.front()) || std::ranges::any_of(files, sgd::is_compressed_file)) {
@@ -131,13 +144,19 @@ sgd::Result<bool> SplitSegments::keep(std::span<const std::uint32_t> indices,
   sgd::RowStore store = store_.share(compute_share(missing));
   auto segments = sgd::read_segments(*source_, missing, store, {threads_, progress});
   if (!segments) return std::unexpected(segments.error());
+
   for (std::size_t i = 0; i < segments->size(); ++i) {
     kept_[missing[i]].batches = std::move((*segments)[i]);
   }
+
+  // Count and hash the rows of each new segment. If rows are held out by their group, and not by
+  // their number in the whole input, the test rows can be counted now too.
   sgd::parallel_for(segments->size(), threads_, [&](std::size_t i) {
     auto& [summary, batches] = kept_.at(missing[i]);
     const sgd::RowSelection rows(batches);
-    summary = {rows.row_count(), sgd::compute_fingerprint(batches, 1), missing[i]};
+    summary = {.rows = rows.row_count(),
+               .fingerprint = sgd::compute_fingerprint(batches, /*threads=*/1),
+               .index = missing[i]};
     if (rows.has_groups()) {
       summary.test_rows = sgd::RowSelection(batches, holdout_, sgd::DataSplit::kTest).row_count();
     }
@@ -177,11 +196,15 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint
     }
     auto summary =
         sgd::summarize_rows(sgd::RowSelection(batches), kind, threads_, compute_share(added));
-    for (std::size_t next = 0; const std::uint32_t index : added) {
+
+    // Give the batches back.
+    std::size_t next = 0;
+    for (const std::uint32_t index : added) {
       for (sgd::RowBatch& batch : kept_[index].batches) batch = std::move(batches[next++]);
     }
     if (!summary || starts.empty()) return summary;
 
+    // The held-out rows must not count for --min-count.
     std::vector<sgd::RowSelection> held_out;
     for (const std::uint32_t index : added) {
       held_out.emplace_back(kept_[index].batches, holdout_, sgd::DataSplit::kTest, starts[index]);
@@ -198,25 +221,33 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize_in_rounds(
   const std::lock_guard lock(mutex_);
   std::optional<sgd::DataSummary> all;
   std::vector<sgd::SegmentSummary> summaries;
+
   // This takes one round, unless the rows fit neither into memory nor on disk.
-  for (auto rest = indices; !rest.empty(); rest = indices.subspan(summaries.size())) {
+  while (summaries.size() < indices.size()) {
+    const auto rest = indices.subspan(summaries.size());
     const auto has_room = keep(rest, progress);
     if (!has_room) return std::unexpected(has_room.error());
+
+    // Summarize the leading segments that were read.
     const auto is_kept = [this](std::uint32_t index) { return kept_.contains(index); };
     const std::span added(rest.begin(), std::ranges::find_if_not(rest, is_kept));
     auto summary = summarize_kept(added);
     if (!summary) return summary;
     all = all ? sgd::combine_summaries(std::array{&*all, &*summary}) : std::move(*summary);
+
+    // If room has run out, drop their rows before the next round. take() will read them again.
     for (const std::uint32_t index : added) {
       summaries.push_back(kept_[index].summary);
       if (!*has_room) kept_.erase(index);
     }
   }
+
+  // Make sure that the files have not changed meanwhile.
   if (const auto confirmed = source_->confirm(); !confirmed) {
     return std::unexpected(confirmed.error());
   }
   all.value().segments = std::move(summaries);
-  all->fingerprint = indices.front();
+  all->fingerprint = indices.front();  // For segments, it only orders the summaries.
   return std::move(*all);
 }
 
@@ -234,6 +265,8 @@ sgd::Result<sgd::Batches> SplitSegments::take(const sgd::SegmentSummary& expecte
     return std::move(kept.mapped().batches);
   }
   lock.unlock();
+
+  // Read on another thread, which can be left behind if the storage hangs.
   const auto read = [self = shared_from_this(), expected](const sgd::CancelCheck& is_abandoned) {
     return self->read_verified(expected, is_abandoned);
   };
@@ -249,6 +282,7 @@ sgd::Result<sgd::Batches> SplitSegments::take(const sgd::SegmentSummary& expecte
 sgd::Result<sgd::Batches> SplitSegments::read_verified(const sgd::SegmentSummary& expected,
                                                        const sgd::CancelCheck& is_cancelled) {
   const std::lock_guard lock(read_mutexes_[expected.index]);
+  // All threads may be reading at once, and together get half of the memory for rows.
   sgd::RowStore store = store_.share(0.5 / threads_);
   auto segments = sgd::read_segments(*source_, {&expected.index, 1}, store,
                                      {.is_cancelled = is_cancelled, .is_verified = true});
@@ -263,30 +297,37 @@ sgd::Result<sgd::EncodedRows> SplitSegments::encode(const sgd::RunSpec& spec,
                                                     std::shared_ptr<const sgd::Encoding> encoding,
                                                     std::uint64_t memory_bytes) {
   const std::vector<sgd::SegmentSummary>& segments = spec.constants.segments;
-  if (!std::ranges::equal(segments,
-                          std::views::iota(std::size_t{0}, source_->segment_bytes().size()), {},
-                          &sgd::SegmentSummary::index)) {
-    return mismatch_error({});
-  }
+  const auto own_indices = std::views::iota(std::size_t{0}, source_->segment_bytes().size());
+  const bool has_same_segments =
+      std::ranges::equal(segments, own_indices, {}, &sgd::SegmentSummary::index);
+  if (!has_same_segments) return mismatch_error({});
+
+  // An empty set of rows tells the lazy rows their features and labels before any segment is
+  // loaded.
   sgd::RowStore unlimited;
   const sgd::EncodedRows empty = sgd::encode_rows({}, *encoding, unlimited).value();
   const auto encoder =
       std::make_shared<Encoder>(shared_from_this(), spec, std::move(encoding), memory_bytes);
-  const auto make_lazy = [&](auto split, auto count, std::uint64_t nonzeros) {
-    std::vector<std::uint64_t> rows(segments.size());
-    std::ranges::transform(segments, rows.begin(), count);
-    const auto load = [encoder, split](
+
+  // Returns the training or the held-out rows, which load each segment on its first use.
+  // `rows_member` selects them in EncodedRows, and `count_member` their number in SegmentSummary.
+  const auto make_lazy = [&](auto rows_member, auto count_member, std::uint64_t nonzeros) {
+    std::vector<std::uint64_t> row_counts(segments.size());
+    std::ranges::transform(segments, row_counts.begin(), count_member);
+    const auto load = [encoder, rows_member](
                           std::size_t index,
                           const sgd::CancelCheck& is_cancelled) -> sgd::Result<sgd::TrainingRows> {
       const auto encoded = encoder->load(index, is_cancelled);
       if (!encoded) return std::unexpected(encoded.error());
-      return std::invoke(split, *encoded);
+      return std::invoke(rows_member, *encoded);
     };
-    return sgd::TrainingRows(std::invoke(split, empty), rows, nonzeros, load, handlers_.on_failure);
+    return sgd::TrainingRows(std::invoke(rows_member, empty), row_counts, nonzeros, load,
+                             handlers_.on_failure);
   };
+
   return sgd::EncodedRows{
       make_lazy(&sgd::EncodedRows::rows, &sgd::SegmentSummary::rows, spec.nonzeros),
-      make_lazy(&sgd::EncodedRows::held_out, &sgd::SegmentSummary::test_rows, 0)};
+      make_lazy(&sgd::EncodedRows::held_out, &sgd::SegmentSummary::test_rows, /*nonzeros=*/0)};
 }
 
 }  // namespace hogwild::daemon

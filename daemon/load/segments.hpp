@@ -16,9 +16,9 @@ namespace hogwild::daemon {
 
 /// The training files of a --split run, of which this node reads only the segments that it needs.
 ///
-/// Before the run, it summarizes its share, and keeps those batches. A segment is encoded when its
-/// rows are first needed. One that the node takes over from another is read then, and checked
-/// against its fingerprint.
+/// Before the run, the node summarizes its share of the segments, and keeps their batches. A
+/// segment is encoded when its rows are first needed. If the node has taken that segment over from
+/// another node, it first reads the segment and checks its fingerprint.
 ///
 /// Thread safety: calls must not overlap, but any thread may use the rows of encode().
 class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
@@ -66,8 +66,9 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
   [[nodiscard]] sgd::Result<sgd::DataSummary> summarize_in_rounds(
       std::span<const std::uint32_t> indices, const Summarizer& summarize_kept,
       sgd::LoadProgress* progress);
-  /// Reads those of the segments `indices` that `kept_` lacks into it. Returns false if it has run
-  /// out of room, so that the last ones may be missing. REQUIRES: `mutex_` is locked.
+  /// Reads the segments `indices` into `kept_`, unless they are there already. Returns false if
+  /// room has run out, in which case the last segments may be missing. REQUIRES: `mutex_` is
+  /// locked.
   [[nodiscard]] sgd::Result<bool> keep(std::span<const std::uint32_t> indices,
                                        sgd::LoadProgress* progress);
   /// Returns the fraction of all bytes that the segments `indices` have.
@@ -83,7 +84,7 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
   std::unique_ptr<sgd::Source> source_;
   std::string name_;
   unsigned threads_;
-  const std::optional<sgd::Holdout> holdout_;  ///< That of the job.
+  const std::optional<sgd::Holdout> holdout_;  ///< Selects the job's test rows.
   ReadHandlers handlers_;
   sgd::RowStore store_;
   std::uint64_t total_bytes_;

@@ -14,12 +14,14 @@
 namespace hogwild::daemon {
 namespace {
 
+/// Polls once per second until `stop`. Ends the process if a read hangs, unless it `may_wait`.
 void watch_startup_reads(const std::stop_token& stop, bool may_wait) {
   StallDetector stalls;
   std::mutex mutex;
   std::unique_lock lock(mutex);
   std::condition_variable_any sleeper;
   const auto should_stop = [&] { return stop.stop_requested(); };
+
   while (!sleeper.wait_for(lock, stop, std::chrono::seconds(1), should_stop)) {
     const auto stall = stalls.poll();
     if (may_wait || !stall || stall->duration < kStorageTimeout) continue;
@@ -31,6 +33,7 @@ void watch_startup_reads(const std::stop_token& stop, bool may_wait) {
 }  // namespace
 
 StartupWatchdog::StartupWatchdog(bool may_wait) : thread_(watch_startup_reads, may_wait) {
+  // The watchdog's thread has started with the old mask, so it receives the signals from now on.
   sigset_t signals;
   ::sigemptyset(&signals);
   ::sigaddset(&signals, SIGINT);

@@ -31,8 +31,8 @@ double choose_memory_share(sgd::DataSplit split) {
   return split == sgd::DataSplit::kTrain ? 1.0 : kTestMemoryShare;
 }
 
-/// Returns a note that names the guess behind the labels of `spec`, if any, and the option that
-/// reverses it.
+/// Returns a note on how the labels of `spec` were interpreted, if that was a guess or looks like a
+/// mistake. The note names the option that changes it.
 std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_given) {
   const sgd::LabelEncoding& labels = spec.constants.labels;
   const bool has_numbered_classes = labels.output_count() > 1 && !labels.is_multilabel &&
@@ -45,6 +45,7 @@ std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_
         "numbers, and --loss poisson counts",
         labels.labels.size());
   }
+
   if (is_loss_given) return std::nullopt;
   if (!labels.is_regression()) {
     return "the labels are classes, so this is a logistic regression; --loss chooses another model";
@@ -53,29 +54,33 @@ std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_
          "--loss logistic treats them as classes, and --loss poisson as counts";
 }
 
-/// Checks that some label of the test rows `batches` is among the several classes of `encoding`.
+/// Fails if the model has several outputs, and none of the labels in the test rows `batches` is
+/// among its classes. Such labels are probably regression targets, or come from the wrong file.
 sgd::Result<void> validate_known_labels(const sgd::Batches& batches,
                                         const sgd::LabelEncoding& encoding) {
   if (encoding.output_count() == 1) return {};
-  std::optional<sgd::SampledRow> first;
-  bool is_known = false;
+
+  std::optional<sgd::SampledRow> first_labelled;
+  bool has_known_label = false;
   for (const sgd::RowBatch& batch : batches) {
-    for (std::size_t row = 0; row < batch.row_count() && !is_known; ++row) {
+    for (std::size_t row = 0; row < batch.row_count() && !has_known_label; ++row) {
       batch.for_each_label(row, [&](double label) {
-        is_known |=
+        has_known_label |=
             encoding.find_output(static_cast<float>(label)) != sgd::LabelEncoding::kNoOutput;
-        if (!first) first = {&batch, row};
+        if (!first_labelled) first_labelled = {&batch, row};
       });
     }
   }
-  if (is_known || !first) return {};
+  if (has_known_label || !first_labelled) return {};
+
   const std::vector<float>& known = encoding.labels;
-  return first->batch->row_error(
-      first->row,
+  const auto [batch, row] = *first_labelled;
+  return batch->row_error(
+      row,
       fmt::format("label {} is not in the training data, nor is any other label here; expected "
                   "some of its {} labels from {} to {}{}",
-                  sgd::format_label(static_cast<float>(first->batch->label[first->row])),
-                  known.size(), sgd::format_label(known.front()), sgd::format_label(known.back()),
+                  sgd::format_label(static_cast<float>(batch->label[row])), known.size(),
+                  sgd::format_label(known.front()), sgd::format_label(known.back()),
                   sgd::kRegressionHint));
 }
 
@@ -90,30 +95,42 @@ std::uint64_t estimate_model_bytes(const sgd::RunSpec& spec, unsigned threads,
          (is_node_without_run ? sgd::estimate_joining_bytes(model) : 0);
 }
 
-/// Returns the memory that rows may take if they are loaded after the memory check, which has found
-/// room for `model_bytes`.
+/// Returns the free memory that remains for rows if `model_bytes` are reserved for the model.
 std::uint64_t find_spare_memory(std::uint64_t model_bytes) {
   return std::max(available_memory_bytes(), model_bytes) - model_bytes;
+}
+
+/// Checks that the labels of the test rows `batches` suit the classes and the loss of `spec`.
+sgd::Result<void> validate_test_labels(const sgd::Batches& batches, const sgd::RunSpec& spec) {
+  if (auto valid = validate_known_labels(batches, spec.constants.labels); !valid) return valid;
+
+  const sgd::LabelKind kind = sgd::traits(spec.settings.loss).targets;
+  for (const sgd::RowBatch& batch : batches) {
+    if (auto valid = sgd::validate_targets(batch, kind); !valid) return valid;
+  }
+  return {};
 }
 
 }  // namespace
 
 std::uint64_t make_download_id(const sgd::RunConstants& constants, std::uint64_t encoding_key,
                                sgd::DataSplit split) {
-  return sgd::mix64(encoding_key +
-                    (split == sgd::DataSplit::kTest ? constants.test_fingerprint : 0)) |
-         1U;
+  const std::uint64_t test_hash = split == sgd::DataSplit::kTest ? constants.test_fingerprint : 0;
+  return sgd::mix64(encoding_key + test_hash) | 1U;  // The id is never 0.
 }
 
+/// Returns the rule that takes test rows out of the training rows, if there is one.
 std::optional<sgd::Holdout> RowLoader::find_holdout(const sgd::RunSettings& settings) const {
   if (context_.fold) return context_.fold;
   return settings.holdout > 0 ? std::optional(settings.holdout) : std::nullopt;
 }
 
+/// Returns true if the test rows come from an input of their own.
 bool RowLoader::names_test_file() const {
   return !learn_.test.empty() && !learn_.job.holdout && !context_.fold;
 }
 
+/// Returns true if the training input can be divided into segments, and read more than once.
 bool RowLoader::can_divide() const {
   const LocatedInput& input = located_.at(sgd::DataSplit::kTrain);
   if (input.files.empty()) return sgd::is_bucket_url(input.source.path);
@@ -137,46 +154,58 @@ TrainingData RowLoader::take_data() {
 // ── Reading ──
 
 DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
+  // `hogwild local` has loaded the rows before it started this node.
   if (inputs_.loaded) {
     data_ = *inputs_.loaded;
     return std::nullopt;
   }
+
   description_.initial = inputs_.initial;
   if (inputs_.initial) trained_ = inputs_.initial->model.input();
+
   if (settings_.is_split) {
     if (const auto found = locate(sgd::DataSplit::kTrain); !found) {
       return std::unexpected(found.error());
     }
   }
-  const bool divides = settings_.is_split && context_.handlers && can_divide();
-  if (const auto done = divides ? open_segments() : read_own_rows(); !done) {
-    return std::unexpected(done.error());
-  }
+  const bool is_node = context_.handlers.has_value();
+  const bool divides = settings_.is_split && is_node && can_divide();
+  const auto opened = divides ? open_segments() : read_own_rows();
+  if (!opened) return std::unexpected(opened.error());
+
+  // A process with only a part of the rows must wait for the summaries of the other parts.
   if (divides || settings_.is_sharded) return std::nullopt;
 
   auto spec = decide();
   if (!spec) return std::unexpected(spec.error());
   if (const auto done = encode(*spec); !done) return std::unexpected(done.error());
-  spec->feature_names = description_.names = std::exchange(names_, {});
+  description_.names = std::exchange(names_, {});
+  spec->feature_names = description_.names;
   spec->update_test = description_.update_test;
+
+  if (is_node) add_note_on_split(*spec);
+  return std::move(*spec);
+}
+
+/// Tells the user of a node that has read all rows why --split had no effect, or that it would
+/// help.
+void RowLoader::add_note_on_split(const sgd::RunSpec& spec) {
   constexpr std::uint64_t kManyValues = 10'000'000;  // Parsing them takes about a second.
-  if (context_.handlers && settings_.is_split) {
+  if (settings_.is_split) {
     data_.notes.emplace_back(
         "--split: each node reads all rows, because the data are not in regular files, or in too "
         "many; see hogwild data convert");
-  } else if (context_.handlers && settings_.expect > 1 && spec->nonzeros >= kManyValues &&
-             can_divide()) {
+  } else if (settings_.expect > 1 && spec.nonzeros >= kManyValues && can_divide()) {
     data_.notes.emplace_back(
         "each node reads all rows; with --split, each reads and keeps only its share");
   }
-  return std::move(*spec);
 }
 
 DataResult<void> RowLoader::locate(sgd::DataSplit split) {
   const bool is_train = split == sgd::DataSplit::kTrain;
-  const bool was_present = located_.contains(split) ? located_.at(split).was_present
-                           : is_train               ? inputs_.was_train_present
-                                                    : inputs_.was_test_present;
+  bool was_present = is_train ? inputs_.was_train_present : inputs_.was_test_present;
+  if (located_.contains(split)) was_present = located_.at(split).was_present;
+
   auto input = locate_input(is_train ? learn_.train : learn_.test, learn_.job.table.format, split,
                             was_present, handlers_);
   if (!input) return std::unexpected(input.error());
@@ -184,19 +213,26 @@ DataResult<void> RowLoader::locate(sgd::DataSplit split) {
   return {};
 }
 
+/// Opens the input of `split`, which locate() has found. A table or text is converted to features
+/// by `recipe`. If that is null, the source fits a new recipe.
 DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit split,
                                                                 const sgd::SharedRecipe& recipe,
                                                                 bool is_divided) {
   const bool is_train = split == sgd::DataSplit::kTrain;
   LocatedInput& located = located_.at(split);
   const sgd::DataSource& input = located.source;
+
+  // A test table, or the table of an update, needs the recipe of the earlier rows. If there is
+  // none, those rows were numeric, and validate_input() explains the mismatch.
   const bool is_table = input.kind == sgd::DataSource::Kind::kTableOrText;
-  if (is_table && !recipe && !round_.request && (trained_ || !is_train)) {
+  const bool may_fit_recipe = round_.request || (is_train && !trained_);
+  if (is_table && !recipe && !may_fit_recipe) {
     return bad_data(
         {.file = input.path,
          .reason =
              sgd::validate_input(trained_.value_or(sgd::InputSchema()), {input.format}).error()});
   }
+
   sgd::SourceOptions options{.is_divided = is_divided,
                              .recipe = recipe,
                              .fitting = sgd::resolve_recipe_options(learn_.job),
@@ -205,23 +241,29 @@ DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit s
                              .threads = learn_.threads,
                              .create_file = limits_.create_file};
   options.fitting.holdout = find_holdout(settings_);
+
+  // An update may extend its recipe by columns that were undecided. It does so only on the first
+  // reading, because the same rows must not count as new evidence twice.
   if (is_train && learn_.job.init) options.initial_recipe = given_recipe_;
-  // A recipe that has been extended once must not see the same rows as new evidence.
   if (is_train && learn_.job.init && recipe == given_recipe_) {
     options.extension =
         settings_.is_sharded ? sgd::Extension::kDeclared : sgd::Extension::kByValues;
   }
   if (settings_.is_sharded && !recipe) options.shard = round_;
+
   auto source = open_input(located, options, handlers_);
   if (!source) return explain(source.error(), split);
   located.was_present = true;
   return std::move(*source);
 }
 
+/// Reads all rows of `split`, and collects the notes of their source. See open_source() for
+/// `recipe`.
 DataResult<sgd::Batches> RowLoader::read(sgd::DataSplit split, sgd::SharedRecipe recipe) {
   if (const auto found = locate(split); !found) return std::unexpected(found.error());
   const auto source = open_source(split, recipe, /*is_divided=*/false);
   if (!source) return std::unexpected(source.error());
+
   auto batches = sgd::read_all_rows(**source, located_.at(split).source.path,
                                     sgd::RowStore(limits_).share(choose_memory_share(split)),
                                     {learn_.threads, context_.progress});
@@ -230,6 +272,7 @@ DataResult<sgd::Batches> RowLoader::read(sgd::DataSplit split, sgd::SharedRecipe
   return std::move(*batches);
 }
 
+/// Opens the training files of a --split run, and lists their segments for later reading.
 DataResult<void> RowLoader::open_segments() {
   if (::access(limits_.directory.c_str(), W_OK | X_OK) != 0) {
     return data_failure(
@@ -237,12 +280,15 @@ DataResult<void> RowLoader::open_segments() {
         fmt::format("this node's share of {} is kept in {}, which is not writable; set TMPDIR",
                     learn_.train, limits_.directory));
   }
+
   auto source = open_source(sgd::DataSplit::kTrain, given_recipe_, /*is_divided=*/true);
   if (!source) return std::unexpected(source.error());
-  if (std::ranges::all_of((*source)->segment_bytes(), std::logical_not())) {
+  const auto is_empty = [](std::uint64_t bytes) { return bytes == 0; };
+  if (std::ranges::all_of((*source)->segment_bytes(), is_empty)) {
     return bad_data((*source)->no_rows_error(learn_.train));
   }
   adopt_findings((*source)->findings(), sgd::DataSplit::kTrain);
+
   segments_ = std::make_shared<SplitSegments>(std::move(*source), learn_.train, learn_.threads,
                                               find_holdout(settings_), *context_.handlers);
   segments_->describe(description_);
@@ -250,33 +296,42 @@ DataResult<void> RowLoader::open_segments() {
   return identify_test_rows(description_.recipe, /*is_read_in_parts=*/true);
 }
 
+/// Reads, validates and summarizes the training rows of this process: all rows, or its shard.
 DataResult<void> RowLoader::read_own_rows() {
   const bool is_shard = settings_.is_sharded;
   auto batches = read(sgd::DataSplit::kTrain, given_recipe_);
   if (!batches) {
     const auto& cause = batches.error().cause;
-    if (!is_shard || !cause || cause->cause != sgd::DataError::Cause::kNoRows) {
-      return std::unexpected(batches.error());
-    }
+    const bool is_empty_shard = is_shard && cause && cause->cause == sgd::DataError::Cause::kNoRows;
+    if (!is_empty_shard) return std::unexpected(batches.error());
     data_.notes.emplace_back(learn_.train + " has no rows, so this node does not train");
     return {};
   }
   train_ = std::move(*batches);
-  const auto holdout = find_holdout(settings_);
-  const sgd::RowSelection rows(train_, holdout);
+
   const sgd::InputSchema schema = sgd::InputSchema::from_rows(train_);
   if (auto valid = validate_schema(schema, sgd::DataSplit::kTrain, given_recipe_); !valid) {
     return valid;
   }
   trained_ = schema;
+
+  // Check the number of held-out rows. A small shard may have none, and leave testing to the
+  // others.
+  const auto holdout = find_holdout(settings_);
+  const sgd::RowSelection rows(train_, holdout);
   description_.has_test = rows.row_count() < schema.rows;
-  // A small shard may leave the testing to the others.
-  if (const auto valid =
-          sgd::validate_holdout(schema.rows - rows.row_count(), schema.rows, rows.has_groups());
-      holdout && !valid && (description_.has_test || !is_shard)) {
-    return bad_data({.file = learn_.train, .reason = valid.error()});
+  if (holdout && (description_.has_test || !is_shard)) {
+    const std::uint64_t test_rows = schema.rows - rows.row_count();
+    const auto valid = sgd::validate_holdout(test_rows, schema.rows, rows.has_groups());
+    if (!valid) return bad_data({.file = learn_.train, .reason = valid.error()});
   }
 
+  return summarize_own_rows(rows);
+}
+
+/// Describes `rows`, the part of `train_` that is not held out, by a summary and by fingerprints.
+DataResult<void> RowLoader::summarize_own_rows(const sgd::RowSelection& rows) {
+  const bool is_shard = settings_.is_sharded;
   auto summary = sgd::summarize_rows(rows, label_kind(), learn_.threads);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
   if (summary->columns.features.empty() && !is_shard) {  // Other shards may have features.
@@ -285,23 +340,30 @@ DataResult<void> RowLoader::read_own_rows() {
     for (const SensitiveText& note : data_.notes) failure.error().message.text += "; " + note.text;
     return failure;
   }
+
   train_fingerprint_ = compute_fingerprint(train_);
   summary->fingerprint = train_fingerprint_ + learn_.shard_id.value_or(0);
+
+  // A shard of a table without a given recipe must first agree on one with the other shards.
   if (shard_statistics_) return share_profile(std::move(*summary));
+
   if (is_shard) description_.shard = {summary->fingerprint, summary->rows()};
-  if (holdout && !is_shard) {
+  if (find_holdout(settings_) && !is_shard) {
     description_.test_fingerprint = sgd::mix64(summary->fingerprint + summary->rows());
   }
   if (auto done = identify_test_rows(description_.recipe, is_shard); !done) return done;
   return set_summary(std::move(*summary));
 }
 
-// The shard keeps the fingerprint of this first reading, which a restarted node can repeat alone.
-// Its test rows wait for the common recipe.
+/// Publishes the profile of a shard's table, for round 1 of shard_statistics.hpp. Drops the rows,
+/// which will be read again with the common recipe, as will any test rows.
+///
+/// The shard keeps the fingerprint of this first reading, which a restarted node can repeat alone.
 DataResult<void> RowLoader::share_profile(sgd::DataSummary summary) {
   if (!can_divide()) {
     return data_failure(kUsage, "--shard reads CSV or text twice; use regular files, or --recipe");
   }
+
   // The features of this reading mean nothing to the other shards, and may reveal ignored columns.
   summary = {
       .columns = {.rows = summary.rows()},
@@ -309,6 +371,7 @@ DataResult<void> RowLoader::share_profile(sgd::DataSummary summary) {
       .shard_statistics = shard_statistics_};
   description_.shard = {summary.fingerprint, summary.rows()};
   description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
+
   shard_records_ = sgd::RowSelection(train_).row_count() + skipped_records_;
   train_.clear();
   return {};
@@ -317,12 +380,19 @@ DataResult<void> RowLoader::share_profile(sgd::DataSummary summary) {
 DataResult<void> RowLoader::answer_round(sgd::SharedShardStatistics request) {
   assert(description_.shares_shard_statistics());
   round_.request = std::move(request);
-  if (round_.request->sample) return read_shard_again(nullptr);
+
+  // Round 3: the request has all that is needed to fit the common recipe, and to read the rows by
+  // it.
+  if (round_.request->sample) return read_shard_again(/*recipe=*/nullptr);
+
+  // Round 2: opening the source summarizes a sample of the rows, which is the answer.
   if (const auto found = locate(sgd::DataSplit::kTrain); !found) return found;
-  const auto source = open_source(sgd::DataSplit::kTrain, nullptr, /*is_divided=*/false);
+  const auto source = open_source(sgd::DataSplit::kTrain, /*recipe=*/nullptr, /*is_divided=*/false);
   if (!source) return std::unexpected(source.error());
+  shard_statistics_ = (*source)->findings().shard_statistics;
+
   const auto summary = std::make_shared<sgd::DataSummary>(*description_.summary);
-  summary->shard_statistics = shard_statistics_ = (*source)->findings().shard_statistics;
+  summary->shard_statistics = shard_statistics_;
   description_.summary = summary;
   return {};
 }
@@ -336,25 +406,30 @@ DataResult<void> RowLoader::read_shard_again(const sgd::SharedRecipe& recipe) {
   if (sgd::RowSelection(train_).row_count() + skipped_records_ != shard_records_) {
     return bad_data({.file = learn_.train, .reason = kChangedRowsMessage});
   }
+
   const sgd::RowSelection rows(train_, find_holdout(settings_));
   auto summary = sgd::summarize_rows(rows, label_kind(), learn_.threads);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
+
+  // The shard keeps its identity. Its number of rows may change, because the other shards may have
+  // shown that a label such as "NA" is a class, or that it marks a row without a label.
   summary->fingerprint = description_.summary->fingerprint;
   summary->shard_statistics = shard_statistics_;
-  // The other shards may show that a label such as "NA" is a class, or that it is none.
   description_.shard->rows = summary->rows();
+
   if (auto done = identify_test_rows(description_.recipe, /*is_read_in_parts=*/true); !done) {
     return done;
   }
   return set_summary(std::move(*summary));
 }
 
-// Nodes that read parts of a table compare their test rows before they know the dates and
-// categories of all training rows. So they hash these rows unclamped, and read them again for the
-// run.
+/// Reads the test file, if there is one, and sets the fingerprint by which the nodes compare it.
 DataResult<void> RowLoader::identify_test_rows(const sgd::SharedRecipe& recipe,
                                                bool is_read_in_parts) {
   if (!names_test_file()) return {};
+
+  // A node that reads only a part of a table does not yet know the dates and categories of all
+  // training rows, to which test rows are clamped. So it hashes the test rows without clamping.
   const bool is_provisional =
       is_read_in_parts && recipe && recipe->format == sgd::InputFormat::kTable;
   const std::pair earlier_notes(data_.notes, data_.warnings);
@@ -363,6 +438,8 @@ DataResult<void> RowLoader::identify_test_rows(const sgd::SharedRecipe& recipe,
   if (!batches) return std::unexpected(batches.error());
   description_.has_test = true;
   description_.test_fingerprint = sgd::compute_fingerprint(*batches, learn_.threads);
+
+  // Provisional rows will be read again for the run, so discard them and their notes.
   if (is_provisional) {
     std::tie(data_.notes, data_.warnings) = earlier_notes;
   } else {
@@ -371,13 +448,16 @@ DataResult<void> RowLoader::identify_test_rows(const sgd::SharedRecipe& recipe,
   return {};
 }
 
-// A table needs no such check, because its columns are matched by name.
+/// Checks that numeric rows of `split` with the `given` schema fit `recipe`, or else the input that
+/// the model is trained on. A table needs no such check, because its columns are matched by name.
 DataResult<void> RowLoader::validate_schema(const sgd::InputSchema& given, sgd::DataSplit split,
                                             const sgd::SharedRecipe& recipe) {
   const sgd::DataSource& input = located_.at(split).source;
   const auto trained = recipe ? sgd::InputSchema{recipe->format} : trained_;
   if (!trained || input.kind == sgd::DataSource::Kind::kTableOrText) return {};
-  // Without --train, the fingerprint of the run's test rows vouches for the conversion.
+
+  // With --recipe, the user says that the rows were converted by it. A node without --train has
+  // only test rows, whose fingerprint is compared with that of the run.
   const bool is_converted = !learn_.recipe.empty() || learn_.train.empty();
   if (const auto valid = sgd::validate_input(*trained, given, is_converted); !valid) {
     return bad_data({.file = input.name(), .reason = valid.error()});
@@ -388,7 +468,10 @@ DataResult<void> RowLoader::validate_schema(const sgd::InputSchema& given, sgd::
   return {};
 }
 
-void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit split) {
+/// Moves the messages for the user from `findings` to `data_`.
+void RowLoader::collect_notes(sgd::SourceFindings& findings) {
+  // End the description of a table with the result of --auto-features, or with a hint at that
+  // option.
   if (!findings.summary.empty() && !settings_.is_sharded) {
     const sgd::Recipe& recipe = *findings.recipe;
     if (recipe.has_auto_features) {
@@ -399,6 +482,7 @@ void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit spl
       findings.summary.emplace_back("--auto-features often finds a better model, but takes longer");
     }
   }
+
   for (const std::string& line : std::exchange(findings.summary, {})) {
     data_.notes.emplace_back(line);
   }
@@ -406,16 +490,25 @@ void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit spl
   for (const std::string& line : std::exchange(findings.suspicious_values, {})) {
     add_suspicious_value(line);
   }
+}
+
+/// Takes over what the source of `split` has found: its notes, and for training rows also the
+/// recipe and the names of the features.
+void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit split) {
+  collect_notes(findings);
   if (split == sgd::DataSplit::kTest) return;
+
   description_.has_train = true;
   names_ = std::move(findings.names);
   skipped_records_ = findings.skipped_records;
   if (findings.shard_statistics) shard_statistics_ = findings.shard_statistics;
   if (findings.fitter) round_.fitter = findings.fitter;
+
   // Rows that are converted already do not show which dates and categories they had, so their
   // recipe must not clamp or drop any.
   description_.recipe = findings.recipe ? findings.recipe : sgd::copy_without_ranges(given_recipe_);
-  // The classes of one shard alone do not decide the task.
+
+  // Named classes in the recipe decide the task, unless the recipe is from one shard alone.
   const bool has_classes = !sgd::list_class_names(description_.recipe).empty() &&
                            (!shard_statistics_ || has_common_recipe_);
   description_.guesses_task = learn_.job.label_kind() == sgd::LabelKind::kGuess && !has_classes;
@@ -423,7 +516,8 @@ void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit spl
 }
 
 void RowLoader::add_warning(const std::string& text) {
-  data_.warnings.push_back(data_.notes.emplace_back(text));
+  data_.notes.emplace_back(text);
+  data_.warnings.push_back(data_.notes.back());
 }
 
 void RowLoader::add_suspicious_value(const std::string& text) {
@@ -431,6 +525,7 @@ void RowLoader::add_suspicious_value(const std::string& text) {
   data_.suspicious_values.emplace_back(text);
 }
 
+/// Converts `error` to a failure, with any hints that suit the input of `split`.
 std::unexpected<DataFailure> RowLoader::explain(const sgd::DataError& error,
                                                 sgd::DataSplit split) const {
   return std::unexpected(DataFailure{to_exit_code(error),
@@ -452,6 +547,7 @@ DataResult<void> RowLoader::summarize(std::span<const std::uint32_t> segments,
                      ? segments_->count_rows(segments, context_.progress)
                      : segments_->summarize(segments, starts, label_kind(), context_.progress);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
+
   adopt_findings(segments_->source().findings(), sgd::DataSplit::kTrain);
   if (auto valid = validate_schema(summary->schema(), sgd::DataSplit::kTrain, given_recipe_);
       !valid) {
@@ -460,6 +556,7 @@ DataResult<void> RowLoader::summarize(std::span<const std::uint32_t> segments,
   return set_summary(std::move(*summary));
 }
 
+/// Checks the labels of `summary`, completes it, and stores it in the description of the rows.
 DataResult<void> RowLoader::set_summary(sgd::DataSummary summary) {
   if (const auto valid = sgd::validate_declared_labels(summary.labels, settings_.labels); !valid) {
     return data_failure(kBadData, learn_.train + " has " + valid.error());
@@ -470,6 +567,7 @@ DataResult<void> RowLoader::set_summary(sgd::DataSummary summary) {
   return {};
 }
 
+/// Derives the constants of a run from this process's own summary, which must cover all rows.
 DataResult<sgd::RunSpec> RowLoader::decide() {
   auto spec = sgd::derive_spec(settings_, description_, std::array{description_.summary});
   if (!spec) return bad_data({.file = learn_.train, .reason = spec.error()});
@@ -487,16 +585,23 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
   const sgd::RunConstants& constants = spec.constants;
   const std::uint64_t key = sgd::hash_encoding(constants);
   if (description_.encoding_key == key) return {};
-  if (shard_statistics_ &&
-      (!has_common_recipe_ || sgd::hash_recipe(description_.recipe) != spec.settings.recipe)) {
+
+  // A shard that has not fitted its recipe with this run must read its rows by the run's recipe.
+  const bool has_other_recipe =
+      shard_statistics_ &&
+      (!has_common_recipe_ || sgd::hash_recipe(description_.recipe) != spec.settings.recipe);
+  if (has_other_recipe) {
     if (auto done = read_shard_again(spec.recipe); !done) return done;
   }
+
   data_.train = data_.test = std::nullopt;
   data_.encoding =
       std::make_shared<const sgd::Encoding>(sgd::make_encoding(constants, learn_.threads));
   trained_ = {.array_columns = constants.array_columns,
               .feature_count = data_.encoding->index.id_count()};
-  if (segments_ || description_.summary) {
+
+  const bool has_own_rows = segments_ || description_.summary;
+  if (has_own_rows) {
     if (auto done = encode_training_rows(spec); !done) return done;
   }
   if (names_test_file()) {
@@ -504,7 +609,10 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
   }
   description_.has_train = data_.train.has_value();
   description_.has_test = data_.test.has_value();
-  if (data_.train || !spec.is_read_in_parts()) {
+
+  // A node without rows can download them, unless they are divided among the nodes.
+  const bool will_train = data_.train || !spec.is_read_in_parts();
+  if (will_train) {
     const std::size_t features = constants.feature_ids.size();
     const auto fits = validate_memory(
         fmt::format("training on {} with {} features and {} threads",
@@ -512,6 +620,7 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
         estimate_model_bytes(spec, learn_.threads, context_), available_memory_bytes());
     if (!fits) return data_failure(kFailed, fits.error() + "; use fewer threads or features");
   }
+
   description_.encoding_key = key;
   return {};
 }
@@ -523,7 +632,8 @@ DataResult<std::shared_ptr<const sgd::TrainingSums>> RowLoader::test_initial_mod
   auto sums = tester.measure(train_, learn_.threads);
   if (!sums) return bad_data(sums.error());
 
-  // A shard judges its own rows only to find a culprit. The sums of all shards decide.
+  // With shards, the sums of all shards decide on the update. A shard's own verdict serves only to
+  // name a suspicious row.
   const sgd::UpdateTest test = sgd::judge_update(spec, *sums);
   if (!spec.is_read_in_parts()) description_.update_test = test;
   if (test.is_suspicious) {
@@ -533,7 +643,9 @@ DataResult<std::shared_ptr<const sgd::TrainingSums>> RowLoader::test_initial_mod
   return std::make_shared<const sgd::TrainingSums>(std::move(*sums));
 }
 
+/// Encodes the training input for the run `spec`, and returns its training and its held-out rows.
 DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec) {
+  // Encoding consumes the batches. If that has happened for an earlier run, read them again.
   if (!segments_ && train_.empty()) {
     auto batches = read(sgd::DataSplit::kTrain, description_.recipe);
     if (!batches) return std::unexpected(batches.error());
@@ -546,6 +658,7 @@ DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec
   const auto initial_sums = test_initial_model(spec);
   if (!initial_sums) return std::unexpected(initial_sums.error());
 
+  // Segments are encoded on their first use, and other rows now.
   sgd::RowStore store(limits_);
   const auto holdout = find_holdout(spec.settings);
   const std::uint64_t model_bytes = estimate_model_bytes(spec, learn_.threads, context_);
@@ -556,6 +669,7 @@ DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec
                 std::exchange(train_, {}), *data_.encoding, store,
                 {.holdout = holdout, .threads = learn_.threads, .progress = context_.progress});
   if (!encoded) return bad_data(encoded.error());
+
   if (!description_.shard && encoded->rows.row_count() != spec.constants.rows) {
     return bad_data({.file = learn_.train, .reason = "has other rows than the run"});
   }
@@ -563,6 +677,7 @@ DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec
   return std::move(*encoded);
 }
 
+/// Stores the result of encode_own_rows() in `data_`.
 DataResult<void> RowLoader::encode_training_rows(const sgd::RunSpec& spec) {
   auto encoded = encode_own_rows(spec);
   if (!encoded) return std::unexpected(encoded.error());
@@ -570,50 +685,57 @@ DataResult<void> RowLoader::encode_training_rows(const sgd::RunSpec& spec) {
       encoded->held_out.labels().mean_weight() == 0) {
     return bad_data({.file = "--test " + learn_.test, .reason = sgd::kNoWeightMessage});
   }
+
   data_.train = std::move(encoded->rows);
   if (encoded->held_out.row_count() > 0) data_.test = std::move(encoded->held_out);
   data_.unknown_test_entries = encoded->unknown_entries;
+  add_notes_on_run(spec);
+  return {};
+}
+
+/// Tells the user about the guesses behind `spec`, and about data that may spoil the model.
+void RowLoader::add_notes_on_run(const sgd::RunSpec& spec) {
   data_.feature_warning =
       sgd::describe_outliers(spec.constants.outliers, spec.constants.feature_ids, spec.recipe);
   if (const auto note = describe_task(spec, !spec.settings.is_loss_automatic)) {
     data_.notes.emplace_back(*note);
   }
+
   const std::vector<std::string> classes = sgd::list_class_names(spec.recipe);
-  if (spec.constants.positive == 0 && !learn_.job.positive &&
-      !sgd::find_positive_by_name(classes)) {
+  const bool is_positive_guessed =
+      spec.constants.positive == 0 && !learn_.job.positive && !sgd::find_positive_by_name(classes);
+  if (is_positive_guessed) {
     data_.notes.emplace_back(fmt::format(
         R"("{}" is the rarer class, and so the positive one; --positive chooses)", classes[0]));
   }
+
   if (const auto hint = sgd::suggest_min_count(spec)) add_warning(*hint);
   if (inputs_.initial && !inputs_.initial->model.state) {
     add_warning(
         "the model of --init has no summary of its rows, because it was exported or had no exact "
         "finish; they are assumed to resemble the new rows");
   }
-  return {};
 }
 
+/// Validates the rows of the test file, and encodes them for the run `spec`.
 DataResult<void> RowLoader::encode_test_rows(const sgd::RunSpec& spec) {
   if (description_.test_fingerprint == 0) {
     if (auto done = identify_test_rows(spec.recipe, spec.is_read_in_parts()); !done) return done;
   }
-  auto batches =
-      test_.empty() ? read(sgd::DataSplit::kTest, spec.recipe) : std::exchange(test_, {});
+
+  // Use the rows that identify_test_rows() has kept, or else read them.
+  DataResult<sgd::Batches> batches = std::exchange(test_, {});
+  if (batches->empty()) batches = read(sgd::DataSplit::kTest, spec.recipe);
   if (!batches) return std::unexpected(batches.error());
-  if (auto valid = validate_schema(sgd::InputSchema::from_rows(*batches), sgd::DataSplit::kTest,
-                                   spec.recipe);
-      !valid) {
+
+  const sgd::InputSchema schema = sgd::InputSchema::from_rows(*batches);
+  if (auto valid = validate_schema(schema, sgd::DataSplit::kTest, spec.recipe); !valid) {
     return valid;
   }
-  if (const auto valid = validate_known_labels(*batches, spec.constants.labels); !valid) {
+  if (const auto valid = validate_test_labels(*batches, spec); !valid) {
     return bad_data(valid.error());
   }
-  for (const sgd::RowBatch& batch : *batches) {
-    if (const auto valid = sgd::validate_targets(batch, sgd::traits(spec.settings.loss).targets);
-        !valid) {
-      return bad_data(valid.error());
-    }
-  }
+
   sgd::RowStore store = sgd::RowStore(limits_).share(kTestMemoryShare);
   auto encoded = sgd::encode_rows(std::move(*batches), *data_.encoding, store,
                                   {.split = sgd::DataSplit::kTest, .threads = learn_.threads});
@@ -621,6 +743,7 @@ DataResult<void> RowLoader::encode_test_rows(const sgd::RunSpec& spec) {
   if (encoded->rows.labels().mean_weight() == 0) {
     return bad_data({.file = learn_.test, .reason = sgd::kNoWeightMessage});
   }
+
   data_.test = std::move(encoded->rows);
   data_.unknown_test_entries = encoded->unknown_entries;
   return {};
@@ -633,13 +756,16 @@ DataResult<void> RowLoader::add_download(const std::string& path, sgd::DataSplit
       sgd::open_row_file(path, /*is_divided=*/false,
                          make_download_id(constants, sgd::hash_encoding(constants), split));
   if (!source) return bad_data(source.error());
+
   const std::uint64_t spare_bytes =
       find_spare_memory(estimate_model_bytes(spec, learn_.threads, context_));
   sgd::RowStore store =
       sgd::RowStore(limits_).limit_to(spare_bytes).share(choose_memory_share(split));
   auto batches = sgd::read_all_rows(**source, path, store, {learn_.threads, context_.progress});
   if (!batches) return bad_data(batches.error());
-  // This encoding changes nothing, but makes sure that all indices and labels are those of the run.
+
+  // The sender has encoded and shuffled the rows. Encoding them by the identity changes nothing,
+  // but makes sure that all indices and labels are valid for the run.
   const sgd::Encoding identity{
       .index = sgd::FeatureIndex::from_features(
           sgd::make_consecutive_features(constants.feature_ids.size()).span()),
@@ -649,12 +775,17 @@ DataResult<void> RowLoader::add_download(const std::string& path, sgd::DataSplit
   auto encoded = sgd::encode_rows(std::move(*batches), identity, store,
                                   {.split = split, .is_shuffled = true, .threads = learn_.threads});
   if (!encoded) return bad_data(encoded.error());
-  const bool is_train = split == sgd::DataSplit::kTrain;
-  if (is_train && encoded->rows.row_count() != constants.rows) {
-    return bad_data({.file = path, .reason = "has other rows than the run"});
+
+  if (split == sgd::DataSplit::kTrain) {
+    if (encoded->rows.row_count() != constants.rows) {
+      return bad_data({.file = path, .reason = "has other rows than the run"});
+    }
+    data_.train = std::move(encoded->rows);
+    description_.has_train = true;
+  } else {
+    data_.test = std::move(encoded->rows);
+    description_.has_test = true;
   }
-  (is_train ? data_.train : data_.test) = std::move(encoded->rows);
-  (is_train ? description_.has_train : description_.has_test) = true;
   return {};
 }
 

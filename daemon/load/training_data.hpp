@@ -8,6 +8,9 @@
 //   --shard        its private segments   the creator of the run  when the run exists
 //   --split        its share              the creator of the run  each segment on first use
 //   without rows   nothing                the creator of the run  downloads the encoded rows
+//
+// The formats are in sgd/input/ and sgd/table/. Here, input.hpp opens them with the retries of
+// read_retry.hpp, segments.hpp holds the rows of --split, and warm_start.hpp loads an --init model.
 
 #include <cstdint>
 #include <map>
@@ -82,15 +85,15 @@ class RowLoader {
       : learn_(std::move(learn)), inputs_(std::move(inputs)), context_(std::move(context)) {}
   RowLoader(const RowLoader&) = delete;  // `description_` refers to a member.
 
-  /// Goes as far as this process can alone. It lists the segments of --split, and reads and
-  /// summarizes other rows. If these are all rows, it also encodes them, and returns the result of
-  /// sgd::derive_spec() for them.
+  /// Does all the loading that needs no other node. With --split, it only lists the segments.
+  /// Otherwise it reads and summarizes the rows. If this process has all rows, it also encodes
+  /// them, and returns the result of sgd::derive_spec().
   [[nodiscard]] DataResult<std::optional<sgd::RunSpec>> open();
   /// Reads some segments ahead of summarize(). REQUIRES: open() has listed them.
   [[nodiscard]] DataResult<void> read_ahead(std::span<const std::uint32_t> segments);
   /// Reads and summarizes some segments. If the job needs the `starts` of all segments and they are
   /// empty, the summary only counts the rows; see sgd::RunSettings::needs_segment_starts().
-  /// REQUIRES: open() has listed them, and there is one.
+  /// REQUIRES: open() has listed the segments, and `segments` is not empty.
   [[nodiscard]] DataResult<void> summarize(std::span<const std::uint32_t> segments,
                                            const std::vector<std::uint64_t>& starts);
   /// Answers the `request` of the shards that fit a recipe together; see shard_statistics.hpp.
@@ -121,8 +124,10 @@ class RowLoader {
   [[nodiscard]] DataResult<sgd::Batches> read(sgd::DataSplit split, sgd::SharedRecipe recipe);
   [[nodiscard]] DataResult<void> open_segments();
   [[nodiscard]] DataResult<void> read_own_rows();
+  [[nodiscard]] DataResult<void> summarize_own_rows(const sgd::RowSelection& rows);
   [[nodiscard]] DataResult<void> share_profile(sgd::DataSummary summary);
-  /// Reads and summarizes the shard again: by `recipe`, or if that is null by the one of `round_`.
+  /// Reads and summarizes the shard again, with the `recipe` that all shards have in common. If
+  /// that is null, the source fits it from the statistics in `round_`.
   [[nodiscard]] DataResult<void> read_shard_again(const sgd::SharedRecipe& recipe);
   [[nodiscard]] DataResult<void> identify_test_rows(const sgd::SharedRecipe& recipe,
                                                     bool is_read_in_parts);
@@ -130,6 +135,11 @@ class RowLoader {
                                                  sgd::DataSplit split,
                                                  const sgd::SharedRecipe& recipe);
   void adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit split);
+
+  // Messages for the user.
+  void collect_notes(sgd::SourceFindings& findings);
+  void add_note_on_split(const sgd::RunSpec& spec);
+  void add_notes_on_run(const sgd::RunSpec& spec);
   void add_warning(const std::string& text);
   void add_suspicious_value(const std::string& text);
   [[nodiscard]] std::unexpected<DataFailure> explain(const sgd::DataError& error,
@@ -165,11 +175,13 @@ class RowLoader {
   sgd::Batches test_;
   sgd::HashedNames names_;
   std::uint64_t skipped_records_ = 0;
+
   // For a shard that fits its recipe with the others.
   sgd::ShardRound round_;
   std::shared_ptr<const sgd::ShardStatistics> shard_statistics_;
-  std::uint64_t shard_records_ = 0;  ///< With or without a label, in round 1.
+  std::uint64_t shard_records_ = 0;  ///< The records of round 1, with or without a label.
   bool has_common_recipe_ = false;
+
   std::shared_ptr<SplitSegments> segments_;  ///< Replaces `train_` if the nodes divide the files.
 };
 

@@ -29,20 +29,23 @@ std::expected<sgd::JobOptions, std::string> continue_options(const sgd::JobOptio
   sgd::JobOptions kept{
       .loss = model.loss, .bias = !model.intercept.empty(), .threshold = model.threshold};
   if (!model.is_regression()) kept.labels = model.ascending_labels();
+
   if (model.is_binary()) {
     const std::vector<std::string> names = sgd::list_class_names(model.recipe);
     kept.positive = sgd::format_label(model.labels[0], names);
-    if (kept.threshold && given.positive &&
-        sgd::is_label(*given.positive, model.labels[1], names)) {
-      kept.threshold = 1 - *kept.threshold;
-    }
+    // The threshold is a probability of the positive class, so it flips if --positive swaps the
+    // classes.
+    const bool swaps_classes =
+        given.positive && sgd::is_label(*given.positive, model.labels[1], names);
+    if (kept.threshold && swaps_classes) kept.threshold = 1 - *kept.threshold;
   }
+
   if (const auto& settings = model.settings) {
     if (!settings->is_lambda_automatic) kept.lambda = {settings->lambda};
     kept.l1 = settings->l1;
-    auto weights = sgd::ClassWeightSetting::parse(settings->class_weight);
-    if (!weights) return std::unexpected(weights.error());
-    if (!weights->empty()) kept.class_weight = std::move(*weights);
+    auto class_weights = sgd::ClassWeightSetting::parse(settings->class_weight);
+    if (!class_weights) return std::unexpected(class_weights.error());
+    if (!class_weights->empty()) kept.class_weight = std::move(*class_weights);
   }
   return given.or_else(kept);
 }
@@ -52,14 +55,18 @@ DataResult<void> validate_update(const sgd::LinearModel& model, const LearnOptio
   const std::string path = learn.init.string();
   const sgd::JobOptions& given = learn.job;
   const sgd::LossTraits& trained = sgd::traits(model.loss);
+
+  // The loss may change, as long as the scores keep their meaning.
   if (given.loss && sgd::traits(*given.loss).has_log_link() != trained.has_log_link()) {
     return init_failure(
         kBadData, path,
         fmt::format("its weights are for --loss {}; keep that loss, or train a new model",
                     sgd::to_string(model.loss)));
   }
-  if (!learn.train.empty() && given.label_kind() != sgd::LabelKind::kGuess &&
-      model.is_regression() != sgd::is_regression(given.label_kind())) {
+
+  const bool changes_task = given.label_kind() != sgd::LabelKind::kGuess &&
+                            model.is_regression() != sgd::is_regression(given.label_kind());
+  if (!learn.train.empty() && changes_task) {
     const auto is_similar = [&](const sgd::LossTraits& each) {
       return each.is_regression() && each.link == trained.link;
     };
@@ -68,9 +75,11 @@ DataResult<void> validate_update(const sgd::LinearModel& model, const LearnOptio
                             ? "it predicts numbers; use " + sgd::list_losses(is_similar)
                             : "it predicts classes; use a classification --loss, such as hinge");
   }
+
   if (!model.intercept.empty() && given.bias == false) {
     return init_failure(kUsage, path, "it has an intercept; add --bias");
   }
+
   // The weights are valid only for features that are scaled and numbered by the same recipe.
   const sgd::Job of_model{.options = {.table = {.recipe = model.recipe}}};
   if (const auto conflict = sgd::find_conflict({.options = given}, of_model)) {
@@ -88,12 +97,15 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool states_job) {
   JobInputs inputs;
   inputs.was_train_present = is_input_present(learn.train);
   inputs.was_test_present = is_input_present(learn.test);
+
   if (!learn.recipe.empty()) {
     const auto recipe = read_with_retries([&] { return sgd::load_recipe(learn.recipe.string()); });
     if (!recipe) return bad_data(recipe.error());
     job.table.recipe = *recipe;
   }
   if (learn.init.empty()) return inputs;
+
+  // Load the --init model, and check that this job can continue from it.
   const std::string path = learn.init.string();
   if (job.solver == sgd::SolverKind::kSgd) {
     return init_failure(kUsage, path, "--solver sgd would forget its rows; omit --solver");
@@ -105,12 +117,15 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool states_job) {
   if (const auto valid = validate_update(*model, learn); !valid) {
     return std::unexpected(valid.error());
   }
+
+  // Complete the job from the model.
   auto continued = continue_options(job, *model);
   if (!continued) return init_failure(kBadData, path, continued.error());
   if (states_job) job = std::move(*continued);
-  // An equal --recipe may lack the ranges that the model has seen.
+  // Prefer the model's recipe even to an equal --recipe, which may lack the ranges of the values.
   if (model->recipe) job.table.recipe = model->recipe;
   job.init = sgd::compute_model_digest(sgd::serialize_model(*model));
+
   inputs.initial = std::make_shared<const sgd::InitialModel>(
       sgd::InitialModel{std::move(*model), job.forget.value_or(UINT64_MAX)});
   return inputs;
