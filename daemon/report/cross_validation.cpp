@@ -8,8 +8,8 @@
 namespace hogwild::daemon {
 namespace {
 
-/// Summarizes one `metric` of the folds. The pooled value is their power mean with the exponent
-/// `power`, in which each fold counts by the weight of its rows.
+/// Summarizes one `metric` of the folds. The pooled value is (Σ nᵢ·metricᵢ^power / Σ nᵢ)^(1/power),
+/// where nᵢ is the total sample weight of the test rows of fold i.
 FoldScores summarize_metric(std::span<const sgd::EvaluationReport> folds,
                             const std::function<double(const sgd::EvaluationReport&)>& metric,
                             double power = 1) {
@@ -18,9 +18,10 @@ FoldScores summarize_metric(std::span<const sgd::EvaluationReport> folds,
   sgd::Moments values;
   for (const sgd::EvaluationReport& fold : folds) {
     scores.folds.push_back(metric(fold));
-    powers.add_group(std::pow(metric(fold), power), 0, fold.metrics.weight);
-    values.add_group(metric(fold), 0, 1);
+    powers.add_group(std::pow(metric(fold), power), /*deviation=*/0, fold.metrics.weight);
+    values.add_group(metric(fold), /*deviation=*/0, /*weight=*/1);
   }
+
   scores.pooled = std::pow(powers.mean(), 1 / power);
   scores.stddev = values.deviation();
   return scores;
@@ -38,6 +39,7 @@ CrossValidationReport summarize_folds(std::span<const sgd::EvaluationReport> fol
     report.accuracy = summarize_metric(folds, &Report::test_accuracy);
   }
   if (metrics.regression.deviance) {
+    // Under the log link, the loss is half the deviance.
     report.deviance =
         summarize_metric(folds, [](const Report& fold) { return 2 * fold.test_loss; });
   }

@@ -15,13 +15,16 @@ namespace {
 /// The charts cannot show more evaluations than this. The CSV files have all of them.
 constexpr std::size_t kMaxChartRows = 2000;
 
+std::string name_outcome_for_title(const NodeReport& report) {
+  if (report.result.diverged) return "Diverged";
+  if (report.node.state != "finished") return "Not finished";
+  return report.result.outcome == "incomplete" ? "Incomplete" : "Finished";
+}
+
 /// Returns the report's title, which consists only of fixed words and numbers.
 std::string format_title(const NodeReport& report) {
   const http::ResultInfo& result = report.result;
-  const std::string outcome = result.diverged                   ? "Diverged"
-                              : report.node.state != "finished" ? "Not finished"
-                              : result.outcome == "incomplete"  ? "Incomplete"
-                                                                : "Finished";
+  const std::string outcome = name_outcome_for_title(report);
   if (result.measures && result.measures->deviance) {
     return outcome + ": deviance " + http::to_display(*result.measures->deviance);
   }

@@ -25,12 +25,15 @@ constexpr std::array<std::string_view, 4> kOptionalSettings{"epochs", "max-time"
 json::value setting_to_json(std::string_view name, const std::string& text) {
   if (text.empty()) return {};
   if (text == "true" || text == "false") return text == "true";
+
   const json::string_view string = text;
   // Seeds and hashes may look like numbers, but must stay strings.
   if (name == "seed" || name == "init" || name == "recipe" || name == "positive") return string;
   if (text == "0" && std::ranges::find(kOptionalSettings, name) != kOptionalSettings.end()) {
     return {};
   }
+
+  // Durations get a readable unit. --max-time is stored as a plain number of seconds.
   if (const auto time = http::parse_duration(text)) {
     return json::string(http::format_duration(*time));
   }
@@ -40,11 +43,13 @@ json::value setting_to_json(std::string_view name, const std::string& text) {
     return json::string(http::format_duration(
         duration_cast<http::Duration>(std::chrono::duration<double>(*number))));
   }
+
   // Keep whole numbers as JSON integers.
   if (const auto count = http::parse_integer<std::int64_t>(text, 0, INT64_MAX)) return *count;
   return *number;
 }
 
+/// Returns the `run` object of report.json. A hash of 0 is unknown, and becomes null.
 ReportedRun to_reported_run(const sgd::RunSpec& spec) {
   const auto format_hash = [](std::uint64_t hash) {
     return hash == 0 ? std::nullopt : std::optional(sgd::hex(hash));
@@ -60,6 +65,7 @@ ReportedRun to_reported_run(const sgd::RunSpec& spec) {
           .row_scale = std::ldexp(1.0, constants.scale_exponent)};
 }
 
+/// Adds the figures of the --init model on the new rows to `result`, as far as they are known.
 void add_update_test(const sgd::UpdateTest& test, http::ResultInfo& result) {
   const auto set_if_known = [](auto& field, double value) {
     if (!std::isnan(value)) field = value;
@@ -72,11 +78,13 @@ void add_update_test(const sgd::UpdateTest& test, http::ResultInfo& result) {
   set_if_known(result.init_baseline_rmse, test.best_constant.rmse);
 }
 
+/// Returns the fields of report.json's `result` that follow from the final `evaluation`.
 http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t updates,
                                     const sgd::EvaluationReport& evaluation) {
   http::ResultInfo result;
   result.updates = updates;
   result.epochs = spec.to_epochs(updates);
+
   result.test_accuracy = if_finite(evaluation.test_accuracy);
   result.test_rmse = if_finite(evaluation.test_rmse);
   result.test_loss = if_finite(evaluation.test_loss);
@@ -88,10 +96,12 @@ http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t upda
   result.measures = make_metrics_report(evaluation.metrics, spec.constants.labels.labels,
                                         sgd::list_class_names(spec.recipe));
   add_update_test(evaluation.update_test, result);
+
   result.objective = if_finite(evaluation.objective);
   result.train_loss = if_finite(evaluation.train_loss);
   result.train_accuracy = if_finite(evaluation.train_accuracy);
   result.train_rmse = if_finite(evaluation.train_rmse);
+
   if (evaluation.solution) {
     result.exact_passes = evaluation.solution->passes;
     result.finish = sgd::describe_finish(spec, *evaluation.solution);
@@ -102,6 +112,8 @@ http::ResultInfo to_reported_result(const sgd::RunSpec& spec, std::uint64_t upda
   return result;
 }
 
+/// Divides the elapsed time between SGD and the exact finish. If there was a finish, the last point
+/// of `history` is its end, and the point before is the end of SGD.
 void add_times(std::span<const sgd::HistoryPoint> history, http::ResultInfo& result) {
   result.elapsed_seconds = history.back().t_seconds;
   const bool has_finish = history.size() > 1 && history.back().exact_passes > 0;
@@ -120,6 +132,7 @@ DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& i
   for (const auto& [actual, predicted] : metrics.predictions) {
     names.predictions.push_back({actual, predicted});
   }
+
   const sgd::SharedRecipe& recipe = model.recipe;
   if (!recipe) return names;
   names.classes = recipe->classes;
@@ -144,8 +157,11 @@ json::object settings_to_json(const sgd::RunSettings& settings) {
 int choose_exit_code(const sgd::Outcome& outcome, int cause) {
   using enum sgd::Shortfall;
   if (outcome.shortfall == kInterrupted) return cause == kDone ? kTerminated : cause;
-  // SIGTERM came too late to interrupt the run, so a supervisor must not repeat the job for it.
+
+  // Any other cause keeps its code, except for a SIGTERM that came too late to interrupt the run. A
+  // supervisor must not repeat the job for that signal.
   if (cause != kDone && cause != kTerminated) return cause;
+
   if (!outcome.is_incomplete()) return kDone;
   if (outcome.shortfall == kUpdateRefused) return kBadData;
   const bool lacks_work = outcome.shortfall == kRowsMissing || outcome.shortfall == kStepSkipped;
@@ -185,6 +201,7 @@ NodeReport make_job_report(const sgd::RunSpec& spec, std::uint64_t updates,
   settings.class_weight =
       settings.class_weight.with_numeric_labels(sgd::list_class_names(spec.recipe));
   settings.lambda = spec.final_lambda(evaluation.solution.get());
+
   NodeReport report;
   report.version = version();
   report.run = to_reported_run(spec);
@@ -193,6 +210,7 @@ NodeReport make_job_report(const sgd::RunSpec& spec, std::uint64_t updates,
   report.settings = settings_to_json(settings);
   report.result = to_reported_result(spec, updates, evaluation);
   if (history.empty()) return report;
+
   add_times(history, report.result);
   report.result.stop_reason = to_string(stop_reason);
   report.result.advice = sgd::advise(spec, evaluation, history, stop_reason);
@@ -223,13 +241,14 @@ std::vector<http::HistoryRow> thin_history(std::span<const http::HistoryRow> row
                                            std::size_t max_rows) {
   assert(max_rows >= 3);
   if (rows.size() <= max_rows) return {rows.begin(), rows.end()};
-  const std::size_t finished = rows.back().exact_passes > 0 ? 1 : 0;
-  const std::size_t steps = max_rows - finished - 1;
+
+  // Thin out only the rows of SGD. The row of the exact finish, if there is one, comes last.
+  const std::size_t finish_rows = rows.back().exact_passes > 0 ? 1 : 0;
+  const std::size_t last_sgd_row = rows.size() - finish_rows - 1;
+  const std::size_t steps = max_rows - finish_rows - 1;
   std::vector<http::HistoryRow> kept;
-  for (std::size_t i = 0; i <= steps; ++i) {
-    kept.push_back(rows[i * (rows.size() - finished - 1) / steps]);
-  }
-  if (finished > 0) kept.push_back(rows.back());
+  for (std::size_t i = 0; i <= steps; ++i) kept.push_back(rows[i * last_sgd_row / steps]);
+  if (finish_rows > 0) kept.push_back(rows.back());
   return kept;
 }
 

@@ -108,8 +108,8 @@ BOOST_DESCRIBE_STRUCT(DataNames, (),
                       (train, classes, effects, label, test, model, predictions, charts, words,
                        leak_warning))
 
-/// Returns the parts of DataNames on `model` and its test `metrics`, without the names of files
-/// and the results of explain_terms().
+/// Returns the classes and the most important features of `model`, and a sample of the predictions
+/// in its test `metrics`. The caller adds the names of the files, and may call explain_terms().
 [[nodiscard]] DataNames explain_model(const sgd::LinearModel& model, const sgd::FeatureInfo& info,
                                       const sgd::Metrics& metrics);
 /// Adds the charts and the words of `model` to `names`. Only report files show them.

@@ -36,6 +36,8 @@ void log_last_evaluation(const sgd::RunSpec& spec, std::span<const sgd::HistoryP
   assert(!history.empty());
   const sgd::HistoryPoint& point = history.back();
   boost::json::value row = http::to_json(make_history_row(spec, point));
+
+  // A point of SGD also gets its λ, and the speed since the previous point.
   const sgd::HistoryPoint previous = history.size() > 1 ? history.end()[-2] : sgd::HistoryPoint();
   if (point.exact_passes == 0 && point.updates > previous.updates) {
     row.as_object()["lambda"] = spec.settings.lambda;
@@ -52,6 +54,7 @@ void log_result(NodeReport report, std::string_view directory, const EventSink& 
   fields["advice"] = fields["finish"] = nullptr;  // They have events of their own.
   fields["lambda"] = http::get_member(report.settings, "lambda");
   if (!directory.empty()) fields["files"] = directory;
+
   log_scalars(LogLevel::kMinimal, "result", result, sink);
   if (report.result.measures) {
     log_scalars(LogLevel::kMinimal, "result_metrics", fields["measures"], sink);
@@ -82,6 +85,7 @@ void log_upload_failure(const NodeOptions& options, const http::UploadOutcome& o
     const LogField fields[] = {{"file", name}, {"reason", reason}};
     sink(LogLevel::kMembership, "file_not_uploaded", fields);
   }
+
   const std::string retry_command = format_upload_command(options);
   const LogField fields[] = {{"to", options.upload},
                              {"reason", outcome.first_error},

@@ -24,8 +24,9 @@ constexpr std::size_t kSummaryLabelColumns = 10;
 constexpr std::size_t kSummaryTextColumns = 80 - kSummaryLabelColumns;
 
 std::string name_class(const NodeReport& report, double label) {
-  return sgd::format_label(static_cast<float>(label), report.data ? std::span(report.data->classes)
-                                                                  : std::span<const std::string>());
+  std::span<const std::string> class_names;
+  if (report.data) class_names = report.data->classes;
+  return sgd::format_label(static_cast<float>(label), class_names);
 }
 
 /// Formats a loss, which in a regression can have any magnitude.
@@ -48,11 +49,14 @@ std::string join_to_fit(std::span<const std::string> names, std::size_t columns)
 
 // ── The rows of the summary ──
 
+/// Adds the main test metric to `summary`, beside that of a constant prediction: the deviance for
+/// counts, the RMSE for other numbers, or the accuracy. REQUIRES: the result has measures.
 void add_test_metrics(const NodeReport& report, http::Summary& summary) {
   const http::MetricsReport& measures = *report.result.measures;
-  const std::string rows = format_count(
-      measures.rows,
-      measures.weight == static_cast<double>(measures.rows) ? "test row" : "weighted test row");
+  const bool is_weighted = measures.weight != static_cast<double>(measures.rows);
+  const std::string rows =
+      format_count(measures.rows, is_weighted ? "weighted test row" : "test row");
+
   if (measures.deviance) {
     summary.push_back(
         {"deviance",
@@ -67,6 +71,8 @@ void add_test_metrics(const NodeReport& report, http::Summary& summary) {
                      format_rounded(measures.mean_rmse), format_fixed(measures.r2, 4))});
     return;
   }
+
+  // A multilabel model has no largest class to compare with, and shows its F1 scores instead.
   std::string text = fmt::format("{} on {}", format_percent(report.result.test_accuracy), rows);
   if (measures.majority_accuracy) {
     text += fmt::format(" (always \"{}\": {})", name_class(report, measures.majority.value_or(0)),
@@ -75,8 +81,11 @@ void add_test_metrics(const NodeReport& report, http::Summary& summary) {
     text += fmt::format("; micro-F1 {}, macro-F1 {}", format_fixed(measures.micro_f1, 4),
                         format_fixed(measures.macro_f1, 4));
   }
-  if (measures.log_loss >= 0.0) text += "; log loss " + format_fixed(measures.log_loss, 4);
+  const bool has_log_loss = measures.log_loss >= 0.0;  // False if it is unset or NaN.
+  if (has_log_loss) text += "; log loss " + format_fixed(measures.log_loss, 4);
   summary.push_back({"accuracy", text});
+
+  // With two classes, the positive class gets a row of its own.
   if (!measures.positive) return;
   summary.push_back(
       {'"' + name_class(report, *measures.positive) + '"',
@@ -94,6 +103,7 @@ std::string describe_update_test(const NodeReport& report) {
         fmt::format("RMSE {} on the new rows (always the mean: {})",
                     format_rounded(result.init_rmse), format_rounded(result.init_baseline_rmse));
     if (report.link != "log" || !result.init_baseline_loss) return rmse;
+    // Under the log link, the deviance is twice the loss.
     return fmt::format("{}; deviance {} (always the mean: {})", rmse,
                        format_rounded(2 * *result.init_loss),
                        format_rounded(2 * *result.init_baseline_loss));
@@ -111,15 +121,22 @@ std::string describe_update_test(const NodeReport& report) {
   return text;
 }
 
+/// Returns the scores of the main metric of a cross-validation, or nullopt if there was none.
+std::optional<FoldScores> find_main_fold_scores(const CrossValidationReport& folds) {
+  if (folds.deviance) return folds.deviance;
+  return folds.rmse ? folds.rmse : folds.accuracy;
+}
+
+/// Starts `summary` with the quality of the model: on the test rows, in a cross-validation, and
+/// before an update. If none of these was measured, a row says so.
 void add_quality(const NodeReport& report, http::Summary& summary) {
   const std::string metric(report.link == "log" ? "deviance"
                                                 : http::primary_metric_name(report.task));
   if (report.result.measures) add_test_metrics(report, summary);
+
   const auto folds =
       http::from_json<CrossValidationReport>(http::get_member(report.train, "cross_validation"));
-  if (const auto& scores = folds.deviance ? folds.deviance
-                           : folds.rmse   ? folds.rmse
-                                          : folds.accuracy) {
+  if (const auto scores = find_main_fold_scores(folds)) {
     const auto format = [&](double score) {
       return folds.rmse ? format_rounded(score) : format_percent(score);
     };
@@ -127,6 +144,7 @@ void add_quality(const NodeReport& report, http::Summary& summary) {
         {metric, fmt::format("{} on {} folds (standard deviation {})", format(scores->pooled),
                              scores->folds.size(), format(scores->stddev))});
   }
+
   if (report.result.init_loss) summary.push_back({"before", describe_update_test(report)});
   if (summary.empty()) {
     summary.push_back(
@@ -136,26 +154,36 @@ void add_quality(const NodeReport& report, http::Summary& summary) {
 
 /// Names the leading columns of a table, or else the leading words of the first two classes.
 std::string list_leading_effects(std::span<const http::FeatureEffect> effects) {
+  // Group the names by the class that they favour. Whole columns come first, and have no class.
   std::vector<std::pair<std::string, std::vector<std::string>>> groups;
   for (const http::FeatureEffect& effect : effects) {
     if (groups.empty() || groups.back().first != effect.label) groups.push_back({effect.label, {}});
     groups.back().second.push_back(effect.name);
   }
+
   if (groups[0].first.empty() || groups.size() == 1) {
     return join_to_fit(groups[0].second, kSummaryTextColumns);
   }
+
   for (auto& [label, names] : groups) names.front().insert(0, label + ": ");
   constexpr std::size_t kHalf = kSummaryTextColumns / 2 - 1;
   return join_to_fit(groups[0].second, kHalf) + "; " + join_to_fit(groups[1].second, kHalf);
 }
 
+/// Returns the number of decimals that suits a time of so many `seconds`.
+int count_time_decimals(double seconds) {
+  if (seconds < 1) return 3;
+  return seconds < 10 ? 2 : 1;
+}
+
+/// Formats the total time of a job, and its parts: reading, SGD and the exact passes.
 std::string describe_time(const http::ResultInfo& result) {
   const double total = result.reading_seconds.value_or(0) + *result.elapsed_seconds;
-  const auto format = [digits = total < 1    ? 3
-                                : total < 10 ? 2
-                                             : 1](std::optional<double> seconds) {
+  const int digits = count_time_decimals(total);
+  const auto format = [digits](std::optional<double> seconds) {
     return format_fixed(seconds, digits, " s");
   };
+
   std::string text = fmt::format("{}: reading {}, Hogwild! {}", format(total),
                                  format(result.reading_seconds), format(result.sgd_seconds));
   if (result.exact_passes == 0) {
@@ -166,33 +194,40 @@ std::string describe_time(const http::ResultInfo& result) {
                             format(result.exact_seconds));
 }
 
-// Before a run ends, its members confirm that their models are equal, bit for bit.
+/// Says where the model was saved, and how many nodes have confirmed that they have the same bits.
 std::string describe_model(const http::ResultInfo& result, const std::string& path) {
   if (result.outcome_reason == sgd::Outcome{sgd::Shortfall::kUpdateRefused}.reason()) {
     return "unchanged";
   }
-  const std::string place = !path.empty()      ? path
-                            : result.nodes > 0 ? "not saved on this node"
-                                               : "not saved; --model FILE saves it";
+
+  std::string place = path;
+  if (place.empty()) {
+    place = result.nodes > 0 ? "not saved on this node" : "not saved; --model FILE saves it";
+  }
   if (result.nodes < 2) return place;
+
   const std::string nodes = result.nodes == 2 ? "both" : fmt::format("all {}", result.nodes);
   return fmt::format("{}, identical on {} nodes ({:.8})", place, nodes, to_display(result.digest));
 }
 
+/// Adds a row to `summary` for each unusual thing about the end of the run.
 void add_problems(const NodeReport& report, http::Summary& summary) {
   const http::ResultInfo& result = report.result;
-  const bool has_epochs = http::get_member(report.settings, "init").is_null();
-  if (has_epochs && result.stop_reason &&
-      result.stop_reason != to_string(sgd::StopReason::kEpochs)) {
+  const bool is_update = !http::get_member(report.settings, "init").is_null();
+  const bool has_stopped_early =
+      result.stop_reason && result.stop_reason != to_string(sgd::StopReason::kEpochs);
+  if (has_stopped_early && !is_update) {  // An update has no epochs.
     summary.push_back({"stopped", fmt::format("{}, after {} epochs", *result.stop_reason,
                                               format_fixed(result.epochs, 2))});
   }
+
   if (!result.lost.empty()) {
     summary.push_back({"lost", fmt::to_string(fmt::join(result.lost, ", "))});
   }
   if (result.outcome_reason) {
     summary.push_back({"outcome", http::format_outcome(result.outcome, result.outcome_reason)});
   }
+
   if (result.advice) summary.push_back({result.diverged ? "FAILED" : "advice", *result.advice});
   if (report.data && report.data->leak_warning) {
     summary.push_back({"warning", *report.data->leak_warning});
@@ -205,11 +240,14 @@ void add_problems(const NodeReport& report, http::Summary& summary) {
 std::string format_class_tables(const NodeReport& report, const http::MetricsReport& measures) {
   constexpr std::size_t kMaxClasses = 12;
   if (!measures.labels || measures.labels->size() > kMaxClasses) return {};
+
   std::vector<std::string> names;
-  std::size_t width = 9;
+  std::size_t width = std::string_view("true/pred").size();
   for (const http::LabelReport& label : *measures.labels) {
-    width = std::max(width, names.emplace_back(name_class(report, label.label)).size());
+    names.push_back(name_class(report, label.label));
+    width = std::max(width, names.back().size());
   }
+
   constexpr std::string_view kLine = "{:>{}} {:>10} {:>10} {:>9} {:>9} {:>9}\n";
   std::string text = fmt::format(kLine, measures.majority_accuracy ? "class" : "label", width,
                                  "rows", "predicted", "precision", "recall", "F1");
@@ -218,6 +256,8 @@ std::string format_class_tables(const NodeReport& report, const http::MetricsRep
                         to_display(label.predicted), format_fixed(label.precision, 4),
                         format_fixed(label.recall, 4), format_fixed(label.f1, 4));
   }
+
+  // The confusion matrix has a line for each true class, and a column for each predicted class.
   if (!measures.confusion || measures.confusion->size() != names.size()) return text;
   text += fmt::format("{0:>{1}} {2:>{1}}\n", "true/pred", width, fmt::join(names, " "));
   for (std::size_t i = 0; i < names.size(); ++i) {
@@ -249,12 +289,14 @@ http::Summary summarize_result(const NodeReport& report, const ResultPaths& path
   http::Summary summary;
   add_quality(report, summary);
   if (!report.run) return summary;
+
   if (report.data && !report.data->effects.empty()) {
     summary.push_back({"matters", list_leading_effects(report.data->effects)});
   }
   if (result.elapsed_seconds) summary.push_back({"time", describe_time(result)});
   if (result.digest) summary.push_back({"model", describe_model(result, paths.model)});
   if (!paths.report.empty()) summary.push_back({"report", paths.report});
+
   if (!result.outcome) {
     summary.push_back({"outcome", fmt::format("none: {} {} before the end", report.node.name,
                                               report.node.state)});
@@ -271,8 +313,11 @@ void print_summary(std::FILE* stream, const http::Summary& summary) {
   for (const http::SummaryRow& row : summary) {
     const std::string line = fmt::format("{:{}}{}{}", row.label, kSummaryLabelColumns - 1,
                                          row.text.starts_with('\t') ? "" : " ", row.text);
-    (&row == &summary.front() ? print_highlighted : print_prose)(stream, line,
-                                                                 kSummaryLabelColumns);
+    if (&row == &summary.front()) {
+      print_highlighted(stream, line, kSummaryLabelColumns);
+    } else {
+      print_prose(stream, line, kSummaryLabelColumns);
+    }
   }
   std::fflush(stream);
 }
@@ -287,9 +332,11 @@ std::string format_details(const NodeReport& report) {
                                           : "accuracy " + format_percent(result.train_accuracy),
                         to_display(result.nonzero_weights));
   }
+
   if (result.measures) {
     text += format_class_tables(report, *result.measures) + format_other_metrics(*result.measures);
   }
+
   if (!report.data) return text;
   std::vector<sgd::FeatureImportance> effects;
   for (const auto& [name, label, effect] : report.data->effects) {
@@ -306,12 +353,16 @@ std::string EvaluationTable::format(std::span<const http::HistoryRow> rows) {
       text += fmt::format(kLine, "seconds", "epoch", "rows", "rows/s", "train_loss", "test_loss",
                           is_regression_ ? "test_rmse" : "accuracy", "passes");
     }
-    const auto before = std::exchange(previous_, row).value_or(http::HistoryRow());
-    std::string rate = row.updates > before.updates
-                           ? http::format_si(static_cast<double>(row.updates - before.updates) /
-                                             (row.t_seconds - before.t_seconds))
-                           : "-";
-    std::erase(rate, ' ');
+    const http::HistoryRow before = previous_.value_or(http::HistoryRow());
+    previous_ = row;
+
+    std::string rate = "-";
+    if (row.updates > before.updates) {
+      const auto new_updates = static_cast<double>(row.updates - before.updates);
+      rate = http::format_si(new_updates / (row.t_seconds - before.t_seconds));
+      std::erase(rate, ' ');  // Each column must be one word.
+    }
+
     text += fmt::format(
         kLine, format_fixed(row.t_seconds, 4), format_fixed(row.epoch, 2), row.updates, rate,
         format_loss(row.train_loss), format_loss(row.test_loss),

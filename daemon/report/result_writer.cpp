@@ -52,35 +52,53 @@ void ResultWriter::write_model(const sgd::LinearModel& model, const sgd::RunSpec
     explain_terms(model, features, result_.names);
   }
   result_.names.leak_warning = sgd::describe_leak(spec, model, evaluation);
-  // The explanation has released its copy of the weights before the file takes as much memory.
+
+  // Serialize only now, so that the file and the explanation's copy of the weights are not in
+  // memory at the same time.
   const sgd::SerializedModel bytes = sgd::serialize_model(model);
   result_.digest = sgd::compute_model_digest(bytes);
   result_.nonzero_weights = model.nonzero_weights();
   result_.paths.report = options_.report.empty() ? in_out("report.html") : options_.report;
 
-  const auto place = [&](std::filesystem::path path, std::string_view content) -> File {
-    // The old model under a new name would pass for the result of the update.
-    if (path.empty() || outcome.shortfall == sgd::Shortfall::kUpdateRefused) return {};
-    const bool is_protected =
-        outcome.is_incomplete() || (is_newer && is_newer(path) && read_file(path) != content);
-    std::error_code error;
-    if (is_protected && !options_.out.empty()) {
-      result_.kept_files.push_back(std::exchange(path, {}));
-    } else if (is_protected && is_regular_file(resolve_trusted_links(path), error)) {
-      path.replace_extension(".incomplete" + path.extension().string());
-    }
-    return {path, content};
-  };
   if (bytes) {
-    const File named = place(options_.model, *bytes);
+    const File named = place_user_file(options_.model, *bytes, outcome, is_newer);
     result_.paths.model = named.path.empty() ? in_out("model.bin") : named.path;
-    if (!write({{in_out("model.bin"), *bytes}, named})) rescue(*bytes);
+    const bool is_written = write({{in_out("model.bin"), *bytes}, named});
+    if (!is_written) rescue(*bytes);
   } else if (!options_.model.empty() || !options_.out.empty()) {
     result_.errors.push_back("the model cannot be written: " + bytes.error());
   }
+
   if (!options_.weights.empty()) {
-    write({place(options_.weights, sgd::to_weights_csv(model, features))});
+    const std::string csv = sgd::to_weights_csv(model, features);
+    write({place_user_file(options_.weights, csv, outcome, is_newer)});
   }
+}
+
+/// Decides where to write `content`, which the user wants at `path`. The result has an empty path
+/// if nothing should be written.
+ResultWriter::File ResultWriter::place_user_file(std::filesystem::path path,
+                                                 std::string_view content,
+                                                 const sgd::Outcome& outcome,
+                                                 const PathPredicate& is_newer) {
+  // After a refused update, the old model under a new name would pass for the update's result.
+  if (path.empty() || outcome.shortfall == sgd::Shortfall::kUpdateRefused) return {};
+
+  // An incomplete result must replace no file, and no result must replace a newer one.
+  const bool is_protected =
+      outcome.is_incomplete() || (is_newer && is_newer(path) && read_file(path) != content);
+  if (!is_protected) return {path, content};
+
+  // The model is safe in --out. Without that directory, write beside any existing file.
+  if (!options_.out.empty()) {
+    result_.kept_files.push_back(path);
+    return {};
+  }
+  std::error_code error;
+  if (is_regular_file(resolve_trusted_links(path), error)) {
+    path.replace_extension(".incomplete" + path.extension().string());
+  }
+  return {path, content};
 }
 
 void ResultWriter::write_statistics(std::span<const http::HistoryRow> history) {
@@ -98,49 +116,67 @@ void ResultWriter::write_reports(const NodeReport& report) {
   }
 }
 
+/// Returns the path of the file `name` in --out, or an empty path without that option.
 std::filesystem::path ResultWriter::in_out(const char* name) const {
   return options_.out.empty() ? "" : options_.out / name;
 }
 
+/// Tries once to write `file`, and sets its `error` and `can_retry`.
 void ResultWriter::attempt(File& file) {
   if (file.path.empty()) return;
   std::error_code ignored;  // The directory may have been removed during the run.
   create_directories(file.path.parent_path(), ignored);
+
+  // The first attempt uses the file that open() has opened, if there is one.
   errno = 0;
   const auto opened = opened_.extract(file.path);
   const auto output = opened ? std::move(opened.mapped()) : OutputFile::open(file.path);
   const bool is_stream = output && (*output)->is_stream();  // It cannot start over.
   const auto written = output ? (*output)->commit(file.content) : std::unexpected(output.error());
+
   file.can_retry = !is_stream && (errno == ENOSPC || errno == EDQUOT);
   file.error = written ? "" : written.error();
 }
 
 // Each file is written once, so a retry on a nearly full disk needs no room for second copies.
 bool ResultWriter::write(std::vector<File> files) {
-  const auto should_wait = [&] { return policy_.should_wait && policy_.should_wait(); };
   for (;;) {
+    // Keep only the files that have failed. Rewriting the others would need room for second copies.
     for (File& file : files) attempt(file);
     std::erase_if(files, [](const File& file) { return file.error.empty(); });
     if (files.empty()) return true;
-    if (!result_.errors.empty() || !std::ranges::all_of(files, &File::can_retry) ||
-        !should_wait()) {
-      break;
-    }
-    if (policy_.on_first_wait) std::exchange(policy_.on_first_wait, {})(files.front().error);
-    for (auto polls = kFullDiskRetryInterval / kStopPollInterval; polls > 0 && should_wait();
-         --polls) {
-      std::this_thread::sleep_for(kStopPollInterval);
-    }
+
+    const bool only_lacks_room =
+        result_.errors.empty() && std::ranges::all_of(files, &File::can_retry);
+    if (!only_lacks_room || !should_wait()) break;
+    wait_for_room(files.front().error);
   }
+
   for (const File& file : files) result_.errors.push_back(file.error);
   return false;
 }
 
+/// Sleeps until the next attempt on a full disk is due, or until the policy gives up. Only the
+/// first wait reports its `error`.
+void ResultWriter::wait_for_room(const std::string& error) {
+  if (policy_.on_first_wait) {
+    policy_.on_first_wait(error);
+    policy_.on_first_wait = nullptr;
+  }
+
+  for (auto polls = kFullDiskRetryInterval / kStopPollInterval; polls > 0; --polls) {
+    if (!should_wait()) return;
+    std::this_thread::sleep_for(kStopPollInterval);
+  }
+}
+
+/// Saves a `model` that could not be written, as a private file in a temporary directory.
 void ResultWriter::rescue(std::string_view model) {
   const std::string name =
       fmt::format("hogwild-{}-{:08x}.bin", options_.name.empty() ? "train" : options_.name,
                   std::random_device{}());
-  // TMPDIR is often on the disk that is full.
+
+  // Try several directories, because TMPDIR is often on the disk that is full.
   const std::filesystem::path directories[] = {temporary_directory(), "/tmp", "/dev/shm"};
   for (const std::filesystem::path& directory : directories) {
     const auto written = write_file(directory / name, model, 0600);

@@ -48,6 +48,7 @@ class ResultWriter {
   void write_model(const sgd::LinearModel& model, const sgd::RunSpec& spec,
                    const sgd::EvaluationReport& evaluation, const sgd::Outcome& outcome,
                    const PathPredicate& is_newer = {});
+  /// Writes val_stats.csv and train_stats.csv to --out.
   void write_statistics(std::span<const http::HistoryRow> history);
   /// Writes the reports in --out, and --report too if `report` has a model.
   void write_reports(const NodeReport& report);
@@ -62,9 +63,13 @@ class ResultWriter {
     bool can_retry = false;  ///< True if that attempt only lacked room.
   };
 
+  [[nodiscard]] File place_user_file(std::filesystem::path path, std::string_view content,
+                                     const sgd::Outcome& outcome, const PathPredicate& is_newer);
   void attempt(File& file);
   /// Writes `files`, except those with an empty path. Returns true if none has failed.
   bool write(std::vector<File> files);
+  [[nodiscard]] bool should_wait() const { return policy_.should_wait && policy_.should_wait(); }
+  void wait_for_room(const std::string& error);
   void rescue(std::string_view model);
   [[nodiscard]] std::filesystem::path in_out(const char* name) const;
 

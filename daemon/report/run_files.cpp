@@ -32,7 +32,7 @@ NodeReport read_earlier_report(const std::filesystem::path& directory) {
       http::parse_json(read_file(directory / "report.json").value_or("")));
 }
 
-/// Renames the logs of a process that was killed. Any other process has written a report.
+/// Renames the logs in `directory` if their process was killed, which shows in a missing report.
 void keep_crash_logs(const std::filesystem::path& directory) {
   std::error_code ignored;
   if (exists(directory / "report.json", ignored)) return;
@@ -68,16 +68,23 @@ std::expected<void, std::string> archive_earlier_files(const std::filesystem::pa
   const std::filesystem::path earlier =
       directory / (is_incomplete ? "earlier/incomplete" : "earlier");
   std::error_code error;
+
+  // Each step runs only if all steps before it have succeeded.
   if (has_model) {
+    // Empty the archive first, so that it does not mix the files of two runs.
     std::filesystem::create_directories(earlier, error);
     for (const std::string_view name : kRunFiles) {
       if (!error) std::filesystem::remove(earlier / name, error);
     }
+    for (const http::ReportFile& file : files) {
+      if (!error) rename(directory / file.name, earlier / file.name, error);
+    }
+  } else {
+    for (const http::ReportFile& file : files) {
+      if (!error) remove(directory / file.name, error);
+    }
   }
-  for (const http::ReportFile& file : files) {
-    if (!error && has_model) rename(directory / file.name, earlier / file.name, error);
-    if (!error && !has_model) remove(directory / file.name, error);
-  }
+
   if (!error) return {};
   return std::unexpected(directory.string() +
                          ": cannot move the files of an earlier run: " + error.message());
@@ -88,12 +95,13 @@ std::expected<void, std::string> validate_output_names(const NodeOptions& option
   std::vector<std::filesystem::path> named{options.model,   options.weights, options.report,
                                            learn.train,     learn.test,      learn.init,
                                            options.log.file};
+
   std::error_code error;
   for (const std::filesystem::path& path : named) {
     const auto file = absolute(resolve_trusted_links(path), error);
-    if (options.out.empty() || std::ranges::count(kRunFiles, file.filename().native()) == 0) {
-      continue;
-    }
+    const bool has_reserved_name = std::ranges::count(kRunFiles, file.filename().native()) > 0;
+    if (options.out.empty() || !has_reserved_name) continue;
+
     for (const char* directory : {".", "earlier", "earlier/incomplete"}) {
       if (equivalent(file.parent_path(), options.out / directory, error)) {
         return std::unexpected(path.string() +
@@ -108,6 +116,7 @@ std::expected<UploadPlan, std::string> plan_upload(const NodeOptions& options, N
   auto server = http::make_upload_options(options.upload, options.ca_file);
   if (!server) return std::unexpected(server.error());
   UploadPlan upload{std::move(*server)};
+
   const std::filesystem::path& directory = options.out;
   for (const auto& [name, bytes, link, error] : list_run_files(directory)) {
     const bool should_upload =
@@ -116,6 +125,9 @@ std::expected<UploadPlan, std::string> plan_upload(const NodeOptions& options, N
     upload.files.push_back({name, directory / name});
     upload.bytes += bytes;
   }
+
+  // The reports are rendered when their turn comes, with the links to the files uploaded before
+  // them.
   report.remove_user_data();
   for (const char* name : {"report.html", "report.json"}) {
     const auto render = [name, report, directory](const http::UploadOutcome& so_far) mutable {
@@ -136,6 +148,8 @@ std::map<std::string, std::string> list_upload_errors(const http::UploadOutcome&
 void record_upload(const http::UploadOutcome& outcome, NodeReport& report) {
   assert(report.upload);
   report.upload->errors = list_upload_errors(outcome);
+
+  // Keep the links of an earlier upload for the files that have no new link.
   ReportedLinks links = outcome.links;
   for (const auto& earlier : report.links.value_or(ReportedLinks())) {
     if (!find_link(links, earlier.first)) links.push_back(earlier);
@@ -148,6 +162,7 @@ std::string format_val_stats_csv(std::span<const http::HistoryRow> history) {
       history, [](const http::HistoryRow& point) { return point.test_rmse.has_value(); });
   std::string text = "t_seconds,updates,loss,accuracy";
   text += is_regression ? ",rmse,r2,exact_passes\n" : ",exact_passes\n";
+
   for (const http::HistoryRow& point : history) {
     text += fmt::format("{},{},{},{}", format_csv_number(point.t_seconds), point.updates,
                         format_csv_number(point.test_loss), format_csv_number(point.test_accuracy));
@@ -177,14 +192,19 @@ std::expected<DirectoryLock, DirectoryError> DirectoryLock::acquire(
     const std::filesystem::path& directory) {
   std::error_code error;
   std::filesystem::create_directories(directory, error);
+
+  // Check that files can be created there.
   const int probe = open_anonymous_file(directory, 0600);
   if (probe < 0) {
     return std::unexpected(
         DirectoryError{file_error(directory, "cannot create a file there").error()});
   }
   ::close(probe);
+
+  // Only another process's lock is an error. Some file systems have no locks at all.
   const int lock = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (lock >= 0 && ::flock(lock, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+  const bool has_lock_failed = lock >= 0 && ::flock(lock, LOCK_EX | LOCK_NB) != 0;
+  if (has_lock_failed && errno == EWOULDBLOCK) {
     ::close(lock);
     return std::unexpected(
         DirectoryError{.message = directory.string() + ": another process uses this directory",

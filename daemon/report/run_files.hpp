@@ -19,9 +19,11 @@ namespace hogwild::daemon {
 /// Returns the names and sizes of the run's output files that exist in `directory`, in upload
 /// order.
 [[nodiscard]] std::vector<http::ReportFile> list_run_files(const std::filesystem::path& directory);
+
 /// Checks that no input and no other output is a file that a run replaces in --out, which must
 /// exist.
 [[nodiscard]] std::expected<void, std::string> validate_output_names(const NodeOptions& options);
+
 /// Moves the output files of an earlier run to `directory`/earlier, replacing the files there.
 /// Only another good result displaces an archived one: an incomplete result goes to
 /// earlier/incomplete, and the files of a run without a model are deleted.
@@ -41,12 +43,14 @@ struct UploadPlan {
   /// The total size, without the links that the two reports get during the upload.
   std::uint64_t bytes = 0;
 };
+
 /// Selects the files in --out to upload: the statistics and the filtered log, or all files with
 /// --upload-model. report.html and report.json come last, so that they can link to the others. They
 /// are rendered from `report`, without the parts that quote the data. Fails if the URL or the proxy
 /// is invalid. REQUIRES: report.upload is set.
 [[nodiscard]] std::expected<UploadPlan, std::string> plan_upload(const NodeOptions& options,
                                                                  NodeReport report);
+
 /// Returns the errors of `outcome` by file name. If the upload as a whole could not begin or was
 /// cancelled, that is the error of its last file, report.json.
 [[nodiscard]] std::map<std::string, std::string> list_upload_errors(

@@ -17,13 +17,17 @@ std::optional<std::string> describe_absent_shards(const sgd::FinalRecord& record
   std::uint64_t rows = 0;
   for (const sgd::ShardResult& shard : record.shards) {
     rows += shard.shard.rows;
-    if (!shard.is_missing || names.size() > kMaxNames) continue;
-    const std::string name =
-        shard.holder.empty() ? sgd::hex(shard.shard.fingerprint) : shard.holder;
-    names.push_back(names.size() == kMaxNames
-                        ? "others"
-                        : fmt::format("{} ({:.2f} epochs)", name, shard.epochs));
+    if (!shard.is_missing) continue;
+
+    if (names.size() < kMaxNames) {
+      const std::string name =
+          shard.holder.empty() ? sgd::hex(shard.shard.fingerprint) : shard.holder;
+      names.push_back(fmt::format("{} ({:.2f} epochs)", name, shard.epochs));
+    } else if (names.size() == kMaxNames) {
+      names.emplace_back("others");
+    }
   }
+
   if (names.empty()) return std::nullopt;
   return fmt::format(
       "{} of the {} training rows are missing, because the {} of {} did not return; the run ended "
@@ -35,9 +39,11 @@ std::optional<std::string> describe_absent_shards(const sgd::FinalRecord& record
 std::vector<http::ShardInfo> list_shards(const sgd::FinalRecord& record) {
   std::vector<http::ShardInfo> shards;
   for (const sgd::ShardResult& result : record.shards) {
-    shards.push_back({sgd::hex(result.shard.fingerprint),
-                      result.holder.empty() ? std::nullopt : std::optional(result.holder),
-                      result.shard.rows, result.epochs, result.is_missing});
+    shards.push_back({.fingerprint = sgd::hex(result.shard.fingerprint),
+                      .node = result.holder.empty() ? std::nullopt : std::optional(result.holder),
+                      .rows = result.shard.rows,
+                      .epochs = result.epochs,
+                      .absent = result.is_missing});
   }
   std::ranges::stable_sort(shards, node_name_less,
                            [](const http::ShardInfo& shard) { return shard.node.value_or(""); });
@@ -48,6 +54,7 @@ std::vector<http::ShardInfo> list_shards(const sgd::FinalRecord& record) {
 void add_cluster_result(const sgd::Run& run, http::ResultInfo& result) {
   const sgd::Replica& replica = *run.replica();
   result.state_digest = sgd::hex(replica.digest());
+
   if (const auto& record = run.final_record()) {
     if (const auto warning = describe_absent_shards(*record); warning && !result.diverged) {
       result.advice = warning;
@@ -56,6 +63,7 @@ void add_cluster_result(const sgd::Run& run, http::ResultInfo& result) {
     result.missing_rows = record->missing_rows();
     result.shards = list_shards(*record);
   }
+
   result.sampling = to_sampling_info(replica);
   if (const auto outcome = run.outcome()) {
     result.outcome = outcome->name();
@@ -78,11 +86,13 @@ NodeReport make_node_report(const sgd::Run& run) {
   NodeReport report;
   report.version = version();
   if (run.spec() == nullptr) return report;
+
   const std::uint64_t updates = run.replica()->sums().updates();
   const auto& record = run.final_record();
   report = record ? make_job_report(*run.spec(), updates, record->result, record->history,
                                     record->stop.reason)
                   : make_job_report(*run.spec(), updates);
+
   if (const auto& resumed = run.joined()->resumed()) {
     report.run->resumed_from = report.run->id;
     report.run->resumed_updates = resumed->updates;

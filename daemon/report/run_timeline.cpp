@@ -27,7 +27,7 @@ void merge_pairs(std::vector<double>& values) {
 void RunTimeline::add_rates(double begin_s, double end_s, std::span<const NodeRate> rates) {
   if (!is_valid_period(begin_s, end_s)) return;
   extend_to(end_s);
-  accumulate(observed_s_, begin_s, end_s, 1);
+  accumulate(observed_s_, begin_s, end_s, /*per_second=*/1);
   for (const NodeRate& rate : rates) {
     if (rate.rows_per_second > 0) {
       accumulate(find_or_add_series(rate.name).rows, begin_s, end_s, rate.rows_per_second);
@@ -62,10 +62,13 @@ void RunTimeline::extend_to(double end_s) {
     merge_pairs(observed_s_);
     for (Series& series : series_) merge_pairs(series.rows);
   }
+
   observed_s_.resize(static_cast<std::size_t>(std::ceil(end_s_ / interval_s_)));
   for (Series& series : series_) series.rows.resize(observed_s_.size());
 }
 
+/// Returns the series of the node `name`. Beyond kMaxNodes, new nodes share the series without a
+/// name.
 RunTimeline::Series& RunTimeline::find_or_add_series(const std::optional<std::string>& name) {
   const auto found = std::ranges::find(series_, name, &Series::name);
   if (found != series_.end()) return *found;
@@ -79,7 +82,8 @@ void RunTimeline::accumulate(std::vector<double>& totals, double begin_s, double
   for (auto i = static_cast<std::size_t>(begin_s / interval_s_); i < totals.size(); ++i) {
     const double start_s = static_cast<double>(i) * interval_s_;
     if (start_s >= end_s) break;
-    totals[i] += per_second * (std::min(end_s, start_s + interval_s_) - std::max(begin_s, start_s));
+    const double overlap_s = std::min(end_s, start_s + interval_s_) - std::max(begin_s, start_s);
+    totals[i] += per_second * overlap_s;
   }
 }
 
