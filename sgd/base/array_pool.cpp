@@ -6,6 +6,7 @@
 
 namespace hogwild::sgd {
 
+/// The memory blocks that no Array uses at present.
 struct ArrayPool::Spares {
   struct Block {
     std::size_t bytes;
@@ -13,17 +14,20 @@ struct ArrayPool::Spares {
   };
 
   std::mutex mutex;  ///< Guards the other fields.
-  /// Has room for all blocks that were allocated, so that returning one cannot throw.
+  /// Its capacity covers all allocated blocks, so that returning a block cannot throw.
   std::vector<Block> blocks;
   std::size_t allocations = 0;
 
+  /// Removes and returns a spare block of exactly `bytes` bytes, or else allocates a new block.
   Block take(std::size_t bytes) {
     const std::lock_guard lock(mutex);
     const auto found = std::ranges::find(blocks, bytes, &Block::bytes);
     if (found == blocks.end()) {
-      blocks.reserve(++allocations);
+      ++allocations;
+      blocks.reserve(allocations);
       return {bytes, allocate_array(bytes)};
     }
+
     Block block = std::move(*found);
     blocks.erase(found);
     return block;
@@ -35,12 +39,15 @@ ArrayPool::ArrayPool() : spares_(std::make_shared<Spares>()) {}
 std::shared_ptr<void> ArrayPool::take_bytes(std::size_t bytes) const {
   Spares::Block block = spares_->take(bytes);
   void* const memory = block.memory.get();
-  return {memory, [block = std::move(block), pool = std::weak_ptr(spares_)](void*) mutable {
-            const std::shared_ptr<Spares> spares = pool.lock();
-            if (!spares) return;
-            const std::lock_guard lock(spares->mutex);
-            spares->blocks.push_back(std::move(block));
-          }};
+
+  // This deleter owns the block. If the pool is gone, the block is freed with the deleter.
+  auto return_to_pool = [block = std::move(block), pool = std::weak_ptr(spares_)](void*) mutable {
+    const std::shared_ptr<Spares> spares = pool.lock();
+    if (!spares) return;
+    const std::lock_guard lock(spares->mutex);
+    spares->blocks.push_back(std::move(block));
+  };
+  return {memory, std::move(return_to_pool)};
 }
 
 void ArrayPool::release() const {

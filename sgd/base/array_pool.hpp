@@ -12,8 +12,8 @@ namespace hogwild::sgd {
 /// allocates them only in its first rounds, and so does not wait for the kernel to clear fresh
 /// pages.
 ///
-/// Copies refer to the same pool. Its spare memory is freed with the last copy, and arrays may
-/// outlive that. Thread safety: any thread may take and drop arrays.
+/// Copies refer to the same pool, and the last copy frees the spare memory. An Array may outlive
+/// the pool. Thread safety: any thread may take and drop arrays.
 class ArrayPool {
  public:
   ArrayPool();

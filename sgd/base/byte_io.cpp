@@ -7,6 +7,7 @@ namespace hogwild::sgd {
 
 static_assert(std::endian::native == std::endian::little, "raw() copies native integers");
 
+/// Writes a varint of any length. The top bit of each byte says that another byte follows.
 void ByteWriter::long_varint(std::uint64_t value) {
   while (value >= 0x80U) {
     u8(static_cast<std::uint8_t>(value | 0x80U));
@@ -15,7 +16,8 @@ void ByteWriter::long_varint(std::uint64_t value) {
   u8(static_cast<std::uint8_t>(value));
 }
 
-// Without spare room after a large array, the next small field would copy that array again.
+/// Enlarges the buffer for `bytes` more bytes, and adds at least 1/16 as spare room. Otherwise, a
+/// small field after a large array would make the buffer grow and copy that array again.
 void ByteWriter::grow(std::size_t bytes) {
   const std::size_t needed = out_.size() + bytes;
   reserve_large(out_, std::max(2 * out_.capacity(), needed + needed / 16));
@@ -26,14 +28,19 @@ ByteReader::ByteReader(std::span<const Bytes> chunks) : later_chunks_(chunks) {
 }
 
 void ByteReader::read(std::span<std::byte> out) {
-  if (out.size() > remaining()) return fail();
+  if (out.size() > remaining()) {
+    fail();
+    return;
+  }
 
   while (!out.empty()) {
+    // Move on to the next chunk that has unread bytes.
     while (in_.empty()) {
       in_ = later_chunks_.front();
       later_chunks_ = later_chunks_.subspan(1);
       later_bytes_ -= in_.size();
     }
+
     const std::size_t count = std::min(out.size(), in_.size());
     std::memcpy(out.data(), in_.data(), count);
     in_ = in_.subspan(count);
@@ -41,6 +48,7 @@ void ByteReader::read(std::span<std::byte> out) {
   }
 }
 
+/// Reads a varint of any length, which may span chunks. This is the slow path of varint().
 std::uint64_t ByteReader::long_varint() {
   std::uint64_t value = 0;
   for (unsigned shift = 0; shift < 64; shift += 7) {
@@ -48,8 +56,10 @@ std::uint64_t ByteReader::long_varint() {
     const std::uint64_t payload = byte & 0x7fU;
     if (shift == 63 && payload > 1) break;  // more than 64 bits
     value |= payload << shift;
-    if ((byte & 0x80U) == 0) return ok_ ? value : 0;
+    const bool is_last_byte = (byte & 0x80U) == 0;
+    if (is_last_byte) return ok_ ? value : 0;
   }
+
   fail();
   return 0;
 }
@@ -57,18 +67,25 @@ std::uint64_t ByteReader::long_varint() {
 bool ByteReader::try_small_varints(unsigned count, std::array<std::uint8_t, 16>& out) {
   if (in_.size() < out.size()) return false;  // the caller reads the last varints one by one
   std::memcpy(out.data(), in_.data(), out.size());
+
+  // A nonzero one-byte varint is a byte from 1 to 127. Test eight bytes at a time.
   constexpr std::uint64_t kOnes = 0x0101'0101'0101'0101U;
-  constexpr std::uint64_t kHigh = kOnes << 7U;
+  constexpr std::uint64_t kTopBits = kOnes << 7U;
   std::array<std::uint64_t, 2> words;
   std::memcpy(words.data(), out.data(), out.size());
-  std::uint64_t rejected = 0;  // marks each of the `count` bytes that is zero or not final
+  std::uint64_t rejected = 0;
   for (unsigned i = 0; i < 2; ++i) {
-    const unsigned used = std::clamp(count, 8 * i, 8 * i + 8) - 8 * i;
-    const std::uint64_t mask = used == 8 ? ~std::uint64_t{0} : (std::uint64_t{1} << 8 * used) - 1;
+    // Replace the bytes after the first `count` by 1, which passes the test.
+    const unsigned used_bytes = std::clamp(count, 8 * i, 8 * i + 8) - 8 * i;
+    const std::uint64_t mask =
+        used_bytes == 8 ? ~std::uint64_t{0} : (std::uint64_t{1} << 8 * used_bytes) - 1;
     const std::uint64_t word = (words[i] & mask) | (kOnes & ~mask);
-    rejected |= (word | (word - kOnes)) & kHigh;  // a zero byte borrows into its top bit
+
+    // A byte above 127 has its top bit set, and a zero byte gets that bit when 1 is subtracted.
+    rejected |= (word | (word - kOnes)) & kTopBits;
   }
   if (rejected != 0) return false;
+
   in_ = in_.subspan(count);
   return true;
 }

@@ -27,8 +27,11 @@ class ByteWriter {
   void fixed(const auto& value) { raw(std::span(&value, 1)); }
   /// Appends `value` as a LEB128 varint of 1 to 10 bytes, with 7 bits per byte, lowest first.
   void varint(std::uint64_t value) {
-    if (value < 0x80U) return u8(static_cast<std::uint8_t>(value));  // the common case in deltas
-    long_varint(value);
+    if (value < 0x80U) {
+      u8(static_cast<std::uint8_t>(value));  // the common case in deltas
+    } else {
+      long_varint(value);
+    }
   }
   /// Writes a signed value as a zigzag varint (0, −1, 1, −2 … become 0, 1, 2, 3 …), so that small
   /// magnitudes take one byte.
@@ -72,7 +75,9 @@ class ByteReader {
   [[nodiscard]] std::uint8_t u8() { return fixed<std::uint8_t>(); }
   /// Reads a LEB128 varint. If it is truncated or exceeds 64 bits, returns 0 and makes ok() false.
   [[nodiscard]] std::uint64_t varint() {
-    if (in_.empty() || (in_.front() & std::byte{0x80}) != std::byte{0}) return long_varint();
+    const bool is_single_byte = !in_.empty() && (in_.front() & std::byte{0x80}) == std::byte{0};
+    if (!is_single_byte) return long_varint();
+
     const auto value = std::to_integer<std::uint64_t>(in_.front());
     in_ = in_.subspan(1);
     return value;
@@ -83,7 +88,8 @@ class ByteReader {
   /// returns 0 and makes ok() false.
   [[nodiscard]] std::int64_t zigzag() {
     const std::uint64_t value = varint();
-    return static_cast<std::int64_t>((value >> 1U) ^ (~(value & 1U) + 1U));
+    const std::uint64_t sign_mask = ~(value & 1U) + 1U;  // all ones if the number is negative
+    return static_cast<std::int64_t>((value >> 1U) ^ sign_mask);
   }
   /// Reads `count` nonzero one-byte varints at once into the front of `out` (a fast path for
   /// deltas). Returns false and consumes nothing if any of them is zero or longer, or if fewer than
@@ -97,9 +103,11 @@ class ByteReader {
   T fixed() {
     T value{};
     if (in_.size() < sizeof value) {
+      // The value continues in the next chunk, or the input is truncated.
       read(std::as_writable_bytes(std::span(&value, 1)));
       return value;
     }
+
     std::memcpy(&value, in_.data(), sizeof value);
     in_ = in_.subspan(sizeof value);
     return value;
@@ -115,6 +123,7 @@ class ByteReader {
       fail();
       return {};
     }
+
     Values values;
     reserve_large(values, count);
     values.resize(count);

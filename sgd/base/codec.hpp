@@ -19,8 +19,8 @@ namespace hogwild::sgd {
 /// first failure, all fields read as zero and no further check runs.
 class Codec {
  public:
-  /// The limit of a field whose size the user or the data determine. Reading is safe without a
-  /// tighter one, because it allocates only for elements that the input contains.
+  /// The limit for a field whose size the user or the data determine. No tighter limit is needed
+  /// for safety, because a reader allocates memory only for elements that the input contains.
   static constexpr std::uint64_t kAnySize = ByteReader::kMaxCounter;
 
   /// Creates a Codec that writes records without modifying them. `writer` must outlive it.
@@ -59,8 +59,11 @@ class Codec {
     const std::uint64_t number =
         is_reading() ? reader_->varint() : static_cast<std::uint64_t>(value);
     require(number <= static_cast<std::uint64_t>(max));
-    if (!is_reading()) return writer_->varint(number);
-    value = static_cast<T>(ok() ? number : 0);
+    if (is_reading()) {
+      value = static_cast<T>(ok() ? number : 0);
+    } else {
+      writer_->varint(number);
+    }
   }
   /// Writes or reads each value as a varint. Rejects values above ByteReader::kMaxCounter.
   void counter(std::same_as<std::uint64_t> auto&... values) {
@@ -70,37 +73,47 @@ class Codec {
   void zigzag(std::int32_t& value, std::int32_t max) {
     const std::int64_t number = is_reading() ? reader_->zigzag() : value;
     require(-max <= number && number <= max);
-    if (!is_reading()) return writer_->zigzag(number);
-    value = static_cast<std::int32_t>(ok() ? number : 0);
+    if (is_reading()) {
+      value = static_cast<std::int32_t>(ok() ? number : 0);
+    } else {
+      writer_->zigzag(number);
+    }
   }
   /// Writes or reads up to 8 bools or optionals as one byte, lowest bit first. An optional's bit
   /// records whether it has a value; the caller codes that value separately.
   void flags(auto&... bits) {
     static_assert(sizeof...(bits) <= 8);
     unsigned byte = 0;
-    if (!is_reading()) {
+    if (is_reading()) {
+      byte = reader_->u8();
+      ((set(bits, (byte & 1U) != 0), byte >>= 1U), ...);
+      check([&] { return byte == 0; });  // The unused bits must be clear.
+    } else {
       unsigned bit = 0;
       ((byte |= (bits ? 1U : 0U) << bit++), ...);
-      return writer_->u8(static_cast<std::uint8_t>(byte));
+      writer_->u8(static_cast<std::uint8_t>(byte));
     }
-    byte = reader_->u8();
-    ((set(bits, (byte & 1U) != 0), byte >>= 1U), ...);
-    check([&] { return byte == 0; });
   }
   /// Writes or reads a vector or string of exactly `count` elements, without a length prefix.
   template <typename Values>
   void raw(Values& values, std::uint64_t count) {
     require(is_reading() || values.size() == count);
-    if (!is_reading()) return writer_->raw(std::span(std::as_const(values)));
-    values = reader_->raw<Values>(count);
+    if (is_reading()) {
+      values = reader_->raw<Values>(count);
+    } else {
+      writer_->raw(std::span(std::as_const(values)));
+    }
   }
   /// Writes or reads a length-prefixed vector or string of at most `max` trivial elements.
   void array(auto& values, std::uint64_t max) { raw(values, code_size(values, max)); }
-  /// Writes `values`, or reads as many into them, without a length prefix.
+  /// Writes `values`, or fills them from the input. There is no length prefix.
   template <typename T>
   void elements(std::span<T> values) {
-    if (!is_reading()) return writer_->raw(std::span<const T>(values));
-    reader_->read(std::as_writable_bytes(values));
+    if (is_reading()) {
+      reader_->read(std::as_writable_bytes(values));
+    } else {
+      writer_->raw(std::span<const T>(values));
+    }
   }
   /// Rejects an input that has fewer than `bytes` bytes left. A reader calls this before it
   /// allocates memory for elements(), so that a forged size cannot exhaust the memory.
@@ -114,7 +127,8 @@ class Codec {
   void list(auto& values, std::uint64_t max, auto&&... context) {
     const std::uint64_t count = code_size(values, max);
     for (std::uint64_t i = 0; i < count && ok(); ++i) {
-      code(*this, is_reading() ? values.emplace_back() : values[i], context...);
+      auto& element = is_reading() ? values.emplace_back() : values[i];
+      code(*this, element, context...);
     }
   }
   /// Writes or reads at most `max` strings, each at most `max_length` bytes long.
@@ -128,6 +142,7 @@ class Codec {
   }
   friend void code(Codec& codec, std::uint64_t& count) { codec.counter(count); }
 
+  /// Rejects the record unless `is_valid`.
   void require(bool is_valid) {
     if (is_valid) return;
     is_writable_ = false;
@@ -137,6 +152,7 @@ class Codec {
   static void set(auto& optional, bool is_set) {
     if (is_set) optional.emplace();
   }
+  /// Writes or reads the length prefix of `values`, and returns that length.
   std::uint64_t code_size(const auto& values, std::uint64_t max) {
     std::uint64_t size = values.size();
     bounded(size, max);
@@ -159,8 +175,8 @@ bool encode_into(Bytes& out, const Record& record, const auto&... context) {
 }
 
 /// Serializes `record` with its `code()` function and returns the bytes. `context` is passed on to
-/// that function. Returns no bytes if decode() would reject the record. That is no assertion,
-/// because records also hold values from other nodes.
+/// that function. Returns no bytes if decode() would reject the record. An invalid record does not
+/// fail an assertion, because its values may have come from another node.
 template <typename Record>
 [[nodiscard]] Bytes encode(const Record& record, const auto&... context) {
   Bytes bytes;

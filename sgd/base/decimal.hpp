@@ -33,18 +33,23 @@ inline constexpr std::array<bool, 256> kEndsToken = [] {
 [[nodiscard, gnu::always_inline]] inline std::uint64_t load_digits(const char* text) {
   std::uint64_t word = 0;
   std::memcpy(&word, text, sizeof word);
-  return word ^ 0x3030303030303030U;
+  return word ^ 0x3030303030303030U;  // 0x30 is '0'
 }
 
 /// Returns a mask with the top bit set in each non-digit byte of a load_digits() word. It is exact
 /// only up to the first non-digit, because a carry may spill into later bytes.
 [[nodiscard]] constexpr std::uint64_t non_digit_mask(std::uint64_t digits) {
+  // Adding 0x76 = 128 − 10 sets the top bit of a byte that is 10 or more.
   return (digits | (digits + 0x7676767676767676U)) & 0x8080808080808080U;
 }
 
 /// Returns the value of the eight-digit decimal number in a load_digits() word.
 [[nodiscard]] constexpr std::uint32_t combine_digits(std::uint64_t digits) {
+  // Combine neighbours, so that the bytes 0, 2, 4 and 6 hold the two-digit numbers a, b, c and d.
   digits = digits * 10U + (digits >> 8U);
+
+  // The result is 10⁶·a + 10⁴·b + 10²·c + d. The factors are 10⁶·2³² + 10² and 10⁴·2³² + 1, so the
+  // upper halves of the two products are 10⁶·a + 10²·c and 10⁴·b + d.
   const std::uint64_t low = (digits & 0x000000ff000000ffU) * 0x000f424000000064U;
   const std::uint64_t high = ((digits >> 16U) & 0x000000ff000000ffU) * 0x0000271000000001U;
   return static_cast<std::uint32_t>((low + high) >> 32U);
@@ -60,9 +65,13 @@ struct DigitRun {
 /// REQUIRES: 8 bytes are readable at `text`.
 [[nodiscard, gnu::always_inline]] inline DigitRun read_digits(const char* text) {
   const std::uint64_t digits = load_digits(text);
-  const auto bits = static_cast<std::uint32_t>(std::countr_zero(non_digit_mask(digits))) & 0x78U;
-  // Missing digits become leading zeros.
-  return {.value = combine_digits(digits << ((0U - bits) & 63U)), .count = bits / 8U};
+  // The mask 0x78 rounds the bit position of the first non-digit down to whole bytes.
+  const auto digit_bits =
+      static_cast<std::uint32_t>(std::countr_zero(non_digit_mask(digits))) & 0x78U;
+
+  // Shifting by 64 − digit_bits removes the text after the digits, and adds leading zeros.
+  const std::uint64_t padded = digits << ((0U - digit_bits) & 63U);
+  return {.value = combine_digits(padded), .count = digit_bits / 8U};
 }
 
 /// Parses exactly `count` digits at `text`, and returns 0 if any of them is not a digit. A known
@@ -105,6 +114,7 @@ inline constexpr float kPowerOfTen[] = {1e0F, 1e1F, 1e2F, 1e3F, 1e4F, 1e5F,
 /// REQUIRES: text <= end; 24 readable non-digit bytes follow `end`, as in a TextBuffer.
 [[nodiscard, gnu::always_inline]] inline Decimal read_decimal(const char* text, const char* end) {
   if (text[1] == '.' && is_digit(text[0])) {
+    // One digit and a fraction, such as "1.25" = 125 / 10².
     const DigitRun fraction = read_digits(text + 2);
     const char* const after = text + 2 + fraction.count;
     const float power = kPowerOfTen[fraction.count];
@@ -114,8 +124,10 @@ inline constexpr float kPowerOfTen[] = {1e0F, 1e1F, 1e2F, 1e3F, 1e4F, 1e5F,
       return {.end = after, .value = mantissa / power};
     }
   } else if (is_digit(text[0]) && ends_token(text[1])) {
+    // A single digit.
     return {.end = text + 1, .value = static_cast<float>(text[0] - '0')};
   }
+
   return read_general_decimal(text, end);
 }
 

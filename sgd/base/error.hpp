@@ -16,6 +16,7 @@
 //                  number of threads.
 //   Numbers        read_decimal() parses floats quickly and exactly; format_number() prints the
 //                  shortest text that round-trips.
+//   Curves         spline.hpp evaluates the basis functions of piecewise-linear curves.
 //   Strings        strings.hpp trims text, and suggests similar names for error messages.
 //   Small types    ids.hpp has Instant and the typed ids. RowRange names consecutive training rows.
 //   Rates          TokenBucket limits a rate, and RateMeter measures a rate.

@@ -43,7 +43,10 @@ using RunId = Id<struct RunKind>;
 [[nodiscard]] inline std::string hex(std::uint64_t value) {
   constexpr std::string_view kDigits = "0123456789abcdef";
   std::string text(16, '0');
-  for (std::size_t i = 16; i-- > 0; value >>= 4U) text[i] = kDigits[value & 15U];
+  for (std::size_t i = text.size(); i > 0; --i) {
+    text[i - 1] = kDigits[value & 15U];
+    value >>= 4U;
+  }
   return text;
 }
 /// Formats a run id as 16 lowercase hexadecimal digits.

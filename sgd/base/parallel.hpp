@@ -57,8 +57,8 @@ class OrderedTicket {
 
 /// Runs the loop of parallel_for_ordered(), without knowing the types of its items and errors.
 ///
-/// Each idle thread calls `fetch(thread)` under a lock, and then `work(ticket)`. The first returns
-/// false at the end of the stream, and the second if its item has failed. Returns the thread whose
+/// Each idle thread calls `fetch(thread)` under a lock, and then `work(ticket)`. `fetch` returns
+/// false at the end of the stream, and `work` if its item has failed. Returns the thread whose
 /// item was the earliest to fail, or std::nullopt if no item has failed.
 [[nodiscard]] std::optional<std::size_t> run_ordered_loop(
     unsigned threads, const std::function<bool(std::size_t)>& fetch,
@@ -74,6 +74,8 @@ class OrderedTicket {
 template <class Next, class Work>
 [[nodiscard]] auto parallel_for_ordered(unsigned threads, Next next, const Work& work) {
   using Outcome = decltype(work(*next(), std::declval<OrderedTicket&>()));
+
+  // Each thread has one slot for its current item, and one for the outcome of that item.
   std::vector<decltype(next())> items(threads);
   std::vector<Outcome> outcomes(threads);
   const auto fetch = [&](std::size_t thread) {
@@ -82,11 +84,13 @@ template <class Next, class Work>
   };
   const auto work_on_item = [&](OrderedTicket& ticket) {
     Outcome& outcome = outcomes[ticket.thread()];
-    outcome = work(*std::exchange(items[ticket.thread()], std::nullopt), ticket);
+    auto item = std::exchange(items[ticket.thread()], std::nullopt);
+    outcome = work(*std::move(item), ticket);
     return outcome.has_value();
   };
-  const std::optional<std::size_t> failed = run_ordered_loop(threads, fetch, work_on_item);
-  return failed ? std::move(outcomes[*failed]) : Outcome();
+
+  const std::optional<std::size_t> failed_thread = run_ordered_loop(threads, fetch, work_on_item);
+  return failed_thread ? std::move(outcomes[*failed_thread]) : Outcome();
 }
 
 /// Splits [0, size) into ranges of at most `step` items and calls `work(first, last, ticket)` for
@@ -95,13 +99,20 @@ template <class Next, class Work>
 template <class Work>
 [[nodiscard]] auto parallel_for_ranges_ordered(std::size_t size, std::size_t step, unsigned threads,
                                                const Work& work) {
-  std::size_t at = 0;
-  return parallel_for_ordered(
-      static_cast<unsigned>(std::min<std::size_t>(threads, size / step + 1)),
-      [&] { return at < size ? std::optional(std::exchange(at, at + step)) : std::nullopt; },
-      [&](std::size_t first, OrderedTicket& ticket) {
-        return work(first, std::min(size, first + step), ticket);
-      });
+  std::size_t next_start = 0;
+  const auto next_range = [&]() -> std::optional<std::size_t> {
+    if (next_start >= size) return std::nullopt;
+    const std::size_t first = next_start;
+    next_start += step;
+    return first;
+  };
+  const auto work_on_range = [&](std::size_t first, OrderedTicket& ticket) {
+    return work(first, std::min(size, first + step), ticket);
+  };
+
+  const auto useful_threads =
+      static_cast<unsigned>(std::min<std::size_t>(threads, size / step + 1));
+  return parallel_for_ordered(useful_threads, next_range, work_on_range);
 }
 
 }  // namespace hogwild::sgd

@@ -19,8 +19,9 @@ class TokenBucket {
   /// Refills the bucket up to `now` and returns the number of tokens. The result is negative if
   /// spend() overdrew the bucket.
   [[nodiscard]] double available(Instant now) {
-    tokens_ = std::min(
-        tokens_ + per_second_ * seconds_between(std::exchange(refilled_at_, now), now), burst_);
+    const double elapsed_seconds = seconds_between(refilled_at_, now);
+    refilled_at_ = now;
+    tokens_ = std::min(tokens_ + per_second_ * elapsed_seconds, burst_);
     return tokens_;
   }
   /// Removes `amount` tokens, even if that overdraws the bucket.
@@ -47,6 +48,8 @@ class RateMeter {
   void add(Instant now, std::uint64_t total) {
     if (!samples_.empty() && now - samples_.back().first < kSampleInterval) return;
     samples_.emplace_back(now, total);
+
+    // Drop the oldest sample as long as the remaining samples still span the window.
     while (samples_.size() > 2 && now - samples_[1].first >= kWindow) samples_.pop_front();
   }
   void clear() { samples_.clear(); }
@@ -55,14 +58,17 @@ class RateMeter {
   /// the counter decreased.
   [[nodiscard]] double per_second() const {
     if (samples_.size() < 2) return 0.0;
-    const auto [begin, first] = samples_.front();
-    const auto [end, last] = samples_.back();
-    const double seconds = seconds_between(begin, end);
-    return seconds < 0.2 || last < first ? 0.0 : static_cast<double>(last - first) / seconds;
+
+    const auto [first_time, first_total] = samples_.front();
+    const auto [last_time, last_total] = samples_.back();
+    const double seconds = seconds_between(first_time, last_time);
+    if (seconds < kMinSpanSeconds || last_total < first_total) return 0.0;
+    return static_cast<double>(last_total - first_total) / seconds;
   }
 
  private:
   static constexpr std::chrono::milliseconds kSampleInterval{50};
+  static constexpr double kMinSpanSeconds = 0.2;
   static constexpr std::chrono::seconds kWindow{1};
 
   std::deque<std::pair<Instant, std::uint64_t>> samples_;

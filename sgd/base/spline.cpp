@@ -8,23 +8,38 @@ namespace hogwild::sgd {
 std::array<SplineTerm, kSplineLevels + 1> evaluate_spline_basis(std::span<const double> knots,
                                                                 double x) {
   constexpr float kRise = 4.0F;  // About the range of a standardized column.
+
+  // Convert x to a position on an axis on which knot i lies at i.
   x = std::clamp(x, knots.front(), knots.back());
   const auto segments = static_cast<std::uint32_t>(knots.size() - 1);
   const std::uint32_t segment = count_points_up_to(knots.subspan(1, segments - 1), x);
   const double position = segment + (x - knots[segment]) / (knots[segment + 1] - knots[segment]);
 
+  // Basis function 0 is a line that rises from −kRise/2 to kRise/2.
   std::array<SplineTerm, kSplineLevels + 1> terms{};
   terms[0].value = kRise * static_cast<float>(position / segments - 0.5);
-  // The peaks approach x from both sides, so the terms are filled in from both ends.
+
+  // The other functions are nested triangles, and on each level only one triangle covers x. Find
+  // these triangles by bisecting the range of knots [low, high].
   std::size_t front = 1;
   std::size_t back = kSplineLevels;
-  for (std::uint32_t low = 0, high = segments; high - low > 1;) {
+  std::uint32_t low = 0;
+  std::uint32_t high = segments;
+  while (high - low > 1) {
+    // The triangle is 0 at `low` and `high`. Its height makes the sum of its squared steps from
+    // knot to knot, height²·(1/left_width + 1/right_width), equal to that of the line, 1/segments.
     const std::uint32_t peak = (low + high) / 2;
-    const double left = peak - low;
-    const double right = high - peak;
-    const double height = std::sqrt(left * right / ((left + right) * segments));
-    const double share = std::min((position - low) / left, (high - position) / right);
-    const SplineTerm term{peak, kRise * static_cast<float>(height * share)};
+    const double left_width = peak - low;
+    const double right_width = high - peak;
+    const double height =
+        std::sqrt(left_width * right_width / ((left_width + right_width) * segments));
+    const double share_of_height =
+        std::min((position - low) / left_width, (high - position) / right_width);
+    const SplineTerm term{.index = peak,
+                          .value = kRise * static_cast<float>(height * share_of_height)};
+
+    // Continue in the half that contains x. Peaks to the right of x are found in descending order,
+    // so they are stored from the back, which keeps the indices ascending.
     if (segment < peak) {
       terms[back--] = term;
       high = peak;

@@ -6,9 +6,10 @@
 // others are nested triangles (the Faber-Schauder basis): the first spans all knots and peaks at
 // the middle one, the next two span its halves, and so on. Function i peaks at knot i.
 //
-// With their heights, an L2 penalty on the weights is a penalty on the differences between
-// neighbouring knots, which keeps the curve smooth. One ramp per segment would give the same model
-// with m nonzeros instead of 1 + log2(m). One narrow triangle per knot would not smooth at all.
+// The heights of the triangles are chosen so that an L2 penalty on the weights penalizes the
+// differences between neighbouring knots, which keeps the curve smooth. One ramp per segment would
+// give the same model, but with m nonzeros per row instead of 1 + log2(m). One narrow triangle per
+// knot would not smooth at all.
 
 #include <array>
 #include <cstddef>
@@ -26,6 +27,8 @@ inline constexpr std::size_t kMaxKnots = (1U << kSplineLevels) + 1;
 [[nodiscard]] inline std::uint32_t count_points_up_to(std::span<const double> points,
                                                       double number) {
   if (points.empty()) return 0;
+
+  // Search for the last point that is at most `number`, by halving [first, first + size).
   std::size_t first = 0;
   for (std::size_t size = points.size(); size > 1; size -= size / 2) {
     first += points[first + size / 2] <= number ? size / 2 : 0;

@@ -11,8 +11,11 @@ namespace hogwild::sgd {
 std::string_view trim_any(std::string_view text) {
   constexpr std::string_view kNoBreakSpace = "\u00a0";
   constexpr std::string_view kNarrowNoBreakSpace = "\u202f";
-  for (std::size_t size = 0; size != text.size();) {
-    size = text.size();
+
+  // The kinds of spaces may alternate, so repeat until a round removes nothing.
+  std::size_t previous_size = 0;
+  while (text.size() != previous_size) {
+    previous_size = text.size();
     while (text.starts_with(' ') || text.starts_with('\t')) text.remove_prefix(1);
     while (text.ends_with(' ') || text.ends_with('\t')) text.remove_suffix(1);
     for (const std::string_view space : {kNoBreakSpace, kNarrowNoBreakSpace}) {
@@ -31,25 +34,38 @@ std::string to_lower(std::string_view text) {
 
 std::string decode_percent_escapes(std::string_view text) {
   std::string plain;
-  for (const char *at = text.data(), *end = at + text.size(); at < end;) {
+  const char* at = text.data();
+  const char* const end = at + text.size();
+  while (at < end) {
     unsigned char byte = 0;
     const bool is_escape =
         *at == '%' && end - at > 2 && std::from_chars(at + 1, at + 3, byte, 16).ptr == at + 3;
-    plain += is_escape ? static_cast<char>(byte) : *at;
-    at += is_escape ? 3 : 1;
+    if (is_escape) {
+      plain += static_cast<char>(byte);
+      at += 3;
+    } else {
+      plain += *at;
+      ++at;
+    }
   }
   return plain;
 }
 
 std::size_t edit_distance(std::string_view a, std::string_view b) {
+  // This is the Wagner-Fischer algorithm, which keeps one row of its table. After i rounds, row[j]
+  // is the distance between the first i bytes of `a` and the first j bytes of `b`.
   std::vector<std::size_t> row(b.size() + 1);
   std::iota(row.begin(), row.end(), std::size_t{0});
+
   for (std::size_t i = 0; i < a.size(); ++i) {
-    std::size_t diagonal = std::exchange(row[0], i + 1);
+    std::size_t diagonal = row[0];  // row[j] of the previous round
+    row[0] = i + 1;
     for (std::size_t j = 0; j < b.size(); ++j) {
-      const std::size_t changed = diagonal + (a[i] == b[j] ? 0U : 1U);
+      const std::size_t by_substitution = diagonal + (a[i] == b[j] ? 0U : 1U);
+      const std::size_t by_insertion = row[j] + 1;
+      const std::size_t by_deletion = row[j + 1] + 1;
       diagonal = row[j + 1];
-      row[j + 1] = std::min({changed, row[j] + 1, row[j + 1] + 1});
+      row[j + 1] = std::min({by_substitution, by_insertion, by_deletion});
     }
   }
   return row.back();
@@ -63,6 +79,7 @@ std::vector<std::string> find_similar_names(std::string_view wanted,
   for (const std::string& name : names) {
     by_distance.emplace(edit_distance(lower, to_lower(name)), name);
   }
+
   std::vector<std::string> nearest;
   for (const auto& [distance, name] : by_distance) {
     if (nearest.size() < max_count) nearest.emplace_back(name);

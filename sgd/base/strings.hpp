@@ -11,13 +11,14 @@ namespace hogwild::sgd {
 /// Returns a copy of `text` with the ASCII letters A to Z in lower case.
 [[nodiscard]] std::string to_lower(std::string_view text);
 
-/// Does the work of trim() without its shortcut.
+/// Trims any `text`. This is the slow path of trim(), for a text that may have a space at an end.
 [[nodiscard]] std::string_view trim_any(std::string_view text);
 /// Returns `text` without leading and trailing spaces, tabs and no-break spaces.
 [[nodiscard]] inline std::string_view trim(std::string_view text) {
   // Bytes above 127, which may belong to a no-break space, are negative here.
   const auto is_plain = [](char c) { return static_cast<signed char>(c) > ' '; };
-  return text.empty() || (is_plain(text.front()) && is_plain(text.back())) ? text : trim_any(text);
+  if (text.empty() || (is_plain(text.front()) && is_plain(text.back()))) return text;
+  return trim_any(text);
 }
 
 /// Replaces each %NN by its byte. A '%' without two hexadecimal digits stays as it is.

@@ -12,16 +12,22 @@ namespace hogwild::sgd {
 
 TextBuffer TextBuffer::copy_of(std::string_view bytes) {
   TextBuffer text;
-  text.append(bytes.substr(bytes.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0));
-  const std::size_t last_line_end = bytes.ends_with("\r\n") ? 2 : bytes.ends_with('\n') ? 1 : 0;
-  const std::span lines(text.data(), text.size() - last_line_end);
-  if (std::ranges::find(lines, '\n') == lines.end()) std::ranges::replace(lines, '\r', '\n');
+  if (bytes.starts_with(kByteOrderMark)) bytes.remove_prefix(kByteOrderMark.size());
+  text.append(bytes);
+
+  // If no LF occurs before the final line ending, assume that CR separates the lines.
+  std::size_t final_ending_bytes = 0;
+  if (bytes.ends_with('\n')) final_ending_bytes = bytes.ends_with("\r\n") ? 2 : 1;
+  const std::span lines(text.data(), text.size() - final_ending_bytes);
+  const bool has_line_feed = std::ranges::find(lines, '\n') != lines.end();
+  if (!has_line_feed) std::ranges::replace(lines, '\r', '\n');
   return text;
 }
 
 void TextBuffer::resize(std::size_t size) {
   const std::size_t needed = size + kTextPadding;
-  if (needed < size) throw std::bad_alloc();
+  if (needed < size) throw std::bad_alloc();  // The sum has overflowed.
+
   if (needed > capacity_) {
     const std::size_t capacity = std::max(needed, capacity_ + capacity_ / 2);
     auto* const grown = static_cast<char*>(std::realloc(data_.get(), capacity));
@@ -30,6 +36,7 @@ void TextBuffer::resize(std::size_t size) {
     data_.reset(grown);
     capacity_ = capacity;
   }
+
   size_ = size;
   std::memset(data() + size, 0, kTextPadding);
 }
@@ -43,19 +50,27 @@ std::string quote_value(std::string_view text, bool escape_non_ascii, std::size_
   std::string quoted = "\"";
   std::size_t at = 0;
   while (at < text.size()) {
+    // Decode one character. The codes below ' ' and from 0x7f to 0x9f are control characters.
     utf8proc_int32_t code = 0;
-    const auto decoded =
+    const auto decoded_bytes =
         utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data() + at),
                          static_cast<utf8proc_ssize_t>(text.size() - at), &code);
-    const bool is_plain =
-        decoded > 0 && code >= ' ' && (code < 0x7f || (code >= 0xa0 && !escape_non_ascii));
-    const std::size_t length = is_plain ? static_cast<std::size_t>(decoded) : 1;
+    const bool is_printable =
+        decoded_bytes > 0 && code >= ' ' && (code < 0x7f || (code >= 0xa0 && !escape_non_ascii));
+
+    // Copy the whole character, or escape a single byte.
+    const std::size_t length = is_printable ? static_cast<std::size_t>(decoded_bytes) : 1;
     if (at + length > max_length) break;
-    quoted += is_plain ? std::string(text.substr(at, length))
-                       : fmt::format("\\x{:02x}", static_cast<unsigned char>(text[at]));
+    if (is_printable) {
+      quoted += text.substr(at, length);
+    } else {
+      quoted += fmt::format("\\x{:02x}", static_cast<unsigned char>(text[at]));
+    }
     at += length;
   }
-  return quoted + (at < text.size() ? "…\"" : "\"");
+
+  const bool is_truncated = at < text.size();
+  return quoted + (is_truncated ? "…\"" : "\"");
 }
 
 std::uint64_t count_newlines(std::string_view text) {
