@@ -22,6 +22,7 @@ constexpr std::string_view kArchiveMagic = "hogwild model ";
 constexpr std::string_view kArchiveFirstLine = "hogwild model 7\n";
 constexpr std::size_t kCrcBytes = 4;
 
+/// Returns the CRC-32 of `bytes` as four little-endian bytes.
 std::string compute_crc(std::string_view bytes) {
   const auto crc = static_cast<std::uint32_t>(
       ::crc32_z(0, reinterpret_cast<const Bytef*>(bytes.data()), bytes.size()));
@@ -37,6 +38,7 @@ std::optional<std::string> find_framing_error(std::string_view file) {
   if (!file.starts_with(kArchiveMagic)) {
     return "not a model file; hogwild train DATA --model FILE writes one";
   }
+
   if (!file.ends_with(compute_crc(file.substr(0, file.size() - kCrcBytes)))) {
     return "the checksum does not match, so the model file was truncated or modified";
   }
@@ -46,16 +48,20 @@ std::optional<std::string> find_framing_error(std::string_view file) {
   return std::nullopt;
 }
 
+/// Replaces each '%' and each byte that is not valid UTF-8 by %NN, so that JSON can hold the text.
 std::string escape_invalid_utf8(std::string_view bytes) {
   const auto is_plain = [](unsigned char byte) { return byte < 0x80 && byte != '%'; };
   if (std::ranges::all_of(bytes, is_plain)) return std::string(bytes);
+
   std::string text;
   while (!bytes.empty()) {
     utf8proc_int32_t code = 0;
     const auto length = utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(bytes.data()),
                                          std::ssize(bytes), &code);
-    const std::size_t size = length > 0 ? static_cast<std::size_t>(length) : 1;
-    if (length > 0 && code != '%') {
+    const bool is_valid = length > 0;
+    const std::size_t size = is_valid ? static_cast<std::size_t>(length) : 1;
+
+    if (is_valid && code != '%') {
       text += bytes.substr(0, size);
     } else {
       text += fmt::format("%{:02x}", static_cast<unsigned char>(bytes.front()));
@@ -65,8 +71,36 @@ std::string escape_invalid_utf8(std::string_view bytes) {
   return text;
 }
 
+/// Fills `numbers` from the unaligned array of Stored that starts at `bytes`.
+template <typename Stored, typename Number>
+void decode_archived_array(const char* bytes, std::vector<Number>& numbers) {
+  for (Number& number : numbers) {
+    Stored stored;
+    std::memcpy(&stored, bytes, sizeof(Stored));
+    number = stored;
+    bytes += sizeof(Stored);
+  }
+}
+
+/// Returns the bytes of `numbers` as an array of Stored.
+template <typename Stored, typename Number>
+std::string encode_archived_array(const std::vector<Number>& numbers) {
+  std::string bytes;
+  reserve_large(bytes, numbers.size() * sizeof(Stored));
+  bytes.resize(numbers.size() * sizeof(Stored));
+
+  char* next = bytes.data();
+  for (const Number number : numbers) {
+    const auto stored = static_cast<Stored>(number);
+    std::memcpy(next, &stored, sizeof(Stored));
+    next += sizeof(Stored);
+  }
+  return bytes;
+}
+
 }  // namespace
 
+/// The JSON header, and the path from its root to the value that is being written or read.
 struct Archive::Tree {
   boost::json::value root;
   std::vector<boost::json::value*> path{&root};
@@ -79,6 +113,8 @@ Archive::Archive() : tree_(std::make_unique<Tree>()) {}
 Archive::Archive(std::string_view file)
     : is_reading_(true), tree_(std::make_unique<Tree>()), error_(find_framing_error(file)) {
   if (error_) return;
+
+  // The checksum and the first line are verified. Between them lie a line of JSON and the arrays.
   file.remove_suffix(kCrcBytes);
   static_cast<void>(take_until(file, '\n'));
   boost::system::error_code ignored;  // Invalid JSON gives null.
@@ -92,6 +128,7 @@ Archive::~Archive() = default;
 std::string Archive::to_file() && {
   std::string file = fmt::format("{}{}\n", kArchiveFirstLine, boost::json::serialize(tree_->root));
   reserve_large(file, file.size() + copied_bytes_ + kCrcBytes);
+  // Moving each array into a temporary frees its memory as soon as it is copied.
   for (std::string& array : written_arrays_) file += std::string(std::move(array));
   file += compute_crc(file);
   return file;
@@ -108,8 +145,10 @@ bool Archive::enter_field(std::string_view name) {
     tree_->path.push_back(&parent.get_object()[name]);
     return true;
   }
+
   check(parent.is_object());
-  boost::json::value* const found = error_ ? nullptr : parent.get_object().if_contains(name);
+  if (error_) return false;
+  boost::json::value* const found = parent.get_object().if_contains(name);
   if (found == nullptr || found->is_null()) return false;
   tree_->path.push_back(found);
   return true;
@@ -141,11 +180,13 @@ void Archive::transfer(std::string& text) {
     value = escape_invalid_utf8(text);
     return;
   }
+
   check(value.is_string());
   if (error_) return;
   const std::string_view escaped = value.get_string();
   text = decode_percent_escapes(escaped);
-  // Each '%' must start an escape, which saves two bytes.
+
+  // Each '%' must start a valid escape. Decoding such an escape shortens the text by two bytes.
   check(std::ssize(escaped) - std::ssize(text) == 2 * std::ranges::count(escaped, '%'));
 }
 
@@ -169,6 +210,7 @@ void Archive::transfer(std::uint64_t& number) {
     value = number;
     return;
   }
+
   boost::system::error_code error;
   if (!value.is_double()) number = value.to_number<std::uint64_t>(error);
   check(!value.is_double() && !error);
@@ -183,6 +225,7 @@ void Archive::transfer(std::uint32_t& number) {
 
 template <typename Stored, typename Number>
 void Archive::transfer_array(std::vector<Number>& numbers, std::string_view dtype) {
+  // The JSON header only describes the array. Its bytes follow after the header.
   const std::string_view name = field_;
   std::string found_dtype(dtype);
   std::uint64_t offset = is_reading_ ? 0 : copied_bytes_;
@@ -191,31 +234,23 @@ void Archive::transfer_array(std::vector<Number>& numbers, std::string_view dtyp
   field("dtype", found_dtype);
   field("offset", offset);
   field("count", count);
-  field_ = name;
+  field_ = name;  // An error below should name the array, and not "count".
+
   if (is_reading_) {
-    // The limit on the total keeps overlapping arrays from multiplying the memory.
-    const std::size_t used = std::max<std::size_t>(offset, copied_bytes_);
-    check(found_dtype == dtype && used <= arrays_.size() &&
-          count <= (arrays_.size() - used) / sizeof(Stored));
+    // The array must end within the file. All arrays together must also fit into the file, or else
+    // a forged header could exhaust the memory with many overlapping arrays.
+    const std::size_t used_bytes = std::max<std::size_t>(offset, copied_bytes_);
+    const bool fits =
+        used_bytes <= arrays_.size() && count <= (arrays_.size() - used_bytes) / sizeof(Stored);
+    check(found_dtype == dtype && fits);
     if (error_) return;
+
     numbers.resize(count);
-    for (const char* next = arrays_.data() + offset; Number & number : numbers) {
-      Stored stored;
-      std::memcpy(&stored, next, sizeof(Stored));
-      number = stored;
-      next += sizeof(Stored);
-    }
+    decode_archived_array<Stored>(arrays_.data() + offset, numbers);
   } else {
-    std::string& array = written_arrays_.emplace_back();
-    reserve_large(array, count * sizeof(Stored));
-    array.resize(count * sizeof(Stored));
-    char* next = array.data();
-    for (const Number number : numbers) {
-      const auto stored = static_cast<Stored>(number);
-      std::memcpy(next, &stored, sizeof(Stored));
-      next += sizeof(Stored);
-    }
+    written_arrays_.push_back(encode_archived_array<Stored>(numbers));
   }
+
   copied_bytes_ += count * sizeof(Stored);
   check(std::ranges::all_of(numbers, [](Number number) { return std::isfinite(number); }));
 }
@@ -226,16 +261,26 @@ void Archive::transfer(std::vector<std::uint32_t>& numbers) {
 void Archive::transfer(std::vector<float>& numbers) { transfer_array<float>(numbers, "<f4"); }
 void Archive::transfer(std::vector<double>& numbers) { transfer_array<double>(numbers, "<f8"); }
 
+/// Writes `numbers` as floats if that loses nothing, and otherwise as doubles. Reads either form.
 void Archive::transfer(std::vector<double>& numbers, Compact /*format*/) {
   const auto is_float = [](double number) {
     return std::abs(number) <= std::numeric_limits<float>::max() &&
            static_cast<float>(number) == number;
   };
-  const boost::json::object* const array = tree_->current().if_object();
-  const boost::json::value* const dtype = array != nullptr ? array->if_contains("dtype") : nullptr;
-  const bool has_floats =
-      is_reading_ ? dtype != nullptr && *dtype == "<f4" : std::ranges::all_of(numbers, is_float);
-  has_floats ? transfer_array<float>(numbers, "<f4") : transfer(numbers);
+
+  bool has_floats = false;
+  if (!is_reading_) {
+    has_floats = std::ranges::all_of(numbers, is_float);
+  } else if (const boost::json::object* const description = tree_->current().if_object()) {
+    const boost::json::value* const dtype = description->if_contains("dtype");
+    has_floats = dtype != nullptr && *dtype == "<f4";
+  }
+
+  if (has_floats) {
+    transfer_array<float>(numbers, "<f4");
+  } else {
+    transfer(numbers);
+  }
 }
 
 }  // namespace hogwild::sgd

@@ -58,7 +58,7 @@ class Archive {
     if (!enter_field(name)) return;
     transfer(value, format...);
     leave();
-    field_ = name;
+    field_ = name;  // Nested fields have overwritten the name that check() reports.
   }
   /// Rejects the last field unless `is_valid`.
   void check(bool is_valid);
@@ -66,6 +66,7 @@ class Archive {
  private:
   struct Tree;
 
+  // Each overload writes its argument to the current JSON value, or reads it from there.
   void transfer(bool& flag);
   void transfer(char& character);
   void transfer(std::string& text);
@@ -98,9 +99,11 @@ class Archive {
   template <typename T>
   void transfer(std::vector<T>& values, const auto&... format) {
     const std::size_t size = transfer_size(values.size());
-    for (std::size_t i = 0; i < size && !(is_reading_ && error_); ++i) {
+    for (std::size_t i = 0; i < size; ++i) {
+      if (is_reading_ && error_) return;
       enter_element(i);
-      transfer(is_reading_ ? values.emplace_back() : values[i], format...);
+      T& element = is_reading_ ? values.emplace_back() : values[i];
+      transfer(element, format...);
       leave();
     }
   }
@@ -110,15 +113,19 @@ class Archive {
   /// Makes the current value a list of `size` elements, or reads its size. Returns that size.
   std::size_t transfer_size(std::size_t size);
 
+  /// Makes the field `name` the current value. Returns false, and stays at the same value, if a
+  /// reader has failed or finds the field absent or null.
   [[nodiscard]] bool enter_field(std::string_view name);
+  /// Makes the element `index` of the current list the current value.
   void enter_element(std::size_t index);
+  /// Returns to the parent of the current value.
   void leave();
 
   bool is_reading_ = false;
   std::unique_ptr<Tree> tree_;  ///< The header, and the position in it.
   std::string_view field_;      ///< The name of the last field.
   std::optional<std::string> error_;
-  std::vector<std::string> written_arrays_;  ///< Separate, so that none is copied to grow.
+  std::vector<std::string> written_arrays_;  ///< Kept apart, so no large buffer has to grow.
   std::string_view arrays_;                  ///< The arrays of the file that is being read.
   std::size_t copied_bytes_ = 0;  ///< The total size of the arrays that have been read or written.
 };

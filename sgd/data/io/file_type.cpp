@@ -9,7 +9,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Removes white space and then `token` from the front of `text`, if that follows.
+/// Skips white space. If `token` follows, consumes it and returns true.
 bool take_token(std::string_view& text, char token) {
   text.remove_prefix(std::min(text.size(), text.find_first_not_of(" \r\n")));
   if (!text.starts_with(token)) return false;
@@ -29,11 +29,14 @@ bool starts_with_json_object(std::string_view text) {
 bool is_vowpal_wabbit_line(std::string_view line) {
   constexpr std::ptrdiff_t kMaxSpacesBeforeBar = 4;
   if (!line.contains('|') || line.contains('\t')) return false;
+
   std::string_view head = take_until(line, '|');
   const std::ptrdiff_t spaces = std::ranges::count(head, ' ');
+  if (spaces == 0 || spaces > kMaxSpacesBeforeBar || line.empty()) return false;
+
   if (head.starts_with('+')) head.remove_prefix(1);
-  return spaces > 0 && spaces <= kMaxSpacesBeforeBar && !line.empty() &&
-         parse_number<double>(take_until(head, ' '));
+  const std::string_view label = take_until(head, ' ');
+  return parse_number<double>(label).has_value();
 }
 
 }  // namespace
@@ -46,6 +49,7 @@ std::optional<std::string> describe_foreign_format(std::string_view text) {
            ", which is not read; convert it to CSV or Parquet, as with pandas.read_json(FILE" +
            (is_array ? "" : ", lines=True") + ").to_parquet(NEW)";
   }
+
   if (!is_vowpal_wabbit_line(take_line(text))) return std::nullopt;
   return "the file looks like the format of Vowpal Wabbit, which is not read; write its namespaces "
          "as columns of a CSV file, or its numbered features as svmlight text";

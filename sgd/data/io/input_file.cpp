@@ -22,7 +22,8 @@ namespace hogwild::sgd {
 
 namespace {
 
-// A mount that is gone leaves an empty directory.
+/// Returns the error for a directory in place of a file. It has the same cause as a missing file,
+/// because a file system that is no longer mounted leaves an empty directory.
 std::unexpected<DataError> directory_error(const std::string& path) {
   return std::unexpected(DataError{
       .file = path,
@@ -30,6 +31,7 @@ std::unexpected<DataError> directory_error(const std::string& path) {
       .cause = DataError::Cause::kInaccessible});
 }
 
+/// Records an error that glob() has met, and returns 0 to let the search continue.
 int note_glob_error(const char* directory, int number) {
   note_storage_fault(directory, number);
   return 0;
@@ -43,14 +45,34 @@ bool is_hidden_name(const std::filesystem::path& name) {
 /// unreadable directories count as files, so that reading them reports the error.
 void append_files(const std::filesystem::path& path, std::vector<std::string>& files) {
   std::error_code error;
-  for (std::filesystem::directory_iterator entry(path, error), end; !error && entry != end;
-       entry.increment(error)) {
+  std::filesystem::directory_iterator entry(path, error);
+  const std::filesystem::directory_iterator end;
+  for (; !error && entry != end; entry.increment(error)) {
+    // is_other() is true for pipes, sockets and devices.
     if (!is_hidden_name(entry->path().filename()) && !entry->is_other(error)) {
       append_files(entry->path(), files);
     }
   }
+
+  // A plain file also ends up here, because it cannot be listed.
   if (error) files.push_back(path);
   note_storage_fault(path, error.value());
+}
+
+/// Appends the files that match the glob `pattern`, and the files below matching directories.
+void append_glob_matches(const std::string& pattern, std::vector<std::string>& files) {
+  const auto count_hidden_names = [](const std::filesystem::path& path) {
+    return std::ranges::count_if(path, is_hidden_name);
+  };
+
+  glob_t found{};
+  if (glob(pattern.c_str(), /*flags=*/0, note_glob_error, &found) == 0) {
+    for (const char* match : std::span(found.gl_pathv, found.gl_pathc)) {
+      // Accept the hidden names that the pattern spells out, but none that a wildcard has matched.
+      if (count_hidden_names(match) == count_hidden_names(pattern)) append_files(match, files);
+    }
+  }
+  globfree(&found);
 }
 
 }  // namespace
@@ -66,30 +88,27 @@ bool is_parquet(const std::string& file) {
 
 std::vector<std::string> list_files(const std::string& path) {
   namespace fs = std::filesystem;
-  std::vector<std::string> files;
   std::error_code error;
   const StorageCall call(path);
   const fs::file_status status = fs::status(path, error);
   note_storage_fault(path, error.value());
+
+  std::vector<std::string> files;
   if (fs::is_directory(status)) {
     append_files(path, files);
   } else if (path != "-" && !fs::exists(status)) {
-    glob_t found{};
-    if (glob(path.c_str(), 0, note_glob_error, &found) == 0) {
-      const auto count_hidden = [](const fs::path& names) {
-        return std::ranges::count_if(names, is_hidden_name);
-      };
-      for (const char* match : std::span(found.gl_pathv, found.gl_pathc)) {
-        if (count_hidden(match) == count_hidden(path)) append_files(match, files);
-      }
-    }
-    globfree(&found);
+    append_glob_matches(path, files);
   }
   std::ranges::sort(files);
+
+  // FILE.weight holds the sample weights of FILE, and is not data itself.
   std::erase_if(files, [&](const std::string& file) {
     return file.ends_with(kWeightSuffix) &&
            fs::exists(file.substr(0, file.size() - kWeightSuffix.size()), error);
   });
+
+  // If nothing was listed, `path` is a plain file, standard input, or a mistake that opening it
+  // will report.
   if (files.empty()) files.push_back(path);
   return files;
 }
@@ -112,10 +131,17 @@ std::uint64_t regular_file_size(const std::string& file) {
 }
 
 std::uint64_t choose_segment_bytes(const std::vector<std::string>& files) {
+  constexpr std::uint64_t kUsualSegmentCount = 256;
+  constexpr std::uint64_t kMaxSegmentCount = 16'384;
+  constexpr std::uint64_t kMinBytes = 64U << 10U;
+  constexpr std::uint64_t kMaxUsualBytes = 64U << 20U;
+
   std::uint64_t total = 0;
   for (const std::string& file : files) total += regular_file_size(file);
-  return std::max(std::clamp<std::uint64_t>(std::bit_floor(total / 256), 1U << 16U, 1U << 26U),
-                  total / 16'384);
+
+  const std::uint64_t usual_bytes =
+      std::clamp(std::bit_floor(total / kUsualSegmentCount), kMinBytes, kMaxUsualBytes);
+  return std::max(usual_bytes, total / kMaxSegmentCount);
 }
 
 std::string read_file_prefix(const std::string& path, std::size_t size) {
@@ -129,6 +155,7 @@ InputFile::InputFile(std::string path, LoadProgress* progress)
     : name_(std::move(path)), progress_(progress) {
   const StorageCall call(name_);
   descriptor_ = name_ == "-" ? STDIN_FILENO : ::open(name_.c_str(), O_RDONLY | O_CLOEXEC);
+
   struct stat file {};
   if (descriptor_ < 0 || fstat(descriptor_, &file) != 0) {
     fail_with_errno("opened");
@@ -136,8 +163,12 @@ InputFile::InputFile(std::string path, LoadProgress* progress)
     status_ = directory_error(name_);
   } else if (S_ISREG(file.st_mode)) {
     const auto size = static_cast<std::size_t>(file.st_size);
-    if (progress_ != nullptr && name_ == "-") progress_->total_bytes += size;
-    if (name_ != "-") size_ = size;
+    if (name_ != "-") {
+      size_ = size;
+    } else if (progress_ != nullptr) {
+      // The caller counts the sizes of named files, but does not know that of standard input.
+      progress_->total_bytes += size;
+    }
   }
 }
 
@@ -161,6 +192,7 @@ Result<void> InputFile::read_at(std::uint64_t position, std::span<std::byte> buf
         pread(descriptor_, buffer.data(), buffer.size(), static_cast<off_t>(position)));
     if (got < 0) return std::unexpected(make_storage_error(name_, "read", errno));
     if (got == 0) return file_error(name_, "the file is truncated");
+
     buffer = buffer.subspan(static_cast<std::size_t>(got));
     position += static_cast<std::uint64_t>(got);
     if (progress_ != nullptr) progress_->bytes += static_cast<std::uint64_t>(got);
@@ -170,13 +202,17 @@ Result<void> InputFile::read_at(std::uint64_t position, std::span<std::byte> buf
 
 std::uint64_t InputFile::find_line_start(std::uint64_t offset) {
   if (offset == 0) return 0;
-  for (--offset;;) {
+
+  // A line starts exactly at `offset` if the previous byte is a newline, so search from that byte.
+  --offset;
+  while (true) {
     char page[4096];
     const StorageCall call(name_);
     const ssize_t got =
         TEMP_FAILURE_RETRY(pread(descriptor_, page, sizeof page, static_cast<off_t>(offset)));
     if (got < 0) fail_with_errno("read");
     if (got <= 0) return offset;
+
     const std::string_view bytes(page, static_cast<std::size_t>(got));
     if (bytes.contains('\n')) return offset + bytes.find('\n') + 1;
     offset += bytes.size();
@@ -192,10 +228,13 @@ void InputFile::restrict_to_lines(std::uint64_t first, std::uint64_t last) {
 std::string_view InputFile::peek(std::size_t min_bytes) {
   assert(min_bytes <= kBufferBytes);
   buffer_.resize(kBufferBytes);
-  for (std::size_t got = 1; unread_.size() < min_bytes && got > 0;) {
+
+  while (unread_.size() < min_bytes) {
+    // Move the unread bytes to the front of the buffer, and read more bytes behind them.
     if (!unread_.empty()) std::memmove(buffer_.data(), unread_.data(), unread_.size());
-    got = read_file(std::span(buffer_).subspan(unread_.size()));
+    const std::size_t got = read_file(std::span(buffer_).subspan(unread_.size()));
     unread_ = {buffer_.data(), unread_.size() + got};
+    if (got == 0) break;
   }
   return unread_;
 }
@@ -212,24 +251,34 @@ void InputFile::seek(std::uint64_t position) {
 }
 
 std::size_t InputFile::read(std::span<char> buffer) {
+  // The bytes that peek() has buffered come first.
   std::size_t count = unread_.copy(buffer.data(), buffer.size());
   consume(count);
-  for (std::size_t got = 1; got > 0 && count < buffer.size(); count += got) {
-    got = read_file(buffer.subspan(count));
+
+  while (count < buffer.size()) {
+    const std::size_t got = read_file(buffer.subspan(count));
+    if (got == 0) break;
+    count += got;
   }
   return count;
 }
 
+/// Reads into `buffer` with a single read() call. Returns the number of bytes, which is 0 at the
+/// end of the input or after an error.
 std::size_t InputFile::read_file(std::span<char> buffer) {
   if (!status_) return 0;
+
   const StorageCall call(name_);
   const std::size_t wanted = std::min<std::uint64_t>(buffer.size(), remaining_);
   const ssize_t got = TEMP_FAILURE_RETRY(::read(descriptor_, buffer.data(), wanted));
   if (got < 0) fail_with_errno("read");
+
+  // Do not mistake a file that another process has truncated for a complete input.
   struct stat now {};
   if (got == 0 && fstat(descriptor_, &now) == 0 && std::cmp_less(now.st_size, size_)) {
     fail("became shorter while it was read");
   }
+
   const auto count = static_cast<std::size_t>(std::max<ssize_t>(got, 0));
   remaining_ -= count;
   read_bytes_ += count;
@@ -246,12 +295,16 @@ Result<FileStamp> stamp_file(const std::string& path) {
                                      ::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) == 0;
   if (!is_readable) return std::unexpected(make_storage_error(path, "opened", errno));
   if (S_ISDIR(file.st_mode)) return directory_error(path);
+
   const auto to_ns = [](const timespec& time) {
     return static_cast<std::uint64_t>(time.tv_sec) * 1'000'000'000 +
            static_cast<std::uint64_t>(time.tv_nsec);
   };
-  return FileStamp{path, S_ISREG(file.st_mode), static_cast<std::uint64_t>(file.st_size),
-                   to_ns(file.st_mtim), to_ns(file.st_ctim) / 1'000'000};
+  return FileStamp{.path = path,
+                   .is_regular = S_ISREG(file.st_mode),
+                   .bytes = static_cast<std::uint64_t>(file.st_size),
+                   .modified_ns = to_ns(file.st_mtim),
+                   .changed_unix_ms = to_ns(file.st_ctim) / 1'000'000};
 }
 
 std::unexpected<DataError> changed_file_error(const std::string& file) {

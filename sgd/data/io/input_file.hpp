@@ -13,7 +13,8 @@
 // A TextSegment names a byte range of a file that can be read independently, so that each node can
 // read only its own part of a large input.
 // file_type.hpp has the magic numbers of hogwild's binary data files, so that a text reader can
-// recognize and reject them.
+// recognize and reject them. StorageCall marks the calls that may hang on faulty storage, and
+// Archive writes and reads the container of a model file.
 //
 // Errors are sticky: after one, a reader behaves as if its input had ended, and status() returns
 // the error. Always check status() at the end of the input.

@@ -67,8 +67,10 @@ class LineReader {
   /// followed by garbage; or the decompressed data is in a binary or unsupported format.
   [[nodiscard]] const Result<void>& status() const { return input_.status(); }
 
-  /// Returns the result of reading, given that of parsing the chunks so far. Corrupt compressed
-  /// data yield garbage before a checksum fails, so it reads on for about a second to find out.
+  /// Combines `parsed`, the result of parsing the chunks so far, with status().
+  ///
+  /// Corrupt compressed data yield garbage before a checksum fails. After a syntax error in such a
+  /// file, this function therefore reads on for about a second, and prefers to report corruption.
   [[nodiscard]] Result<void> finish(Result<void> parsed);
   /// Returns true if the chunks so far hold all of the input.
   [[nodiscard]] bool is_at_end() const { return at_end_; }
@@ -95,11 +97,14 @@ class LineReader {
   struct Compression;
 
  private:
+  /// Reads about one chunk, and keeps an incomplete last line in partial_line_ for the next call.
+  [[nodiscard]] TextBuffer read_whole_lines();
   /// Appends `count` bytes to `text`, or fewer at the end of the input.
   void fill(TextBuffer& text, std::size_t count);
   std::size_t decompress_into(std::span<char> buffer);
   /// Starts decompressing the next member. Returns false at the end of the file or on an error.
   bool begin_member();
+  /// Records an error in the compressed data. `what` is a phrase such as "is truncated".
   void fail(const std::string& what);
 
   InputFile input_;

@@ -19,8 +19,9 @@ constinit std::uint64_t storage_call_count = 0;
 
 thread_local std::optional<DataError> last_storage_fault;
 
+/// Returns the error for the errno value `number`; see make_storage_error().
 DataError describe_errno(const std::string& file, const std::string& action, int number) {
-  // A wrong argument explains these values.
+  // These errors point to a wrong or forbidden path. All others count as faults of the storage.
   constexpr std::array kNameErrors = {ENOENT,       ENOTDIR, EISDIR, ELOOP, EACCES, EPERM,
                                       ENAMETOOLONG, ENOTSUP, ENXIO,  EBADF, EINVAL, ESPIPE};
   return {.file = file,
@@ -33,9 +34,11 @@ DataError describe_errno(const std::string& file, const std::string& action, int
 
 StorageCall::StorageCall(const std::string& file, std::optional<pid_t> helper) {
   clockid_t cpu_clock{};
-  if (!helper || ::clock_getcpuclockid(*helper, &cpu_clock) != 0) {
+  const bool has_helper_clock = helper && ::clock_getcpuclockid(*helper, &cpu_clock) == 0;
+  if (!has_helper_clock) {
     ::pthread_getcpuclockid(::pthread_self(), &cpu_clock);
   }
+
   const std::lock_guard lock(storage_calls_mutex);
   id_ = ++storage_call_count;
   storage_calls.push_back({id_, file, cpu_clock});

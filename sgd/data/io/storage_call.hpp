@@ -1,8 +1,8 @@
 #pragma once
 
-// Storage fails in two ways that a Result cannot show: a call never returns, or a probe such as
-// regular_file_size() takes a fault for an answer. This file records both. The policy is in
-// daemon/load/read_retry.hpp.
+// Storage can fail in two ways that no Result reports. A call may never return. And a query such as
+// regular_file_size() may hide a fault, because it answers as it would for a missing file. This
+// file records both kinds of failure, and daemon/load/read_retry.hpp decides how to react.
 
 #include <sys/types.h>
 
@@ -26,7 +26,8 @@ class StorageCall {
     clockid_t cpu_clock;  ///< Advances while the call makes progress.
   };
 
-  /// Registers a call that the process `helper` serves, or else the calling thread.
+  /// Registers an access to `file`. Its progress is measured by the CPU time of the process
+  /// `helper`, if a child process does the work, and otherwise by that of the calling thread.
   explicit StorageCall(const std::string& file, std::optional<pid_t> helper = {});
   StorageCall(const StorageCall&) = delete;
   StorageCall& operator=(const StorageCall&) = delete;
