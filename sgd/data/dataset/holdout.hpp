@@ -15,7 +15,7 @@ namespace hogwild::sgd {
 struct Fold {
   unsigned index = 0;
   unsigned count = 1;
-  // If the rows have groups, the fold has those from `first_group` to `last_group`.
+  // If the rows have groups, the fold consists of the groups in [first_group, last_group].
   std::uint32_t first_group = 0;
   std::uint32_t last_group = 0;
 
@@ -23,16 +23,19 @@ struct Fold {
   /// REQUIRES: `groups` is empty, or has at least `count` elements.
   [[nodiscard]] static Fold create(unsigned index, unsigned count,
                                    std::span<const std::uint32_t> groups) {
-    if (groups.empty()) return {index, count};
-    return {index, count, groups[index * groups.size() / count],
-            groups[(index + 1) * groups.size() / count - 1]};
+    if (groups.empty()) return {.index = index, .count = count};
+    return {.index = index,
+            .count = count,
+            .first_group = groups[index * groups.size() / count],
+            .last_group = groups[(index + 1) * groups.size() / count - 1]};
   }
 
   /// Returns true if the row with the number `row` is in this fold. Each run of `count` rows
   /// gives one row to each fold, in a varying order, so that sorted and periodic rows are divided
   /// fairly.
   [[nodiscard]] bool contains(std::uint64_t row) const {
-    return (row + mix64(row / count) % count) % count == index;
+    const std::uint64_t rotation = mix64(row / count) % count;
+    return (row + rotation) % count == index;
   }
 };
 
@@ -52,13 +55,13 @@ class HoldoutSelector {
   /// Starts at the row with the number `first_row`.
   explicit HoldoutSelector(Holdout holdout, std::uint64_t first_row = 0)
       : holdout_(holdout), next_row_(first_row - first_row % kRestartRows) {
-    count_next(first_row % kRestartRows);
+    count_next(first_row % kRestartRows);  // Replay the decisions since the last restart.
   }
 
-  /// Returns how many of the next `rows` rows are test rows.
+  /// Advances by `rows` rows, and returns how many of them are test rows.
   std::uint64_t count_next(std::uint64_t rows) {
     std::uint64_t count = 0;
-    while (rows-- > 0) count += select_next() ? 1U : 0U;
+    for (std::uint64_t i = 0; i < rows; ++i) count += select_next() ? 1U : 0U;
     return count;
   }
 
@@ -67,24 +70,34 @@ class HoldoutSelector {
     const std::uint64_t row = next_row_++;
     if (group) return select_group(*group);
     if (const Fold* fold = std::get_if<Fold>(&holdout_)) return fold->contains(row);
+    return select_by_fraction(row);
+  }
+
+ private:
+  /// Decides at random whether `row` is a test row, and updates the deficit of test rows.
+  bool select_by_fraction(std::uint64_t row) {
     if (row % kRestartRows == 0) deficit_ = 0;
     const std::int64_t share = std::llround(std::get<double>(holdout_) * kWholeRow);
-    // The chance is numerator/denominator. It is 1 or 0 before the deficit reaches a whole row.
+
+    // In units of rows, the probability is (share + min(deficit, 0)) / (1 − |deficit|). It forces a
+    // selection before the deficit reaches +1, and forbids one that would take the deficit to −1.
     const std::int64_t numerator = share + std::min<std::int64_t>(deficit_, 0);
     const std::int64_t denominator = kWholeRow - std::abs(deficit_);
     const auto random = static_cast<std::int64_t>(mix64(~row) % kWholeRow);
     const bool is_chosen = random * denominator < numerator * kWholeRow;
+
     deficit_ += share - (is_chosen ? kWholeRow : 0);
     return is_chosen;
   }
 
- private:
+  /// Returns true if the rows of `group` are test rows.
   [[nodiscard]] bool select_group(std::uint32_t group) const {
     if (const Fold* fold = std::get_if<Fold>(&holdout_)) {
       return fold->first_group <= group && group <= fold->last_group;
     }
-    return static_cast<double>(mix64(group + std::uint64_t{1}) >> 11U) <
-           std::get<double>(holdout_) * 0x1p53;
+
+    const std::uint64_t random_53_bits = mix64(group + std::uint64_t{1}) >> 11U;
+    return static_cast<double>(random_53_bits) < std::get<double>(holdout_) * 0x1p53;
   }
 
   /// One row in the fixed-point unit of deficit_, in which percentages are exact.

@@ -18,26 +18,38 @@
 namespace hogwild::sgd {
 namespace {
 
+/// Encodes the labels for a model with one output: as +1 and −1 for two classes, or as regression
+/// targets minus their offset. Fails at the first row that has a third class.
 Result<RowLabels> encode_targets(const RowSelection& rows, const LabelEncoding& encoding) {
   std::vector<float> targets(rows.row_count());
   Result<void> status;
   rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
-    const auto label = targets[number] = static_cast<float>(batch.label[row] - encoding.offset);
-    if (encoding.is_regression()) return;
-    // Branch-free, because the classes come in unpredictable order.
+    const auto label = static_cast<float>(batch.label[row] - encoding.offset);
+    if (encoding.is_regression()) {
+      targets[number] = label;
+      return;
+    }
+
+    // This gives +1, −1, or 0 for an unknown class. It avoids a branch, because the classes come in
+    // unpredictable order.
     targets[number] =
         static_cast<float>(int{label == encoding.positive()} - int{label == encoding.negative()});
-    if (targets[number] != 0.0F || !status) return;
+    const bool is_first_error = targets[number] == 0.0F && status.has_value();
+    if (!is_first_error) return;
     status = batch.row_error(
         row, fmt::format("label {}; expected {} or {}, the classes of the training data",
                          format_label(label), format_label(encoding.negative()),
                          format_label(encoding.positive())));
   });
+
   if (!status) return std::unexpected(status.error());
   return RowLabels(std::move(targets));
 }
 
-Result<RowLabels> encode_outputs(const RowSelection& rows, const LabelEncoding& encoding) {
+/// Returns the labels of `rows` that `encoding` lacks, in ascending order. Fails if the known and
+/// the unknown labels together exceed kMaxOutputs.
+Result<std::vector<float>> list_unseen_labels(const RowSelection& rows,
+                                              const LabelEncoding& encoding) {
   std::set<float> unknown;
   Result<void> status;
   rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
@@ -50,9 +62,19 @@ Result<RowLabels> encode_outputs(const RowSelection& rows, const LabelEncoding& 
       }
     });
   });
-  if (!status) return std::unexpected(status.error());
 
-  const LabelEncoding unseen{{unknown.begin(), unknown.end()}};
+  if (!status) return std::unexpected(status.error());
+  return std::vector<float>(unknown.begin(), unknown.end());
+}
+
+/// Encodes the labels for a model with several outputs: each row gets the sorted list of the
+/// outputs for which it is positive. Labels that `encoding` lacks are numbered after its outputs.
+Result<RowLabels> encode_outputs(const RowSelection& rows, const LabelEncoding& encoding) {
+  auto unseen_labels = list_unseen_labels(rows, encoding);
+  if (!unseen_labels) return std::unexpected(unseen_labels.error());
+  const LabelEncoding unseen{.labels = std::move(*unseen_labels)};
+
+  // The outputs of row i are the elements [start[i], start[i + 1]) of `positive`.
   std::vector<std::uint64_t> start(rows.row_count() + 1);
   std::vector<std::uint32_t> positive;
   positive.reserve(rows.row_count());
@@ -66,41 +88,111 @@ Result<RowLabels> encode_outputs(const RowSelection& rows, const LabelEncoding& 
     std::ranges::sort(std::span(positive).subspan(start[number]));
     start[number + 1] = positive.size();
   });
+
   return RowLabels(encoding.output_count(), encoding.is_multilabel, std::move(start),
                    std::move(positive), unseen.labels);
 }
 
-/// Returns true for a large label with a fraction. A class is a float, which would round it, so it
-/// is taken for a target even in a shard that has no other label.
+/// Returns the group of each of `rows`.
+std::vector<std::uint32_t> collect_row_groups(const RowSelection& rows) {
+  std::vector<std::uint32_t> groups(rows.row_count());
+  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
+    groups[number] = batch.row_group(row).value_or(0);
+  });
+  return groups;
+}
+
+/// Returns the sample weight of each of `rows`.
+std::vector<float> collect_row_sample_weights(const RowSelection& rows) {
+  std::vector<float> sample_weights(rows.row_count());
+  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
+    sample_weights[number] = batch.row_weight(row);
+  });
+  return sample_weights;
+}
+
+/// Describes the single label that each row must have under `encoding`, for an error message.
+const char* describe_required_label(const LabelEncoding& encoding) {
+  if (encoding.is_regression()) return "a number";
+  if (encoding.is_binary()) return "one of the two classes of the training data";
+  return "exactly one class, as in the training data";
+}
+
+/// Returns true for a large label with a fraction, such as 1234.56. Classes are stored as floats,
+/// which would round such a label. It therefore counts as a regression target, even in a shard that
+/// has no other label.
 bool is_measurement(double label) {
   constexpr double kMaxFractionalClass = 1000;
   return std::abs(label) > kMaxFractionalClass && label != std::nearbyint(label);
 }
 
-/// Returns true if a few whole numbers, with these numbers of rows, are scores such as 0, 2, …, 10,
-/// or counts, whose frequencies fall from one peak until they peter out. Taking classes for numbers
-/// does more harm than the reverse, so anything less clear is classes.
-bool look_like_few_counts(const std::map<double, std::uint64_t>& counts) {
-  constexpr std::size_t kMinLabels = 6;
+// The thresholds in the following functions are heuristics. In each function, `counts` maps a label
+// to its number of rows.
+
+/// Returns true if each label in `counts` exceeds the previous label by `step`.
+bool are_labels_evenly_spaced(const std::map<double, std::uint64_t>& counts, double step) {
+  for (auto right = std::next(counts.begin()); right != counts.end(); ++right) {
+    if (right->first - std::prev(right)->first != step) return false;
+  }
+  return true;
+}
+
+/// Returns true if the frequencies of the labels rise to a single peak, and then fall to a small
+/// fraction of that peak, as in a Poisson distribution.
+bool have_one_peak_and_thin_tail(const std::map<double, std::uint64_t>& counts) {
   constexpr double kMinPeakToTail = 30;
   constexpr double kNoiseDeviations = 3;
-  if (counts.size() < kMinLabels || counts.begin()->first != 0) return false;
-  const double step = std::next(counts.begin())->first;
-  const auto peak =
-      std::ranges::max_element(counts, {}, [](const auto& entry) { return entry.second; });
-  bool has_equal_steps = true;
-  bool has_one_peak = true;
-  for (auto left = counts.begin(), right = std::next(left); right != counts.end(); left = right++) {
-    const auto a = static_cast<double>(left->second);
-    const auto b = static_cast<double>(right->second);
-    has_equal_steps &= right->first - left->first == step;
-    has_one_peak &=
-        (left->first < peak->first ? a - b : b - a) <= kNoiseDeviations * std::sqrt(a + b);
+  const auto [peak_label, peak_rows] =
+      *std::ranges::max_element(counts, {}, [](const auto& entry) { return entry.second; });
+
+  // A fall before the peak, or a rise after it, must be within the sampling noise. The difference
+  // of two frequencies a and b has a standard deviation of about √(a + b).
+  for (auto right = std::next(counts.begin()); right != counts.end(); ++right) {
+    const auto left = std::prev(right);
+    const auto left_rows = static_cast<double>(left->second);
+    const auto right_rows = static_cast<double>(right->second);
+    const bool should_rise = left->first < peak_label;
+    const double contrary_change = should_rise ? left_rows - right_rows : right_rows - left_rows;
+    if (contrary_change > kNoiseDeviations * std::sqrt(left_rows + right_rows)) return false;
   }
-  // Codes often go up by tens or hundreds.
-  if (step > 1) return has_equal_steps && step < 10;
-  return has_one_peak && static_cast<double>(peak->second) >
-                             kMinPeakToTail * static_cast<double>(counts.rbegin()->second);
+
+  const auto tail_rows = static_cast<double>(counts.rbegin()->second);
+  return static_cast<double>(peak_rows) > kMinPeakToTail * tail_rows;
+}
+
+/// Returns true if up to kManyClasses integer labels are clearly counts, or scores such as 0, 2,
+/// …, 10. Treating classes as numbers does more harm than the reverse, so doubtful labels are
+/// classes.
+bool look_like_few_counts(const std::map<double, std::uint64_t>& counts) {
+  constexpr std::size_t kMinLabels = 6;
+  constexpr double kMinCodeStep = 10;  // The codes of classes often go up by tens or hundreds.
+  if (counts.size() < kMinLabels || counts.begin()->first != 0) return false;
+
+  const double step = std::next(counts.begin())->first;
+  if (step > 1) return step < kMinCodeStep && are_labels_evenly_spaced(counts, step);
+  return have_one_peak_and_thin_tail(counts);
+}
+
+/// Returns true if the `frequencies` of many ascending labels change gradually and include rare
+/// labels. That is typical of counts and scores, whereas neighbouring classes have unrelated sizes.
+bool have_smooth_frequencies_with_tail(const std::vector<double>& frequencies) {
+  constexpr double kMaxImbalance = 8;
+  constexpr double kMinRoughness = 0.6;
+  constexpr double kMinRowsForRoughness = 8;  // Per label. Smaller samples are rough by chance.
+  const auto labels = static_cast<double>(frequencies.size());
+  const double rows = std::accumulate(frequencies.begin(), frequencies.end(), 0.0);
+
+  // Roughness = Σ |f[i] − f[i − 1]| / rows. The sum leaves out the first and the last label, where
+  // values such as 0 may pile up.
+  double total_change = 0.0;
+  for (std::size_t i = 2; i + 1 < frequencies.size(); ++i) {
+    total_change += std::abs(frequencies[i] - frequencies[i - 1]);
+  }
+  const bool is_rough = total_change > kMinRoughness * rows && rows > kMinRowsForRoughness * labels;
+
+  const auto [rarest, commonest] = std::ranges::minmax(frequencies);
+  const bool has_rare_labels = rarest == 1 || commonest > kMaxImbalance * rarest;
+  return !is_rough && has_rare_labels;
 }
 
 }  // namespace
@@ -140,35 +232,41 @@ double RowLabels::majority_fraction() const {
          static_cast<double>(std::max<std::size_t>(row_count(), 1));
 }
 
-void RowLabels::set_weights(std::span<const float> weights) {
-  assert(weights.empty() || weights.size() == row_count());
-  weight_.assign(weights.begin(), weights.end());
+void RowLabels::set_weights(std::span<const float> sample_weights) {
+  assert(sample_weights.empty() || sample_weights.size() == row_count());
+  sample_weight_.assign(sample_weights.begin(), sample_weights.end());
+
   double sum = 0.0;
   double squares = 0.0;
-  for (const double weight : weights) {
-    sum += weight;
-    squares += weight * weight;
+  for (const double sample_weight : sample_weights) {
+    sum += sample_weight;
+    squares += sample_weight * sample_weight;
   }
-  mean_weight_ = weights.empty() ? 1.0 : sum / static_cast<double>(weights.size());
-  mean_squared_weight_ = weights.empty() ? 1.0 : squares / static_cast<double>(weights.size());
+
+  const auto rows = static_cast<double>(sample_weights.size());
+  mean_weight_ = sample_weights.empty() ? 1.0 : sum / rows;
+  mean_squared_weight_ = sample_weights.empty() ? 1.0 : squares / rows;
 }
 
 void RowLabels::set_mean_weight(double mean, double mean_square) {
   assert(mean > 0.0);
-  if (weight_.empty() && mean != 1.0) weight_.assign(row_count(), 1.0F);
+  if (sample_weight_.empty() && mean != 1.0) sample_weight_.assign(row_count(), 1.0F);
   mean_weight_ = mean;
   mean_squared_weight_ = mean_square;
 }
 
 RowLabels RowLabels::select_rows(std::span<const std::size_t> source) const {
+  // Selects from a vector with one element per row. An unused vector is empty, and stays empty.
   const auto pick = [&]<class T>(const std::vector<T>& from) {
     std::vector<T> picked(from.empty() ? 0 : source.size());
     for (std::size_t row = 0; row < picked.size(); ++row) picked[row] = from[source[row]];
     return picked;
   };
+
   RowLabels ordered(pick(target_));
   if (output_count_ > 1) {
-    ordered = {output_count_, is_multilabel_, {0}, {}, unseen_};
+    // Each row has a list of outputs instead of a target.
+    ordered = RowLabels(output_count_, is_multilabel_, /*start=*/{0}, /*positive=*/{}, unseen_);
     ordered.start_.reserve(source.size() + 1);
     ordered.positive_.reserve(positive_.size());
     for (const std::size_t row : source) {
@@ -176,35 +274,31 @@ RowLabels RowLabels::select_rows(std::span<const std::size_t> source) const {
       ordered.start_.push_back(ordered.positive_.size());
     }
   }
-  ordered.set_weights(pick(weight_));
+
+  ordered.set_weights(pick(sample_weight_));
   ordered.set_groups(pick(group_));
   return ordered;
 }
 
 bool look_like_targets(const std::map<double, std::uint64_t>& counts) {
-  constexpr double kMaxNumbersPerClass = 1.25;  // A few class numbers may be unused.
-  constexpr double kMaxImbalance = 8;
-  constexpr double kMinRoughness = 0.6;
-  constexpr double kMinRowsForRoughness = 8;  // Per label. Fewer rows are rough by chance.
   if (counts.size() <= 2) return std::ranges::any_of(std::views::keys(counts), is_measurement);
-  std::vector<double> sizes;
+
+  // Among three or more labels, a single fraction shows that they are not classes.
+  std::vector<double> frequencies;
   for (const auto& [label, rows] : counts) {
     if (label != std::nearbyint(label)) return true;
-    sizes.push_back(static_cast<double>(rows));
+    frequencies.push_back(static_cast<double>(rows));
   }
   if (counts.size() <= kManyClasses) return look_like_few_counts(counts);
-  const auto labels = static_cast<double>(counts.size());
-  const double first = counts.begin()->first;
-  if ((first != 0 && first != 1) || counts.rbegin()->first > kMaxNumbersPerClass * labels) {
-    return true;
-  }
-  // The frequencies of counts and scores change gradually, and have a tail of rare values.
-  const auto [rarest, commonest] = std::ranges::minmax(sizes);
-  const double rows = std::accumulate(sizes.begin(), sizes.end(), 0.0);
-  double steps = 0.0;  // Without the ends, where values such as 0 may pile up.
-  for (std::size_t i = 2; i + 1 < sizes.size(); ++i) steps += std::abs(sizes[i] - sizes[i - 1]);
-  const bool is_rough = steps > kMinRoughness * rows && rows > kMinRowsForRoughness * labels;
-  return !is_rough && (rarest == 1 || commonest > kMaxImbalance * rarest);
+
+  // Many classes would be numbered from 0 or 1, with only a few numbers unused.
+  constexpr double kMaxNumbersPerClass = 1.25;
+  const double smallest = counts.begin()->first;
+  const double largest = counts.rbegin()->first;
+  if (smallest != 0 && smallest != 1) return true;
+  if (largest > kMaxNumbersPerClass * static_cast<double>(counts.size())) return true;
+
+  return have_smooth_frequencies_with_tail(frequencies);
 }
 
 std::expected<void, std::string> validate_class_count(std::uint64_t labels, std::uint64_t rows) {
@@ -216,25 +310,26 @@ std::expected<void, std::string> validate_class_count(std::uint64_t labels, std:
 }
 
 double choose_label_offset(double min, double max) {
-  // Up to this ratio, a float resolves 2^-16 of the range.
+  // A float has 24 significant bits. Up to 2^8 ranges away from 0, it resolves 2^-16 of the range.
   constexpr double kMaxOffsetInRanges = 256;
   const double middle = (min + max) / 2;
   return std::abs(middle) > kMaxOffsetInRanges * (max - min) ? middle : 0.0;
 }
 
 Result<void> validate_weights(const RowBatch& batch) {
-  for (std::uint64_t row = 0; const float weight : batch.weight) {
-    if (weight < 0.0F || !std::isfinite(weight)) {
-      return batch.row_error(row, "the row has the weight " + format_number(weight) +
+  for (std::size_t row = 0; row < batch.weight.size(); ++row) {
+    const float sample_weight = batch.weight[row];
+    if (sample_weight < 0.0F || !std::isfinite(sample_weight)) {
+      return batch.row_error(row, "the row has the weight " + format_number(sample_weight) +
                                       "; expected a finite, non-negative number");
     }
-    ++row;
   }
   return {};
 }
 
 Result<void> validate_targets(const RowBatch& batch, LabelKind kind) {
-  switch (kind) {  // Without a default, so that the compiler asks for the rule of a new kind.
+  // Only counts have a limited range. There is no default, so the compiler reports a new kind.
+  switch (kind) {
     case LabelKind::kClasses:
     case LabelKind::kRegression:
     case LabelKind::kGuess:
@@ -242,6 +337,7 @@ Result<void> validate_targets(const RowBatch& batch, LabelKind kind) {
     case LabelKind::kCounts:
       break;
   }
+
   for (std::size_t row = 0; row < batch.label.size(); ++row) {
     if (batch.label[row] < 0.0) {
       return batch.row_error(
@@ -255,8 +351,10 @@ Result<void> validate_targets(const RowBatch& batch, LabelKind kind) {
 Result<void> validate_single_labels(const RowBatch& batch, const std::string& expected) {
   const auto unlabeled =
       std::ranges::find_if(batch.label, [](double label) { return std::isnan(label); });
-  const auto row = static_cast<std::uint64_t>(unlabeled - batch.label.begin());
-  if (!batch.extra_labels.empty() && batch.extra_labels.front().row < row) {
+  const auto unlabeled_row = static_cast<std::uint64_t>(unlabeled - batch.label.begin());
+
+  // Report whichever comes first: a row with several labels, or a row with none.
+  if (!batch.extra_labels.empty() && batch.extra_labels.front().row < unlabeled_row) {
     const auto [extra_row, second] = batch.extra_labels.front();
     return batch.row_error(extra_row,
                            fmt::format("several labels ({},{}); expected {}",
@@ -264,7 +362,7 @@ Result<void> validate_single_labels(const RowBatch& batch, const std::string& ex
                                        format_label(second), expected));
   }
   if (unlabeled != batch.label.end()) {
-    auto failure = batch.row_error(row, "no label; expected " + expected);
+    auto failure = batch.row_error(unlabeled_row, "no label; expected " + expected);
     failure.error().cause = DataError::Cause::kMissingLabel;
     return failure;
   }
@@ -272,32 +370,21 @@ Result<void> validate_single_labels(const RowBatch& batch, const std::string& ex
 }
 
 Result<RowLabels> encode_labels(const RowSelection& rows, const LabelEncoding& encoding) {
-  const char* const expected = encoding.is_regression() ? "a number"
-                               : encoding.is_binary()
-                                   ? "one of the two classes of the training data"
-                                   : "exactly one class, as in the training data";
-  bool has_weights = false;
+  const char* const expected = describe_required_label(encoding);
+  bool has_sample_weights = false;
   for (const RowBatch& batch : rows.batches()) {
     Result<void> valid = validate_weights(batch);
     if (valid && !encoding.is_multilabel) valid = validate_single_labels(batch, expected);
     if (!valid) return std::unexpected(valid.error());
-    has_weights |= batch.has_weights();
+    has_sample_weights |= batch.has_weights();
   }
+
   auto labels = encoding.output_count() == 1 ? encode_targets(rows, encoding)
                                              : encode_outputs(rows, encoding);
-  if (labels && rows.has_groups()) {
-    std::vector<std::uint32_t> groups(rows.row_count());
-    rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
-      groups[number] = batch.row_group(row).value_or(0);
-    });
-    labels->set_groups(std::move(groups));
-  }
-  if (!labels || !has_weights) return labels;
-  std::vector<float> weights(rows.row_count());
-  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
-    weights[number] = batch.row_weight(row);
-  });
-  labels->set_weights(weights);
+  if (!labels) return labels;
+
+  if (rows.has_groups()) labels->set_groups(collect_row_groups(rows));
+  if (has_sample_weights) labels->set_weights(collect_row_sample_weights(rows));
   return labels;
 }
 
@@ -311,17 +398,21 @@ std::string describe_unfit_class(float label) {
 }
 
 std::string_view to_key(std::string_view value, char decimal_separator) {
+  // Booleans become lower case. The first two tests spare most values the call of to_lower().
   for (const std::string_view word : {"true", "false"}) {
     if (value.size() == word.size() && !is_digit(value[0]) && to_lower(value) == word) return word;
   }
+
+  // Any other value changes only if it is an integer followed by ".0", ".00" and so on.
   const std::size_t point = value.find_last_not_of('0');
-  if (point == value.npos || value[point] != decimal_separator || !value.ends_with('0')) {
-    return value;
-  }
+  const bool has_zero_fraction =
+      point != value.npos && value[point] == decimal_separator && value.ends_with('0');
+  if (!has_zero_fraction) return value;
+
   const std::string_view integer = value.substr(0, point);
   const std::string_view digits = integer.substr(integer.starts_with('-') ? 1 : 0);
   if (digits.empty() || !std::ranges::all_of(digits, is_digit)) return value;
-  return digits == "0" ? digits : integer;
+  return digits == "0" ? digits : integer;  // "-0.0" becomes "0".
 }
 
 bool has_leading_zero(std::string_view text) {
@@ -339,6 +430,7 @@ std::string format_label(float label, std::span<const std::string> names) {
     return names[static_cast<std::size_t>(label) - 1];
   }
   if (!names.empty()) return "(unknown)";
+
   const bool is_integer = label == std::nearbyint(label) && std::abs(label) < 0x1p31F;
   return is_integer ? format_number(static_cast<std::int64_t>(label)) : format_number(label);
 }
@@ -346,6 +438,7 @@ std::string format_label(float label, std::span<const std::string> names) {
 std::expected<void, std::string> validate_model_size(std::uint64_t features,
                                                      std::uint64_t outputs) {
   if (outputs <= kMaxOutputs && (features == 0 || outputs <= kMaxCells / features)) return {};
+
   const double cells = static_cast<double>(features) * static_cast<double>(outputs);
   return std::unexpected(fmt::format(
       "{} features for each of {} labels, which would take {:.0f} GiB at 16 bytes per weight; "
@@ -362,12 +455,15 @@ std::string format_label_list(std::span<const float> labels) {
 std::optional<std::vector<float>> parse_label_list(std::string_view text) {
   std::vector<float> labels;
   if (text.empty()) return labels;
-  for (bool has_more = true; has_more;) {
+
+  bool has_more = true;
+  while (has_more) {
     has_more = text.contains(',');
     const auto label = parse_numeric_class(take_until(text, ','));
     if (!label) return std::nullopt;
     labels.push_back(*label);
   }
+
   std::ranges::sort(labels);
   const bool is_unique = std::ranges::adjacent_find(labels) == labels.end();
   if (!is_unique || labels.size() < 2 || labels.size() > kMaxOutputs) return std::nullopt;

@@ -80,7 +80,7 @@ struct LabelEncoding {
   friend bool operator==(const LabelEncoding&, const LabelEncoding&) = default;
 };
 
-/// The labels and weights of a set of rows, encoded for the learner.
+/// The labels and sample weights of a set of rows, encoded for the learner.
 ///
 /// With one model output, each row has a float target (4 bytes per row). With several outputs, each
 /// row has a list of the outputs for which it is positive (8 bytes per row and 4 per label).
@@ -121,10 +121,10 @@ class RowLabels {
   [[nodiscard]] std::uint64_t unseen_count() const;
 
   /// Sets the sample weight of each row. An empty span gives all rows equal weight.
-  /// REQUIRES: `weights` is empty, or has one non-negative weight per row.
-  void set_weights(std::span<const float> weights);
+  /// REQUIRES: `sample_weights` is empty, or has one non-negative weight per row.
+  void set_weights(std::span<const float> sample_weights);
   /// Returns the sample weight of each row, or an empty span if all rows have equal weight.
-  [[nodiscard]] std::span<const float> weights() const { return weight_; }
+  [[nodiscard]] std::span<const float> weights() const { return sample_weight_; }
   /// Sets RowBatch::group for each row.
   void set_groups(std::vector<std::uint32_t> groups) { group_ = std::move(groups); }
   /// Returns the group of each row, or an empty span if the rows have none.
@@ -157,13 +157,13 @@ class RowLabels {
   std::vector<std::uint64_t> start_;  ///< used with several outputs, as is positive_
   std::vector<std::uint32_t> positive_;
   std::vector<float> unseen_;
-  std::vector<float> weight_;
+  std::vector<float> sample_weight_;
   std::vector<std::uint32_t> group_;
   double mean_weight_ = 1.0;
   double mean_squared_weight_ = 1.0;
 };
 
-/// Returns an error for the first row of `batch` whose weight is negative or not finite.
+/// Returns an error for the first row of `batch` whose sample weight is negative or not finite.
 [[nodiscard]] Result<void> validate_weights(const RowBatch& batch);
 
 /// Returns an error for the first row of `batch` whose label is out of range for `kind`.
@@ -174,7 +174,8 @@ class RowLabels {
 [[nodiscard]] Result<void> validate_single_labels(const RowBatch& batch,
                                                   const std::string& expected);
 
-/// Converts the labels and weights of `rows` to the form that the learner reads, in the same order.
+/// Converts the labels and sample weights of `rows` to the form that the learner reads, in the same
+/// order.
 ///
 /// Multiclass and multilabel rows may have labels that `encoding` lacks (see RowLabels::unseen()).
 /// No model can predict those labels, so such rows always count as misclassified.
@@ -183,7 +184,8 @@ class RowLabels {
 [[nodiscard]] Result<RowLabels> encode_labels(const RowSelection& rows,
                                               const LabelEncoding& encoding);
 
-/// Returns the message for a `label` that is too large for a class, or else one class too many.
+/// Returns the error message for a `label` that cannot be a class: either its magnitude exceeds
+/// kMaxClassLabel, or there are already kMaxOutputs other classes.
 [[nodiscard]] std::string describe_unfit_class(float label);
 
 /// The end of a message about labels that are unfit as classes.
@@ -222,8 +224,8 @@ struct KeyLess {
 
 /// Returns true for a code such as "017", which would lose its first digit as a number.
 [[nodiscard]] bool has_leading_zero(std::string_view text);
-/// Returns the number of the class `text` in an option, or nullopt if it is a name. That includes
-/// "017" and long ids, which a float cannot tell from others.
+/// Parses a class that an option gives as a number. Returns nullopt if `text` must be treated as a
+/// name. Codes such as "017" and long ids are names, because a float would not preserve them.
 [[nodiscard]] std::optional<float> parse_numeric_class(std::string_view text);
 
 /// Formats a label for display. Integers are printed without a decimal point or exponent. A label
@@ -243,9 +245,9 @@ struct KeyLess {
 /// Returns an empty list for empty text, and nullopt for invalid text.
 [[nodiscard]] std::optional<std::vector<float>> parse_label_list(std::string_view text);
 
-/// Returns the index of the positive one of two classes, if their `names` decide that: it is the
-/// class that is called "yes", "true" or "positive". Numbers have no names, and the larger one
-/// wins.
+/// Returns the index of the positive class, if exactly one of the two `names` is a word such as
+/// "yes", "true" or "positive", and otherwise nullopt. Returns 1 unless there are two names:
+/// numeric classes have no names, and the larger number is positive.
 [[nodiscard]] std::optional<std::uint32_t> find_positive_by_name(
     std::span<const std::string> names);
 

@@ -9,6 +9,36 @@
 
 namespace hogwild::sgd {
 
+namespace {
+
+/// Returns the hash of one label. Adding 0 turns −0 into +0, so that both have the same hash.
+std::uint64_t hash_row_label(float label) {
+  return mix64(~std::uint64_t{std::bit_cast<std::uint32_t>(label + 0.0F)});
+}
+
+/// Returns the sum of the hashes of the (feature, value) pairs of `row`. Zeros do not count, so the
+/// dense and the sparse layout give the same result.
+std::uint64_t hash_row_entries(const RowMatrix& rows, std::size_t row) {
+  std::uint64_t sum = 0;
+  const std::uint32_t* feature = rows.features(row).data();
+  for (const float value : rows.values(row)) {
+    const std::uint64_t value_bits = std::bit_cast<std::uint32_t>(value);
+    const std::uint64_t hash = mix64(std::uint64_t{*feature} << 32U | value_bits) + 1;
+    const bool is_nonzero = value_bits << 33U != 0;  // The shift discards the sign of −0.
+    sum += hash * (is_nonzero ? 1U : 0U);            // A branch would be unpredictable.
+    ++feature;
+  }
+  return sum;
+}
+
+/// Returns the hash of a sample weight. The default of 1 gives 0, so it leaves a sum unchanged.
+std::uint64_t hash_sample_weight(float sample_weight) {
+  if (sample_weight == 1.0F) return 0;
+  return mix64(~std::uint64_t{std::bit_cast<std::uint32_t>(sample_weight)});
+}
+
+}  // namespace
+
 void RowBatch::skip_lines(std::size_t row, std::size_t count) {
   skipped_lines.insert(skipped_lines.end(), count, static_cast<std::uint32_t>(row));
 }
@@ -19,34 +49,31 @@ std::uint64_t RowBatch::line_number(std::size_t row) const {
 }
 
 std::unexpected<DataError> RowBatch::row_error(std::size_t row, std::string reason) const {
-  return std::unexpected(
-      locate_error({name, first_byte}, {name, line_number(row), 1, std::move(reason)}));
+  DataError error{.file = name, .line = line_number(row), .column = 1, .reason = std::move(reason)};
+  return std::unexpected(locate_error({.file = name, .first = first_byte}, std::move(error)));
 }
 
 std::vector<std::uint64_t> hash_rows(const RowBatch& batch) {
-  const auto bits = [](float value) -> std::uint64_t {
-    return std::bit_cast<std::uint32_t>(value);
-  };
-  const auto label_hash = [&](float label) { return mix64(~bits(label + 0.0F)); };  // −0 → 0
+  // The hashes of a row's labels and entries are added, so that their order does not matter.
   std::vector<std::uint64_t> hashes(batch.row_count());
-  for (const auto [row, label] : batch.extra_labels) hashes[row] += label_hash(label);
+  for (const auto [row, label] : batch.extra_labels) hashes[row] += hash_row_label(label);
+
   for (std::size_t row = 0; row < hashes.size(); ++row) {
-    std::uint64_t sum = hashes[row];
-    if (!std::isnan(batch.label[row])) sum += label_hash(static_cast<float>(batch.label[row]));
-    const std::uint32_t* feature = batch.rows.features(row).data();
-    for (const float value : batch.rows.values(row)) {
-      const std::uint64_t hash = mix64(std::uint64_t{*feature++} << 32U | bits(value)) + 1;
-      sum += hash * (bits(value) << 33U != 0 ? 1U : 0U);  // branch-free: zeros are unpredictable
-    }
+    std::uint64_t sum = hashes[row] + hash_row_entries(batch.rows, row);
+    if (!std::isnan(batch.label[row])) sum += hash_row_label(static_cast<float>(batch.label[row]));
     if (!batch.group.empty()) sum = mix64(sum) + batch.group[row];
-    const float weight = batch.row_weight(row);
-    hashes[row] = mix64(sum) + (weight == 1.0F ? 0 : mix64(~bits(weight)));
+    hashes[row] = mix64(sum) + hash_sample_weight(batch.row_weight(row));
   }
   return hashes;
 }
 
 void Fingerprint::add(std::span<const std::uint64_t> hashes) {
-  for (const std::uint64_t hash : hashes) sum_ += mix64(hash + rows_++ * 0x9e3779b97f4a7c15U);
+  // Mixing in the row number makes the sum depend on the order of the rows.
+  constexpr std::uint64_t kRowStride = 0x9e3779b97f4a7c15U;  // 2⁶⁴ divided by the golden ratio
+  for (const std::uint64_t hash : hashes) {
+    sum_ += mix64(hash + rows_ * kRowStride);
+    ++rows_;
+  }
 }
 
 std::uint64_t Fingerprint::value() const { return sum_ + mix64(rows_); }
@@ -58,7 +85,7 @@ std::uint64_t compute_fingerprint(std::span<const RowBatch> batches, unsigned th
     if (ticket.wait()) fingerprint.add(hashes);
     return Result<void>();
   };
-  parallel_for_ranges_ordered(batches.size(), 1, threads, add).value();
+  parallel_for_ranges_ordered(batches.size(), /*step=*/1, threads, add).value();
   return fingerprint.value();
 }
 

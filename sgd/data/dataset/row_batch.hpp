@@ -52,7 +52,7 @@ struct RowBatch {
   RowMatrix rows{};                        ///< feature j is svmlight id j + 1
   std::vector<double> label{};             ///< first label of each row, or kNoLabel
   std::vector<ExtraLabel> extra_labels{};  ///< sorted by row; empty unless multilabel
-  std::vector<float> weight{};             ///< one per row; may be empty if all weights are 1
+  std::vector<float> weight{};             ///< sample weight per row; may be empty if all are 1
   std::uint32_t feature_count = 0;         ///< the largest 1-based feature id
   std::uint32_t array_columns = 0;         ///< the width of the source if it is an array, or 0
   /// For each line that starts no row, such as a comment, the row that follows it.
@@ -61,19 +61,21 @@ struct RowBatch {
   std::uint64_t first_byte = 0;    ///< where the rows' segment starts in a text file
   /// The records of the rows, if they come from a table and are read for prediction.
   std::shared_ptr<const TableChunk> records{};
-  /// The exposure of each row, if a table that has any is read for prediction.
+  /// The exposure of each row, if the rows come from a table with exposures and are read for
+  /// prediction.
   std::vector<double> exposure{};
-  /// Empty, or for each row a number that it shares with the rows that belong with it. Test rows
-  /// and validation rows consist of whole groups.
+  /// The group id of each row, or empty if the rows have no groups. The rows of a group stay
+  /// together when test rows and validation rows are chosen.
   std::vector<std::uint32_t> group{};
   /// For each term of a recipe, the features that it gave to each row. Null unless requested.
   std::shared_ptr<const std::vector<EntryLists>> term_entries{};
-  /// In an update, these rows as the --init model sees them in prediction, if that may differ.
+  /// The same rows as the --init model would encode them for prediction. Set only when that model
+  /// is updated, and only if they may differ from `rows`.
   std::optional<RowMatrix> rows_as_predicted{};
   bool has_clamped_outliers = false;  ///< True if `rows_as_predicted` hides an extreme value.
 
   [[nodiscard]] std::size_t row_count() const { return rows.row_count(); }
-  /// Returns true if some row has a weight other than 1.
+  /// Returns true if some row has a sample weight other than 1.
   [[nodiscard]] bool has_weights() const {
     return std::ranges::count(weight, 1.0F) != std::ssize(weight);
   }
@@ -104,7 +106,7 @@ struct RowBatch {
 /// Consecutive batches of rows. All are sparse, or all are dense with the features 0, 1, 2, ….
 using Batches = std::vector<RowBatch>;
 
-/// Returns one hash per row, of its labels, its nonzeros, its weight and its group.
+/// Returns one hash per row, of its labels, its nonzeros, its sample weight and its group.
 [[nodiscard]] std::vector<std::uint64_t> hash_rows(const RowBatch& batch);
 
 /// A hash of rows and their order. It depends neither on their format nor on their division into

@@ -31,12 +31,13 @@ std::size_t count_nonzeros(std::span<const float> values) {
 }
 
 bool all_finite(std::span<const float> values) {
+  // In IEEE 754, exactly the infinities and NaNs have all bits of the exponent set.
   constexpr std::uint32_t kExponent = 0x7f800000U;
-  std::uint32_t fails = 0;
+  std::uint32_t has_non_finite = 0;
   for (const float value : values) {
-    fails |= (std::bit_cast<std::uint32_t>(value) & kExponent) == kExponent ? 1U : 0U;
+    has_non_finite |= (std::bit_cast<std::uint32_t>(value) & kExponent) == kExponent ? 1U : 0U;
   }
-  return fails == 0;
+  return has_non_finite == 0;
 }
 
 }  // namespace hogwild::sgd

@@ -149,6 +149,8 @@ struct RowShape {
       squares[lane] += value * value;
     }
   }
+
+  // Up to three values remain.
   for (; i < values.size(); ++i) {
     squares[0] += static_cast<double>(values[i]) * static_cast<double>(values[i]);
   }

@@ -8,20 +8,27 @@ RowSelection::RowSelection(std::span<const RowBatch> batches, std::optional<Hold
                            DataSplit split, std::uint64_t first_row)
     : batches_(batches) {
   HoldoutSelector selector(holdout.value_or(0.0), holdout ? first_row : 0);
+  const bool wants_test_rows = split == DataSplit::kTest;
+
+  std::uint64_t selected_count = 0;
   for (const RowBatch& batch : batches) {
-    std::uint64_t& end = first_number_.emplace_back(row_count());
     if (holdout) {
       std::vector<bool>& is_selected = is_selected_.emplace_back(batch.row_count());
       for (std::size_t row = 0; row < is_selected.size(); ++row) {
-        if (selector.select_next(batch.row_group(row)) != (split == DataSplit::kTest)) continue;
+        const bool is_test_row = selector.select_next(batch.row_group(row));
+        if (is_test_row != wants_test_rows) continue;
         is_selected[row] = true;
-        ++end;
+        ++selected_count;
         nonzeros_ += batch.rows.nonzero_count(row);
       }
-    } else if (split == DataSplit::kTrain) {
-      end += batch.row_count();
+    } else if (!wants_test_rows) {
+      // Without a holdout, all rows are training rows.
+      selected_count += batch.row_count();
       nonzeros_ += batch.rows.nonzero_count();
     }
+
+    // The numbers of the next batch's selected rows start here.
+    first_number_.push_back(selected_count);
   }
 }
 
@@ -32,6 +39,7 @@ bool RowSelection::has_groups() const {
 std::expected<void, std::string> validate_holdout(std::uint64_t held_out, std::uint64_t rows,
                                                   bool has_groups) {
   if (held_out > 0 && held_out < rows) return {};
+
   if (has_groups) {
     return std::unexpected(fmt::format(
         "there are too few groups: {} of {} rows would be held out; use a different fraction, "

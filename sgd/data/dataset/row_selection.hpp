@@ -25,7 +25,8 @@ class RowSelection {
   /// Returns true if some batch has RowBatch::group.
   [[nodiscard]] bool has_groups() const;
 
-  /// Calls visit(batch, row, number) for each selected row of batches()[index].
+  /// Calls visit(batch, row, number) for each selected row of batches()[index]. `row` is the
+  /// position in the batch, and `number` the position among all selected rows.
   template <class Visit>
   void for_each_row(std::size_t index, const Visit& visit) const {
     std::uint64_t number = first_number_[index];
@@ -42,7 +43,8 @@ class RowSelection {
  private:
   std::span<const RowBatch> batches_;
   std::vector<std::vector<bool>> is_selected_;  ///< By batch and row; empty without a holdout.
-  std::vector<std::uint64_t> first_number_{0};  ///< For each batch, and for the end.
+  /// The number of the first selected row of each batch, followed by the total count.
+  std::vector<std::uint64_t> first_number_{0};
   std::uint64_t nonzeros_ = 0;
 };
 

@@ -20,7 +20,7 @@ using TempFileFactory = std::function<int()>;
 /// if they must be dropped after use. It may be called from any thread.
 using DiskFullHandler = std::function<bool(const std::string& reason, std::uint64_t bytes)>;
 
-/// The room that a RowStore may use. By default, all rows stay in memory.
+/// The memory and the disk space that a RowStore may use. By default, all rows stay in memory.
 struct StorageLimits {
   std::uint64_t memory_bytes = UINT64_MAX;
   std::uint64_t file_bytes = UINT64_MAX;
@@ -30,7 +30,7 @@ struct StorageLimits {
 };
 
 /// Decides where rows are kept: in memory up to a limit, and the rest in a mapped temporary file
-/// that no other process can change. Its matrices may outlive it, and return their room to the
+/// that no other process can change. Its matrices may outlive it, and return their space to the
 /// system when they are destroyed.
 ///
 /// Thread safety: all members may be called concurrently.

@@ -7,44 +7,61 @@
 
 namespace hogwild::sgd {
 
+namespace {
+
+/// Returns the threads for reading one segment: its share of all `threads` by size, rounded up. A
+/// large file among small files thus does not hold up the loading.
+unsigned count_threads_for_segment(std::uint64_t segment_bytes, std::uint64_t total_bytes,
+                                   unsigned threads) {
+  // ⌈threads · (segment_bytes + 1) / (total_bytes + 1)⌉, where the 1 allows for sizes of 0.
+  return static_cast<unsigned>(((segment_bytes + 1) * threads + total_bytes) / (total_bytes + 1));
+}
+
+/// Reads one `segment`, copies its rows into `store`, and appends its batches to `batches` in
+/// order.
+Result<void> read_segment_into_store(Source& source, std::uint32_t segment, RowStore& store,
+                                     const ReadOptions& options, Batches& batches) {
+  const auto keep_batch = [&](RowBatch batch, const OrderedTicket& ticket) -> Result<void> {
+    if (options.is_cancelled && options.is_cancelled()) {
+      return file_error(batch.name, "reading was cancelled");
+    }
+    if (batch.row_count() == 0) return {};
+    if (options.progress != nullptr) options.progress->rows += batch.row_count();
+
+    batch.rows = store.copy(batch.rows);
+    if (batch.rows_as_predicted) *batch.rows_as_predicted = store.copy(*batch.rows_as_predicted);
+    batch.label.shrink_to_fit();
+
+    if (ticket.wait()) batches.push_back(std::move(batch));
+    return {};
+  };
+  return source.read(segment, options, keep_batch);
+}
+
+}  // namespace
+
 Result<std::vector<Batches>> read_segments(Source& source, std::span<const std::uint32_t> segments,
                                            RowStore& store, const ReadOptions& options) {
   std::uint64_t total_bytes = 0;
   for (const std::uint32_t segment : segments) total_bytes += source.segment_bytes()[segment];
   if (options.progress != nullptr) options.progress->total_bytes += total_bytes;
 
+  // Read until a segment fails or the store is overfull. A task takes its segment from `started`
+  // only after that check, so the segments that were read form a prefix without gaps.
   std::vector<Batches> batches(segments.size());
-  const auto read = [&](std::size_t i) {
-    // Each segment gets its share of the threads, so a large file among small ones is not slow.
-    ReadOptions own = options;
-    own.threads = static_cast<unsigned>(
-        ((source.segment_bytes()[segments[i]] + 1) * options.threads + total_bytes) /
-        (total_bytes + 1));
-    return source.read(segments[i], own,
-                       [&](RowBatch batch, const OrderedTicket& ticket) -> Result<void> {
-                         if (options.is_cancelled && options.is_cancelled()) {
-                           return file_error(batch.name, "reading was cancelled");
-                         }
-                         if (batch.row_count() == 0) return {};
-                         if (options.progress != nullptr) {
-                           options.progress->rows += batch.row_count();
-                         }
-                         batch.rows = store.copy(batch.rows);
-                         if (auto& rows = batch.rows_as_predicted) *rows = store.copy(*rows);
-                         batch.label.shrink_to_fit();
-                         if (ticket.wait()) batches[i].push_back(std::move(batch));
-                         return {};
-                       });
-  };
   std::vector<Result<void>> results(segments.size());
   std::atomic<std::size_t> started{0};
   std::atomic<bool> has_failed{false};
   parallel_for(segments.size(), options.threads, [&](std::size_t /*task*/) {
     if (has_failed || store.is_overfull()) return;
     const std::size_t i = started++;
-    results[i] = read(i);
+    ReadOptions segment_options = options;
+    segment_options.threads = count_threads_for_segment(source.segment_bytes()[segments[i]],
+                                                        total_bytes, options.threads);
+    results[i] = read_segment_into_store(source, segments[i], store, segment_options, batches[i]);
     if (!results[i]) has_failed = true;
   });
+
   for (const Result<void>& result : results) {
     if (!result) return std::unexpected(result.error());
   }
@@ -54,15 +71,20 @@ Result<std::vector<Batches>> read_segments(Source& source, std::span<const std::
 
 Result<Batches> read_all_rows(Source& source, const std::string& name, const RowStore& store,
                               const ReadOptions& options) {
-  std::vector<std::uint32_t> all(source.segment_bytes().size());
-  std::iota(all.begin(), all.end(), 0U);
-  for (;;) {
-    RowStore room = store.share(1);
-    auto segments = read_segments(source, all, room, options);
+  std::vector<std::uint32_t> all_segments(source.segment_bytes().size());
+  std::iota(all_segments.begin(), all_segments.end(), 0U);
+
+  // A source may find that it has guessed wrongly, for example the type of a column. It then
+  // corrects the guess, and all rows are read again with a fresh memory budget.
+  while (true) {
+    RowStore attempt_store = store.share(/*fraction=*/1);
+    auto segments = read_segments(source, all_segments, attempt_store, options);
     if (!segments) return std::unexpected(segments.error());
+
     Batches batches;
     for (Batches& segment : *segments) std::ranges::move(segment, std::back_inserter(batches));
     if (batches.empty()) return std::unexpected(source.no_rows_error(name));
+
     const Result<bool> is_confirmed = source.confirm();
     if (!is_confirmed) return std::unexpected(is_confirmed.error());
     if (*is_confirmed) return batches;
@@ -76,18 +98,22 @@ Result<bool> stream_rows(Source& source, const std::string& name, const ReadOpti
   if (options.progress != nullptr) {
     options.progress->total_bytes += std::reduce(sizes.begin(), sizes.end());
   }
+
   std::atomic<bool> has_rows{false};
-  const auto take = [&](RowBatch batch, const OrderedTicket& ticket) -> Result<void> {
+  const auto forward_batch = [&](RowBatch batch, const OrderedTicket& ticket) -> Result<void> {
+    // A table that is read for prediction has `records`, and is passed on even without rows.
     if (batch.row_count() == 0 && !batch.records) return {};
     has_rows = true;
     if (options.progress != nullptr) options.progress->rows += batch.row_count();
     return sink(std::move(batch), ticket);
   };
+
   for (std::size_t segment = 0; segment < sizes.size(); ++segment) {
-    if (const auto done = source.read(segment, options, take); !done) {
+    if (const auto done = source.read(segment, options, forward_batch); !done) {
       return std::unexpected(done.error());
     }
   }
+
   if (!has_rows) return std::unexpected(source.no_rows_error(name));
   return source.confirm();
 }

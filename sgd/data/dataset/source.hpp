@@ -41,12 +41,15 @@ struct SourceFindings {
   std::vector<std::string> warnings{};         ///< Lines for the user about possible mistakes.
   std::vector<std::string> unknown_classes{};  ///< Sorted labels to predict that `recipe` lacks.
   std::optional<InputVersion> version{};       ///< Set for Parquet and for divided inputs.
-  std::uint64_t skipped_records = 0;           ///< Those of a table that have no label.
+  std::uint64_t skipped_records = 0;           ///< Records of a table that have no label.
   /// In an update, lines for the user about values far outside the range of the --init model.
   std::vector<std::string> suspicious_values{};
-  // For a shard that fits its recipe with the others; see shard_statistics.hpp.
-  std::shared_ptr<const ShardStatistics> shard_statistics{};  ///< Its answer.
-  std::shared_ptr<const RecipeFitter> fitter{};               ///< What it has learned in round 1.
+
+  // The next fields are set if several shards fit a recipe together; see shard_statistics.hpp.
+  /// The statistics that this shard contributes to the current round.
+  std::shared_ptr<const ShardStatistics> shard_statistics{};
+  /// The state of this shard's fitter after round 1.
+  std::shared_ptr<const RecipeFitter> fitter{};
 };
 
 /// The resources for reading rows.
@@ -84,7 +87,8 @@ class Source {
   /// Returns false if it has corrected a guess, so that these segments must be read again.
   /// After a fault of the storage, the call may be repeated.
   [[nodiscard]] virtual Result<bool> confirm() { return true; }
-  /// Returns the current version of files in a bucket, which only their source can reach.
+  /// Returns the current version of the input, if it is in a bucket, where callers cannot examine
+  /// the files themselves.
   [[nodiscard]] virtual Result<InputVersion> fetch_version() const { return InputVersion{}; }
   /// Returns the error for an input called `name` that has turned out to have no rows.
   [[nodiscard]] virtual DataError no_rows_error(const std::string& name) const {
@@ -106,8 +110,9 @@ class Source {
                                                          RowStore& store,
                                                          const ReadOptions& options);
 
-/// Reads all rows of `source`, which is called `name`, until it confirms them. Fails if there are
-/// none. The rows may take all the memory of `store`. REQUIRES: `store` has no DiskFullHandler.
+/// Reads all rows of `source`, and repeats that until Source::confirm() accepts them. Fails if
+/// there are no rows; that error calls the input `name`. The rows may take all the memory of
+/// `store`. REQUIRES: `store` has no DiskFullHandler.
 [[nodiscard]] Result<Batches> read_all_rows(Source& source, const std::string& name,
                                             const RowStore& store, const ReadOptions& options);
 
