@@ -19,7 +19,8 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Later features are too rare for a sample to say anything about them.
+/// Distributions are measured for this many of the most frequent features. The other features are
+/// too rare for a sample to say anything about them.
 constexpr std::uint32_t kMaxMeasuredFeatures = 1U << 17U;
 /// The number of rows from which rough medians are taken.
 constexpr std::uint64_t kPilotRows = 32;
@@ -37,94 +38,139 @@ constexpr int kColumnResolution = 2;  ///< See SketchBuilder.
   }
 }
 
-/// Calls visit(index, value, weight) for the entries of `rows` that have an index. The
-/// calls are in order, and never concurrent. Only the slower lookups use all `threads`.
+/// An entry of a sampled row, whose feature id has been replaced by an index.
+struct IndexedSampleEntry {
+  std::uint32_t index;
+  float value;
+  float sample_weight;
+};
+
+/// Writes the entries of `rows` whose features are in `index` to `buffer`, and returns them.
+/// REQUIRES: `buffer` has space for all values of the rows.
+std::span<const IndexedSampleEntry> look_up_sample_entries(std::span<const SampledRow> rows,
+                                                           const FeatureIndex& index,
+                                                           IndexedSampleEntry* buffer) {
+  IndexedSampleEntry* end = buffer;
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    if (i + 1 < rows.size()) prefetch_sampled_row(rows[i + 1]);
+
+    const auto [batch, row] = rows[i];
+    const float sample_weight = batch->row_weight(row);
+    batch->rows.for_each_nonzero(row, [&](std::uint32_t id, float value) {
+      // An entry without an index is overwritten by the next entry. A branch would be
+      // unpredictable.
+      *end = {index.to_index(id), value, sample_weight};
+      end += end->index != FeatureIndex::kNoIndex ? 1 : 0;
+    });
+  }
+  return {buffer, end};
+}
+
+/// Calls visit(index, value, sample_weight) for the entries of `rows` whose features are in
+/// `index`. The calls come in the order of the rows and never overlap. Only the lookups of the
+/// indices, which take most of the time, run on several `threads`.
 template <class Visit>
 void for_each_entry(std::span<const SampledRow> rows, const FeatureIndex& index, unsigned threads,
                     const Visit& visit) {
   constexpr std::size_t kEntriesPerTask = 1U << 16U;
-  struct Entry {
-    std::uint32_t index;
-    float value;
-    float weight;
-  };
+
+  // starts[i] is the number of values in the rows before row i.
   std::vector<std::size_t> starts{0};
   for (const auto [batch, row] : rows) {
     starts.push_back(starts.back() + batch->rows.values(row).size());
   }
+
   const auto visit_rows = [&](std::size_t first, std::size_t last, OrderedTicket& ticket) {
-    Array<Entry> entries(starts[last] - starts[first]);
-    Entry* end = entries.data();
-    for (std::size_t i = first; i < last; ++i) {
-      if (i + 1 < last) prefetch_sampled_row(rows[i + 1]);
-      const auto [batch, row] = rows[i];
-      const float weight = batch->row_weight(row);
-      batch->rows.for_each_nonzero(row, [&](std::uint32_t id, float value) {
-        *end = {index.to_index(id), value, weight};
-        end += end->index != FeatureIndex::kNoIndex ? 1 : 0;  // A branch would be unpredictable.
-      });
-    }
+    Array<IndexedSampleEntry> buffer(starts[last] - starts[first]);
+    const auto entries =
+        look_up_sample_entries(rows.subspan(first, last - first), index, buffer.data());
+
     if (!ticket.wait()) return Result<void>();
-    for (const auto [j, value, weight] : std::span(entries.data(), end)) {
-      visit(j, double{value}, double{weight});
+    for (const auto [j, value, sample_weight] : entries) {
+      visit(j, double{value}, double{sample_weight});
     }
     return Result<void>();
   };
-  const std::size_t step = 1 + kEntriesPerTask * rows.size() / (starts.back() + 1);
-  parallel_for_ranges_ordered(rows.size(), step, threads, visit_rows).value();
+
+  const std::size_t rows_per_task = 1 + kEntriesPerTask * rows.size() / (starts.back() + 1);
+  parallel_for_ranges_ordered(rows.size(), rows_per_task, threads, visit_rows).value();
 }
 
-/// Returns a small rank for each slot of `sums`, of whose features `width` occur. Frequent features
-/// come first. The others follow in the order in which the shuffled rows first have them. Absent
-/// features come last, because their key exceeds all others.
+/// Returns a sort key for each feature in `sums`, by slot. `width` of the features occur in `rows`.
+///
+/// Frequent features get the smallest keys. Rare features follow in the order in which the shuffled
+/// rows first use them, and absent features come last. The keys are small enough for a counting
+/// sort.
 std::vector<std::uint32_t> rank_features(const RowSelection& rows, const FeatureTotals& sums,
                                          std::size_t width, unsigned threads) {
   constexpr std::uint64_t kCountedRows = 8192;
   std::vector<std::uint32_t> ranks(sums.totals.size());
+
+  // Dense rows keep the order of their columns: the rank is 0, or 1 for an absent feature.
   if (is_dense_enough(rows.nonzero_count(), rows.row_count(), width)) {
     std::ranges::transform(sums.totals.span(), ranks.begin(), std::not_fn(&FeatureTotal::occurs));
     return ranks;
   }
+
+  // Count each feature in a sample. To save memory, `ranks` holds these counts for now.
   const std::vector<SampledRow> sample = sample_rows(rows, kCountedRows);
   for_each_entry(sample, sums.slots, threads,
                  [&](std::uint32_t slot, double, double) { ++ranks[slot]; });
+
   const std::uint64_t rare_ranks = std::min(rows.row_count(), width);
   for (std::size_t i = 0; i < ranks.size(); ++i) {
     const std::size_t count = std::min<std::size_t>(ranks[i], sample.size());
-    const std::uint64_t first_row = sums.totals[i].first_key * rare_ranks >> FeatureTotal::kKeyBits;
+    const bool is_frequent = count > 1;
+
+    // first_key / 2^kKeyBits is the fraction of the shuffled rows that precede the feature's first
+    // use. For an absent feature, it is above 1.
+    const std::uint64_t first_use = sums.totals[i].first_key * rare_ranks >> FeatureTotal::kKeyBits;
     ranks[i] =
-        static_cast<std::uint32_t>(count > 1 ? sample.size() - count : sample.size() + first_row);
+        static_cast<std::uint32_t>(is_frequent ? sample.size() - count : sample.size() + first_use);
   }
   return ranks;
 }
 
-/// Returns the features of `rows` in training order, by a counting sort of their ranks.
+/// Returns the position that each of `ranks` has in ascending order, by a stable counting sort.
+std::vector<std::uint32_t> convert_ranks_to_positions(std::vector<std::uint32_t> ranks) {
+  std::vector<std::uint32_t> next_position(std::ranges::max(ranks) + 2);
+  for (const std::uint32_t rank : ranks) ++next_position[rank + 1];
+  std::partial_sum(next_position.begin(), next_position.end(), next_position.begin());
+
+  for (std::uint32_t& rank : ranks) rank = next_position[rank]++;
+  return ranks;
+}
+
+/// Returns the id and the statistics of each feature that occurs in `rows`, in training order.
+/// `sums` has the totals of the features in the order of their ids.
 std::vector<FeatureSize> order_features(const RowSelection& rows, const FeatureTotals& sums,
                                         unsigned threads) {
   constexpr std::size_t kSlotsPerTask = 1 << 16;
   std::vector<FeatureSize> features(
       static_cast<std::size_t>(std::ranges::count_if(sums.totals.span(), &FeatureTotal::occurs)));
   if (features.empty()) return {};
-  std::vector<std::uint32_t> ranks = rank_features(rows, sums, features.size(), threads);
-  std::vector<std::uint32_t> next(std::ranges::max(ranks) + 2);
-  for (const std::uint32_t rank : ranks) ++next[rank + 1];
-  std::partial_sum(next.begin(), next.end(), next.begin());
-  for (std::uint32_t& rank : ranks) rank = next[rank]++;  // Each rank is now a position.
-  parallel_for_ranges(
-      ranks.size(), kSlotsPerTask, threads, [&](std::size_t first, std::size_t last) {
-        for (auto slot = static_cast<std::uint32_t>(first); slot < last; ++slot) {
-          const std::size_t ahead =
-              ranks[std::min(slot + FeatureIndex::kPrefetchDistance, last - 1)];
-          __builtin_prefetch(&features[std::min(ahead, features.size() - 1)], 1);
 
-          const FeatureTotal& total = sums.totals[slot];
-          if (!total.occurs()) continue;
-          const double mean_square = total.squares / static_cast<double>(rows.row_count());
-          features[ranks[slot]] = {sums.slots.to_feature(slot),
-                                   static_cast<float>(std::sqrt(mean_square)), total.extreme};
-          features[ranks[slot]].add_count(total.count);
-        }
-      });
+  const std::vector<std::uint32_t> positions =
+      convert_ranks_to_positions(rank_features(rows, sums, features.size(), threads));
+
+  const auto place_features = [&](std::size_t first, std::size_t last) {
+    for (auto slot = static_cast<std::uint32_t>(first); slot < last; ++slot) {
+      // The positions are scattered, so prefetch the destination of a later feature.
+      const std::size_t ahead =
+          positions[std::min(slot + FeatureIndex::kPrefetchDistance, last - 1)];
+      __builtin_prefetch(&features[std::min(ahead, features.size() - 1)], 1);
+
+      const FeatureTotal& total = sums.totals[slot];
+      if (!total.occurs()) continue;
+      const double mean_square = total.squares / static_cast<double>(rows.row_count());
+      FeatureSize& feature = features[positions[slot]];
+      feature = {.id = sums.slots.to_feature(slot),
+                 .root_mean_square = static_cast<float>(std::sqrt(mean_square)),
+                 .extreme = total.extreme};
+      feature.add_count(total.count);
+    }
+  };
+  parallel_for_ranges(positions.size(), kSlotsPerTask, threads, place_features);
   return features;
 }
 
@@ -135,84 +181,114 @@ std::int32_t choose_scale_exponent(std::span<const SampledRow> sample) {
     if (const double norm = l2_norm(batch->rows.values(row)); norm > 0.0) norms.push_back(norm);
   }
   if (norms.empty()) return 0;
+
   const auto median = norms.begin() + std::ssize(norms) / 2;
   std::ranges::nth_element(norms, median);
   return to_scale_exponent(*median);
 }
 
-/// Adds the extreme of feature `index` to its sketch, with the weight of one row, if it is an
-/// outlier far beyond the extreme of the sample, `sampled`.
-void add_extreme(std::uint32_t index, float sampled, ColumnSummary& summary) {
+/// Corrects the distribution of feature `index` if the sample has missed an outlier. If the extreme
+/// of all rows is over twice as large as `sampled_extreme`, it is added with the share of one row.
+void add_missed_outlier(std::uint32_t index, float sampled_extreme, ColumnSummary& summary) {
   const float value = summary.features[index].extreme;
-  if (std::abs(value) <= 2 * std::abs(sampled) || summary.entry_stats(index).share == 0.0F) return;
-  const double weight = 1.0 / static_cast<double>(summary.rows);
+  if (std::abs(value) <= 2 * std::abs(sampled_extreme)) return;
+  if (summary.entry_stats(index).share == 0.0F) return;  // The sample lacks the feature entirely.
+  const double sample_weight = 1.0 / static_cast<double>(summary.rows);
   EntryStats& stats = summary.entries[index];
+
+  // Add the outlier to the sketch. A frequent feature that seemed constant needs a new sketch.
   auto sketch = std::ranges::lower_bound(summary.sketches, index, {}, &ColumnSketch::index);
   if (sketch != summary.sketches.end() && sketch->index == index) {
-    sketch->values.push_back({value, weight});
+    sketch->values.push_back({value, sample_weight});
   } else if (stats.share >= kMinVaryingShare) {
     sketch = summary.sketches.insert(sketch, {index, summary.describe(index)});
-    sketch->values.push_back({value, weight});
+    sketch->values.push_back({value, sample_weight});
   }
+
+  // Add the outlier to the mean and the deviation.
   Moments moments;
   moments.add_group(stats.mean, stats.deviation, stats.share);
-  moments.add(value, weight);
-  stats = to_entry_stats(moments, 1.0);
+  moments.add(value, sample_weight);
+  stats = to_entry_stats(moments, /*total_sample_weight=*/1.0);
 }
 
-/// Sketches the frequent columns of `summary` that vary, from `sample`, whose rows have
-/// `total_weight`. The scale of the others follows from their moments; see ColumnScale::unit.
+/// Returns a SketchBuilder for each feature of `slots`, with bins that suit its values in `pilot`.
+std::vector<SketchBuilder> make_column_sketch_builders(std::span<const SampledRow> pilot,
+                                                       const FeatureIndex& slots,
+                                                       unsigned threads) {
+  std::vector<ValueSketch> typical(slots.size());
+  for_each_entry(pilot, slots, threads,
+                 [&](std::uint32_t slot, double value, double sample_weight) {
+                   typical[slot].push_back({value, sample_weight});
+                 });
+
+  std::vector<SketchBuilder> builders;
+  for (ValueSketch& values : typical) builders.emplace_back(std::move(values), kColumnResolution);
+  return builders;
+}
+
+/// Fills summary.sketches with compact distributions of the columns in `sample`, whose rows have
+/// `total_sample_weight`. The few `pilot` rows only serve to place the bins.
 void sketch_columns(std::span<const SampledRow> pilot, std::span<const SampledRow> sample,
-                    double total_weight, unsigned threads, ColumnSummary& summary) {
+                    double total_sample_weight, unsigned threads, ColumnSummary& summary) {
+  // Rare and constant columns need no sketch, because their scale follows from their moments.
   std::vector<std::uint32_t> ids;
   for (std::uint32_t j = 0; j < summary.entries.size(); ++j) {
     const EntryStats stats = summary.entries[j];
     if (stats.share < kMinVaryingShare || stats.deviation == 0.0F) continue;
     ids.push_back(summary.features[j].id);
-    summary.sketches.push_back({j});
+    summary.sketches.push_back({.index = j});
   }
   if (ids.empty()) return;
+
   const FeatureIndex slots = FeatureIndex::from_features(ids);
-  std::vector<ValueSketch> typical(ids.size());
-  for_each_entry(pilot, slots, threads, [&](std::uint32_t slot, double value, double weight) {
-    typical[slot].push_back({value, weight});
-  });
-  std::vector<SketchBuilder> builders;
-  for (ValueSketch& values : typical) builders.emplace_back(std::move(values), kColumnResolution);
-  for_each_entry(sample, slots, threads, [&](std::uint32_t slot, double value, double weight) {
-    builders[slot].add(value, weight);
-  });
-  for (std::size_t slot = 0; auto& [j, values] : summary.sketches) {
-    values = builders[slot++].finish();
+  std::vector<SketchBuilder> builders = make_column_sketch_builders(pilot, slots, threads);
+  for_each_entry(sample, slots, threads,
+                 [&](std::uint32_t slot, double value, double sample_weight) {
+                   builders[slot].add(value, sample_weight);
+                 });
+
+  // Add the value 0 for the rows without an entry, and normalize each sketch to a total of 1.
+  for (std::size_t slot = 0; slot < summary.sketches.size(); ++slot) {
+    auto& [j, values] = summary.sketches[slot];
+    values = builders[slot].finish();
     if (summary.entries[j].share < 1.0F) {
-      values.push_back({0.0, total_weight - measure_moments(values).weight()});
+      values.push_back({0.0, total_sample_weight - measure_moments(values).weight()});
     }
-    for (WeightedValue& each : values) each.weight /= total_weight;
+    for (WeightedValue& each : values) each.weight /= total_sample_weight;
   }
 }
 
-/// Completes `summary` with the distributions of its leading features in a sample of `rows`.
+/// Completes `summary` with the distributions of its most frequent features in a sample of `rows`.
 void survey_sample(const RowSelection& rows, unsigned threads, ColumnSummary& summary) {
   const std::vector<SampledRow> sample = sample_rows(rows, summary.sampled_rows);
   if (summary.max_norm > kUnitRowNorm) summary.scale_exponent = choose_scale_exponent(sample);
-  double total_weight = 0.0;
-  for (const auto [batch, row] : sample) total_weight += batch->row_weight(row);
 
+  double total_sample_weight = 0.0;
+  for (const auto [batch, row] : sample) total_sample_weight += batch->row_weight(row);
+
+  // Measure the mean, the deviation and the extreme of each feature in the sample.
   const std::size_t count = std::min<std::size_t>(summary.features.size(), kMaxMeasuredFeatures);
   std::vector<std::uint32_t> ids;
   for (std::size_t j = 0; j < count; ++j) ids.push_back(summary.features[j].id);
   std::vector<Moments> moments(count);
   std::vector<float> extremes(count);
   for_each_entry(sample, FeatureIndex::from_features(ids), threads,
-                 [&](std::uint32_t j, double value, double weight) {
-                   moments[j].add(value, weight);
+                 [&](std::uint32_t j, double value, double sample_weight) {
+                   moments[j].add(value, sample_weight);
                    keep_extreme(extremes[j], static_cast<float>(value));
                  });
-  while (!moments.empty() && moments.back().weight() == 0.0) moments.pop_back();
-  for (const Moments& each : moments) summary.entries.push_back(to_entry_stats(each, total_weight));
 
-  sketch_columns(sample_rows(rows, kPilotRows), sample, total_weight, threads, summary);
-  for (std::uint32_t j = 0; j < summary.entries.size(); ++j) add_extreme(j, extremes[j], summary);
+  // The list of statistics ends with the last feature that the sample has.
+  while (!moments.empty() && moments.back().weight() == 0.0) moments.pop_back();
+  for (const Moments& each : moments) {
+    summary.entries.push_back(to_entry_stats(each, total_sample_weight));
+  }
+
+  sketch_columns(sample_rows(rows, kPilotRows), sample, total_sample_weight, threads, summary);
+  for (std::uint32_t j = 0; j < summary.entries.size(); ++j) {
+    add_missed_outlier(j, extremes[j], summary);
+  }
 }
 
 /// Returns `ids` without repetitions, in the order of their first appearance.
@@ -220,6 +296,8 @@ std::vector<std::uint32_t> list_distinct(std::vector<std::uint32_t> ids) {
   // A bitmap is much faster than a hash set, but a few huge ids must not make it large.
   constexpr std::size_t kMaxBitsPerId = 256;
   const std::size_t id_count = ids.empty() ? 0 : std::size_t{std::ranges::max(ids)} + 1;
+
+  // Move each new id to the front, where the first `count` elements form the result.
   std::size_t count = 0;
   if (id_count <= kMaxBitsPerId * ids.size()) {
     std::vector<bool> is_listed(id_count);
@@ -234,13 +312,28 @@ std::vector<std::uint32_t> list_distinct(std::vector<std::uint32_t> ids) {
       if (listed.insert(id).second) ids[count++] = id;
     }
   }
+
   ids.resize(count);
   return ids;
 }
 
-/// Lists the features that the samples of the `parts` have in `all`, by descending frequency and
-/// then by id. It sets their ids and their entries. REQUIRES: the weight of `all` is set.
+/// Sorts pairs of a feature id and its statistics by descending share, and then by ascending id.
+void sort_by_descending_entry_share(std::vector<std::pair<std::uint32_t, EntryStats>>& features) {
+  // Pack both criteria into one integer, which can be compared without a branch. The bits of a
+  // positive float ascend with its value, so their complement descends.
+  const auto to_key = [](const auto& each) {
+    return std::uint64_t{~std::bit_cast<std::uint32_t>(each.second.share)} << 32U | each.first;
+  };
+  boost::sort::pdqsort_branchless(
+      features.begin(), features.end(),
+      [&](const auto& a, const auto& b) { return to_key(a) < to_key(b); });
+}
+
+/// Merges the sampled statistics of the `parts` into all.entries, and puts the ids of these
+/// features into all.features, the most frequent first. REQUIRES: all.total_weight() is final.
 void combine_entries(std::span<const ColumnSummary* const> parts, ColumnSummary& all) {
+  // Each part orders its features differently, so give them common positions. `positions` has one
+  // element for each entry of each part.
   std::vector<std::uint32_t> ids;
   for (const ColumnSummary* part : parts) {
     for (std::size_t j = 0; j < part->entries.size(); ++j) ids.push_back(part->features[j].id);
@@ -248,8 +341,10 @@ void combine_entries(std::span<const ColumnSummary* const> parts, ColumnSummary&
   const FeatureIndex index = FeatureIndex::from_features(list_distinct(ids));
   const Array<std::uint32_t> positions = index.to_indices(ids);
 
+  // Pool the mean and the deviation of each feature over the parts.
   std::vector<Moments> moments(index.size());
-  for (std::size_t next = 0; const ColumnSummary* part : parts) {
+  std::size_t next = 0;
+  for (const ColumnSummary* part : parts) {
     for (const auto [share, mean, deviation] : part->entries) {
       Moments& total = moments[positions[next++]];
       if (share > 0.0F) total.add_group(mean, deviation, double{share} * part->total_weight());
@@ -263,24 +358,18 @@ void combine_entries(std::span<const ColumnSummary* const> parts, ColumnSummary&
     if (stats.share > 0.0F) measured.emplace_back(index.to_feature(j), stats);
   }
 
-  // The bits of positive floats ascend with their values, and one integer is compared without a
-  // branch.
-  const auto to_key = [](const auto& each) {
-    return std::uint64_t{~std::bit_cast<std::uint32_t>(each.second.share)} << 32U | each.first;
-  };
-  boost::sort::pdqsort_branchless(
-      measured.begin(), measured.end(),
-      [&](const auto& a, const auto& b) { return to_key(a) < to_key(b); });
-
+  sort_by_descending_entry_share(measured);
   for (const auto& [id, stats] : measured) {
-    all.features.push_back({id});
+    all.features.push_back({.id = id});
     all.entries.push_back(stats);
   }
 }
 
 /// Appends the features of the `parts` that `all` lacks, in the order of their first appearance,
-/// and sets the sizes of all features. REQUIRES: the rows of `all` are set.
+/// and merges the count, the extreme and the root mean square of every feature.
+/// REQUIRES: all.rows is final.
 void combine_features(std::span<const ColumnSummary* const> parts, ColumnSummary& all) {
+  // List the ids of `all` and then those of each part. `positions` maps this list to all.features.
   std::vector<std::uint32_t> ids;
   for (const FeatureSize& feature : all.features) ids.push_back(feature.id);
   const std::size_t first_of_parts = ids.size();
@@ -290,14 +379,17 @@ void combine_features(std::span<const ColumnSummary* const> parts, ColumnSummary
   const FeatureIndex index = FeatureIndex::from_features(list_distinct(ids));
   const Array<std::uint32_t> positions = index.to_indices(ids);
 
+  // Add up the parts. A part's sum of squares is root_mean_square² · rows.
   all.features.resize(index.size());
   std::vector<double> squares(index.size());
-  for (std::size_t next = first_of_parts; const ColumnSummary* part : parts) {
+  std::size_t next = first_of_parts;
+  for (const ColumnSummary* part : parts) {
     for (const FeatureSize& feature : part->features) {
       if (const std::size_t ahead = next + FeatureIndex::kPrefetchDistance; ahead < ids.size()) {
         __builtin_prefetch(&all.features[positions[ahead]], 1);
         __builtin_prefetch(&squares[positions[ahead]], 1);
       }
+
       const std::uint32_t j = positions[next++];
       const double root = feature.root_mean_square;
       squares[j] += root * root * static_cast<double>(part->rows);
@@ -313,50 +405,96 @@ void combine_features(std::span<const ColumnSummary* const> parts, ColumnSummary
   }
 }
 
-/// Gives `all` a sketch of each feature that is frequent in one of the `parts`, unless its entries
-/// are all equal. REQUIRES: the other fields of `all` are set.
-void combine_sketches(std::span<const ColumnSummary* const> parts, ColumnSummary& all) {
-  struct Column {
-    ValueSketch values{};
-    std::uint64_t rows = 0;  ///< of the parts that `values` covers
-  };
-  boost::unordered_flat_map<std::uint32_t, Column> by_id;
+/// The concatenated distributions of one feature in several parts of the rows.
+struct PooledDistribution {
+  ValueSketch values{};
+  std::uint64_t rows = 0;  ///< The rows of the parts that `values` covers.
+};
+
+/// Returns the pooled distribution of each feature that is frequent in one of the `parts`, by id.
+boost::unordered_flat_map<std::uint32_t, PooledDistribution> pool_frequent_features(
+    std::span<const ColumnSummary* const> parts, double total_sample_weight) {
+  boost::unordered_flat_map<std::uint32_t, PooledDistribution> by_id;
   for (const ColumnSummary* part : parts) {
     for (std::uint32_t j = 0; j < part->entries.size(); ++j) {
       if (part->entries[j].share >= kMinVaryingShare) by_id.try_emplace(part->features[j].id);
     }
   }
+
+  // A distribution sums to 1 within its part, so scale it by that part's share of the data.
   for (const ColumnSummary* part : parts) {
-    const double share = part->total_weight() / all.total_weight();
+    const double share_of_part = part->total_weight() / total_sample_weight;
     for (std::uint32_t j = 0; j < part->entries.size(); ++j) {
       const auto found = by_id.find(part->features[j].id);
       if (found == by_id.end()) continue;
-      for (const auto [value, weight] : part->describe(j)) {
-        found->second.values.push_back({value, weight * share});
+
+      PooledDistribution& pooled = found->second;
+      for (const auto [value, share_in_part] : part->describe(j)) {
+        pooled.values.push_back({value, share_in_part * share_of_part});
       }
-      found->second.rows += part->rows;
+      pooled.rows += part->rows;
     }
   }
+  return by_id;
+}
+
+/// Gives `all` a sketch of each feature that is frequent in one of the `parts`, unless its entries
+/// are all equal. REQUIRES: the other fields of `all` are set.
+void combine_sketches(std::span<const ColumnSummary* const> parts, ColumnSummary& all) {
+  auto by_id = pool_frequent_features(parts, all.total_weight());
   for (std::uint32_t j = 0; j < all.entries.size(); ++j) {
     const auto found = by_id.find(all.features[j].id);
     if (found == by_id.end() || all.entries[j].deviation == 0.0F) continue;
+
+    // In the parts that have not measured the feature, it counts as 0.
     auto& [values, rows] = found->second;
     if (rows < all.rows) values.push_back({0.0, 1.0 - measure_moments(values).weight()});
+
     values = compress_values(std::move(values), kColumnResolution);
     if (!values.empty()) all.sketches.push_back({j, std::move(values)});
   }
 }
 
+/// Sets the mean and the mean square of the sample weights of `rows` in `summary`.
+void summarize_row_sample_weights(const RowSelection& rows, ColumnSummary& summary) {
+  double sum = 0.0;
+  double squares = 0.0;
+  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
+    const double sample_weight = batch.row_weight(row);
+    sum += sample_weight;
+    squares += sample_weight * sample_weight;
+  });
+
+  summary.mean_weight = sum / static_cast<double>(summary.rows);
+  summary.mean_squared_weight = squares / static_cast<double>(summary.rows);
+}
+
+/// Returns how many of the rows of `summary` to sample. They are the fraction `share` of the data,
+/// and get that fraction of a fixed budget of values.
+std::uint64_t choose_survey_row_count(const ColumnSummary& summary, double share) {
+  constexpr std::uint64_t kSampleValues = 2'000'000;
+  constexpr std::uint64_t kMinSampleRows = 1024;  // A mean's standard error is then σ/32.
+
+  const std::uint64_t width = summary.features.size();
+  const bool is_dense = is_dense_enough(summary.nonzeros, summary.rows, width);
+  const std::uint64_t values_per_row =
+      is_dense ? width : std::max<std::uint64_t>(1, summary.nonzeros / summary.rows);
+
+  const auto wanted = static_cast<std::uint64_t>(share * kSampleValues) / values_per_row;
+  return std::min(summary.rows, std::max(kMinSampleRows, wanted));
+}
+
 }  // namespace
 
-EntryStats to_entry_stats(const Moments& moments, double total_weight) {
+EntryStats to_entry_stats(const Moments& moments, double total_sample_weight) {
   if (moments.weight() == 0.0) return {};
-  return {.share = static_cast<float>(std::min(1.0, moments.weight() / total_weight)),
+  return {.share = static_cast<float>(std::min(1.0, moments.weight() / total_sample_weight)),
           .mean = static_cast<float>(moments.mean()),
           .deviation = static_cast<float>(moments.deviation())};
 }
 
 double EntryStats::mean_square(double centre) const {
+  // Rows with an entry contribute (mean − centre)² + deviation², and the other rows centre².
   const double present = std::pow(double{mean} - centre, 2) + std::pow(double{deviation}, 2);
   return double{share} * present + (1.0 - double{share}) * centre * centre;
 }
@@ -364,6 +502,8 @@ double EntryStats::mean_square(double centre) const {
 ValueSketch ColumnSummary::describe(std::uint32_t index) const {
   const auto sketch = std::ranges::lower_bound(sketches, index, {}, &ColumnSketch::index);
   if (sketch != sketches.end() && sketch->index == index) return sketch->values;
+
+  // The two values mean ± deviation have the same mean and variance as the entries.
   const auto [share, mean, deviation] = entry_stats(index);
   ValueSketch values;
   if (share > 0.0F) {
@@ -374,6 +514,7 @@ ValueSketch ColumnSummary::describe(std::uint32_t index) const {
 }
 
 std::int32_t to_scale_exponent(double norm) {
+  // ilogb(x) is ⌊log₂ x⌋, so x · 2^(−1 − ilogb(x)) lies in [0.5, 1).
   return std::min(0, -1 - std::ilogb(norm / kUnitRowNorm));
 }
 
@@ -382,6 +523,8 @@ std::vector<SampledRow> sample_rows(const RowSelection& rows, std::uint64_t coun
   rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
     candidates += batch.row_weight(row) > 0.0F ? 1U : 0U;
   });
+
+  // The keys are uniform hashes, so the fraction count / candidates of them is at most `max_key`.
   const std::uint64_t max_key = candidates <= count ? UINT64_MAX : UINT64_MAX / candidates * count;
   std::vector<SampledRow> sample;
   rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
@@ -391,53 +534,48 @@ std::vector<SampledRow> sample_rows(const RowSelection& rows, std::uint64_t coun
 }
 
 ColumnSummary summarize_columns(const RowSelection& rows, unsigned threads, double share) {
-  constexpr std::uint64_t kSampleValues = 2'000'000;
-  constexpr std::uint64_t kMinSampleRows = 1024;  // A mean's standard error is then σ/32.
   ColumnSummary summary{.rows = rows.row_count(), .nonzeros = rows.nonzero_count()};
   if (summary.rows == 0) return summary;
-  double weight = 0.0;
-  double squares = 0.0;
-  rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
-    weight += batch.row_weight(row);
-    squares += double{batch.row_weight(row)} * batch.row_weight(row);
-  });
-  summary.mean_weight = weight / static_cast<double>(summary.rows);
-  summary.mean_squared_weight = squares / static_cast<double>(summary.rows);
+  summarize_row_sample_weights(rows, summary);
+
+  // Measure all rows. The totals are large, so this scope frees them before the next step.
   {
     const FeatureTotals sums = sum_features(rows, threads);
     summary.max_norm = sums.max_norm;
     summary.features = order_features(rows, sums, threads);
   }
-  const std::uint64_t width = summary.features.size();
-  const std::uint64_t length = is_dense_enough(summary.nonzeros, summary.rows, width)
-                                   ? width
-                                   : std::max<std::uint64_t>(1, summary.nonzeros / summary.rows);
-  const auto wanted = static_cast<std::uint64_t>(share * kSampleValues) / length;
-  summary.sampled_rows = std::min(summary.rows, std::max(kMinSampleRows, wanted));
+
+  // The distributions of the values come from a sample.
+  summary.sampled_rows = choose_survey_row_count(summary, share);
   survey_sample(rows, threads, summary);
   return summary;
 }
 
 ColumnSummary combine_columns(std::span<const ColumnSummary* const> parts) {
   if (parts.size() == 1) return *parts.front();
+
+  // Add up the statistics that describe whole rows.
   ColumnSummary all;
-  double weight = 0.0;
-  double squares = 0.0;
-  ValueSketch exponents;
+  double sample_weight_sum = 0.0;
+  double sample_weight_squares = 0.0;
+  ValueSketch exponents;  // The scale exponent of each part, weighted by its rows.
   for (const ColumnSummary* part : parts) {
     all.rows += part->rows;
     all.sampled_rows += part->sampled_rows;
     all.nonzeros += part->nonzeros;
     all.max_norm = std::max(all.max_norm, part->max_norm);
-    weight += part->total_weight();
-    squares += part->mean_squared_weight * static_cast<double>(part->rows);
+    sample_weight_sum += part->total_weight();
+    sample_weight_squares += part->mean_squared_weight * static_cast<double>(part->rows);
     exponents.push_back(
         {static_cast<double>(part->scale_exponent), static_cast<double>(part->rows)});
   }
   if (all.rows == 0) return all;
-  all.mean_weight = weight / static_cast<double>(all.rows);
-  all.mean_squared_weight = squares / static_cast<double>(all.rows);
+
+  all.mean_weight = sample_weight_sum / static_cast<double>(all.rows);
+  all.mean_squared_weight = sample_weight_squares / static_cast<double>(all.rows);
   all.scale_exponent = static_cast<std::int32_t>(find_weighted_median(exponents));
+
+  // Merge the statistics of the features. Each step builds on the previous one.
   combine_entries(parts, all);
   combine_features(parts, all);
   combine_sketches(parts, all);

@@ -1,7 +1,7 @@
 #pragma once
 
-// The statistics from which every route derives the order and the scales of the features. They can
-// be merged, so it does not matter how the rows are divided.
+// A ColumnSummary holds the statistics from which the order and the scales of the features are
+// derived. Summaries can be merged, so it does not matter how the rows are divided among nodes.
 //
 // The list of features, their counts and their mean squares cover all rows. The distribution of
 // each feature comes from a random sample of about two million values, so the cost is nearly
@@ -17,7 +17,7 @@
 
 namespace hogwild::sgd {
 
-/// What is known about every feature.
+/// The magnitude and the frequency of one feature, measured over all rows.
 struct FeatureSize {
   /// The value at which `count` saturates. A feature with this count is never dropped.
   static constexpr std::uint32_t kMaxCount = UINT32_MAX;
@@ -25,7 +25,7 @@ struct FeatureSize {
   std::uint32_t id = 0;  ///< 0-based, as the input numbers it.
   float root_mean_square = 0.0F;
   float extreme = 0.0F;  ///< The value of the largest magnitude that was seen, or 0.
-  /// The number of rows that have a positive weight and a value other than 0.
+  /// The number of rows that have a positive sample weight and a value other than 0.
   std::uint32_t count = 0;
 
   /// Adds `rows` to `count`, up to kMaxCount.
@@ -36,7 +36,7 @@ struct FeatureSize {
   friend bool operator==(const FeatureSize&, const FeatureSize&) = default;
 };
 
-/// The entries of one feature in the sample, by sample weight.
+/// The statistics of one feature's entries in the sample. Rows count by their sample weights.
 struct EntryStats {
   float share = 0.0F;  ///< The fraction of the rows that have an entry.
   float mean = 0.0F;
@@ -48,8 +48,8 @@ struct EntryStats {
   friend bool operator==(const EntryStats&, const EntryStats&) = default;
 };
 
-/// Returns the statistics of entries with these `moments`, in rows of this `total_weight`.
-[[nodiscard]] EntryStats to_entry_stats(const Moments& moments, double total_weight);
+/// Returns the statistics of entries with these `moments`, in rows of this `total_sample_weight`.
+[[nodiscard]] EntryStats to_entry_stats(const Moments& moments, double total_sample_weight);
 
 /// The distribution of one feature over all rows, with a total weight of 1.
 struct ColumnSketch {
@@ -83,7 +83,8 @@ struct ColumnSummary {
   friend bool operator==(const ColumnSummary&, const ColumnSummary&) = default;
 };
 
-/// Returns the power of two, at most 0, that brings the positive row `norm` into [0.5005, 1.001).
+/// Returns the exponent e for which 2^e times the positive row `norm` lies in [0.5005, 1.001).
+/// Short rows are not enlarged, so the result is at most 0.
 [[nodiscard]] std::int32_t to_scale_exponent(double norm);
 
 /// One row of a batch.
@@ -92,7 +93,7 @@ struct SampledRow {
   std::size_t row;
 };
 
-/// Returns about `count` random `rows` with a positive weight, or all if there are fewer.
+/// Returns about `count` random `rows` with a positive sample weight, or all if there are fewer.
 [[nodiscard]] std::vector<SampledRow> sample_rows(const RowSelection& rows, std::uint64_t count);
 
 /// Returns the statistics of `rows`, which are about the fraction `share` of the data. Neither the

@@ -14,7 +14,8 @@
 namespace hogwild::sgd {
 namespace {
 
-/// Converts the rows of one batch. Thread safety: not thread-safe.
+/// Converts the rows of one batch: it replaces feature ids by indices, centres and scales the
+/// values, and drops the unknown features, which have no index. Not thread-safe.
 class RowEncoder {
  public:
   /// `centred` lists the indices of the features that have a mean.
@@ -35,6 +36,7 @@ class RowEncoder {
              static_cast<std::size_t>(std::ranges::count(indices, FeatureIndex::kNoIndex));
     }
 
+    // Each centred feature gets an entry, whether or not the row has that feature.
     std::size_t count = centred_.size();
     for_each_known(row, [&](std::uint32_t index, float /*value*/) {
       count += find_scale(index).mean == 0.0F ? 1U : 0U;
@@ -42,27 +44,27 @@ class RowEncoder {
     return count;
   }
 
-  /// Writes the entries of `row`, and returns the number of values that it has dropped.
+  /// Writes the encoded entries of `row`, and returns the number of its values whose features are
+  /// unknown. The size of `values` must be the length of the encoded row.
   std::size_t write_sparse(std::size_t row, std::uint32_t* indices, std::span<float> values) {
-    if (const auto unscaled = rows_.values(row);
-        scales_.size() == 1 && unscaled.size() == values.size()) {
-      // This is the usual case for text, and the compiler vectorizes it.
-      std::copy_n(find_indices(row), values.size(), indices);
-      std::ranges::transform(unscaled, values.begin(),
-                             [factor = scales_[0].factor](float value) { return value * factor; });
-      return static_cast<std::size_t>(
-          std::count(indices, indices + values.size(), FeatureIndex::kNoIndex));
+    // Text usually has one factor for all features and no centring, which allows faster loops.
+    if (scales_.size() == 1) {
+      if (rows_.values(row).size() == values.size()) return write_all(row, indices, values);
+      if (!rows_.is_dense()) return write_known(row, indices, values);
     }
-    if (scales_.size() == 1 && !rows_.is_dense()) return write_known(row, indices, values);
 
     std::size_t count = 0;
     const auto write = [&](std::uint32_t index, float value) {
       const auto [mean, factor] = find_scale(index);
       indices[count] = index;
-      values[count++] = (value - mean) * factor;
+      values[count] = (value - mean) * factor;
+      ++count;
     };
     const std::size_t unknown = for_each_known(row, write);
     if (count == values.size()) return unknown;
+
+    // The remaining entries are for centred features that the row lacks, because centring makes
+    // their implicit 0 nonzero. Mark the features that the row has, and then write the others.
     last_row_.resize(scales_.size(), SIZE_MAX);
     for (const std::size_t index : std::span(indices, count)) {
       last_row_[std::min(index, scales_.size() - 1)] = row;
@@ -73,8 +75,10 @@ class RowEncoder {
     return unknown;
   }
 
-  /// Writes one value for each index, and returns the number of values that it has dropped.
+  /// Writes `row` with one value for each feature index. Returns the number of its nonzeros whose
+  /// features are unknown.
   std::size_t write_dense(std::size_t row, std::span<float> values) const {
+    // Unless the input already has the layout of the output, move each value to its index first.
     const float* unscaled = rows_.values(row).data();
     std::size_t unknown = 0;
     if (!has_same_columns_) {
@@ -90,6 +94,8 @@ class RowEncoder {
       }
       unscaled = values.data();
     }
+
+    // The leading features have individual scales. All other features share the last factor.
     const std::size_t individual = scales_.size() - 1;
     for (std::size_t j = 0; j < individual; ++j) {
       values[j] = (unscaled[j] - scales_[j].mean) * scales_[j].factor;
@@ -100,6 +106,7 @@ class RowEncoder {
   }
 
  private:
+  /// Returns the feature indices of `row`, parallel to its values.
   [[nodiscard]] const std::uint32_t* find_indices(std::size_t row) const {
     return indices_.data() + (rows_.is_dense() ? 0 : rows_.offset(row));
   }
@@ -107,7 +114,18 @@ class RowEncoder {
     return scales_[std::min(index, scales_.size() - 1)];
   }
 
-  /// Does the work of write_sparse() for a sparse row whose features all have the same scale.
+  /// Implements write_sparse() for a row that keeps all its entries, if all features have the same
+  /// scale. The compiler vectorizes these loops.
+  std::size_t write_all(std::size_t row, std::uint32_t* indices, std::span<float> values) const {
+    std::copy_n(find_indices(row), values.size(), indices);
+    std::ranges::transform(rows_.values(row), values.begin(),
+                           [factor = scales_[0].factor](float value) { return value * factor; });
+    return static_cast<std::size_t>(
+        std::count(indices, indices + values.size(), FeatureIndex::kNoIndex));
+  }
+
+  /// Implements write_sparse() for a sparse row with unknown features, if all features have the
+  /// same scale. The entry of an unknown feature is overwritten by the next entry.
   std::size_t write_known(std::size_t row, std::uint32_t* indices, std::span<float> values) const {
     const std::uint32_t* const found = find_indices(row);
     const std::span<const float> unscaled = rows_.values(row);
@@ -125,7 +143,8 @@ class RowEncoder {
   std::size_t for_each_known(std::size_t row, const Visit& visit) const {
     const bool skips_zeros = rows_.is_dense();
     std::size_t unknown = 0;
-    for (const std::uint32_t* next = find_indices(row); const float value : rows_.values(row)) {
+    const std::uint32_t* next = find_indices(row);
+    for (const float value : rows_.values(row)) {
       const std::uint32_t index = *next++;
       if (skips_zeros && value == 0.0F) continue;
       if (index != FeatureIndex::kNoIndex) {
@@ -140,8 +159,8 @@ class RowEncoder {
   const RowMatrix& rows_;
   std::span<const Encoding::Scale> scales_;
   std::span<const std::uint32_t> centred_;
-  Array<std::uint32_t> indices_;  ///< Parallel to rows_.all_features().
-  bool has_same_columns_;
+  Array<std::uint32_t> indices_;       ///< Parallel to rows_.all_features().
+  bool has_same_columns_;              ///< True if `rows_` is dense, and column j has the index j.
   std::vector<std::size_t> last_row_;  ///< By index: the last row that had the feature.
 };
 
@@ -154,69 +173,83 @@ class RowEncoder {
 /// bucket.
 class MatrixWriter {
  public:
+  /// Measures the rows of `selection`, and allocates their matrix in `store`.
   MatrixWriter(const RowSelection& selection, const Encoding& encoding, RowStore& store,
                const EncodeOptions& options)
       : selection_(selection), encoding_(encoding), options_(options) {
     for (std::uint32_t index = 0; index < encoding.scales.size(); ++index) {
       if (encoding.scales[index].mean != 0.0F) centred_.push_back(index);
     }
-    begin_.resize((shuffles_ ? spread_ : selection.batches().size()) + 1);
-    parallel_for(selection.batches().size(), options.threads, [this](std::size_t batch) {
-      measure_rows(batch);
-      claim(batch, begin_);
-    });
-    for (Position end; Position & each : begin_) each = std::exchange(end, end + each);
-    next_ = begin_;
-    matrix_ = store.allocate({selection.row_count(), begin_.back().entry, columns_});
-    if (columns_ == 0) matrix_.starts().back() = matrix_.entry_count();
-    if (has_long_rows_) return;
-    // A huge page at the front of each small bucket would take much memory long before it is
-    // needed.
-    advise_pages(std::as_bytes(matrix_.all_values()), MADV_NOHUGEPAGE);
-    if (columns_ == 0) advise_pages(std::as_bytes(matrix_.all_features()), MADV_NOHUGEPAGE);
+
+    lay_out_buckets();
+    matrix_ = store.allocate({.rows = selection.row_count(),
+                              .entries = bucket_starts_.back().entry,
+                              .dense_columns = columns_});
+    if (!is_dense()) matrix_.starts().back() = matrix_.entry_count();
+
+    // Short rows fill many small buckets at once. With huge pages, the first row of each bucket
+    // would commit much memory long before it is needed.
+    if (!has_long_rows_) {
+      advise_pages(std::as_bytes(matrix_.all_values()), MADV_NOHUGEPAGE);
+      if (!is_dense()) advise_pages(std::as_bytes(matrix_.all_features()), MADV_NOHUGEPAGE);
+    }
   }
 
-  /// Converts the selected rows of the batch `index`. Calls may overlap.
+  /// Encodes the selected rows of the batch `index`, and writes each row to its bucket of the
+  /// matrix. Calls for different batches may overlap.
   void add(std::size_t index) {
     if (selection_.row_count() == 0) return;
     RowEncoder encoder(selection_.batches()[index].rows, encoding_, centred_);
-    std::vector<Position> positions = claim(index, next_);
+
+    // Reserve a range in each bucket, which this thread can then fill without a lock.
+    std::vector<Position> positions = claim_space(index, bucket_cursors_);
+
     std::uint64_t unknown = 0;
     std::uint64_t nonzeros = 0;
     selection_.for_each_row(index, [&](const RowBatch&, std::size_t row, std::uint64_t number) {
       Position& at = positions[find_bucket(number)];
       const std::span values = matrix_.all_values().subspan(at.entry, find_length(index, row));
       if (!has_long_rows_) populate_ahead(at.entry, values.size());
-      if (columns_ > 0) {
+
+      if (is_dense()) {
         unknown += encoder.write_dense(row, values);
         nonzeros += has_zeros_ ? count_nonzeros(values) : columns_;
       } else {
         matrix_.starts()[at.row] = at.entry;
         unknown += encoder.write_sparse(row, matrix_.all_features().data() + at.entry, values);
       }
-      if (shuffles_) numbers_[at.row] = number;
-      at = at + Position{1, values.size()};
+
+      // finish() needs the row's number to sort the bucket and to match the labels.
+      if (shuffles_) row_numbers_[at.row] = number;
+      at = at + Position{.row = 1, .entry = values.size()};
     });
+
     unknown_entries_ += unknown;
     dense_nonzeros_ += nonzeros;
   }
 
   [[nodiscard]] std::uint64_t unknown_entries() const { return unknown_entries_; }
 
-  /// Returns the rows, which have the `labels` in the order of the selection.
+  /// Completes the shuffle, and returns the rows with their labels. `labels` is in the order of the
+  /// selection. REQUIRES: add() has been called for each batch.
   [[nodiscard]] TrainingRows finish(RowLabels labels) && {
     if (shuffles_) {
-      // Each thread copies one bucket, and together they should take little more memory.
-      const auto max_threads = static_cast<unsigned>(std::max<std::size_t>(2, spread_ / 16));
-      parallel_for(spread_,
-                   has_long_rows_ ? options_.threads : std::min(options_.threads, max_threads),
-                   [this](std::size_t i) { sort_bucket(begin_[i], begin_[i + 1]); });
-      labels = labels.select_rows(numbers_.span());
+      // Sorting short rows copies their bucket. Limit the threads, so that these copies take about
+      // 1/16 of the matrix. Long rows are sorted in place.
+      const auto max_threads =
+          static_cast<unsigned>(std::max<std::size_t>(2, buckets_per_batch_ / 16));
+      const unsigned threads =
+          has_long_rows_ ? options_.threads : std::min(options_.threads, max_threads);
+      parallel_for(buckets_per_batch_, threads, [this](std::size_t i) {
+        sort_bucket(bucket_starts_[i], bucket_starts_[i + 1]);
+      });
+      labels = labels.select_rows(row_numbers_.span());
     }
+
     if (options_.split == DataSplit::kTrain) {
       labels.set_mean_weight(encoding_.mean_weight, encoding_.mean_squared_weight);
     }
-    if (columns_ > 0) matrix_.set_nonzero_count(dense_nonzeros_);
+    if (is_dense()) matrix_.set_nonzero_count(dense_nonzeros_);
     return {std::move(matrix_), std::move(labels), encoding_.index.size()};
   }
 
@@ -228,8 +261,25 @@ class MatrixWriter {
     Position operator+(Position other) const { return {row + other.row, entry + other.entry}; }
   };
 
-  /// Returns the nonzeros that decide the layout. Finding those of dropped features takes a pass,
-  /// so they are only left out if the rows would otherwise count as dense.
+  [[nodiscard]] bool is_dense() const { return columns_ > 0; }
+
+  /// Computes where each bucket starts in the matrix.
+  void lay_out_buckets() {
+    const std::size_t batch_count = selection_.batches().size();
+    std::vector<Position> sizes(shuffles_ ? buckets_per_batch_ : batch_count);
+    parallel_for(batch_count, options_.threads, [&](std::size_t batch) {
+      measure_rows(batch);
+      claim_space(batch, sizes);
+    });
+
+    bucket_starts_.assign(1, Position());
+    for (const Position size : sizes) bucket_starts_.push_back(bucket_starts_.back() + size);
+    bucket_cursors_ = bucket_starts_;
+  }
+
+  /// Returns the number of nonzeros by which the dense or the sparse layout is chosen. Excluding
+  /// the features that --min-count drops takes a pass over all rows. That pass is skipped if the
+  /// rows are sparse even with these features.
   [[nodiscard]] std::uint64_t estimate_nonzeros() const {
     const FeatureIndex& index = encoding_.index;
     const std::uint64_t all = selection_.nonzero_count();
@@ -246,18 +296,23 @@ class MatrixWriter {
     return kept;
   }
 
-  /// Small buckets are sorted within the CPU cache, but writing to very many at once is slow.
+  /// Returns the number of buckets for shuffling `entries` values. It is a compromise: small
+  /// buckets are sorted within the CPU cache, but writing to very many buckets at once is slow.
   [[nodiscard]] std::size_t count_buckets(std::uint64_t entries) const {
     constexpr std::uint64_t kMinEntries = 1 << 16;
     constexpr std::uint64_t kMaxEntries = 1 << 22;
     constexpr std::uint64_t kUsualBuckets = 128;
     if (has_long_rows_) return 1 + selection_.row_count() * columns_ / (2 * kMaxEntries);
+
+    // Use kUsualBuckets, unless a bucket would have under kMinEntries or over kMaxEntries values.
     return 1 + std::max(std::min(entries / kMinEntries, kUsualBuckets), entries / kMaxEntries);
   }
 
   /// Returns the bucket of the row `number`, counted from the first bucket of its batch.
   [[nodiscard]] std::size_t find_bucket(std::uint64_t number) const {
-    return (row_key(number) >> 32U) * spread_ >> 32U;
+    // This is ⌊key / 2⁶⁴ · buckets⌋, from the upper half of the key, so buckets ascend with the
+    // keys.
+    return (row_key(number) >> 32U) * buckets_per_batch_ >> 32U;
   }
 
   /// Fills lengths_[index] if encoding may change the lengths of that batch's rows.
@@ -265,7 +320,8 @@ class MatrixWriter {
     const RowMatrix& rows = selection_.batches()[index].rows;
     const bool keeps_entries = options_.split == DataSplit::kTrain && !encoding_.drops_features &&
                                centred_.empty() && !rows.is_dense();
-    if (columns_ > 0 || keeps_entries || selection_.row_count() == 0) return;
+    if (is_dense() || keeps_entries || selection_.row_count() == 0) return;
+
     const RowEncoder encoder(rows, encoding_, centred_);
     lengths_[index].resize(rows.row_count());
     selection_.for_each_row(index, [&](const RowBatch&, std::size_t row, std::uint64_t) {
@@ -273,36 +329,43 @@ class MatrixWriter {
     });
   }
 
+  /// Returns the number of entries that `row` of the batch `index` has after encoding.
   [[nodiscard]] std::size_t find_length(std::size_t index, std::size_t row) const {
-    if (columns_ > 0) return columns_;
+    if (is_dense()) return columns_;
     return lengths_[index].empty() ? selection_.batches()[index].rows.values(row).size()
                                    : lengths_[index][row];
   }
 
-  /// Advances the `ends` of the buckets by the rows of the batch `index`. Returns their old values.
-  std::vector<Position> claim(std::size_t index, std::span<Position> ends) {
-    std::vector<Position> claims(spread_);
+  /// Reserves space for the rows of the batch `index`, by advancing the `ends` of their buckets.
+  /// Returns the start of the reserved range in each of these buckets.
+  std::vector<Position> claim_space(std::size_t index, std::span<Position> ends) {
+    std::vector<Position> sizes(buckets_per_batch_);
     selection_.for_each_row(index, [&](const RowBatch&, std::size_t row, std::uint64_t number) {
-      Position& size = claims[find_bucket(number)];
-      size = size + Position{1, find_length(index, row)};
+      Position& size = sizes[find_bucket(number)];
+      size = size + Position{.row = 1, .entry = find_length(index, row)};
     });
+
+    // A shuffle spreads each batch over all buckets. Otherwise, each batch has its own bucket.
+    const std::size_t first_bucket = shuffles_ ? 0 : index;
+    std::vector<Position> starts(sizes.size());
     const std::lock_guard lock(mutex_);
-    for (std::size_t bucket = shuffles_ ? 0 : index; Position & each : claims) {
-      each = std::exchange(ends[bucket], ends[bucket] + each);
-      ++bucket;
+    for (std::size_t i = 0; i < sizes.size(); ++i) {
+      starts[i] = ends[first_bucket + i];
+      ends[first_bucket + i] = starts[i] + sizes[i];
     }
-    return claims;
+    return starts;
   }
 
-  /// Requests the next pages if `count` entries from `first` on cross a boundary. Faulting pages in
-  /// one by one would take longer than filling them.
+  /// Asks the kernel for the pages of the next kStep entries, if the entries [first, first + count)
+  /// reach a multiple of kStep. Faulting pages in one by one would take longer than filling them.
   void populate_ahead(std::size_t first, std::size_t count) const {
     constexpr std::size_t kStep = 8192;
     const std::size_t boundary = (first + count) / kStep * kStep;
     if (boundary <= first) return;
+
     const std::size_t size = std::min(kStep, matrix_.entry_count() - boundary);
     advise_pages(std::as_bytes(matrix_.all_values().subspan(boundary, size)), MADV_POPULATE_WRITE);
-    if (columns_ == 0) {
+    if (!is_dense()) {
       advise_pages(std::as_bytes(matrix_.all_features().subspan(boundary, size)),
                    MADV_POPULATE_WRITE);
     }
@@ -312,7 +375,7 @@ class MatrixWriter {
   struct Row {
     std::uint64_t key;
     std::uint64_t number;
-    std::size_t first;  ///< Counted from the start of the bucket.
+    std::size_t first;  ///< The offset of its first entry from the start of the bucket.
     std::size_t length;
   };
 
@@ -322,28 +385,45 @@ class MatrixWriter {
     std::vector<float> held(columns_);
     for (std::size_t start = 0; start < rows.size() * columns_; start += columns_) {
       if (rows[start / columns_].first == start) continue;
+
+      // Set the row at `start` aside. Then fill each gap with the row that belongs there, which
+      // opens the next gap, until the cycle ends with the row that was set aside.
       std::copy_n(values + start, columns_, held.data());
       std::size_t to = start;
       do {
-        const std::size_t from = std::exchange(rows[to / columns_].first, to);
+        Row& wanted = rows[to / columns_];
+        const std::size_t from = wanted.first;
+        wanted.first = to;
         std::copy_n(from == start ? held.data() : values + from, columns_, values + to);
         to = from;
       } while (to != start);
     }
   }
 
-  void sort_bucket(Position begin, Position end) {
+  /// Returns the rows of the bucket [begin, end) in the order of their shuffle keys.
+  [[nodiscard]] std::vector<Row> list_rows_by_key(Position begin, Position end) const {
     std::vector<Row> rows;
     rows.reserve(end.row - begin.row);
     for (std::uint64_t row = begin.row; row < end.row; ++row) {
-      rows.push_back({row_key(numbers_[row]), numbers_[row], matrix_.offset(row) - begin.entry,
-                      matrix_.values(row).size()});
+      rows.push_back({.key = row_key(row_numbers_[row]),
+                      .number = row_numbers_[row],
+                      .first = matrix_.offset(row) - begin.entry,
+                      .length = matrix_.values(row).size()});
     }
+
     // The keys are random, so the branches of std::sort would be mispredicted half of the time.
     boost::sort::pdqsort_branchless(rows.begin(), rows.end(),
                                     [](const Row& a, const Row& b) { return a.key < b.key; });
+    return rows;
+  }
 
-    const auto reorder = [&]<class T>(std::span<T> all) {
+  /// Sorts the rows of the bucket [begin, end) of the matrix by their shuffle keys. Calls for
+  /// different buckets may overlap.
+  void sort_bucket(Position begin, Position end) {
+    std::vector<Row> rows = list_rows_by_key(begin, end);
+
+    // Move the values, and for sparse rows also the feature indices.
+    const auto reorder_from_copy = [&]<class T>(std::span<T> all) {
       T* next = all.data() + begin.entry;
       const std::vector<T> unsorted(next, all.data() + end.entry);
       for (const Row& row : rows) next = std::copy_n(unsorted.data() + row.first, row.length, next);
@@ -351,14 +431,18 @@ class MatrixWriter {
     if (has_long_rows_) {
       reorder_in_place(rows, matrix_.all_values().data() + begin.entry);
     } else {
-      reorder(matrix_.all_values());
+      reorder_from_copy(matrix_.all_values());
     }
-    if (columns_ == 0) reorder(matrix_.all_features());
-    for (Position at = begin; const Row& row : rows) {
-      numbers_[at.row] = row.number;
-      // The first offset stays as it is, and the thread of the previous bucket reads it.
-      if (columns_ == 0 && at.row > begin.row) matrix_.starts()[at.row] = at.entry;
-      at = at + Position{1, row.length};
+    if (!is_dense()) reorder_from_copy(matrix_.all_features());
+
+    // Record the number and the offset of each row at its new place.
+    Position at = begin;
+    for (const Row& row : rows) {
+      row_numbers_[at.row] = row.number;
+      // The first offset is unchanged. Writing it would race with the thread of the previous
+      // bucket.
+      if (!is_dense() && at.row > begin.row) matrix_.starts()[at.row] = at.entry;
+      at = at + Position{.row = 1, .entry = row.length};
     }
   }
 
@@ -375,18 +459,19 @@ class MatrixWriter {
   /// Long dense rows are sorted quickly even outside the CPU cache, so they get large buckets.
   bool has_long_rows_ = columns_ >= 256;
   /// The number of buckets over which the rows of one batch are spread.
-  std::size_t spread_ = shuffles_ ? count_buckets(nonzeros_) : 1;
+  std::size_t buckets_per_batch_ = shuffles_ ? count_buckets(nonzeros_) : 1;
   bool has_zeros_ = nonzeros_ < selection_.row_count() * columns_;
   std::vector<std::uint32_t> centred_;
+  /// The encoded length of each row, by batch. Empty for a batch that measure_rows() skips.
   std::vector<std::vector<std::uint32_t>> lengths_{selection_.batches().size()};
-  std::vector<Position> begin_;  ///< The start of each bucket, and the end of the last.
+  std::vector<Position> bucket_starts_;  ///< The start of each bucket, and the end of the last.
 
-  /// Guards `next_`. Each thread writes only to the places that it has claimed.
+  /// Guards `bucket_cursors_`. Each thread writes only to the places that it has claimed.
   std::mutex mutex_;
-  std::vector<Position> next_;
+  std::vector<Position> bucket_cursors_;  ///< The start of the unclaimed space of each bucket.
   RowMatrix matrix_;
   /// The number in the selection of each row of matrix_.
-  Array<std::size_t> numbers_{shuffles_ ? selection_.row_count() : 0};
+  Array<std::size_t> row_numbers_{shuffles_ ? selection_.row_count() : 0};
   std::atomic<std::uint64_t> unknown_entries_{0};
   std::atomic<std::uint64_t> dense_nonzeros_{0};
 };
@@ -397,6 +482,8 @@ Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding, RowSt
                                 const EncodeOptions& options) {
   const RowSelection kept(batches, options.holdout, DataSplit::kTrain, options.first_row);
   const RowSelection held_out(batches, options.holdout, DataSplit::kTest, options.first_row);
+
+  // Encode the labels first, and then free all parts of the batches but their names and matrices.
   auto labels = encode_labels(kept, encoding.labels);
   if (!labels) return std::unexpected(labels.error());
   auto held_out_labels = encode_labels(held_out, encoding.labels);
@@ -405,6 +492,7 @@ Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding, RowSt
     batch = {.name = std::move(batch.name), .rows = std::move(batch.rows)};
   }
 
+  // Encode the matrices. Freeing each batch at once avoids holding all rows twice.
   MatrixWriter held_out_writer(held_out, encoding, store,
                                {.split = DataSplit::kTest, .threads = options.threads});
   MatrixWriter writer(kept, encoding, store, options);
@@ -415,6 +503,7 @@ Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding, RowSt
     batches[i].rows = {};
   });
 
+  // The encoding was derived from the training rows, so it must cover their features and labels.
   const bool is_train = options.split == DataSplit::kTrain;
   const bool has_new_features = writer.unknown_entries() > 0 && !encoding.drops_features;
   if (is_train && (has_new_features || !labels->unseen().empty())) {
@@ -424,8 +513,9 @@ Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding, RowSt
 
   const std::uint64_t unknown =
       held_out_writer.unknown_entries() + (is_train ? 0 : writer.unknown_entries());
-  EncodedRows encoded{std::move(writer).finish(std::move(*labels)),
-                      std::move(held_out_writer).finish(std::move(*held_out_labels)), unknown};
+  EncodedRows encoded{.rows = std::move(writer).finish(std::move(*labels)),
+                      .held_out = std::move(held_out_writer).finish(std::move(*held_out_labels)),
+                      .unknown_entries = unknown};
   if (options.progress != nullptr) options.progress->laid_out_rows = 0;
   return encoded;
 }

@@ -12,26 +12,32 @@
 namespace hogwild::sgd {
 namespace {
 
-/// A slot of a table should stand for this many entries. All tables then take a tenth of the
-/// memory of the rows.
+/// The tables of totals should together have at most one slot for this many entries of the rows. A
+/// slot takes 24 bytes and an entry 8, so the tables then take a tenth of the memory of the rows.
 constexpr std::uint64_t kEntriesPerSlot = 32;
 
 /// Returns the features in the batches of `rows` in ascending order. All are below `id_count`.
 std::vector<std::uint32_t> list_features(const RowSelection& rows, std::uint32_t id_count) {
   std::vector<std::uint32_t> ids;
-  if (id_count / 32 > rows.nonzero_count()) {  // A list of all entries is smaller than a bitmap.
+
+  // If a list of all entries, at 32 bits each, is smaller than a bitmap of the ids, sort that list.
+  if (id_count / 32 > rows.nonzero_count()) {
     for (const RowBatch& batch : rows.batches()) {
       ids.insert(ids.end(), batch.rows.all_features().begin(), batch.rows.all_features().end());
     }
     boost::sort::spreadsort::integer_sort(ids.begin(), ids.end());
     return {ids.begin(), std::unique(ids.begin(), ids.end())};
   }
+
+  // Otherwise, mark the ids in a bitmap.
   std::vector<std::uint64_t> words(id_count / 64 + 1);
   for (const RowBatch& batch : rows.batches()) {
     for (const std::uint32_t id : batch.rows.all_features()) {
       words[id / 64] |= std::uint64_t{1} << (id % 64);
     }
   }
+
+  // List the set bits. `bits &= bits - 1` clears the lowest of them.
   for (std::uint32_t i = 0; i < words.size(); ++i) {
     for (std::uint64_t bits = words[i]; bits != 0; bits &= bits - 1) {
       ids.push_back(64 * i + static_cast<std::uint32_t>(std::countr_zero(bits)));
@@ -40,6 +46,7 @@ std::vector<std::uint32_t> list_features(const RowSelection& rows, std::uint32_t
   return ids;
 }
 
+/// Merges `part` into `total`.
 void add_total(const FeatureTotal& part, FeatureTotal& total) {
   total.squares += part.squares;
   keep_extreme(total.extreme, part.extreme);
@@ -47,96 +54,150 @@ void add_total(const FeatureTotal& part, FeatureTotal& total) {
   total.count += part.count;
 }
 
-/// Adds the batch `index` of `rows` to `sums`. `slots` is parallel to the batch's all_features().
+/// Adds the sparse batch `index` of `rows` to the totals of the features in `sums`. For each entry
+/// of the batch, `slots` has the position of its feature in sums.totals.
 void add_sparse_batch(const RowSelection& rows, std::size_t index,
                       std::span<const std::uint32_t> slots, FeatureTotals& sums) {
   rows.for_each_row(index, [&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
     FeatureTotal* const totals = sums.totals.data();
-    const auto key = static_cast<std::uint32_t>(row_key(number) >> (64 - FeatureTotal::kKeyBits));
+    const auto shuffle_key =
+        static_cast<std::uint32_t>(row_key(number) >> (64 - FeatureTotal::kKeyBits));
+    // A row with the sample weight 0 adds only zeros, but still marks its features as occurring.
     const float factor = batch.row_weight(row) > 0.0F ? 1.0F : 0.0F;
+
+    // `row_slots` continues past this row, so that prefetching can reach into the next rows.
     const std::span<const float> values = batch.rows.values(row);
-    const auto rest = slots.subspan(batch.rows.offset(row));
-    const bool prefetches = rest.size() >= values.size() + FeatureIndex::kPrefetchDistance;
+    const auto row_slots = slots.subspan(batch.rows.offset(row));
+    const bool prefetches = row_slots.size() >= values.size() + FeatureIndex::kPrefetchDistance;
+
     double squared_norm = 0.0;
     for (std::size_t i = 0; i < values.size(); ++i) {
       if (prefetches) {
         // A total may span two cache lines, so request its first and its last field.
-        const FeatureTotal& ahead = totals[rest[i + FeatureIndex::kPrefetchDistance]];
+        const FeatureTotal& ahead = totals[row_slots[i + FeatureIndex::kPrefetchDistance]];
         __builtin_prefetch(&ahead.squares, 1);
         __builtin_prefetch(&ahead.count, 1);
       }
+
       const float value = values[i] * factor;
       const double square = double{value} * double{value};
-      add_total({square, value, key, square > 0.0 ? 1U : 0U}, totals[rest[i]]);
+      const FeatureTotal entry{.squares = square,
+                               .extreme = value,
+                               .first_key = shuffle_key,
+                               .count = square > 0.0 ? 1U : 0U};
+      add_total(entry, totals[row_slots[i]]);
       squared_norm += square;
     }
     sums.max_norm = std::max(sums.max_norm, std::sqrt(squared_norm));
   });
 }
 
-// Plain arrays let the compiler vectorize the inner loops.
+/// Adds the dense batch `index` of `rows` to the totals of the features in `sums`. For each column,
+/// `slots` has its position in sums.totals.
 void add_dense_batch(const RowSelection& rows, std::size_t index,
                      std::span<const std::uint32_t> slots, FeatureTotals& sums) {
+  // Sum the batch in one plain array per statistic, so that the compiler vectorizes the loops.
   std::vector<double> squares(slots.size());
   std::vector<float> extremes(slots.size());
   std::vector<std::uint32_t> counts(slots.size());
-  std::vector<float> unweighted(slots.size());  // The extremes of the rows of weight 0.
+  std::vector<float> ignored_extremes(slots.size());  // For the rows with the sample weight 0.
+
   rows.for_each_row(index, [&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {
     const std::span<const float> values = batch.rows.values(row);
-    const bool has_weight = batch.row_weight(row) > 0.0F;
-    float* const extreme = has_weight ? extremes.data() : unweighted.data();
+    const bool has_sample_weight = batch.row_weight(row) > 0.0F;
+    float* const extreme = has_sample_weight ? extremes.data() : ignored_extremes.data();
     for (std::size_t j = 0; j < values.size(); ++j) keep_extreme(extreme[j], values[j]);
-    if (!has_weight) return;
+    if (!has_sample_weight) return;
+
     for (std::size_t j = 0; j < values.size(); ++j) {
       squares[j] += double{values[j]} * double{values[j]};
       counts[j] += values[j] != 0.0F ? 1U : 0U;
     }
     sums.max_norm = std::max(sums.max_norm, l2_norm(values));
   });
+
+  // Adding a total marks the feature as occurring, so skip the columns that have only zeros.
   for (std::size_t j = 0; j < slots.size(); ++j) {
-    if (extremes[j] != 0.0F || unweighted[j] != 0.0F) {
-      add_total({squares[j], extremes[j], 0, counts[j]}, sums.totals[slots[j]]);
+    if (extremes[j] != 0.0F || ignored_extremes[j] != 0.0F) {
+      add_total({.squares = squares[j], .extreme = extremes[j], .first_key = 0, .count = counts[j]},
+                sums.totals[slots[j]]);
     }
   }
 }
 
-}  // namespace
+/// Says how sum_features() divides its work. Each table of totals sums a subset of the batches.
+struct TotalsTablePlan {
+  FeatureIndex slots;  ///< The position of each feature in a table.
+  bool is_compact;     ///< True if only occurring features have slots. Otherwise, a slot is an id.
+  std::size_t table_count;
+};
 
-FeatureTotals sum_features(const RowSelection& rows, unsigned threads) {
+/// Chooses the layout and the number of the tables, so that they stay small beside `rows`. The
+/// number of tables affects rounding, so it does not depend on `threads`.
+TotalsTablePlan plan_totals_tables(const RowSelection& rows, unsigned threads) {
   constexpr std::uint64_t kMaxTables = 64;
-  const std::span<const RowBatch> batches = rows.batches();
   std::uint32_t id_count = 0;
-  for (const RowBatch& batch : batches) id_count = std::max(id_count, batch.feature_count);
+  for (const RowBatch& batch : rows.batches()) id_count = std::max(id_count, batch.feature_count);
+
   // A table has a slot for each id, or if that is too large, for each feature that occurs.
   const std::uint64_t affordable_slots = rows.nonzero_count() / kEntriesPerSlot;
   const bool is_compact = id_count > affordable_slots;
   FeatureIndex slots =
       is_compact ? FeatureIndex::from_features(list_features(rows, id_count), threads)
                  : FeatureIndex::from_features(make_consecutive_features(id_count).span());
-  const std::uint32_t slot_count = slots.size();
-  const std::size_t tables = std::bit_floor(std::clamp<std::uint64_t>(
-      std::min(affordable_slots / (slot_count + 1), batches.size()), 1, kMaxTables));
-  const unsigned table_threads = is_compact && threads >= 2 * tables ? 2 : 1;
 
+  const std::uint64_t affordable_tables = affordable_slots / (slots.size() + 1);
+  const std::uint64_t useful_tables = std::min(affordable_tables, rows.batches().size());
+  const std::size_t table_count =
+      std::bit_floor(std::clamp<std::uint64_t>(useful_tables, 1, kMaxTables));
+  return {.slots = std::move(slots), .is_compact = is_compact, .table_count = table_count};
+}
+
+/// Returns the totals of the batches table, table + n, table + 2n, …, where n is plan.table_count.
+/// The `threads` look up slots concurrently, but add to the totals in the order of the batches.
+FeatureTotals fill_totals_table(const RowSelection& rows, const TotalsTablePlan& plan,
+                                std::size_t table, unsigned threads) {
+  FeatureTotals sums{.totals = Array<FeatureTotal>(plan.slots.size())};
+  std::ranges::fill(sums.totals.span(), FeatureTotal());
+
+  const auto add_batch = [&](std::size_t offset, std::size_t /*last*/, OrderedTicket& ticket) {
+    const std::size_t index = table + offset;
+    const RowMatrix& matrix = rows.batches()[index].rows;
+
+    // The feature ids serve as slots, unless the table is compact.
+    std::span<const std::uint32_t> slots = matrix.all_features();
+    Array<std::uint32_t> compact_slots;
+    if (plan.is_compact) {
+      compact_slots = plan.slots.to_indices(matrix.all_features());
+      slots = compact_slots.span();
+    }
+
+    const auto add = matrix.is_dense() ? add_dense_batch : add_sparse_batch;
+    if (ticket.wait()) add(rows, index, slots, sums);
+    return Result<void>();
+  };
+  parallel_for_ranges_ordered(rows.batches().size() - table, /*step=*/plan.table_count, threads,
+                              add_batch)
+      .value();
+  return sums;
+}
+
+}  // namespace
+
+FeatureTotals sum_features(const RowSelection& rows, unsigned threads) {
+  TotalsTablePlan plan = plan_totals_tables(rows, threads);
+
+  // If threads are spare, a second thread per table looks up slots while the first thread adds.
+  const unsigned threads_per_table = plan.is_compact && threads >= 2 * plan.table_count ? 2 : 1;
+
+  // Fill the tables in parallel, but merge them in order, so that the rounding is reproducible.
   FeatureTotals all;
   const auto add_table = [&](std::size_t table, std::size_t /*last*/, OrderedTicket& ticket) {
-    FeatureTotals sums{.totals = Array<FeatureTotal>(slot_count)};
-    std::ranges::fill(sums.totals.span(), FeatureTotal());
-    // One thread at a time adds to the table, while a second one looks up the next slots.
-    const auto add_batch = [&](std::size_t first, std::size_t /*last*/, OrderedTicket& turn) {
-      const RowMatrix& matrix = batches[table + first].rows;
-      const auto found =
-          is_compact ? slots.to_indices(matrix.all_features()) : Array<std::uint32_t>();
-      const auto add = matrix.is_dense() ? add_dense_batch : add_sparse_batch;
-      if (turn.wait()) {
-        add(rows, table + first, is_compact ? found.span() : matrix.all_features(), sums);
-      }
-      return Result<void>();
-    };
-    parallel_for_ranges_ordered(batches.size() - table, tables, table_threads, add_batch).value();
+    FeatureTotals sums = fill_totals_table(rows, plan, table, threads_per_table);
     if (table == 0) {
       all = std::move(sums);
     } else if (ticket.wait()) {
+      const std::uint32_t slot_count = plan.slots.size();
       for (std::uint32_t slot = 0; slot < slot_count; ++slot) {
         add_total(sums.totals[slot], all.totals[slot]);
       }
@@ -144,8 +205,9 @@ FeatureTotals sum_features(const RowSelection& rows, unsigned threads) {
     }
     return Result<void>();
   };
-  parallel_for_ranges_ordered(tables, 1, threads, add_table).value();
-  all.slots = std::move(slots);
+  parallel_for_ranges_ordered(plan.table_count, /*step=*/1, threads, add_table).value();
+
+  all.slots = std::move(plan.slots);
   return all;
 }
 

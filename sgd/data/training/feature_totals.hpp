@@ -8,7 +8,8 @@
 
 namespace hogwild::sgd {
 
-/// Holds the totals of one feature over all rows. Rows of weight 0 only make a feature occur.
+/// Holds the totals of one feature over all rows. A row with the sample weight 0 adds nothing to
+/// the totals, but its features still count as occurring.
 struct FeatureTotal {
   static constexpr std::uint32_t kAbsent = UINT32_MAX;
   static constexpr unsigned kKeyBits = 31;

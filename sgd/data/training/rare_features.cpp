@@ -16,20 +16,24 @@ void drop_distributions(std::uint32_t min_count, ColumnSummary& columns) {
   std::vector<ColumnSketch> sketches;
   for (std::uint32_t j = 0; j < columns.entries.size(); ++j) {
     if (columns.features[j].count < min_count) continue;
+
+    // A sketch refers to its feature by position, so it gets the feature's new position.
     const auto sketch = std::ranges::lower_bound(columns.sketches, j, {}, &ColumnSketch::index);
     if (sketch != columns.sketches.end() && sketch->index == j) {
       sketches.push_back({static_cast<std::uint32_t>(entries.size()), std::move(sketch->values)});
     }
     entries.push_back(columns.entries[j]);
   }
+
   columns.entries = std::move(entries);
   columns.sketches = std::move(sketches);
 }
 
 /// Raises the scale of `columns` if its rows have become much shorter, so that SGD keeps its pace.
 ///
-/// The rows may be on other nodes, so an upper bound replaces their median norm: all squares are
-/// spread over at least as many rows as the most frequent feature has.
+/// The rows may be on other nodes, so their median norm cannot be measured again. An upper bound
+/// for the root mean square norm of the non-empty rows replaces it. At least as many rows are
+/// non-empty as have the most frequent feature, so norm² ≤ mean_squared_norm / (max_count / rows).
 void rescale_shortened_rows(ColumnSummary& columns) {
   double mean_squared_norm = 0.0;
   std::uint32_t max_count = 1;
@@ -75,7 +79,7 @@ void subtract_counts(std::span<const RowSelection> held_out, ColumnSummary& colu
   const auto subtract_entry = [&](std::uint32_t id, float value) {
     if (value == 0.0F) return;
     std::uint32_t& count = columns.features[index.to_index(id)].count;
-    if (count < FeatureSize::kMaxCount) --count;
+    if (count < FeatureSize::kMaxCount) --count;  // A saturated count stays saturated.
   };
   for (const RowSelection& rows : held_out) {
     rows.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t /*number*/) {

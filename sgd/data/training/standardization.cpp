@@ -33,30 +33,42 @@ double nearest_power_of_two(double value) {
   return std::exp2(std::min(100.0, std::nearbyint(std::log2(value))));
 }
 
-/// Decides which columns to centre, and returns their magnitudes after that. The result ends with
-/// the last column that can be frequent.
-std::vector<FeatureMoments> compute_moments(const ColumnSummary& summary,
-                                            const StandardizationOptions& options) {
-  const double row_length =
-      static_cast<double>(summary.nonzeros) / static_cast<double>(summary.rows);
-  const auto count = static_cast<std::size_t>(
-      std::min(static_cast<double>(summary.entries.size()), row_length / kRareFraction + 1.0));
+/// Returns the share of the rows that a column must exceed to be centred. It is a half if most
+/// entries of a mean row, which has `row_length` entries, are in frequent columns, as in a table.
+double choose_min_centred_share(const ColumnSummary& summary, double row_length) {
   double dense_length = 0.0;  // a row's entries in columns that more than half of the rows have
   for (const EntryStats& column : summary.entries) {
     if (column.share > 0.5F) dense_length += column.share;
   }
-  const double needed = dense_length > row_length / 2.0 ? 0.5 : kMinCentredFraction;
+  return dense_length > row_length / 2.0 ? 0.5 : kMinCentredFraction;
+}
+
+/// Decides which columns to centre, and returns the magnitude of each column after any centring.
+/// The result ends with the last column that can be frequent.
+std::vector<FeatureMoments> compute_moments(const ColumnSummary& summary,
+                                            const StandardizationOptions& options) {
+  // The shares of all columns add up to the mean row length, which bounds the number of columns
+  // whose share reaches kRareFraction.
+  const double row_length =
+      static_cast<double>(summary.nonzeros) / static_cast<double>(summary.rows);
+  const auto count = static_cast<std::size_t>(
+      std::min(static_cast<double>(summary.entries.size()), row_length / kRareFraction + 1.0));
+  const double min_centred_share = choose_min_centred_share(summary, row_length);
+
   std::vector<FeatureMoments> columns;
   for (const EntryStats& column : std::span(summary.entries).first(count)) {
-    const double mean = column.share * column.mean;
+    const double mean = column.share * column.mean;  // over all rows, with 0 for a missing entry
     const double variance = column.mean_square(mean);
-    // A constant column has only rounding noise left after centring, so it keeps its magnitude.
-    const bool is_constant = variance < 1e-12 * mean * mean;
+
     // Centre a frequent column if its mean exceeds its standard deviation.
-    if (options.has_intercept && column.share > needed && mean * mean > variance) {
-      columns.push_back({1.0, mean, is_constant ? std::abs(mean) : std::sqrt(variance)});
+    if (options.has_intercept && column.share > min_centred_share && mean * mean > variance) {
+      // A constant column has only rounding noise left after centring, so it keeps its magnitude.
+      const bool is_constant = variance < 1e-12 * mean * mean;
+      const double magnitude = is_constant ? std::abs(mean) : std::sqrt(variance);
+      columns.push_back({.share = 1.0, .mean = mean, .magnitude = magnitude});
     } else {
-      columns.push_back({column.share, 0.0, std::hypot(double{column.mean}, column.deviation)});
+      const double root_mean_square = std::hypot(double{column.mean}, column.deviation);
+      columns.push_back({.share = column.share, .mean = 0.0, .magnitude = root_mean_square});
     }
   }
   return columns;
@@ -69,20 +81,26 @@ struct TypicalScale {
   bool is_table = false;   ///< most entries are in columns that over half of the rows have
 };
 
+/// Returns the magnitude of a typical entry, and the norm of a row of such entries. Features of
+/// text are rescaled only if they are far from this reference.
 TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns) {
+  // Count the entries of a mean row. A column contributes the share of the rows that have it.
   double entries = 0.0;
   double dense_entries = 0.0;
-  double not_centred = 0.0;
+  double uncentred_entries = 0.0;
   for (const FeatureMoments& column : columns) {
     if (column.magnitude == 0.0) continue;
     entries += column.share;
-    if (column.mean == 0.0) not_centred += column.share;
+    if (column.mean == 0.0) uncentred_entries += column.share;
     if (column.share > 0.5) dense_entries += column.share;
   }
+
   // In text, words that occur in every row are nearly constant. Their magnitude after centring says
   // nothing about the scale of the informative words, so use their uncentred magnitude.
-  const bool is_text_like = not_centred > entries / 10.0;
-  ValueSketch negated;  // Their upper median is the lower median of the magnitudes.
+  const bool is_text_like = uncentred_entries > entries / 10.0;
+
+  // Take the lower median of the magnitudes, which is minus the upper median of their negatives.
+  ValueSketch negated;
   for (const FeatureMoments& column : columns) {
     if (column.magnitude == 0.0) continue;
     const double size = is_text_like ? std::hypot(column.magnitude, column.mean) : column.magnitude;
@@ -90,6 +108,8 @@ TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns) {
   }
   if (negated.empty()) return {};
   const double magnitude = -find_weighted_median(negated);
+
+  // A row of n entries of equal magnitude has the norm magnitude · √n.
   return {.magnitude = magnitude,
           .norm = magnitude * std::sqrt(std::max(1.0, entries)),
           .is_table = dense_entries > entries / 2.0};
@@ -99,15 +119,21 @@ TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns) {
 /// REQUIRES: `sketch` is not empty.
 std::vector<double> simulate_column(const ValueSketch& sketch, std::size_t rows,
                                     std::uint64_t seed) {
-  const double weight_per_row = measure_moments(sketch).weight() / static_cast<double>(rows);
+  const double share_per_row = measure_moments(sketch).weight() / static_cast<double>(rows);
   std::vector<double> values(rows);
-  std::size_t next = 0;
-  double passed = sketch.front().weight;
+  std::size_t current = 0;
+  double cumulative_share = sketch.front().weight;  // of the elements up to sketch[current]
   for (std::size_t row = 0; row < rows; ++row) {
-    const double quantile = (static_cast<double>(row) + 0.5) * weight_per_row;
-    while (passed < quantile && next + 1 < sketch.size()) passed += sketch[++next].weight;
-    values[row] = sketch[next].value;
-    // std::shuffle differs between libraries, but all members must get the same result.
+    // Sample the cumulative distribution at evenly spaced points.
+    const double quantile = (static_cast<double>(row) + 0.5) * share_per_row;
+    while (cumulative_share < quantile && current + 1 < sketch.size()) {
+      ++current;
+      cumulative_share += sketch[current].weight;
+    }
+    values[row] = sketch[current].value;
+
+    // Take one step of a Fisher-Yates shuffle. std::shuffle would differ between standard
+    // libraries, but all nodes must get the same result.
     std::swap(values[row], values[mix64(seed * rows + row) % (row + 1)]);
   }
   return values;
@@ -119,33 +145,48 @@ class StandardizationFitter {
   StandardizationFitter(const ColumnSummary& summary, const StandardizationOptions& options)
       : summary_(summary), options_(options) {}
 
+  /// Returns the transform of all features, which is empty if no feature needs a change.
   Standardization fit() && {
     for (std::uint32_t j = 0; j < columns_.size(); ++j) {
       if (!is_rare(j) && columns_[j].mean != 0.0) means_[j] = columns_[j].mean;
     }
-    const std::size_t features = summary_.features.size();
+
+    // Each numeric column gets its own scale. In text, only the exceptional features do.
     if (has_numeric_columns()) {
       scale_numeric_columns();
     } else {
       scale_unusual_features();
       scale_rare_huge_features();
     }
+
     if (factors_.empty() && means_.empty()) {
       return {.mean = {}, .factor = {}, .outliers = std::move(result_.outliers)};
     }
-    result_.mean.assign(features, 0.0F);
-    result_.factor.assign(features, 1.0F);
-    for (const auto& [j, mean] : means_) result_.mean[j] = static_cast<float>(mean);
-    for (const auto& [j, factor] : factors_) result_.factor[j] = static_cast<float>(factor);
-    // The common factor is the power of two that brings the typical norm close to 1.
-    if (const double norm = estimate_typical_norm(); norm > 0.0) {
-      result_.common_factor = std::ldexp(0.5F, -std::ilogb(norm / kMaxUnitNorm));
-    }
-    for (float& factor : result_.factor) factor *= result_.common_factor;
+    expand_choices();
+    apply_common_factor();
     return std::move(result_);
   }
 
  private:
+  /// Gives every feature a mean and a factor in result_: the chosen ones, or else 0 and 1.
+  void expand_choices() {
+    const std::size_t features = summary_.features.size();
+    result_.mean.assign(features, 0.0F);
+    result_.factor.assign(features, 1.0F);
+    for (const auto& [j, mean] : means_) result_.mean[j] = static_cast<float>(mean);
+    for (const auto& [j, factor] : factors_) result_.factor[j] = static_cast<float>(factor);
+  }
+
+  /// Multiplies all factors by the power of two that brings the typical row norm close to 1.
+  void apply_common_factor() {
+    if (const double norm = estimate_typical_norm(); norm > 0.0) {
+      // The factor 2^(−1 − ⌊log₂(norm / kMaxUnitNorm)⌋) gives a norm of 0.5 to 1 times
+      // kMaxUnitNorm.
+      result_.common_factor = std::ldexp(0.5F, -std::ilogb(norm / kMaxUnitNorm));
+    }
+    for (float& factor : result_.factor) factor *= result_.common_factor;
+  }
+
   [[nodiscard]] bool is_rare(std::uint32_t j) const {
     return j >= columns_.size() || columns_[j].share < kRareFraction;
   }
@@ -153,91 +194,136 @@ class StandardizationFitter {
     return !options_.numeric_ids || summary_.features[j].id < *options_.numeric_ids;
   }
 
+  /// Returns true if features are to be scaled like the columns of a table, and false for text.
   [[nodiscard]] bool has_numeric_columns() const {
     if (options_.numeric_ids) return true;
+
+    // The rows can only be normalized if the longest has a norm of 0.5 to 1 times kUnitRowNorm.
     const bool has_unit_rows = std::ilogb(summary_.max_norm / kUnitRowNorm) == -1;
-    double squares = 0.0;
-    for (const EntryStats& column : summary_.entries) squares += column.mean_square();
+    double mean_squared_norm = 0.0;
+    for (const EntryStats& column : summary_.entries) mean_squared_norm += column.mean_square();
     return typical_.is_table ||
-           !look_like_text(summary_.features.size(), has_unit_rows ? squares : 0.0);
+           !look_like_text(summary_.features.size(), has_unit_rows ? mean_squared_norm : 0.0);
   }
 
+  /// Returns the centre and the unit of the feature with the index `j`.
   [[nodiscard]] ColumnScale measure_scale(std::uint32_t j) const {
     if (summary_.entry_stats(j).share > 0.0F) return measure_column_scale(summary_.describe(j));
-    // A column that the sample lacks has few values, and its norm bounds them.
+
+    // A column that the sample lacks has only a few values, so its unit is the largest of them. If
+    // that is unknown, the norm of the column, root_mean_square · √rows, is an upper bound.
     const FeatureSize size = summary_.features[j];
-    return {.unit = size.extreme != 0.0F
-                        ? std::abs(size.extreme)
-                        : size.root_mean_square * std::sqrt(static_cast<double>(summary_.rows))};
+    if (size.extreme != 0.0F) return {.unit = std::abs(size.extreme)};
+    return {.unit = size.root_mean_square * std::sqrt(static_cast<double>(summary_.rows))};
+  }
+
+  /// Returns the mean square of feature `j` after standardization. Outliers of a frequent feature
+  /// are left out, because they do not affect a typical row.
+  [[nodiscard]] double estimate_standardized_square(std::uint32_t j) const {
+    const double centre = result_.mean[j];
+    const double factor = result_.factor[j];
+    if (is_rare(j)) return factor * factor * summary_.entries[j].mean_square();
+
+    // E[(factor · (x − centre))²] = factor² · (deviation² + (mean − centre)²)
+    const ColumnScale scale = measure_scale(j);
+    return std::pow(factor * std::hypot(scale.inlier_deviation, scale.centre - centre), 2);
   }
 
   /// Returns the median norm of the standardized rows, or 0 if they are all zero.
   ///
-  /// It simulates rows with independent numeric columns. Further columns, categories and words add
-  /// nearly the same amount to every row, so their mean stands for them. The root mean square would
-  /// be simpler, but it exceeds the median of skewed columns, and would often halve the steps.
+  /// Only the summary is available, so it simulates rows, with the first numeric columns drawn
+  /// independently. All other features together add nearly the same amount to every row, and are
+  /// replaced by their mean squares. Using mean squares throughout would be simpler, but
+  /// overestimates the median for skewed columns, and would often halve the steps of SGD.
   [[nodiscard]] double estimate_typical_norm() const {
     constexpr std::size_t kSimulatedRows = 1024;
     constexpr std::size_t kMaxSimulatedColumns = 32;
+
+    // The squared norm of a simulated row is squared_norms[row] + common_part.
     std::vector<double> squared_norms(kSimulatedRows);
     double common_part = 0.0;
     std::size_t simulated = 0;
     for (std::uint32_t j = 0; j < summary_.entries.size(); ++j) {
-      const double centre = result_.mean[j];
-      const double factor = result_.factor[j];
       if (is_numeric(j) && simulated < kMaxSimulatedColumns) {
-        const auto values = simulate_column(summary_.describe(j), kSimulatedRows, ++simulated);
+        ++simulated;
+        const auto values =
+            simulate_column(summary_.describe(j), kSimulatedRows, /*seed=*/simulated);
+        const double centre = result_.mean[j];
+        const double factor = result_.factor[j];
         for (std::size_t row = 0; row < kSimulatedRows; ++row) {
           squared_norms[row] += std::pow(factor * (values[row] - centre), 2);
         }
-      } else if (is_rare(j)) {
-        common_part += factor * factor * summary_.entries[j].mean_square();
       } else {
-        const ColumnScale scale = measure_scale(j);
-        common_part +=
-            std::pow(factor * std::hypot(scale.inlier_deviation, scale.centre - centre), 2);
+        common_part += estimate_standardized_square(j);
       }
     }
-    // Rows without entries do not count. Only a forged summary leads to NaN.
+
+    // Ignore empty rows. The negated test also removes NaN, which only a forged summary can cause.
     std::erase_if(squared_norms, [&](double square) { return !(square + common_part > 0.0); });
     if (squared_norms.empty()) return 0.0;
+
     const auto median = squared_norms.begin() + std::ssize(squared_norms) / 2;
     std::ranges::nth_element(squared_norms, median);
     return std::sqrt(*median + common_part);
   }
 
+  /// Chooses the mean and the factor of each numeric column, unless all are standardized already.
   void scale_numeric_columns() {
     for (std::uint32_t j = 0; j < summary_.features.size(); ++j) {
       if (is_numeric(j)) scale_column(j, measure_scale(j));
     }
-    const std::uint64_t sample = summary_.sampled_rows;
-    // Changes that are all within the error of the measurement would only add noise.
-    const double error =
-        sample < summary_.rows ? 4 / std::sqrt(static_cast<double>(sample)) : 0.001;
-    const auto is_negligible = [error](const auto& entry) {
-      return std::abs(entry.second - 1) < error;
-    };
-    const auto is_centred = [&](const auto& entry) {
-      return sample < summary_.rows && std::abs(entry.second) < 2 * error;
-    };
-    if (std::ranges::all_of(means_, is_centred) && std::ranges::all_of(factors_, is_negligible)) {
+
+    if (are_changes_within_sampling_error()) {
       means_.clear();
       factors_.clear();
     }
   }
 
+  /// Returns true if all chosen factors are so close to 1, and all means so close to 0, that
+  /// applying them would only add the noise of their measurement.
+  [[nodiscard]] bool are_changes_within_sampling_error() const {
+    // In a sample of n rows, the mean of a standardized column has the standard error 1/√n, and the
+    // tolerance is a generous multiple of that. If all rows were measured, only factors get a small
+    // tolerance, and every chosen mean counts as a change.
+    const bool is_sampled = summary_.sampled_rows < summary_.rows;
+    const double tolerance =
+        is_sampled ? 4 / std::sqrt(static_cast<double>(summary_.sampled_rows)) : 0.001;
+
+    const auto is_near_zero = [&](const auto& index_and_mean) {
+      return is_sampled && std::abs(index_and_mean.second) < 2 * tolerance;
+    };
+    const auto is_near_one = [&](const auto& index_and_factor) {
+      return std::abs(index_and_factor.second - 1) < tolerance;
+    };
+    return std::ranges::all_of(means_, is_near_zero) && std::ranges::all_of(factors_, is_near_one);
+  }
+
+  /// Chooses the factor and the mean of the numeric column `j`, which has the measured `scale`.
   void scale_column(std::uint32_t j, const ColumnScale& scale) {
+    // The limits keep the factor well within the range of a float.
     factors_[j] = std::clamp(1.0 / find_unit(scale), 0x1p-100, 0x1p100);
+
+    // Dense rows are centred as a table's recipe would centre them, so that all formats give the
+    // same rows. Sparse rows grow by centring. That is only worth it for a column with outliers, or
+    // for a column far from 0, which fit() has already put into `means_`.
     const bool has_outliers = options_.has_intercept && scale.deviation > scale.unit;
-    // A recipe centres the same columns, so all formats give the same rows. Sparse rows would
-    // grow, which is only worth it for the columns far from 0 that are already in `means_`.
     const bool is_dense =
         is_dense_enough(summary_.nonzeros, summary_.rows, summary_.features.size());
-    const bool may_centre =
-        has_outliers || (options_.has_intercept && (is_dense || means_.contains(j)));
-    if (may_centre && !is_rare(j) && columns_[j].share > 0.5) means_[j] = scale.centre;
+    const bool is_worth_centring = is_dense || has_outliers || means_.contains(j);
+    const bool is_in_most_rows = !is_rare(j) && columns_[j].share > 0.5;
+    if (options_.has_intercept && is_worth_centring && is_in_most_rows) means_[j] = scale.centre;
+
+    record_if_suspicious(j, scale, has_outliers);
+  }
+
+  /// Lists column `j` in result_.outliers if it has outliers, a placeholder, or too little
+  /// precision.
+  void record_if_suspicious(std::uint32_t j, const ColumnScale& scale, bool has_outliers) {
+    // Floats near x are up to 2⁻²³·|x| apart, so a spread of 2⁻²¹·|x| covers only a few of them.
     const bool is_blurred = scale.unit > 0.0 && scale.unit < 0x1p-21 * std::abs(scale.centre);
-    if (!has_outliers && scale.gap == 0.0 && !is_blurred) return;
+    const bool has_placeholder = scale.gap != 0.0;
+    if (!has_outliers && !has_placeholder && !is_blurred) return;
+
     result_.outliers.push_back(
         {.index = j,
          .ratio = has_outliers ? static_cast<float>(scale.deviation / scale.unit) : 1.0F,
@@ -246,15 +332,19 @@ class StandardizationFitter {
          .is_blurred = is_blurred});
   }
 
-  /// Returns the value of a numeric column that becomes 1.
+  /// Returns the positive number by which a numeric column is divided.
   [[nodiscard]] double find_unit(const ColumnScale& scale) const {
     const double offset = std::abs(scale.centre);
-    if (scale.unit == 0.0) return offset == 0.0 ? 1.0 : offset;
-    // Without an intercept, the offset stays in the values.
-    return options_.has_intercept ? scale.unit
-                                  : std::max(scale.unit, std::hypot(scale.deviation, offset));
+    const bool is_constant = scale.unit == 0.0;
+    if (is_constant) return offset == 0.0 ? 1.0 : offset;
+    if (options_.has_intercept) return scale.unit;
+
+    // Without an intercept, the column cannot be centred, so divide by at least its root mean
+    // square.
+    return std::max(scale.unit, std::hypot(scale.deviation, offset));
   }
 
+  /// Rescales the frequent features of text whose magnitude is far from the typical magnitude.
   void scale_unusual_features() {
     for (std::uint32_t j = 0; j < columns_.size(); ++j) {
       if (is_rare(j) || columns_[j].magnitude == 0.0) continue;
@@ -265,6 +355,7 @@ class StandardizationFitter {
     }
   }
 
+  /// Shrinks the rare features of text whose largest value far exceeds the norm of a typical row.
   void scale_rare_huge_features() {
     for (std::uint32_t j = 0; j < summary_.features.size(); ++j) {
       const double value = std::abs(summary_.features[j].extreme);
@@ -278,8 +369,9 @@ class StandardizationFitter {
   const ColumnSummary& summary_;
   const StandardizationOptions& options_;
   std::vector<FeatureMoments> columns_ = compute_moments(summary_, options_);
-  // The choices so far.
   TypicalScale typical_ = compute_typical_scale(columns_);
+
+  // The choices so far, by feature index.
   std::map<std::uint32_t, double> factors_;  ///< The other features have the factor 1.
   std::map<std::uint32_t, double> means_;    ///< Only means other than 0.
   Standardization result_;

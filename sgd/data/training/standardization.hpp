@@ -20,8 +20,9 @@ inline constexpr double kRareFraction = 0.01;
 /// Sparse rows with more features than this count as text.
 inline constexpr std::uint32_t kMaxSparseTableColumns = 4096;
 
-/// Returns true if sparse rows of numbers look like the weights of words, which need no scaling:
-/// they have very many `features`, or they are normalized. Empty rows lower the mean norm.
+/// Returns true if sparse rows of numbers look like word frequencies, which need no scaling: they
+/// have very many `features`, or they are normalized. The mean squared norm of normalized rows may
+/// be well below 1, because some rows may be empty.
 [[nodiscard]] constexpr bool look_like_text(std::size_t features, double mean_squared_norm) {
   return features > kMaxSparseTableColumns ||
          (mean_squared_norm > 0.5 && mean_squared_norm < kUnitRowNorm * kUnitRowNorm);
@@ -30,9 +31,9 @@ inline constexpr std::uint32_t kMaxSparseTableColumns = 4096;
 /// A feature with outliers, an isolated value or too little precision; see ColumnScale.
 struct OutlierFeature {
   std::uint32_t index = 0;
-  float ratio = 1.0F;    ///< The standard deviation divided by the unit.
-  float extreme = 0.0F;  ///< In the unit of the input.
-  float gap = 0.0F;
+  float ratio = 1.0F;       ///< The standard deviation divided by the unit.
+  float extreme = 0.0F;     ///< In the unit of the input.
+  float gap = 0.0F;         ///< See ColumnScale::gap.
   bool is_blurred = false;  ///< True if the spread is only a few steps of a float.
 
   friend bool operator==(const OutlierFeature&, const OutlierFeature&) = default;
@@ -59,8 +60,8 @@ struct Standardization {
 
 /// What fit_standardization() needs to know besides the rows.
 struct StandardizationOptions {
-  bool has_intercept =
-      true;  ///< If false, nothing is centred, and columns are divided by their RMS.
+  /// If false, nothing is centred, and columns are divided by at least their root mean square.
+  bool has_intercept = true;
   /// If set, exactly the feature ids below it are numeric columns. Otherwise all features are,
   /// unless the rows look like text; see docs/reference/learning.md, "Column scales".
   std::optional<std::uint32_t> numeric_ids{};

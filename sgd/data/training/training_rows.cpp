@@ -9,6 +9,7 @@
 
 namespace hogwild::sgd {
 
+/// The segments of lazily loaded rows, which all copies of a TrainingRows share.
 struct TrainingRows::Segments {
   struct Segment {
     std::uint64_t first_row = 0;
@@ -22,6 +23,7 @@ struct TrainingRows::Segments {
   SegmentLoader loader;
   CorruptionHandler on_corruption;
 
+  /// Returns the segment that contains `row`.
   Segment& find(std::uint64_t row) {
     return *std::prev(std::ranges::upper_bound(all, row, {}, &Segment::first_row));
   }
@@ -42,6 +44,8 @@ struct TrainingRows::Segments {
                .reason = thrown.what(),
                .cause = DataError::Cause::kUnreadable};
     }
+
+    // The handler must throw or end the process.
     on_corruption(error);
     std::abort();
   }
@@ -67,25 +71,33 @@ TrainingRows::TrainingRows(const TrainingRows& reference,
       nonzeros_(nonzeros),
       feature_count_(reference.feature_count_) {
   for (std::size_t i = 0; i < segment_rows.size(); ++i) {
-    lazy_->all[i].first_row = std::exchange(row_count_, row_count_ + segment_rows[i]);
+    lazy_->all[i].first_row = row_count_;
+    row_count_ += segment_rows[i];
   }
 }
 
 std::optional<TrainingRows::Lease> TrainingRows::load(std::uint64_t row,
                                                       const CancelCheck& is_cancelled) const {
-  // Rows that stay loaded need no owner, which spares the workers a shared reference count.
+  // Returns a shared_ptr that owns nothing. That suffices for rows that stay loaded, and spares the
+  // workers the contention on a reference count.
   const auto borrow = [](const TrainingRows& rows) {
     return std::shared_ptr<const TrainingRows>(std::shared_ptr<void>(), &rows);
   };
   if (!lazy_) return Lease{borrow(*this), row};
+
   auto& segment = lazy_->find(row);
   const std::uint64_t offset = row - segment.first_row;
   if (segment.is_loaded) return Lease{borrow(*segment.rows), offset};
+
+  // Read the segment, unless another thread has read it and its rows still exist.
   const std::lock_guard lock(segment.load_mutex);
   auto rows = segment.leased.lock();
   if (!rows) rows = lazy_->read(segment, is_cancelled);
   if (!rows) return std::nullopt;
   segment.leased = rows;
+
+  // Keep the rows for good. Only transient rows, which fit neither into memory nor on disk, are
+  // freed with their last Lease.
   if (!rows->is_transient_ && !segment.is_loaded) {
     segment.rows = rows;
     segment.is_loaded = true;
@@ -96,6 +108,10 @@ std::optional<TrainingRows::Lease> TrainingRows::load(std::uint64_t row,
 std::uint64_t TrainingRows::hash_features(std::uint64_t row) const {
   const std::span features = rows_->features(row);
   const std::span values = rows_->values(row);
+
+  // Hash each entry by multiplications and xor-shifts, and add up the hashes of the nonzeros. The
+  // factors are the two of MurmurHash3's finalizer, and a prime near 2³² divided by the golden
+  // ratio.
   std::uint32_t sum = 0;  // With 32 bits and no branch, the loop is vectorized.
   for (std::size_t i = 0; i < values.size(); ++i) {
     const auto bits = std::bit_cast<std::uint32_t>(values[i]);

@@ -130,8 +130,8 @@ class TrainingRows {
   /// Returns the target of each row, or an empty span if there are several outputs.
   [[nodiscard]] std::span<const float> targets() const { return labels_->targets(); }
 
-  /// Returns the results of the --init model on the input of these rows, or null. They belong to
-  /// the rows, because a node that takes over a segment must answer for them too.
+  /// Returns the sums from evaluating the --init model on the input of these rows, or null. They
+  /// are stored with the rows, because a node that takes over a segment must also report its sums.
   [[nodiscard]] const TrainingSums* initial_sums() const { return initial_sums_.get(); }
   void set_initial_sums(std::shared_ptr<const TrainingSums> sums) {
     initial_sums_ = std::move(sums);
@@ -159,7 +159,7 @@ class TrainingRows {
 /// order. Keys are distinct and pseudo-random, and do not depend on the rows' contents. Nodes
 /// divide blocks of this order among themselves, so the function must never change.
 [[nodiscard]] constexpr std::uint64_t row_key(std::uint64_t index) {
-  return mix64(index ^ 0x726f775f6f726465U);
+  return mix64(index ^ 0x726f775f6f726465U);  // "row_orde" in ASCII
 }
 
 }  // namespace hogwild::sgd

@@ -11,34 +11,35 @@ namespace hogwild::sgd {
 /// avoid cancellation.
 class Moments {
  public:
-  void add(double value, double weight) {
-    if (weight_ == 0.0) origin_ = value;
-    weight_ += weight;
-    sum_ += weight * (value - origin_);
-    squares_ += weight * (value - origin_) * (value - origin_);
+  void add(double value, double sample_weight) {
+    if (sample_weight_ == 0.0) origin_ = value;
+    sample_weight_ += sample_weight;
+    sum_ += sample_weight * (value - origin_);
+    squares_ += sample_weight * (value - origin_) * (value - origin_);
   }
   /// Adds a group of values that has the given mean, standard deviation and total weight.
-  void add_group(double mean, double deviation, double weight) {
-    add(mean, weight);
-    squares_ += weight * deviation * deviation;
+  void add_group(double mean, double deviation, double sample_weight) {
+    add(mean, sample_weight);
+    squares_ += sample_weight * deviation * deviation;
   }
-  [[nodiscard]] double weight() const { return weight_; }
+  /// Returns the total sample weight of the values.
+  [[nodiscard]] double weight() const { return sample_weight_; }
   /// Returns the weighted mean. REQUIRES: weight() > 0.
-  [[nodiscard]] double mean() const { return origin_ + sum_ / weight_; }
+  [[nodiscard]] double mean() const { return origin_ + sum_ / sample_weight_; }
   /// Returns the weighted standard deviation. REQUIRES: weight() > 0.
   [[nodiscard]] double deviation() const;
 
  private:
   double origin_ = 0.0;
-  double weight_ = 0.0;
+  double sample_weight_ = 0.0;
   double sum_ = 0.0;
   double squares_ = 0.0;
 };
 
-/// A value that stands for rows of a total weight.
+/// A value that stands for one or more rows.
 struct WeightedValue {
   double value = 0.0;
-  double weight = 0.0;
+  double weight = 0.0;  ///< The total sample weight of these rows, or their share of all rows.
 
   friend bool operator==(const WeightedValue&, const WeightedValue&) = default;
 };
@@ -59,23 +60,28 @@ class SketchBuilder {
   /// none; they are not added.
   SketchBuilder(ValueSketch pilot, int resolution);
 
-  /// REQUIRES: `value` is finite, and `weight` is positive.
-  void add(double value, double weight) {
-    if (value > low_.value && value < high_.value) return add_inner({value, weight});
-    add_end({value, weight});
+  /// Adds one value. REQUIRES: `value` is finite, and `sample_weight` is positive.
+  void add(double value, double sample_weight) {
+    if (value > low_.value && value < high_.value) {
+      add_inner({value, sample_weight});
+    } else {
+      add_end({value, sample_weight});
+    }
   }
+  /// Returns the sketch of the values so far. It is not sorted.
   [[nodiscard]] ValueSketch finish() const;
 
  private:
   /// The sums of the powers of the values in a bin, relative to the first value.
   struct Bin {
     double origin = 0.0;
-    double weight = 0.0;
+    double sample_weight = 0.0;
     double sum = 0.0;
     double squares = 0.0;
     double cubes = 0.0;
   };
 
+  [[nodiscard]] std::size_t find_bin(double value, double distance) const;
   void add_inner(WeightedValue each);
   void add_end(WeightedValue each);
   void append_bin(const Bin& bin, ValueSketch& sketch) const;
