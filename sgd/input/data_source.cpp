@@ -31,51 +31,64 @@ std::expected<void, std::string> parse_setting(std::string_view key, std::string
   constexpr std::uint64_t kMaxRows = 100'000'000;
   const bool is_synthetic = source.kind == Kind::kSynthetic;
   const auto number = parse_number<std::uint64_t>(value);
+
   if (key == "part") {
     source.split = value == "test" ? DataSplit::kTest : DataSplit::kTrain;
     if (value == "test" || value == "train") return {};
     return std::unexpected("part must be train or test");
   }
+
   if (key == "n" && is_synthetic) {
     source.rows = number.value_or(0);
     if (source.rows >= 1 && source.rows <= kMaxRows) return {};
     return std::unexpected(fmt::format("n must be a number of rows from 1 to {}", kMaxRows));
   }
+
   if (key == "seed" && is_synthetic) {
     source.seed = number.value_or(0);
     if (number) return {};
     return std::unexpected("seed must be a whole number from 0 to 2^64 - 1");
   }
+
   if (key == "topic" && !is_synthetic) {
     source.topic = value;
     if (!value.empty()) return {};
     return std::unexpected(
         "topic must be a name such as CCAT; omit it to use all topics as labels");
   }
+
   return std::unexpected(fmt::format("\"{}\" is unknown; expected {} or part", key,
                                      is_synthetic ? "n, seed" : "topic"));
 }
 
 /// Parses `NAME?key=value&key=value…` into `source`, or returns why it is invalid.
 std::expected<void, std::string> parse_settings(std::string_view text, DataSource& source) {
-  // Split at the last '?', so a directory name may contain one if another follows.
+  // A directory ends at the last '?', so its name may contain a '?' if another one follows.
   const bool is_synthetic = source.kind == Kind::kSynthetic;
   source.path = text.substr(0, is_synthetic ? text.find('?') : text.rfind('?'));
   if (is_synthetic && source.path != "rcv1") {
     return std::unexpected("the only synthetic set is synth:rcv1");
   }
   if (source.path.empty()) return std::unexpected(fmt::format("no directory; {}", kSourceSyntax));
+
   text.remove_prefix(std::min(source.path.size() + 1, text.size()));
-  for (std::set<std::string_view> seen; !text.empty();) {
+  std::set<std::string_view> seen;
+  while (!text.empty()) {
     std::string_view value = take_until(text, '&');
     const std::string_view key = take_until(value, '=');
     if (!seen.insert(key).second) return std::unexpected(fmt::format("\"{}\" is given twice", key));
     if (auto parsed = parse_setting(key, value, source); !parsed) return parsed;
   }
-  if (source.rows == 0) source.rows = source.split == DataSplit::kTrain ? 200'000 : 23'149;
+
+  constexpr std::uint64_t kDefaultTrainRows = 200'000;
+  constexpr std::uint64_t kDefaultTestRows = 23'149;  // The size of the smaller split of RCV1.
+  if (source.rows == 0) {
+    source.rows = source.split == DataSplit::kTrain ? kDefaultTrainRows : kDefaultTestRows;
+  }
   return {};
 }
 
+/// Returns true if `file` ends in .csv or .tsv, apart from the suffix of a compression format.
 bool has_csv_ending(const std::string& file) {
   const std::string lower = to_lower(file);
   std::string_view name = lower;
@@ -85,17 +98,28 @@ bool has_csv_ending(const std::string& file) {
   return name.ends_with(".csv") || name.ends_with(".tsv");
 }
 
+/// Detects the kind of the files at `path` from their names and first bytes. `format` is the format
+/// that the user has stated, if any.
 DataSource file_source(const std::string& path, std::optional<InputFormat> format) {
   if (auto arrays = parse_npy_paths(path)) {
     return {.kind = Kind::kNpy, .text = path, .path = arrays->values, .arrays = *arrays};
   }
+
+  // The first file decides for a whole directory or pattern.
   const std::string first = list_files(path).front();
   if (is_parquet(first)) format = InputFormat::kTable;
   if (!format && has_csv_ending(first)) format = InputFormat::kTable;
+
   const std::string prefix = read_file_prefix(path, 4);
   const bool is_row_file =
       looks_like_row_file(prefix) || (!prefix.empty() && path.ends_with(".hwd"));
-  const Kind kind = is_row_file ? Kind::kRowFile : format ? Kind::kTableOrText : Kind::kSvmlight;
+
+  Kind kind = Kind::kSvmlight;
+  if (is_row_file) {
+    kind = Kind::kRowFile;
+  } else if (format) {
+    kind = Kind::kTableOrText;
+  }
   return {.kind = kind, .text = path, .path = path, .format = format};
 }
 
@@ -120,10 +144,12 @@ std::expected<DataSource, std::string> parse_data_source(std::string_view text,
   };
   if (text.empty()) return fail(kSourceSyntax);
   if (text.contains('\0')) return fail("a path cannot contain a zero byte");
+
   const bool is_synthetic = text.starts_with("synth:");
   if (!is_synthetic && !text.starts_with("lyrl2004:")) {
     return file_source(std::string(text), format);
   }
+
   DataSource source{.kind = is_synthetic ? Kind::kSynthetic : Kind::kLyrl2004,
                     .text = std::string(text),
                     .split = default_split};
@@ -134,17 +160,18 @@ std::expected<DataSource, std::string> parse_data_source(std::string_view text,
 
 bool is_table_by_name(const std::string& text, std::optional<InputFormat> format) {
   const bool may_be_arrays = text.contains(',') || text.ends_with(".npy");
-  if (text.empty() || may_be_arrays || text.starts_with("synth:") ||
-      text.starts_with("lyrl2004:")) {
-    return false;
-  }
+  const bool is_built_in = text.starts_with("synth:") || text.starts_with("lyrl2004:");
+  if (text.empty() || may_be_arrays || is_built_in) return false;
+
   const std::string first = list_files(text).front();
   return format || has_csv_ending(first) || first.ends_with(".parquet");
 }
 
 std::vector<std::string> list_source_files(const std::string& text) {
-  // Only a list of arrays needs a read, which may hang before a node has started its timeouts.
+  // parse_npy_paths() reads files, which may hang before a node has started its timeouts. Avoid
+  // that call unless `text` may be a comma-separated list of NumPy files.
   if (!text.empty() && !text.contains(',')) return list_files(text);
+
   const NpyPaths paths = parse_npy_paths(text).value_or(NpyPaths{.values = text});
   std::vector<std::string> files;
   for (const std::string& path : {paths.values, paths.labels, paths.weights}) {
@@ -176,11 +203,14 @@ std::string explain_error(const DataError& error, const DataSource& source) {
       error.cause == DataError::Cause::kMissingLabel) {
     return fmt::format("{0}: no labels; name their file after a comma: {0},y.npy", source.path);
   }
+
   if (source.kind != Kind::kSvmlight) return error.message();
   if (error.cause == DataError::Cause::kMissingLabel) return error.message() + kWeightHint;
-  if (error.line != 1 || error.column != 1 || error.cause != DataError::Cause::kSvmlightSyntax) {
-    return error.message();
-  }
+
+  // A syntax error at the very first byte suggests that the file is in another format.
+  const bool fails_at_start =
+      error.line == 1 && error.column == 1 && error.cause == DataError::Cause::kSvmlightSyntax;
+  if (!fails_at_start) return error.message();
   return error.message() + "; for a table add --from csv, for lines of text --from text";
 }
 

@@ -1,17 +1,17 @@
 #pragma once
 
-// sgd/data/ turns input files into rows that the learner can train on. All rows take one route:
+// sgd/input/ chooses the reader for a DATA argument. From there, all rows take one route:
 //
 //   DATA argument
 //     | parse_data_source(), open_source()
 //     v
-//   Source        one for each format: formats/ has the numeric ones, open_table() the others
+//   Source        one for each format: numeric formats in formats/, tables and text in sgd/table/
 //     | read_segments()
 //     v
-//   batches       in a RowStore, with the ids, values and labels of the input (dataset/)
+//   batches       in a RowStore, with the ids, values and labels of the input (sgd/data/dataset/)
 //     | summarize_columns(), then the decisions of the job, then encode_rows()
 //     v
-//   TrainingRows  renumbered, scaled and shuffled (training/)
+//   TrainingRows  renumbered, scaled and shuffled (sgd/data/training/)
 //
 // The rows never depend on the number of threads. Invalid input gives a DataError with its
 // position; running out of memory or disk space throws.

@@ -19,6 +19,7 @@
 namespace hogwild::sgd {
 namespace {
 
+/// Implements NpyArray::Converter for one element type and byte order.
 template <class Element, bool kIsBigEndian, class Number>
 void convert_elements(const char* elements, std::size_t stride, std::size_t count, Number* out) {
   for (std::size_t i = 0; i < count; ++i) {
@@ -62,9 +63,13 @@ std::string_view find_dictionary_value(std::string_view text, std::string_view k
 /// Parses the Python tuple of integers at the start of `text`.
 std::optional<std::vector<std::uint64_t>> parse_shape(std::string_view text) {
   if (!text.starts_with('(') || !text.contains(')')) return std::nullopt;
+  std::string_view items = trim(text.substr(1, text.find(')') - 1));
+
   std::vector<std::uint64_t> shape;
-  for (text = text.substr(1, text.find(')') - 1); !(text = trim(text)).empty();) {
-    const std::string_view item = take_until(text, ',');
+  while (!items.empty()) {
+    const std::string_view item = take_until(items, ',');
+    items = trim(items);
+
     // Python 2 ends long integers with an L.
     const auto size = parse_number<std::uint64_t>(item.substr(0, item.find_first_of("L ")));
     if (!size) return std::nullopt;
@@ -79,6 +84,7 @@ std::string NpyArray::format_shape() const {
   return fmt::format("({}{})", fmt::join(shape_, ", "), shape_.size() == 1 ? "," : "");
 }
 
+/// Fills `buffer` with the next bytes, and fails if the input ends before that.
 Result<void> NpyArray::read_exactly(std::span<char> buffer) {
   if (input_.read(buffer) < buffer.size()) {
     input_.fail(fmt::format("ends after {} bytes; expected a complete array", input_.offset()));
@@ -88,44 +94,59 @@ Result<void> NpyArray::read_exactly(std::span<char> buffer) {
 
 Result<void> NpyArray::read_header() {
   constexpr std::uint32_t kMaxHeaderBytes = 1U << 16U;
-  std::array<char, kNpyMagic.size() + 2> start{};  // the magic number and the version
-  // Peeking would read far beyond the header, which is a waste for a short range of rows.
   if (!input_.status()) return input_.status();
+
+  // The file starts with the magic number and two bytes for the version. InputFile::peek() is not
+  // used, because it would read far ahead, which is wasteful if only a few rows are needed.
+  std::array<char, kNpyMagic.size() + 2> start{};
   const auto has_start = read_exactly(start);
   if (std::string_view(start.data(), kNpyMagic.size()) != kNpyMagic) {
     return file_error(name(), "is not a NumPy array; expected a file that numpy.save() wrote");
   }
   if (!has_start) return has_start;
+
   const int version = start[kNpyMagic.size()];
   if (version < 1 || version > 3) {
     return file_error(name(), fmt::format("has the format version {}; expected 1 to 3", version));
   }
+
+  // Then come a little-endian length, and a Python dictionary of that length.
   std::array<char, 4> length{};
-  if (const auto done = read_exactly({length.data(), version == 1 ? 2U : 4U}); !done) return done;
+  const std::size_t length_bytes = version == 1 ? 2 : 4;
+  if (const auto done = read_exactly({length.data(), length_bytes}); !done) return done;
   std::string text(std::min(std::bit_cast<std::uint32_t>(length), kMaxHeaderBytes), ' ');
   if (const auto done = read_exactly(text); !done) return done;
+
   if (const auto parsed = parse_dictionary(text); !parsed) return parsed;
-  return locate_elements();
+  return validate_layout();
 }
 
+/// Reads the element type, the order and the shape from the header `text`, which looks like this:
+///
+///   {'descr': '<f4', 'fortran_order': False, 'shape': (100, 3), }
 Result<void> NpyArray::parse_dictionary(std::string_view text) {
   const std::string_view type = find_dictionary_value(text, "descr");
   const std::string_view order = find_dictionary_value(text, "fortran_order");
   auto shape = parse_shape(find_dictionary_value(text, "shape"));
   is_fortran_order_ = order.starts_with("True");
-  if (type.size() < 5 || !shape || !text.ends_with('\n') ||
-      (!is_fortran_order_ && !order.starts_with("False"))) {
+
+  constexpr std::size_t kTypeLength = 5;  // as in '<f4', with the quotes
+  const bool has_order = is_fortran_order_ || order.starts_with("False");
+  if (type.size() < kTypeLength || !has_order || !shape || !text.ends_with('\n')) {
     return file_error(name(), "the header is damaged; expected a file that numpy.save() wrote");
   }
   shape_ = std::move(*shape);
-  // A plain type is a quoted byte order and code, such as '<f4'.
+
+  // A plain type consists of a quote, the byte order, a code of two characters, and another quote.
   const auto found = std::ranges::find(kElementTypes, type.substr(2, 2), &ElementType::code);
-  if (found == kElementTypes.end() || type[4] != type[0]) {
+  const bool has_closing_quote = type[4] == type[0];
+  if (found == kElementTypes.end() || !has_closing_quote) {
     return file_error(name(),
                       "the elements are not plain numbers; convert values with "
                       "X.astype(\"float32\"), and class names with "
                       "numpy.unique(y, return_inverse=True)[1]");
   }
+
   const bool is_big_endian = type[1] == '>';
   converters_ = is_big_endian ? found->from_big_endian : found->from_little_endian;
   element_bytes_ = found->bytes;
@@ -133,16 +154,23 @@ Result<void> NpyArray::parse_dictionary(std::string_view text) {
   return {};
 }
 
-Result<void> NpyArray::locate_elements() {
+/// Checks that the size of the file matches the shape, and that the rows can be read in order.
+Result<void> NpyArray::validate_layout() {
   constexpr double kMaxBytes = 0x1p52;  // so that the product below is exact
   auto bytes = static_cast<double>(element_bytes_);
   for (const std::uint64_t size : shape_) bytes *= static_cast<double>(size);
+
+  // The size of a pipe is unknown, and counts as 0.
   const std::uint64_t file_bytes = name() == "-" ? 0 : regular_file_size(name());
-  if (!(bytes < kMaxBytes) ||
-      (file_bytes != 0 && file_bytes != input_.offset() + static_cast<std::uint64_t>(bytes))) {
+  const bool has_matching_size =
+      bytes < kMaxBytes &&
+      (file_bytes == 0 || file_bytes == input_.offset() + static_cast<std::uint64_t>(bytes));
+  if (!has_matching_size) {
     return file_error(name(), fmt::format("has {} bytes, which does not match the shape {}",
                                           file_bytes, format_shape()));
   }
+
+  // Fortran order stores column after column, so reading a row of several columns requires seeking.
   is_fortran_order_ &= column_count() > 1;
   if (is_fortran_order_ && file_bytes == 0) {
     return file_error(name(),
@@ -152,23 +180,31 @@ Result<void> NpyArray::locate_elements() {
   return {};
 }
 
-// Each column takes a system call, so the few rows in a batch of a wide matrix are not read alone.
+/// Ensures that buffer_ holds the rows [first, first + rows) of an array in Fortran order, which is
+/// stored column after column. The buffered range of rows is called the band.
 Result<void> NpyArray::buffer_band(std::uint64_t first, std::uint64_t rows) {
   constexpr std::uint64_t kReadAheadRows = 250;
   constexpr std::uint64_t kMaxReadAheadBytes = 32U << 20U;
   if (rows == 0 || first + rows <= band_first_ + band_rows_) return {};
-  const std::uint64_t fitting = kMaxReadAheadBytes / (column_count() * element_bytes_);
+
+  // Each column takes a system call, and a batch of a wide matrix has only a few rows. To save
+  // calls, the band covers several whole batches if they fit.
+  const std::uint64_t fitting_rows = kMaxReadAheadBytes / (column_count() * element_bytes_);
   const std::uint64_t batches =
-      std::max<std::uint64_t>(1, std::min(kReadAheadRows, fitting) / rows);
+      std::max<std::uint64_t>(1, std::min(kReadAheadRows, fitting_rows) / rows);
+  const std::uint64_t total_rows = shape_[0];
   band_first_ = first;
-  band_rows_ = std::min(batches * rows, shape_[0] - first);
-  const std::size_t bytes = band_rows_ * element_bytes_;
-  buffer_.resize(column_count() * bytes);
+  band_rows_ = std::min(batches * rows, total_rows - first);
+
+  // Read the band's part of each column. read_at() leaves input_.offset() at the first element.
+  const std::size_t column_bytes = band_rows_ * element_bytes_;
+  buffer_.resize(column_count() * column_bytes);
   for (std::uint64_t column = 0; column < column_count(); ++column) {
-    const auto done =
-        input_.read_at(input_.offset() + (column * shape_[0] + first) * element_bytes_,
-                       std::as_writable_bytes(std::span(buffer_).subspan(column * bytes, bytes)));
-    if (!done) return done;
+    const std::uint64_t position = input_.offset() + (column * total_rows + first) * element_bytes_;
+    const auto target = std::span(buffer_).subspan(column * column_bytes, column_bytes);
+    if (const auto done = input_.read_at(position, std::as_writable_bytes(target)); !done) {
+      return done;
+    }
   }
   return {};
 }
@@ -183,24 +219,33 @@ void NpyArray::skip_rows(std::uint64_t rows) {
 template <class Number>
 Result<Array<Number>> NpyArray::read_rows(std::uint64_t rows) {
   const auto convert = std::get<Converter<Number>>(converters_);
-  const bool is_native = std::is_same_v<Number, float> && is_native_float_;
   const std::uint64_t columns = column_count();
-  const std::uint64_t first = std::exchange(next_row_, next_row_ + rows);
+  const std::uint64_t first = next_row_;
+  next_row_ += rows;
   Array<Number> values(rows * columns);
+
+  // In Fortran order, the buffer holds a band of rows column by column, and must be transposed.
   if (is_fortran_order_) {
     if (const auto done = buffer_band(first, rows); !done) return std::unexpected(done.error());
+    const std::size_t column_stride = band_rows_ * element_bytes_;
     for (std::uint64_t row = 0; row < rows; ++row) {
-      convert(buffer_.data() + (first - band_first_ + row) * element_bytes_,
-              band_rows_ * element_bytes_, columns, values.data() + row * columns);
+      const char* const row_start = buffer_.data() + (first - band_first_ + row) * element_bytes_;
+      convert(row_start, column_stride, columns, values.data() + row * columns);
     }
     return values;
   }
+
+  // Otherwise the rows are contiguous. Native floats are read straight into the result, and all
+  // other types are converted from the buffer.
+  const bool is_native = std::is_same_v<Number, float> && is_native_float_;
   const std::size_t bytes = values.size() * element_bytes_;
   if (!is_native) buffer_.resize(bytes);
   char* const target = is_native ? reinterpret_cast<char*>(values.data()) : buffer_.data();
   if (const auto done = read_exactly({target, bytes}); !done) return std::unexpected(done.error());
   if (!is_native) convert(target, element_bytes_, values.size(), values.data());
-  if (next_row_ == shape_[0] && !input_.peek(1).empty()) {
+
+  const bool has_read_all_rows = next_row_ == shape_[0];
+  if (has_read_all_rows && !input_.peek(1).empty()) {
     return file_error(name(), "goes on after the array; expected only one array");
   }
   return values;

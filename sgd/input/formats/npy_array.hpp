@@ -41,12 +41,13 @@ class NpyArray {
   /// REQUIRES: the array has one or two dimensions, and at least `rows` rows are left.
   template <class Number = float>
   [[nodiscard]] Result<Array<Number>> read_rows(std::uint64_t rows);
-  /// Leaves out the next `rows` rows. REQUIRES: as for read_rows(); a regular file, unless it is 0.
+  /// Skips the next `rows` rows.
+  /// REQUIRES: at least `rows` rows are left, and the input is a regular file unless `rows` is 0.
   void skip_rows(std::uint64_t rows);
 
  private:
   [[nodiscard]] Result<void> parse_dictionary(std::string_view text);
-  [[nodiscard]] Result<void> locate_elements();
+  [[nodiscard]] Result<void> validate_layout();
   [[nodiscard]] Result<void> read_exactly(std::span<char> buffer);
   [[nodiscard]] Result<void> buffer_band(std::uint64_t first, std::uint64_t rows);
   [[nodiscard]] std::uint64_t column_count() const { return shape_.size() > 1 ? shape_[1] : 1; }

@@ -21,22 +21,26 @@ namespace {
 constexpr std::uint64_t kValuesPerBatch = 1U << 17U;
 constexpr std::uint64_t kMaxArrayColumns = 1U << 24U;
 
-/// Reads `count` numbers from position `first` of the file `path`, which must have one for each row
-/// of `matrix`. Returns no numbers if `path` is empty.
+/// Reads the labels or the sample weights of the rows [first, first + count) from the file `path`,
+/// which must have one number for each row of `matrix`. Returns no numbers if `path` is empty.
 template <class Number>
 Result<std::vector<Number>> read_column(const std::string& path, const NpyArray& matrix,
                                         std::uint64_t first, std::uint64_t count) {
   std::vector<Number> column;
   if (path.empty()) return column;
-  NpyArray array(path, nullptr);
+
+  NpyArray array(path, /*progress=*/nullptr);
   if (const auto done = array.read_header(); !done) return std::unexpected(done.error());
   const std::uint64_t rows = matrix.shape()[0];
-  if (!std::ranges::equal(array.shape(), std::array{rows}) &&
-      !std::ranges::equal(array.shape(), std::array{rows, std::uint64_t{1}})) {
+  const bool has_one_number_per_row =
+      std::ranges::equal(array.shape(), std::array{rows}) ||
+      std::ranges::equal(array.shape(), std::array{rows, std::uint64_t{1}});
+  if (!has_one_number_per_row) {
     return file_error(path, fmt::format("has the shape {}; expected ({},), one number for each "
                                         "row of {}",
                                         array.format_shape(), rows, matrix.name()));
   }
+
   array.skip_rows(first);
   // The header of a pipe may promise more than arrives, so the memory is not allocated at once.
   while (column.size() < count) {
@@ -44,6 +48,7 @@ Result<std::vector<Number>> read_column(const std::string& path, const NpyArray&
     if (!part) return std::unexpected(part.error());
     column.insert(column.end(), part->data(), part->data() + part->size());
   }
+
   const auto infinite = std::ranges::find_if(
       column, [](Number each) { return std::isinf(static_cast<float>(each)); });
   if (infinite == column.end()) return column;
@@ -61,6 +66,7 @@ Result<void> read_matrix_header(NpyArray& matrix, std::uint64_t columns) {
     return file_error(matrix.name(), fmt::format("has the shape {}; expected {}",
                                                  matrix.format_shape(), expected));
   };
+
   if (shape.size() != 2) return wrong_shape("(rows, columns), as X.reshape(len(X), -1) has");
   if (shape[1] == 0 || shape[1] > kMaxArrayColumns) {
     return wrong_shape(fmt::format("1 to {} columns", kMaxArrayColumns));
@@ -82,70 +88,69 @@ std::unexpected<DataError> describe_invalid_value(const RowBatch& batch) {
                                      : "infinite or too large for float32"));
 }
 
+/// The rows of one or more NumPy matrices. A segment is a range of the rows of one matrix.
 class NpySource final : public Source {
  public:
-  /// Adds the rows of `files`, which are no patterns, as segments of at most about `max_bytes`.
+  /// Adds the rows of one matrix, as segments of at most about `max_bytes`. `files` must name
+  /// single files, and not patterns.
   Result<void> add(const NpyPaths& files, std::uint64_t max_bytes) {
-    auto matrix = std::make_unique<NpyArray>(files.values, nullptr);
+    auto matrix = std::make_unique<NpyArray>(files.values, /*progress=*/nullptr);
     if (const auto valid = read_matrix_header(*matrix, columns_); !valid) return valid;
     columns_ = static_cast<std::uint32_t>(matrix->shape()[1]);
+
     const std::uint64_t rows = matrix->shape()[0];
     const std::uint64_t bytes = regular_file_size(files.values);
-    const std::uint64_t step = rows / (bytes / max_bytes + 1) + 1;
-    for (std::uint64_t first = 0; first < rows; first += step) {
-      segments_.push_back(
-          {files, first, std::min(step, rows - first), bytes == 0 ? std::move(matrix) : nullptr});
-      add_segment(segments_.back().rows * (bytes / rows));
+    const bool is_pipe = bytes == 0;
+    const std::uint64_t segment_count = bytes / max_bytes + 1;
+    const std::uint64_t rows_per_segment = rows / segment_count + 1;
+
+    for (std::uint64_t first = 0; first < rows; first += rows_per_segment) {
+      Segment segment{.files = files,
+                      .first_row = first,
+                      .rows = std::min(rows_per_segment, rows - first),
+                      .pipe = nullptr};
+      // A pipe cannot be opened again, so its only segment keeps it open.
+      if (is_pipe) segment.pipe = std::move(matrix);
+      add_segment(segment.rows * (bytes / rows));
+      segments_.push_back(std::move(segment));
     }
     return {};
   }
 
+  /// Passes the rows of the segment `index` to `sink`, with their labels and sample weights.
   Result<void> read(std::size_t index, const ReadOptions& options, const BatchSink& sink) override {
     Segment& segment = segments_[index];
-    std::unique_ptr<NpyArray> matrix = std::move(segment.pipe);
-    if (!matrix) {
-      matrix = std::make_unique<NpyArray>(segment.files.values, options.progress);
-      if (const auto valid = read_matrix_header(*matrix, columns_); !valid) return valid;
-      if (matrix->shape()[0] < segment.first_row + segment.rows) {
-        return file_error(matrix->name(), "became shorter while it was read");
-      }
-    }
-    const auto labels =
-        read_column<double>(segment.files.labels, *matrix, segment.first_row, segment.rows);
-    if (!labels) return std::unexpected(labels.error());
-    const auto weights =
-        read_column<float>(segment.files.weights, *matrix, segment.first_row, segment.rows);
-    if (!weights) return std::unexpected(weights.error());
-    matrix->skip_rows(segment.first_row);
+    const auto opened = open_matrix(segment, options.progress);
+    if (!opened) return std::unexpected(opened.error());
+    NpyArray& matrix = **opened;
 
-    const std::uint64_t step = std::max<std::uint64_t>(1, kValuesPerBatch / columns_);
-    std::uint64_t next = 0;
+    // Labels and sample weights are small, so read them for the whole segment at once.
+    const auto labels =
+        read_column<double>(segment.files.labels, matrix, segment.first_row, segment.rows);
+    if (!labels) return std::unexpected(labels.error());
+    const auto sample_weights =
+        read_column<float>(segment.files.weights, matrix, segment.first_row, segment.rows);
+    if (!sample_weights) return std::unexpected(sample_weights.error());
+
+    // One thread at a time reads the next block of the matrix.
+    matrix.skip_rows(segment.first_row);
+    const std::uint64_t rows_per_block = std::max<std::uint64_t>(1, kValuesPerBatch / columns_);
+    std::uint64_t next_row = 0;
     const auto read_block = [&]() -> std::optional<Block> {
-      if (next == segment.rows) return std::nullopt;
-      const std::uint64_t count = std::min(step, segment.rows - next);
-      return Block{std::exchange(next, next + count), matrix->read_rows(count)};
+      if (next_row == segment.rows) return std::nullopt;
+      const std::uint64_t first = next_row;
+      next_row = std::min(first + rows_per_block, segment.rows);
+      return Block{.first = first, .values = matrix.read_rows(next_row - first)};
     };
+
+    // The blocks are validated and delivered in parallel.
     const auto deliver = [&](Block&& block, OrderedTicket& ticket) -> Result<void> {
-      if (!block.values) return std::unexpected(block.values.error());
-      const std::size_t nonzeros = count_nonzeros(block.values->span());
-      RowBatch batch{.name = matrix->name(),
-                     .rows = RowMatrix::dense(columns_, std::move(*block.values), nonzeros),
-                     .feature_count = columns_,
-                     .array_columns = columns_,
-                     .lines_before = segment.first_row + block.first};
-      if (!all_finite(batch.rows.all_values())) return describe_invalid_value(batch);
-      batch.label.assign(batch.row_count(), kNoLabel);
-      if (!labels->empty()) {
-        std::copy_n(labels->data() + block.first, batch.row_count(), batch.label.data());
-      }
-      if (!weights->empty()) {
-        std::copy_n(weights->data() + block.first, batch.row_count(),
-                    std::back_inserter(batch.weight));
-      }
-      return sink(std::move(batch), ticket);
+      auto batch = make_batch(segment, std::move(block), *labels, *sample_weights);
+      if (!batch) return std::unexpected(batch.error());
+      return sink(std::move(*batch), ticket);
     };
-    const auto threads =
-        static_cast<unsigned>(std::min<std::uint64_t>(options.threads, segment.rows / step + 1));
+    const auto threads = static_cast<unsigned>(
+        std::min<std::uint64_t>(options.threads, segment.rows / rows_per_block + 1));
     return parallel_for_ordered(threads, read_block, deliver);
   }
 
@@ -163,6 +168,45 @@ class NpySource final : public Source {
     Result<Array<float>> values;
   };
 
+  /// Returns the matrix that contains `segment`, positioned just after its header.
+  Result<std::unique_ptr<NpyArray>> open_matrix(Segment& segment, LoadProgress* progress) const {
+    if (segment.pipe) return std::move(segment.pipe);
+
+    auto matrix = std::make_unique<NpyArray>(segment.files.values, progress);
+    if (const auto valid = read_matrix_header(*matrix, columns_); !valid) {
+      return std::unexpected(valid.error());
+    }
+    if (matrix->shape()[0] < segment.first_row + segment.rows) {
+      return file_error(matrix->name(), "became shorter while it was read");
+    }
+    return matrix;
+  }
+
+  /// Turns `block` into a batch, or fails if a value is not finite. `labels` and `sample_weights`
+  /// cover all rows of `segment`, or are empty.
+  Result<RowBatch> make_batch(const Segment& segment, Block block, std::span<const double> labels,
+                              std::span<const float> sample_weights) const {
+    if (!block.values) return std::unexpected(block.values.error());
+
+    const std::size_t nonzeros = count_nonzeros(block.values->span());
+    RowBatch batch{.name = segment.files.values,
+                   .rows = RowMatrix::dense(columns_, std::move(*block.values), nonzeros),
+                   .feature_count = columns_,
+                   .array_columns = columns_,
+                   .lines_before = segment.first_row + block.first};
+    if (!all_finite(batch.rows.all_values())) return describe_invalid_value(batch);
+
+    batch.label.assign(batch.row_count(), kNoLabel);
+    if (!labels.empty()) {
+      std::copy_n(labels.data() + block.first, batch.row_count(), batch.label.data());
+    }
+    if (!sample_weights.empty()) {
+      std::copy_n(sample_weights.data() + block.first, batch.row_count(),
+                  std::back_inserter(batch.weight));
+    }
+    return batch;
+  }
+
   std::vector<Segment> segments_;
   std::uint32_t columns_ = 0;
 };
@@ -178,40 +222,53 @@ Result<std::vector<std::string>> list_companions(const std::string& pattern,
                                          files.size(), matrices.size()));
 }
 
+/// Returns true if `path` is a whole file name: "-", a name that ends in .npy, or an existing file.
+bool is_complete_npy_path(const std::string& path) {
+  if (path == "-" || to_lower(path).ends_with(".npy")) return true;
+  std::error_code ignored;
+  return std::filesystem::exists(path, ignored) && !std::filesystem::is_directory(path, ignored);
+}
+
+/// Removes and returns the first path of the comma-separated `list`. The name of a directory may
+/// contain a comma too, so a comma ends the path only if the path is complete at that point.
+std::string take_npy_path(std::string_view& list) {
+  std::string path(take_until(list, ','));
+  while (!list.empty() && !is_complete_npy_path(path)) {
+    path += ',';
+    path += take_until(list, ',');
+  }
+  return path;
+}
+
 }  // namespace
 
 std::optional<NpyPaths> parse_npy_paths(const std::string& text) {
   if (read_file_prefix(text, kNpyMagic.size()) == kNpyMagic) return NpyPaths{.values = text};
+
   const std::string last = text.substr(text.rfind(',') + 1);
-  if (!to_lower(last).ends_with(".npy") && read_file_prefix(last, kNpyMagic.size()) != kNpyMagic) {
-    return std::nullopt;
-  }
-  // A comma separates two files only after a name that is complete, since directories may have one.
-  const auto take_path = [](std::string_view& rest) {
-    std::string path(take_until(rest, ','));
-    std::error_code ignored;
-    while (
-        !rest.empty() && path != "-" && !to_lower(path).ends_with(".npy") &&
-        (!std::filesystem::exists(path, ignored) || std::filesystem::is_directory(path, ignored))) {
-      (path += ',') += take_until(rest, ',');
-    }
-    return path;
-  };
+  const bool ends_with_array =
+      to_lower(last).ends_with(".npy") || read_file_prefix(last, kNpyMagic.size()) == kNpyMagic;
+  if (!ends_with_array) return std::nullopt;
+
   std::string_view rest = text;
-  return NpyPaths{
-      .values = take_path(rest), .labels = take_path(rest), .weights = std::string(rest)};
+  NpyPaths paths;
+  paths.values = take_npy_path(rest);
+  paths.labels = take_npy_path(rest);
+  paths.weights = rest;
+  return paths;
 }
 
 Result<std::unique_ptr<Source>> open_npy_files(const NpyPaths& paths, bool is_divided) {
   const std::vector<std::string> matrices = list_files(paths.values);
   const auto labels = list_companions(paths.labels, matrices);
   if (!labels) return std::unexpected(labels.error());
-  const auto weights = list_companions(paths.weights, matrices);
-  if (!weights) return std::unexpected(weights.error());
+  const auto sample_weights = list_companions(paths.weights, matrices);
+  if (!sample_weights) return std::unexpected(sample_weights.error());
+
   const std::uint64_t max_bytes = is_divided ? choose_segment_bytes(matrices) : UINT64_MAX;
   auto source = std::make_unique<NpySource>();
   for (std::size_t i = 0; i < matrices.size(); ++i) {
-    const auto added = source->add({matrices[i], (*labels)[i], (*weights)[i]}, max_bytes);
+    const auto added = source->add({matrices[i], (*labels)[i], (*sample_weights)[i]}, max_bytes);
     if (!added) return std::unexpected(added.error());
   }
   return source;

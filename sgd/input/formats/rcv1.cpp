@@ -64,40 +64,58 @@ struct Topics {
   std::vector<Judgement> judgements;  ///< sorted, without duplicates
 };
 
+/// Numbers the topics in alphabetical order, and sorts their judgements by document.
+Topics index_topics_by_document(
+    const std::map<std::string_view, std::vector<std::uint32_t>>& documents_by_topic) {
+  Topics topics;
+  auto& judgements = topics.judgements;
+  for (const auto& [name, documents] : documents_by_topic) {
+    topics.names.emplace_back(name);
+    const auto topic = static_cast<std::uint32_t>(topics.names.size());
+    for (const std::uint32_t document : documents) judgements.push_back({document, topic});
+  }
+
+  std::ranges::stable_sort(judgements, {}, &Topics::Judgement::document);
+  judgements.erase(std::unique(judgements.begin(), judgements.end()), judgements.end());
+  return topics;
+}
+
+/// Reads the qrels `file`, in which each line `TOPIC DID 1` assigns a topic to a document id.
 Result<Topics> read_topics(const std::string& file) {
   const auto text = read_decompressed(file);
   if (!text) return std::unexpected(text.error());
+
   std::map<std::string_view, std::vector<std::uint32_t>> documents;  // by topic
   for (std::string_view rest = text->view(); !rest.empty();) {
     std::string_view line = take_until(rest, '\n');
-    const auto [topic, id, one, more] =
-        std::array{take_word(line), take_word(line), take_word(line), take_word(line)};
+    const std::string_view topic = take_word(line);
+    const std::string_view id = take_word(line);
+    const std::string_view relevance = take_word(line);
+    const std::string_view surplus = take_word(line);
     if (topic.empty()) continue;
+
     const auto document = parse_document(id);
     if (!document) return token_error(file, *text, id, "a document id, as in TOPIC DID 1");
-    if (one != "1") return token_error(file, *text, one, "1, as in TOPIC DID 1");
-    if (!more.empty()) {
-      return token_error(file, *text, more, "the end of the line, as in TOPIC DID 1");
+    if (relevance != "1") return token_error(file, *text, relevance, "1, as in TOPIC DID 1");
+    if (!surplus.empty()) {
+      return token_error(file, *text, surplus, "the end of the line, as in TOPIC DID 1");
     }
     documents[topic].push_back(*document);
   }
+
   if (documents.empty()) return file_error(file, "no lines; expected TOPIC DID 1");
-  Topics topics;
-  auto& all = topics.judgements;
-  for (const auto& [name, ids] : documents) {
-    topics.names.emplace_back(name);
-    for (const auto id : ids) all.push_back({id, static_cast<std::uint32_t>(topics.names.size())});
-  }
-  std::ranges::stable_sort(all, {}, &Topics::Judgement::document);
-  all.erase(std::unique(all.begin(), all.end()), all.end());
-  return topics;
+  return index_topics_by_document(documents);
 }
 
 /// Parses `DID  ID:VALUE …` lines as svmlight text, so that the document id becomes the label.
 Result<RowBatch> parse_vectors(const TextBuffer& text, const std::string& file) {
   auto rows = parse_svmlight_lines(text, file);
+
+  // The parser accepts any number as a label, so check the ids here. If the parser has failed, stop
+  // after that line, so that the earlier of two errors is reported.
+  const std::uint64_t last_line = rows ? UINT64_MAX : rows.error().line;
   std::string_view rest = text.view();
-  for (std::uint64_t number = 1; !rest.empty() && (rows || number <= rows.error().line); ++number) {
+  for (std::uint64_t number = 1; number <= last_line && !rest.empty(); ++number) {
     std::string_view line = take_until(rest, '\n');
     const std::string_view word = take_word(line);
     if (word.empty() || parse_document(word)) continue;
@@ -120,10 +138,13 @@ Result<RowBatch> assign_topics(RowBatch rows, const Topics& topics, const std::s
                    "document {} has no topic in {}; expected at least one topic for every document",
                    document, kQrels));
     }
+
     if (!wanted.empty()) {
       rows.label[row] = std::ranges::any_of(judgements, is_wanted) ? 1 : -1;
       continue;
     }
+
+    // The first topic becomes the label, and all further topics become extra labels.
     rows.label[row] = judgements.front().topic;
     for (const auto& extra : judgements.next()) {
       rows.extra_labels.push_back({.row = row, .label = static_cast<float>(extra.topic)});
@@ -140,33 +161,46 @@ std::string resolve_path(const std::string& directory, std::string_view name) {
   return needs_suffix ? path + ".gz" : path;
 }
 
+/// Returns the paths of the vector files of `split`. It opens each file once, so that a missing
+/// file is reported before any rows are read.
+Result<std::vector<std::string>> find_lyrl2004_vectors(const std::string& directory,
+                                                       DataSplit split) {
+  // The original splits are swapped: the four large "test" files are used for training.
+  const bool is_test = split == DataSplit::kTest;
+  const int file_count = is_test ? 1 : 4;
+
+  std::vector<std::string> paths;
+  for (int i = 0; i < file_count; ++i) {
+    const std::string name = is_test ? "train" : fmt::format("test_pt{}", i);
+    paths.push_back(resolve_path(directory, "lyrl2004_vectors_" + name + ".dat"));
+    const InputFile file(paths.back());
+    if (!file.status()) return std::unexpected(file.status().error());
+  }
+  return paths;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<Source>> open_lyrl2004(const std::string& directory, DataSplit split,
                                               const std::string& topic) {
   auto topics = read_topics(resolve_path(directory, kQrels));
   if (!topics) return std::unexpected(topics.error());
-  // Open all files before reading any, so that a missing file is reported immediately.
-  std::vector<std::string> vectors;
-  const bool is_test = split == DataSplit::kTest;
-  for (int i = 0; i < (is_test ? 1 : 4); ++i) {
-    const std::string name = is_test ? "train" : fmt::format("test_pt{}", i);
-    vectors.emplace_back(resolve_path(directory, "lyrl2004_vectors_" + name + ".dat"));
-    if (const InputFile file(vectors.back()); !file.status()) {
-      return std::unexpected(file.status().error());
-    }
-  }
+  const auto vectors = find_lyrl2004_vectors(directory, split);
+  if (!vectors) return std::unexpected(vectors.error());
+
   if (!topic.empty() && !std::ranges::binary_search(topics->names, topic)) {
     return file_error(fmt::format("{}/{}", directory, kQrels),
                       fmt::format("no document has topic \"{}\"; expected one of {}, such as {}",
                                   topic, topics->names.size(),
                                   fmt::join(find_similar_names(topic, topics->names, 3), ", ")));
   }
+
+  // The files are svmlight text with a document id as the label, which is replaced by its topics.
   auto parse = [all = std::move(*topics), topic](const TextBuffer& text, const std::string& file) {
     auto batch = parse_vectors(text, file);
     return batch ? assign_topics(std::move(*batch), all, topic) : std::move(batch);
   };
-  return open_svmlight(vectors, /*is_divided=*/false, std::move(parse));
+  return open_svmlight(*vectors, /*is_divided=*/false, std::move(parse));
 }
 
 }  // namespace hogwild::sgd

@@ -28,20 +28,34 @@ struct StoredLabel {
   float label;
 };
 
+/// Returns the size of the head of a file: the header, the table of the blocks, the names of hashed
+/// features with a feature and a term each, and a checksum.
+std::uint64_t count_row_file_head_bytes(const RowFileHeader& header) {
+  return sizeof header + sizeof(RowBlockSize) * header.blocks +
+         2 * sizeof(std::uint32_t) * header.names + header.name_bytes + sizeof(std::uint64_t);
+}
+
+/// Returns the size of a block in the file, including its checksum.
 std::uint64_t count_block_bytes(const RowFileHeader& header, RowBlockSize size) {
-  const bool is_sparse = header.dense_columns == 0;
-  const std::uint64_t words_per_row = (is_sparse ? 3U : 2U) + (header.has_weights != 0 ? 1U : 0U) +
-                                      (header.has_groups != 0 ? 1U : 0U);
-  const std::uint64_t words_per_entry = is_sparse ? 2 : 1;
-  return 4 * (words_per_row * size.rows + words_per_entry * size.entries) +
+  std::uint64_t row_bytes = sizeof(double);   // the label
+  std::uint64_t entry_bytes = sizeof(float);  // the value
+  if (header.dense_columns == 0) {
+    row_bytes += sizeof(std::uint32_t);    // the length of a sparse row
+    entry_bytes += sizeof(std::uint32_t);  // the feature
+  }
+  if (header.has_weights != 0) row_bytes += sizeof(float);
+  if (header.has_groups != 0) row_bytes += sizeof(std::uint32_t);
+
+  return row_bytes * size.rows + entry_bytes * size.entries +
          sizeof(StoredLabel) * size.extra_labels + sizeof(std::uint64_t);
 }
 
-/// Returns the checksum of the `arrays` of one part. Its `offset` counts, so parts cannot be
-/// swapped.
+/// Returns the checksum of the `arrays` of one part of a file, which is its head or a block. The
+/// checksum covers the part's `offset` in the file, so that it also detects swapped blocks.
 std::uint64_t hash_arrays(std::uint64_t offset, const auto&... arrays) {
-  ((offset = mix64(offset) + hash_chunk(std::as_bytes(std::span(arrays)))), ...);
-  return offset;
+  std::uint64_t hash = offset;
+  ((hash = mix64(hash) + hash_chunk(std::as_bytes(std::span(arrays)))), ...);
+  return hash;
 }
 
 /// Returns the part of a file at `offset`: the `arrays` and their checksum.
@@ -54,6 +68,15 @@ Bytes join_arrays(std::uint64_t offset, const auto&... arrays) {
   return bytes;
 }
 
+/// Returns false if `row` has several labels, and they are not distinct finite numbers.
+bool has_valid_extra_labels(const RowBatch& batch, std::size_t row) {
+  std::vector<float> labels{static_cast<float>(batch.label[row])};
+  for (const ExtraLabel& extra : batch.find_extra_labels(row)) labels.push_back(extra.label);
+  if (labels.size() == 1) return true;
+  return all_finite(labels) &&
+         std::set<float>(labels.begin(), labels.end()).size() == labels.size();
+}
+
 /// Checks the features and labels of `row`, and raises the feature count of `batch` to cover them.
 std::expected<void, std::string> validate_stored_row(std::size_t row, bool must_ascend,
                                                      RowBatch& batch) {
@@ -61,15 +84,11 @@ std::expected<void, std::string> validate_stored_row(std::size_t row, bool must_
   if (std::isinf(static_cast<float>(batch.label[row]))) {
     return std::unexpected("the label is infinite");
   }
-  if (!batch.extra_labels.empty()) {
-    std::vector<float> labels{static_cast<float>(batch.label[row])};
-    for (const ExtraLabel& extra : batch.find_extra_labels(row)) labels.push_back(extra.label);
-    if (labels.size() > 1 &&
-        (!all_finite(labels) ||
-         std::set<float>(labels.begin(), labels.end()).size() < labels.size())) {
-      return std::unexpected("the labels are not distinct numbers");
-    }
+  if (!batch.extra_labels.empty() && !has_valid_extra_labels(batch, row)) {
+    return std::unexpected("the labels are not distinct numbers");
   }
+
+  // Only sparse rows store their features.
   const std::span<const std::uint32_t> features = batch.rows.features(row);
   if (batch.rows.is_dense() || features.empty()) return {};
   std::uint32_t descents = 0;  // Counting is vectorized, unlike a search.
@@ -77,14 +96,16 @@ std::expected<void, std::string> validate_stored_row(std::size_t row, bool must_
     descents += features[i] <= features[i - 1] ? 1U : 0U;
   }
   if (must_ascend && descents > 0) return std::unexpected("the features do not ascend strictly");
-  const std::uint32_t last = descents > 0 ? std::ranges::max(features) : features.back();
-  if (last >= kMaxFeatures) {
-    return std::unexpected(fmt::format("feature {}; expected less than {}", last, kMaxFeatures));
+
+  const std::uint32_t largest = descents > 0 ? std::ranges::max(features) : features.back();
+  if (largest >= kMaxFeatures) {
+    return std::unexpected(fmt::format("feature {}; expected less than {}", largest, kMaxFeatures));
   }
-  batch.feature_count = std::max(batch.feature_count, last + 1);
+  batch.feature_count = std::max(batch.feature_count, largest + 1);
   return {};
 }
 
+/// The rows of a row file. Each block becomes a batch, and a segment is a range of blocks.
 class RowFileSource final : public Source {
  public:
   explicit RowFileSource(std::string path) : path_(std::move(path)) {}
@@ -94,37 +115,27 @@ class RowFileSource final : public Source {
     const InputFile file(path_);
     if (const auto valid = read_header(file); !valid) return valid;
     const std::uint64_t file_bytes = regular_file_size(path_);
-    std::uint64_t offset = sizeof header_ + sizeof(RowBlockSize) * header_.blocks +
-                           2 * sizeof(std::uint32_t) * header_.names + header_.name_bytes +
-                           sizeof(std::uint64_t);
-    if (offset > file_bytes) return damaged("the file ends within its head");
+
+    // Check the untrusted counts against the size of the file before allocating memory for them.
+    if (count_row_file_head_bytes(header_) > file_bytes) {
+      return damaged("the file ends within its head");
+    }
     std::vector<RowBlockSize> sizes(header_.blocks);
     HashedNames& names = findings().names;
     names.features.resize(header_.names);
     names.terms.resize(header_.names);
     names.joined.resize(header_.name_bytes);
-    if (const auto done = read_arrays(file, 0, std::array<RowFileHeader, 1>(), sizes,
-                                      names.features, names.terms, names.joined);
-        !done) {
-      return done;
-    }
+
+    // The header is read a second time, because the checksum of the head covers it.
+    std::array<RowFileHeader, 1> header_copy;
+    const auto done = read_arrays(file, /*offset=*/0, header_copy, sizes, names.features,
+                                  names.terms, names.joined);
+    if (!done) return done;
     if (header_.encoded_id != encoded_id) {
       return file_error(path_, "has rows that were encoded for another run; use the original data");
     }
 
-    std::uint64_t first_row = 0;
-    for (const RowBlockSize size : sizes) {
-      blocks_.push_back({size, offset, std::exchange(first_row, first_row + size.rows)});
-      if (__builtin_add_overflow(offset, count_block_bytes(header_, size), &offset)) {
-        return damaged("the counts are impossible");
-      }
-      const std::uint64_t bytes = offset - blocks_[first_blocks_.back()].offset;
-      if (bytes < segment_bytes && blocks_.size() < sizes.size()) continue;
-      add_segment(bytes);
-      first_blocks_.push_back(blocks_.size());
-    }
-    if (offset != file_bytes) return damaged(fmt::format("has {} of {} bytes", file_bytes, offset));
-    return {};
+    return locate_blocks(sizes, segment_bytes, file_bytes);
   }
 
   Result<void> read(std::size_t segment, const ReadOptions& options,
@@ -137,8 +148,8 @@ class RowFileSource final : public Source {
       if (!batch) return std::unexpected(batch.error());
       return sink(std::move(*batch), ticket);
     };
-    return parallel_for_ranges_ordered(first_blocks_[segment + 1] - first, 1, options.threads,
-                                       deliver);
+    return parallel_for_ranges_ordered(first_blocks_[segment + 1] - first, /*step=*/1,
+                                       options.threads, deliver);
   }
 
  private:
@@ -152,6 +163,32 @@ class RowFileSource final : public Source {
     return file_error(path_, reason + "; recreate the file with data convert");
   }
 
+  /// Computes the offset of each block from the `sizes`, and groups the blocks into segments of
+  /// about `segment_bytes`. Fails unless the last block ends exactly at `file_bytes`.
+  Result<void> locate_blocks(std::span<const RowBlockSize> sizes, std::uint64_t segment_bytes,
+                             std::uint64_t file_bytes) {
+    std::uint64_t offset = count_row_file_head_bytes(header_);
+    std::uint64_t first_row = 0;
+    for (const RowBlockSize size : sizes) {
+      blocks_.push_back({.size = size, .offset = offset, .first_row = first_row});
+      first_row += size.rows;
+      const bool has_overflowed =
+          __builtin_add_overflow(offset, count_block_bytes(header_, size), &offset);
+      if (has_overflowed) return damaged("the counts are impossible");
+
+      // End the current segment if it is large enough, or if this is the last block.
+      const std::uint64_t bytes_in_segment = offset - blocks_[first_blocks_.back()].offset;
+      if (bytes_in_segment >= segment_bytes || blocks_.size() == sizes.size()) {
+        add_segment(bytes_in_segment);
+        first_blocks_.push_back(blocks_.size());
+      }
+    }
+
+    if (offset != file_bytes) return damaged(fmt::format("has {} of {} bytes", file_bytes, offset));
+    return {};
+  }
+
+  /// Reads header_, and checks its magic number and its version.
   Result<void> read_header(const InputFile& file) {
     if (const auto done = file.read_at(0, std::as_writable_bytes(std::span(&header_, 1))); !done) {
       return done;
@@ -173,13 +210,49 @@ class RowFileSource final : public Source {
       if (const auto done = file.read_at(end, bytes); !done) return done;
       end += bytes.size();
     }
-    if (checksum == (header_.has_checksums != 0 ? hash_arrays(offset, arrays...) : 0)) return {};
+
+    const std::uint64_t expected = header_.has_checksums != 0 ? hash_arrays(offset, arrays...) : 0;
+    if (checksum == expected) return {};
     return damaged(fmt::format("damaged between bytes {} and {}", offset + 1, end));
   }
 
+  /// Returns true if the row `lengths` and the extra labels of a block agree with its `size`.
+  [[nodiscard]] bool has_consistent_counts(RowBlockSize size,
+                                           std::span<const std::uint32_t> lengths,
+                                           std::span<const StoredLabel> extras) const {
+    if (size.rows == 0 || header_.dense_columns > kMaxFeatures) return false;
+
+    // A block is either dense or sparse, so one of these two counts is 0.
+    const std::uint64_t dense_entries = std::uint64_t{size.rows} * header_.dense_columns;
+    const std::uint64_t sparse_entries =
+        std::accumulate(lengths.begin(), lengths.end(), std::uint64_t{0});
+    if (dense_entries + sparse_entries != size.entries) return false;
+
+    if (extras.empty()) return true;
+    return std::ranges::is_sorted(extras, {}, &StoredLabel::row) && extras.back().row < size.rows;
+  }
+
+  /// Returns the matrix of a block. `lengths` and `features` are empty if the file is dense.
+  [[nodiscard]] RowMatrix make_matrix(std::span<const std::uint32_t> lengths,
+                                      Array<std::uint32_t> features, Array<float> values) const {
+    if (header_.dense_columns > 0) {
+      const std::size_t nonzeros = count_nonzeros(values.span());
+      return RowMatrix::dense(header_.dense_columns, std::move(values), nonzeros);
+    }
+
+    Array<std::uint64_t> starts(lengths.size() + 1);
+    starts[0] = 0;
+    std::partial_sum(lengths.begin(), lengths.end(), starts.data() + 1);
+    return {std::move(starts), std::move(features), std::move(values)};
+  }
+
+  /// Reads one `block` of the untrusted `file`, and validates its checksum, counts and rows.
   Result<RowBatch> read_block(const InputFile& file, const Block& block) const {
     const auto [rows, entries, extra_labels] = block.size;
     const std::uint32_t columns = header_.dense_columns;
+
+    // Allocate the arrays of the block, and read them. Arrays that this file lacks stay empty.
+    const bool is_sparse = columns == 0;
     RowBatch batch{.name = path_,
                    .label = std::vector<double>(rows),
                    .weight = std::vector<float>(header_.has_weights != 0 ? rows : 0),
@@ -187,33 +260,25 @@ class RowFileSource final : public Source {
                    .array_columns = columns,
                    .lines_before = block.first_row,
                    .group = std::vector<std::uint32_t>(header_.has_groups != 0 ? rows : 0)};
-    std::vector<std::uint32_t> lengths(columns == 0 ? rows : 0);
-    Array<std::uint32_t> features(columns == 0 ? entries : 0);
+    std::vector<std::uint32_t> lengths(is_sparse ? rows : 0);
+    Array<std::uint32_t> features(is_sparse ? entries : 0);
     Array<float> values(entries);
     std::vector<StoredLabel> extras(extra_labels);
     const auto done = read_arrays(file, block.offset, lengths, features.span(), values.span(),
                                   batch.label, batch.weight, batch.group, extras);
     if (!done) return std::unexpected(done.error());
 
-    if (rows == 0 || columns > kMaxFeatures ||
-        std::accumulate(lengths.begin(), lengths.end(), std::uint64_t{rows} * columns) != entries ||
-        !std::ranges::is_sorted(extras, {}, &StoredLabel::row) ||
-        (!extras.empty() && extras.back().row >= rows)) {
+    if (!has_consistent_counts(block.size, lengths, extras)) {
       return damaged(
           fmt::format("the counts of the block at byte {} are inconsistent", block.offset + 1));
     }
     for (const auto [row, label] : extras) batch.extra_labels.push_back({row, label});
-    if (columns > 0) {
-      const std::size_t nonzeros = count_nonzeros(values.span());
-      batch.rows = RowMatrix::dense(columns, std::move(values), nonzeros);
-    } else {
-      Array<std::uint64_t> starts(lengths.size() + 1);
-      starts[0] = 0;
-      std::partial_sum(lengths.begin(), lengths.end(), starts.data() + 1);
-      batch.rows = {std::move(starts), std::move(features), std::move(values)};
-    }
+    batch.rows = make_matrix(lengths, std::move(features), std::move(values));
+
+    // Rows that another node has encoded have feature indices, which need not ascend.
+    const bool must_ascend = header_.encoded_id == 0;
     for (std::size_t row = 0; row < rows; ++row) {
-      const auto valid = validate_stored_row(row, /*must_ascend=*/header_.encoded_id == 0, batch);
+      const auto valid = validate_stored_row(row, must_ascend, batch);
       if (!valid) {
         return file_error(
             path_, fmt::format("row {}, counted from 0: {}", block.first_row + row, valid.error()));
@@ -243,12 +308,14 @@ RowFileImage::RowFileImage(std::span<const RowBatch> batches, const HashedNames&
     : header_{.has_weights = std::ranges::any_of(batches, &RowBatch::has_weights),
               .has_groups = RowSelection(batches).has_groups(),
               .dense_columns = batches.front().array_columns} {
+  // Number the rows across the batches: starts[i] is the number of the first row of batch i.
   std::vector<std::uint64_t> starts{0};
   std::uint64_t entries = 0;
   for (const RowBatch& batch : batches) {
     starts.push_back(starts.back() + batch.row_count());
     entries += batch.rows.entry_count();
   }
+
   get_row_ = [batches, starts](std::uint64_t number, std::vector<double>& labels) {
     const auto start = std::ranges::upper_bound(starts, number) - 1;
     const RowBatch& batch = batches.begin()[start - starts.begin()];
@@ -265,77 +332,111 @@ RowFileImage::RowFileImage(TrainingRows rows, LabelEncoding labels, std::uint64_
               .has_groups = !rows.labels().groups().empty(),
               .encoded_id = encoded_id,
               .dense_columns = static_cast<std::uint32_t>(rows.matrix().dense_columns())} {
+  // The file stores labels, so outputs must be converted back. The outputs after the known classes
+  // stand for labels that only test rows have.
   std::ranges::copy(rows.labels().unseen(), std::back_inserter(labels.labels));
+
   get_row_ = [rows, classes = std::move(labels.labels)](std::uint64_t row,
-                                                        std::vector<double>& found) {
+                                                        std::vector<double>& row_labels) {
     if (rows.output_count() > 1) {
-      for (const std::uint32_t output : rows.positives(row)) found.push_back(classes[output]);
+      for (const std::uint32_t output : rows.positives(row)) row_labels.push_back(classes[output]);
+    } else if (classes.empty()) {
+      row_labels.push_back(rows.target(row));  // regression
     } else {
-      found.push_back(classes.empty() ? rows.target(row) : classes[rows.target(row) > 0 ? 1 : 0]);
+      row_labels.push_back(classes[rows.target(row) > 0 ? 1 : 0]);  // two classes
     }
+
     const std::span<const std::uint32_t> groups = rows.labels().groups();
     return Row{rows.features(row), rows.values(row), static_cast<float>(rows.weight(row)),
                groups.empty() ? 0 : groups[row]};
   };
-  lay_out(rows.row_count(), rows.matrix().entry_count(), {});
+  lay_out(rows.row_count(), rows.matrix().entry_count(), /*names=*/{});
+}
+
+std::vector<RowBlockSize> RowFileImage::divide_into_blocks(std::uint64_t rows,
+                                                           std::uint64_t entries) const {
+  // Aim for 256 blocks, so that even a small file can be divided among many nodes. The upper limit
+  // keeps a block within the CPU cache. An item is a row, an entry or an extra label.
+  const auto max_items = std::clamp<std::uint64_t>(entries / 256, 1U << 12U, 1U << 16U);
+  const auto is_full = [max_items](RowBlockSize size) {
+    return size.rows + size.entries + size.extra_labels >= max_items;
+  };
+
+  std::vector<RowBlockSize> sizes;
+  std::vector<double> labels;
+  for (std::uint64_t row = 0; row < rows; ++row) {
+    if (sizes.empty() || is_full(sizes.back())) sizes.emplace_back();
+    labels.clear();
+    const Row content = get_row_(row, labels);
+
+    RowBlockSize& size = sizes.back();
+    ++size.rows;
+    size.entries += static_cast<std::uint32_t>(content.values.size());
+    if (!labels.empty()) size.extra_labels += static_cast<std::uint32_t>(labels.size() - 1);
+  }
+  return sizes;
 }
 
 void RowFileImage::lay_out(std::uint64_t rows, std::uint64_t entries, const HashedNames& names) {
-  // A block fits into the CPU cache, and even a small file has enough blocks for many nodes.
-  const auto max_items = std::clamp<std::uint64_t>(entries / 256, 1U << 12U, 1U << 16U);
-  std::vector<RowBlockSize> sizes;
-  std::vector<double> labels;
-  for (std::uint64_t row = 0; row < rows; first_rows_.push_back(row)) {
-    RowBlockSize& size = sizes.emplace_back();
-    for (; row < rows && size.rows + size.entries + size.extra_labels < max_items; ++size.rows) {
-      labels.clear();
-      size.entries += static_cast<std::uint32_t>(get_row_(row++, labels).values.size());
-      if (!labels.empty()) size.extra_labels += static_cast<std::uint32_t>(labels.size() - 1);
-    }
-  }
+  const std::vector<RowBlockSize> sizes = divide_into_blocks(rows, entries);
+
   std::ranges::copy(kRowFileMagic, header_.magic.begin());
   header_.blocks = static_cast<std::uint32_t>(sizes.size());
   header_.names = static_cast<std::uint32_t>(names.features.size());
   header_.name_bytes = static_cast<std::uint32_t>(names.joined.size());
-  head_ = join_arrays(0, std::span(&header_, 1), sizes, names.features, names.terms, names.joined);
+  head_ = join_arrays(/*offset=*/0, std::span(&header_, 1), sizes, names.features, names.terms,
+                      names.joined);
+
   offsets_.push_back(head_.size());
   for (const RowBlockSize size : sizes) {
+    first_rows_.push_back(first_rows_.back() + size.rows);
     offsets_.push_back(offsets_.back() + count_block_bytes(header_, size));
   }
 }
 
 Bytes RowFileImage::make_part(std::size_t part) const {
   if (part == 0) return head_;
+  const std::size_t block = part - 1;
+  const std::uint64_t first_row = first_rows_[block];
+  const std::uint64_t row_count = first_rows_[block + 1] - first_row;
+
+  // A block stores each field of its rows as one array. Unused arrays stay empty.
   std::vector<std::uint32_t> lengths, features, groups;
-  std::vector<float> values, weights;
+  std::vector<float> values, sample_weights;
   std::vector<double> first_labels, labels;
   std::vector<StoredLabel> extras;
-  for (std::uint32_t i = 0; first_rows_[part - 1] + i < first_rows_[part]; ++i) {
+  for (std::uint32_t i = 0; i < row_count; ++i) {
     labels.clear();
-    const Row row = get_row_(first_rows_[part - 1] + i, labels);
+    const Row row = get_row_(first_row + i, labels);
+
     if (header_.dense_columns == 0) {
       lengths.push_back(static_cast<std::uint32_t>(row.features.size()));
       features.insert(features.end(), row.features.begin(), row.features.end());
     }
     values.insert(values.end(), row.values.begin(), row.values.end());
-    first_labels.push_back(labels.empty() ? kNoLabel : labels.front());
-    if (header_.has_weights != 0) weights.push_back(row.weight);
+    if (header_.has_weights != 0) sample_weights.push_back(row.sample_weight);
     if (header_.has_groups != 0) groups.push_back(row.group);
+
+    first_labels.push_back(labels.empty() ? kNoLabel : labels.front());
     for (std::size_t k = 1; k < labels.size(); ++k) {
       extras.push_back({i, static_cast<float>(labels[k])});
     }
   }
-  return join_arrays(offsets_[part], lengths, features, values, first_labels, weights, groups,
-                     extras);
+
+  return join_arrays(offsets_[part], lengths, features, values, first_labels, sample_weights,
+                     groups, extras);
 }
 
 void RowFileImage::read(std::uint64_t offset, std::span<std::byte> out) const {
   assert(offset + out.size() <= file_bytes());
   while (!out.empty()) {
-    const auto start = std::ranges::upper_bound(offsets_, offset) - 1;
-    const Bytes part = make_part(static_cast<std::size_t>(start - offsets_.begin()));
-    const std::size_t count = std::min(out.size(), start[1] - offset);
-    std::memcpy(out.data(), part.data() + (offset - *start), count);
+    // Assemble the part that contains `offset`, and copy the requested bytes from it.
+    const auto next_part = std::ranges::upper_bound(offsets_, offset);
+    const auto index = static_cast<std::size_t>(next_part - offsets_.begin()) - 1;
+    const Bytes part = make_part(index);
+    const std::size_t count = std::min(out.size(), offsets_[index + 1] - offset);
+    std::memcpy(out.data(), part.data() + (offset - offsets_[index]), count);
+
     out = out.subspan(count);
     offset += count;
   }
@@ -344,10 +445,10 @@ void RowFileImage::read(std::uint64_t offset, std::span<std::byte> out) const {
 WriteResult RowFileImage::write(unsigned threads, const ByteSink& sink) const {
   const auto write_part = [&](std::size_t index, std::size_t /*last*/, OrderedTicket& ticket) {
     const Bytes part = make_part(index);
-    return ticket.wait() ? sink({reinterpret_cast<const char*>(part.data()), part.size()})
-                         : WriteResult();
+    if (!ticket.wait()) return WriteResult();
+    return sink({reinterpret_cast<const char*>(part.data()), part.size()});
   };
-  return parallel_for_ranges_ordered(offsets_.size() - 1, 1, threads, write_part);
+  return parallel_for_ranges_ordered(offsets_.size() - 1, /*step=*/1, threads, write_part);
 }
 
 }  // namespace hogwild::sgd

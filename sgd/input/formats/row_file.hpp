@@ -25,7 +25,8 @@ struct RowFileHeader {
 
   std::array<char, 8> magic{};
   std::uint32_t version = kVersion;
-  std::uint16_t has_checksums = 1;  ///< If 0, all checksums are 0, which spares writers a library.
+  /// If 0, all checksums are 0. This lets a program without the xxHash library write row files.
+  std::uint16_t has_checksums = 1;
   std::uint8_t has_weights = 0;
   std::uint8_t has_groups = 0;
   /// 0 for rows with the ids and values of an input. Otherwise it identifies the encoded rows of a
@@ -55,8 +56,8 @@ struct RowBlockSize {
 /// bytes. Thread safety: const members may be called from any thread.
 class RowFileImage {
  public:
-  /// Creates the file of `batches`, which must outlive it. REQUIRES: none is empty, and there is
-  /// one.
+  /// Creates the file of `batches`, which must outlive it.
+  /// REQUIRES: there is at least one batch, and each batch has rows.
   RowFileImage(std::span<const RowBatch> batches, const HashedNames& names);
   /// Creates the file of the encoded `rows`, whose classes are those of `labels`. Regression
   /// targets lack their offset. REQUIRES: the rows are not lazy.
@@ -72,12 +73,16 @@ class RowFileImage {
   struct Row {
     std::span<const std::uint32_t> features;
     std::span<const float> values;
-    float weight;
+    float sample_weight;
     std::uint32_t group;
   };
 
+  /// Divides `rows` rows with `entries` values in total into blocks, and returns their sizes.
+  [[nodiscard]] std::vector<RowBlockSize> divide_into_blocks(std::uint64_t rows,
+                                                             std::uint64_t entries) const;
+  /// Builds the head of the file, and computes the first row and the offset of each block.
   void lay_out(std::uint64_t rows, std::uint64_t entries, const HashedNames& names);
-  /// Returns the head for the `part` 0, and otherwise the block before that number.
+  /// Returns the bytes of one part of the file. Part 0 is the head, and part i is block i − 1.
   [[nodiscard]] Bytes make_part(std::size_t part) const;
 
   /// Returns a row, and appends its labels to the vector.

@@ -1,8 +1,7 @@
 #pragma once
 
 // sgd/input/formats/ has one reader, and where needed a writer, for each format that already
-// consists of numeric features. CSV and plain text need feature extraction; see
-// sgd/table/features/.
+// consists of numeric features. CSV and plain text need feature extraction; see sgd/table/.
 //
 //   svmlight         parses and writes svmlight/LIBSVM text in memory
 //   svmlight_source  reads one or more such files, which may be compressed

@@ -22,17 +22,18 @@ namespace {
 Result<std::vector<float>> load_row_weights(const std::string& path) {
   const auto text = read_decompressed(path);
   if (!text) return std::unexpected(text.error());
-  std::vector<float> weights;
+
+  std::vector<float> sample_weights;
   for (std::string_view rest = text->view(); !rest.empty();) {
     const std::string_view line = trim(take_line(rest));
-    const auto weight = parse_number<float>(line);
-    if (!weight) {
-      return error_at(path, {weights.size() + 1, 1},
+    const auto sample_weight = parse_number<float>(line);
+    if (!sample_weight) {
+      return error_at(path, {.line = sample_weights.size() + 1, .column = 1},
                       "found " + quote_value(line) + "; expected a weight");
     }
-    weights.push_back(*weight);
+    sample_weights.push_back(*sample_weight);
   }
-  return weights;
+  return sample_weights;
 }
 
 /// Returns the number of rows in valid svmlight `text`, without parsing them.
@@ -41,11 +42,13 @@ std::uint64_t count_svmlight_rows(std::string_view text) {
   while (!text.empty()) {
     const std::string_view line = take_line(text);
     const std::size_t first = line.find_first_not_of(" \t");
-    rows += first != std::string_view::npos && line[first] != '#' ? 1U : 0U;
+    const bool is_row = first != std::string_view::npos && line[first] != '#';
+    rows += is_row ? 1U : 0U;
   }
   return rows;
 }
 
+/// The rows of svmlight files, with the sample weights from the FILE.weight beside each FILE.
 class SvmlightSource final : public Source {
  public:
   SvmlightSource(const std::vector<std::string>& files, bool is_divided, ChunkParser parse)
@@ -53,44 +56,50 @@ class SvmlightSource final : public Source {
     for (const TextSegment& segment : segments_) add_segment(segment.bytes);
     for (const std::string& file : files) {
       if (!has_weight_file(file)) continue;
-      weights_.try_emplace(file);
+      sample_weights_.try_emplace(file);
       findings().warnings.push_back(
           fmt::format("rows have the weights in {}{}", file, kWeightSuffix));
     }
   }
 
+  /// Parses the segment `index`, and passes its rows to `sink` with their sample weights.
   Result<void> read(std::size_t index, const ReadOptions& options, const BatchSink& sink) override {
     const TextSegment& segment = segments_[index];
-    const bool has_weights = weights_.contains(segment.file);
-    auto cursor = has_weights ? find_weights(index, weights_.at(segment.file)) : WeightCursor{};
+    const bool has_sample_weights = sample_weights_.contains(segment.file);
+    auto cursor = has_sample_weights ? find_sample_weights(index, sample_weights_.at(segment.file))
+                                     : WeightCursor{};
     if (!cursor) return std::unexpected(cursor.error());
+
+    // One thread at a time reads a chunk, and assigns its line numbers and sample weights.
     LineReader reader(segment, LineReader::kChunkBytes, options.progress);
     std::uint64_t lines = 0;
-    const auto next = [&]() -> std::optional<Chunk> {
+    const auto read_chunk = [&]() -> std::optional<Chunk> {
       std::optional<TextBuffer> text = reader.next();
       if (!text) return std::nullopt;
-      Chunk chunk{std::move(*text), lines, {}};
+      Chunk chunk{.text = std::move(*text), .lines_before = lines, .sample_weights = {}};
       lines += count_newlines(chunk.text.view());
-      if (has_weights) chunk.weights = cursor->take(count_svmlight_rows(chunk.text.view()));
+      if (has_sample_weights) {
+        chunk.sample_weights = cursor->take(count_svmlight_rows(chunk.text.view()));
+      }
       return chunk;
     };
-    const auto parse = [&](const Chunk& chunk, OrderedTicket& ticket) -> Result<void> {
-      auto batch = parse_(chunk.text, segment.file);
-      if (!batch) {
-        batch.error().line += chunk.lines_before;
-        return std::unexpected(locate_error(segment, batch.error()));
-      }
-      batch->lines_before = chunk.lines_before;
-      batch->first_byte = segment.first;
-      batch->weight.assign(chunk.weights.begin(), chunk.weights.end());
+
+    // The chunks are parsed in parallel.
+    const auto deliver = [&](const Chunk& chunk, OrderedTicket& ticket) -> Result<void> {
+      auto batch = parse_chunk(segment, chunk);
+      if (!batch) return std::unexpected(batch.error());
       return sink(std::move(*batch), ticket);
     };
-    const Result<void> done = reader.finish(parallel_for_ordered(options.threads, next, parse));
+    const Result<void> done =
+        reader.finish(parallel_for_ordered(options.threads, read_chunk, deliver));
+    if (!done) return done;
+
+    // Only at the end of a file is it known whether there was exactly one sample weight per row.
     const bool ends_file = index + 1 == segments_.size() || segments_[index + 1].first == 0;
-    if (!done || !ends_file || cursor->row == cursor->weights.size()) return done;
+    if (!ends_file || cursor->row == cursor->sample_weights.size()) return {};
     return file_error(segment.file + std::string(kWeightSuffix),
                       fmt::format("{} weights for {} rows; expected one per row",
-                                  cursor->weights.size(), cursor->row));
+                                  cursor->sample_weights.size(), cursor->row));
   }
 
   DataError no_rows_error(const std::string& name) const override {
@@ -98,55 +107,78 @@ class SvmlightSource final : public Source {
   }
 
  private:
-  /// The weights of one file, which are loaded when they are first needed.
+  /// The sample weights of one file, which are loaded when they are first needed.
   struct FileWeights {
     std::mutex mutex;  ///< Guards the other members.
-    std::vector<float> weights;
-    std::vector<std::uint64_t> first_rows;  ///< For the first segments of the file.
+    std::vector<float> sample_weights;
+    /// The number of the first row of each segment of the file, as far as they have been counted.
+    std::vector<std::uint64_t> first_rows;
   };
 
-  /// The weights of a file, and the next row of that file.
+  /// The sample weights of a file, and the next row of that file.
   struct WeightCursor {
-    std::span<const float> weights;
+    std::span<const float> sample_weights;
     std::uint64_t row;
 
-    /// Returns the weights of the next `rows` rows, or none if too few are left.
+    /// Returns the sample weights of the next `rows` rows, or none if too few are left.
     std::span<const float> take(std::uint64_t rows) {
       row += rows;
-      return row <= weights.size() ? weights.subspan(row - rows, rows) : weights.first(0);
+      return row <= sample_weights.size() ? sample_weights.subspan(row - rows, rows)
+                                          : sample_weights.first(0);
     }
   };
 
   struct Chunk {
     TextBuffer text;
     std::uint64_t lines_before;
-    std::span<const float> weights;
+    std::span<const float> sample_weights;
   };
 
-  /// Only the number of a row leads to its weight, so the lines before the segment are counted.
-  Result<WeightCursor> find_weights(std::size_t index, FileWeights& file) const {
+  /// Parses `chunk`, and gives the rows or the error their position in the file of `segment`.
+  Result<RowBatch> parse_chunk(const TextSegment& segment, const Chunk& chunk) const {
+    auto batch = parse_(chunk.text, segment.file);
+    if (!batch) {
+      batch.error().line += chunk.lines_before;
+      return std::unexpected(locate_error(segment, batch.error()));
+    }
+
+    batch->lines_before = chunk.lines_before;
+    batch->first_byte = segment.first;
+    batch->weight.assign(chunk.sample_weights.begin(), chunk.sample_weights.end());
+    return batch;
+  }
+
+  /// Returns a cursor at the sample weight of the first row of the segment `index`. Loads the
+  /// sample weights of the segment's file into `file` on first use.
+  Result<WeightCursor> find_sample_weights(std::size_t index, FileWeights& file) const {
     const std::lock_guard lock(file.mutex);
     if (file.first_rows.empty()) {
-      auto weights = load_row_weights(segments_[index].file + std::string(kWeightSuffix));
-      if (!weights) return std::unexpected(weights.error());
-      file.weights = std::move(*weights);
+      auto sample_weights = load_row_weights(segments_[index].file + std::string(kWeightSuffix));
+      if (!sample_weights) return std::unexpected(sample_weights.error());
+      file.sample_weights = std::move(*sample_weights);
       file.first_rows = {0};
     }
-    std::size_t first = index;
-    while (segments_[first].first > 0) --first;
-    while (first + file.first_rows.size() <= index) {
-      LineReader reader(segments_[first + file.first_rows.size() - 1]);
+
+    // The segments of a file are consecutive, and the first of them starts at byte 0.
+    std::size_t first_segment = index;
+    while (segments_[first_segment].first > 0) --first_segment;
+    const std::size_t index_in_file = index - first_segment;
+
+    // A segment is a range of bytes, so its first row is only known after counting the rows of all
+    // earlier segments. The counts are kept for later calls.
+    while (file.first_rows.size() <= index_in_file) {
+      LineReader reader(segments_[first_segment + file.first_rows.size() - 1]);
       std::uint64_t rows = file.first_rows.back();
       while (const auto text = reader.next()) rows += count_svmlight_rows(text->view());
       if (!reader.status()) return std::unexpected(reader.status().error());
       file.first_rows.push_back(rows);
     }
-    return WeightCursor{file.weights, file.first_rows[index - first]};
+    return WeightCursor{file.sample_weights, file.first_rows[index_in_file]};
   }
 
   std::vector<TextSegment> segments_;
   ChunkParser parse_;
-  std::map<std::string, FileWeights> weights_;  ///< By the name of the file with the rows.
+  std::map<std::string, FileWeights> sample_weights_;  ///< By the name of the file with the rows.
 };
 
 }  // namespace
