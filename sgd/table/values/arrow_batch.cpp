@@ -16,6 +16,7 @@ namespace {
 
 using ArrayType = ValueArray::Type;
 
+/// Returns the element `index` of the unaligned array of T in `bytes`.
 template <typename T>
 T load_element(std::string_view bytes, std::size_t index) {
   T value;
@@ -23,9 +24,10 @@ T load_element(std::string_view bytes, std::size_t index) {
   return value;
 }
 
+/// Returns the bit `index` of an Arrow bitmap, in which the lowest bit of each byte comes first.
 bool load_bit(std::string_view bits, std::size_t index) {
-  return (static_cast<unsigned>(static_cast<unsigned char>(bits[index / 8])) >> index % 8 & 1U) !=
-         0;
+  const unsigned byte = static_cast<unsigned char>(bits[index / 8]);
+  return ((byte >> (index % 8)) & 1U) != 0;
 }
 
 /// Fills `out.numbers`, and `out.integers` if the array has them, from the element `first` on.
@@ -34,6 +36,7 @@ void load_numbers(std::string_view bytes, std::size_t first, ValueArray& out) {
   for (std::size_t i = 0; i < out.numbers.size(); ++i) {
     out.numbers[i] = static_cast<double>(load_element<T>(bytes, first + i));
   }
+
   if constexpr (std::is_integral_v<T>) {
     out.integers.resize(out.type == ArrayType::kIntegers ? out.numbers.size() : 0);
     for (std::size_t i = 0; i < out.integers.size(); ++i) {
@@ -48,7 +51,8 @@ void load_booleans(std::string_view bits, std::size_t first, ValueArray& out) {
   }
 }
 
-/// Takes the numbers and the byte strings of a batch from its front. After the end, all are empty.
+/// Reads the numbers and the length-prefixed byte strings of a batch in order. After a read past
+/// the end, is_valid() is false, and all reads return 0 or an empty string.
 class PartReader {
  public:
   explicit PartReader(std::string_view bytes) : rest_(bytes) {}
@@ -77,17 +81,21 @@ class PartReader {
 
 /// One of the format strings of Arrow's C data interface.
 struct ArrowBatch::Format {
-  std::string_view text;  ///< That of a timestamp is followed by its zone.
+  std::string_view text;  ///< For a timestamp, only the prefix before the time zone.
   ArrayType type;
   std::size_t bits;  ///< Per value, or per offset for strings. It is 0 for Arrow's null type.
   void (*load)(std::string_view bytes, std::size_t first, ValueArray& out) = nullptr;
   double units_per_second = 1.0;
 };
 
+/// Looks up a format string of Arrow's C data interface. Returns null if it is not supported.
 const ArrowBatch::Format* ArrowBatch::find_format(std::string_view text) {
   using enum ValueArray::Type;
   constexpr auto kLoad32 = load_numbers<std::int32_t>;
   constexpr auto kLoad64 = load_numbers<std::int64_t>;
+
+  // Each row has the format string, the type, the bits per value or string offset, the function
+  // that loads the values, and for times the units per second.
   static constexpr Format kFormats[] = {{"n", kStrings, 0},
                                         {"u", kStrings, 32},
                                         {"U", kStrings, 64},
@@ -114,22 +122,28 @@ const ArrowBatch::Format* ArrowBatch::find_format(std::string_view text) {
                                         {"tDm", kDurations, 64, kLoad64, 1e3},
                                         {"tDu", kDurations, 64, kLoad64, 1e6},
                                         {"tDn", kDurations, 64, kLoad64, 1e9}};
+
+  // The format of a timestamp continues with its time zone, as in "tsu:UTC".
   const auto* const found = std::ranges::find_if(kFormats, [&](const Format& format) {
     return format.type == kTimestamps ? text.starts_with(format.text) : text == format.text;
   });
   return found == std::end(kFormats) ? nullptr : found;
 }
 
+/// Returns the offset of the string number `index`. The next offset marks the end of that string.
 std::uint64_t ArrowBatch::Column::read_offset(std::size_t index) const {
   return format->bits == 32 ? load_element<std::uint32_t>(offsets, index)
                             : load_element<std::uint64_t>(offsets, index);
 }
 
+/// Returns true if `rows` rows can be read from the buffers of this column without leaving them.
 bool ArrowBatch::Column::has_rows(std::size_t rows) const {
   const std::size_t end = offset + rows;
   if (rows == 0 || format->bits == 0) return true;
   if (!validity.empty() && 8 * validity.size() < end) return false;
   if (format->type != ArrayType::kStrings) return 8 * values.size() >= end * format->bits;
+
+  // Strings need one offset more than rows. The offsets must ascend, and stay within `values`.
   if (8 * offsets.size() < (end + 1) * format->bits) return false;
   for (std::size_t i = 0; i < end; ++i) {
     if (read_offset(i + 1) < read_offset(i)) return false;
@@ -141,13 +155,17 @@ std::expected<ArrowBatch, std::string> ArrowBatch::parse(std::string_view bytes)
   const auto damaged = [](const std::string& reason) {
     return std::unexpected("the batch of columns is damaged: " + reason);
   };
+
   ArrowBatch batch;
   PartReader parts(bytes);
   batch.rows_ = parts.take_number();
   if (batch.rows_ > kMaxRows) {
     return damaged(fmt::format("it has {} rows; expected at most {}", batch.rows_, kMaxRows));
   }
-  for (std::uint64_t count = parts.take_number(); count > 0; --count) {
+
+  const std::uint64_t column_count = parts.take_number();
+  for (std::uint64_t i = 0; i < column_count; ++i) {
+    // Read the fields of the column, in the order that arrow_batch.hpp specifies.
     Column column{.name = trim(parts.take_bytes())};
     const std::string_view format = parts.take_bytes();
     const std::uint64_t writer_type = parts.take_number();
@@ -156,6 +174,8 @@ std::expected<ArrowBatch, std::string> ArrowBatch::parse(std::string_view bytes)
     column.offsets = parts.take_bytes();
     column.values = parts.take_bytes();
     if (!parts.is_valid()) break;
+
+    // Validate the column now, so that decode() needs no checks.
     column.format = find_format(format);
     if (column.format == nullptr || writer_type >= kWriterTypes) {
       return damaged(fmt::format("column {} has an unknown type", quote_value(column.name)));
@@ -163,10 +183,12 @@ std::expected<ArrowBatch, std::string> ArrowBatch::parse(std::string_view bytes)
     if (column.offset > kMaxRows || !column.has_rows(batch.rows_)) {
       return damaged(fmt::format("column {} lacks some rows", quote_value(column.name)));
     }
+
     column.zone = format.substr(column.format->text.size());
     column.writer_type = static_cast<WriterType>(writer_type);
     batch.columns_.push_back(column);
   }
+
   if (!parts.is_valid() || !parts.is_at_end()) return damaged("its size does not fit its columns");
   return batch;
 }
@@ -177,22 +199,31 @@ std::vector<std::string> ArrowBatch::list_names() const {
   return names;
 }
 
+/// Implements decode() for a column of strings. Missing values become empty strings.
 void ArrowBatch::decode_strings(const Column& column, std::size_t first, std::size_t count,
                                 char decimal_separator, ValueArray& out) {
   out.strings.assign(count, {});
-  if (column.format->bits == 0) return;
+  if (column.format->bits == 0) return;  // Arrow's null type has only missing values.
+
+  // Numbers that are sent as text have a decimal point, but will be parsed with
+  // `decimal_separator`.
   const bool are_numbers =
       column.writer_type == WriterType::kNumber || column.writer_type == WriterType::kNumberOrId;
-  const std::uint64_t origin = column.read_offset(0);
+  const bool replaces_point = are_numbers && decimal_separator != '.';
+
+  const std::uint64_t origin = column.read_offset(0);  // `values` starts at the first offset.
   for (std::size_t i = 0; i < count; ++i) {
-    if (!column.validity.empty() && !load_bit(column.validity, first + i)) continue;
+    const bool is_null = !column.validity.empty() && !load_bit(column.validity, first + i);
+    if (is_null) continue;
+
     const std::uint64_t start = column.read_offset(first + i);
-    std::string_view& text = out.strings[i];
-    text =
-        trim({column.values.data() + (start - origin), column.read_offset(first + i + 1) - start});
-    if (!are_numbers || decimal_separator == '.') continue;
-    std::ranges::replace(rewritten_.emplace_back(text), '.', decimal_separator);
-    text = rewritten_.back();
+    const std::uint64_t end = column.read_offset(first + i + 1);
+    out.strings[i] = trim({column.values.data() + (start - origin), end - start});
+    if (replaces_point) {
+      std::string& copy = rewritten_.emplace_back(out.strings[i]);
+      std::ranges::replace(copy, '.', decimal_separator);
+      out.strings[i] = copy;
+    }
   }
 }
 
@@ -200,24 +231,34 @@ void ArrowBatch::decode(std::size_t index, std::size_t first, std::size_t count,
                         char decimal_separator, ValueArray& out) {
   const Column& column = columns_[index];
   const Format& format = *column.format;
-  first += column.offset;
+  first += column.offset;  // A slice of an Arrow array starts in the middle of its buffers.
+
   out.type = format.type;
   out.writer_type = column.writer_type;
   out.zone = column.zone;
   out.has_infinity = false;
   if (format.type == ArrayType::kStrings) {
-    return decode_strings(column, first, count, decimal_separator, out);
+    decode_strings(column, first, count, decimal_separator, out);
+    return;
   }
+
   out.numbers.resize(count);
   format.load(column.values, first, out);
-  if (format.type >= ArrayType::kDurations) {
+
+  // Convert all kinds of time to seconds. Arrow counts dates in days.
+  const bool is_time = format.type >= ArrayType::kDurations;
+  if (is_time) {
     for (double& time : out.numbers) {
       time = format.type == ArrayType::kDates ? time * kDaySeconds : time / format.units_per_second;
     }
   }
-  for (std::size_t i = 0; i < count && !column.validity.empty(); ++i) {
-    if (!load_bit(column.validity, first + i)) {
-      out.numbers[i] = std::numeric_limits<double>::quiet_NaN();
+
+  // Missing values, whose validity bit is 0, become NaN.
+  if (!column.validity.empty()) {
+    for (std::size_t i = 0; i < count; ++i) {
+      if (!load_bit(column.validity, first + i)) {
+        out.numbers[i] = std::numeric_limits<double>::quiet_NaN();
+      }
     }
   }
   out.has_infinity = std::ranges::any_of(out.numbers, [](double x) { return std::isinf(x); });

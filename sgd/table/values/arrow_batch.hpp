@@ -26,7 +26,7 @@ namespace hogwild::sgd {
 class ArrowBatch {
  public:
   /// A batch has at most this many rows. Columns without values take no bytes, so the size of a
-  /// batch does not bound them.
+  /// batch in bytes does not limit its rows.
   static constexpr std::uint64_t kMaxRows = std::uint64_t{1} << 20U;
 
   /// Checks all sizes and offsets in the untrusted `bytes`, which must outlive the result. Returns
@@ -64,7 +64,7 @@ class ArrowBatch {
 
   std::size_t rows_ = 0;
   std::vector<Column> columns_;
-  std::deque<std::string> rewritten_;  ///< Decimals with a comma.
+  std::deque<std::string> rewritten_;  ///< Owns the strings whose decimal point was replaced.
 };
 
 }  // namespace hogwild::sgd

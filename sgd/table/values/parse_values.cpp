@@ -33,12 +33,14 @@ std::string_view match_prefix(std::string_view text, Tokens tokens) {
   return found == tokens.end() ? std::string_view() : *found;
 }
 
+/// Removes one of `tokens` from the start of `text`. Returns false if none is there.
 bool take_front(std::string_view& text, Tokens tokens) {
   const std::string_view token = match_prefix(text, tokens);
   text.remove_prefix(token.size());
   return !token.empty();
 }
 
+/// Removes one of `tokens` from the end of `text`. Returns false if none is there.
 bool take_back(std::string_view& text, Tokens tokens) {
   const auto found =
       std::ranges::find_if(tokens, [&](auto token) { return text.ends_with(token); });
@@ -59,19 +61,23 @@ std::size_t move_digits(std::string_view& text, std::string& digits) {
 /// Appends the digits of `integer_part` to `digits`, without thousands separators. Returns false
 /// unless the groups have three digits, or two before the last group, as in India.
 bool ungroup(std::string_view integer_part, char decimal_separator, std::string& digits) {
-  const std::size_t first = move_digits(integer_part, digits);
-  if (integer_part.empty()) return true;
-  if (first == 0 || first > 3 || digits.front() == '0') return false;
+  const std::size_t leading_digits = move_digits(integer_part, digits);
+  if (integer_part.empty()) return true;  // The number has no groups.
+  if (leading_digits == 0 || leading_digits > 3 || digits.front() == '0') return false;
+
+  // Find the separator after the first group. All later groups must have the same separator.
   std::string_view group_separator = match_prefix(integer_part, kGroupSeparators);
   if (integer_part.front() == (decimal_separator == '.' ? ',' : '.')) {
     group_separator = integer_part.substr(0, 1);
   }
   if (group_separator.empty()) return false;
+
   while (!integer_part.empty()) {
     if (!integer_part.starts_with(group_separator)) return false;
     integer_part.remove_prefix(group_separator.size());
     const std::size_t count = move_digits(integer_part, digits);
-    if (count != 3 && (count != 2 || integer_part.empty())) return false;
+    const bool is_indian_group = count == 2 && !integer_part.empty();
+    if (count != 3 && !is_indian_group) return false;
   }
   return true;
 }
@@ -89,6 +95,8 @@ std::optional<double> parse_short_decimal(std::string_view text, char decimal_se
   const bool is_negative = text.starts_with('-');
   text.remove_prefix(is_negative ? 1 : 0);
   if (text.empty() || text.size() > kPowers.size()) return std::nullopt;
+
+  // Read all digits as one integer, and count the digits after the separator: 12.5 = 125 / 10¹.
   std::int64_t digits = 0;
   std::size_t decimals = 0;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -100,14 +108,49 @@ std::optional<double> parse_short_decimal(std::string_view text, char decimal_se
       return std::nullopt;
     }
   }
+
   const double number = static_cast<double>(digits) / kPowers[decimals];
   return is_negative ? -number : number;
+}
+
+/// Removes a sign from `text`, and returns it as +1 or −1, or nullopt if there is none. Enclosing
+/// parentheses mean minus, as in accounting.
+std::optional<double> take_written_sign(std::string_view& text) {
+  if (text.starts_with('(') && text.ends_with(')')) {
+    text = text.substr(1, text.size() - 2);
+    return -1.0;
+  }
+  if (take_front(text, kMinus)) return -1.0;
+  if (text.starts_with('+')) {
+    text.remove_prefix(1);
+    return 1.0;
+  }
+  return std::nullopt;
+}
+
+/// Parses an unsigned number that may have thousands separators, a fraction and an exponent.
+std::optional<double> parse_grouped_number(std::string_view text, char decimal_separator) {
+  const std::size_t integer_length =
+      std::min(text.find_first_of(decimal_separator == '.' ? ".eE" : ",eE"), text.size());
+
+  // Rewrite the number for std::from_chars: without groups, and with a decimal point.
+  std::string plain;
+  if (!ungroup(text.substr(0, integer_length), decimal_separator, plain)) return std::nullopt;
+  std::string_view rest = text.substr(integer_length);
+  if (rest.starts_with(decimal_separator)) {
+    plain += '.';
+    rest.remove_prefix(1);
+  }
+  plain += rest;
+  return parse_finite(plain);
 }
 
 }  // namespace
 
 bool is_missing(std::string_view field) {
   field = trim(field);
+
+  // Mere punctuation, such as "?", is missing. The exception is "$-", which is Excel's zero.
   const auto is_alphanumeric = [](char c) {
     return is_digit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
            static_cast<unsigned char>(c) >= 0x80;
@@ -115,8 +158,9 @@ bool is_missing(std::string_view field) {
   if (std::ranges::none_of(field, is_alphanumeric)) {
     return field.empty() || !parse_formatted_number(field);
   }
+
+  // Spare most values the search. Every entry of kMissing is short, and has one of these bytes.
   constexpr std::size_t kMaxLength = 19;
-  // Every entry of kMissing has one of these bytes, which most values lack.
   if (field.size() > kMaxLength || field.find_first_of("nN#-\xe2") == std::string_view::npos) {
     return false;
   }
@@ -129,41 +173,26 @@ bool is_missing(std::string_view field) {
   if (decimal_separator == '.') {
     if (const auto number = parse_finite(text)) return number;
   }
+
+  // Remove the sign and the currency, which may come in either order: -$5 or $-5.
   text = trim(text);
   const bool has_dash = text.starts_with('-') || text.ends_with('-');
-  double unit = 1.0;
-  bool has_sign = false;
-  const auto take_sign = [&] {
-    if (has_sign) return;
-    const bool is_enclosed = text.starts_with('(') && text.ends_with(')');
-    if (is_enclosed) text = text.substr(1, text.size() - 2);
-    has_sign = is_enclosed || take_front(text, kMinus);
-    if (has_sign) unit = -1.0;
-    if (!has_sign && text.starts_with('+')) {
-      has_sign = true;
-      text.remove_prefix(1);
-    }
-  };
-  take_sign();
+  std::optional<double> sign = take_written_sign(text);
   const bool has_currency = take_front(text, kCurrencies) || take_back(text, kCurrencies);
   text = trim(text);
-  if (has_currency) take_sign();
-  if (has_currency && text.empty() && has_dash) return 0.0;  // Excel's Accounting format
+  if (has_currency && !sign) sign = take_written_sign(text);
+
+  // Excel's Accounting format writes zero as "$-".
+  if (has_currency && text.empty() && has_dash) return 0.0;
+
+  double factor = sign.value_or(1.0);
   if (text.ends_with('%')) {
-    unit /= 100.0;
+    factor /= 100.0;
     text.remove_suffix(1);
   }
-  text = trim(text);
-  const std::size_t integer_length =
-      std::min(text.find_first_of(decimal_separator == '.' ? ".eE" : ",eE"), text.size());
-  std::string digits;
-  if (!ungroup(text.substr(0, integer_length), decimal_separator, digits)) return std::nullopt;
-  digits += text.substr(integer_length);
-  if (integer_length < text.size() && text[integer_length] == decimal_separator) {
-    digits[digits.size() - text.size() + integer_length] = '.';
-  }
-  const auto number = parse_finite(digits);
-  return number ? std::optional(*number * unit) : std::nullopt;
+
+  const auto number = parse_grouped_number(trim(text), decimal_separator);
+  return number ? std::optional(*number * factor) : std::nullopt;
 }
 
 std::optional<double> parse_formatted_number(std::string_view text, char decimal_separator) {
@@ -182,13 +211,21 @@ std::string_view find_unit(std::string_view text) {
   constexpr std::size_t kMaxLength = 64;
   text = trim(text);
   if (text.empty() || text.size() > kMaxLength) return {};
+
+  // A unit may contain digits too, so try each place where a run of digits ends, from the right.
   for (std::size_t end = text.size() - 1; end > 0; --end) {
     if (!is_digit(text[end - 1]) || is_digit(text[end])) continue;
     std::string_view unit = trim(text.substr(end));
     const std::string_view number = text.substr(0, end);
+
+    // A unit starts with a letter or a non-ASCII symbol, or as in 27" and 5/day.
     const auto first = static_cast<unsigned char>(unit.front());
-    if (first < 0x80 && std::isalpha(first) == 0 && first != '"' && first != '/') continue;
+    const bool may_start_unit =
+        first >= 0x80 || std::isalpha(first) != 0 || first == '"' || first == '/';
+    if (!may_start_unit) continue;
     if (!parse_formatted_number(number, '.') && !parse_formatted_number(number, ',')) continue;
+
+    // Drop a plural "s", but keep short units such as "ms".
     if (unit.size() > 2 && unit.ends_with('s')) unit.remove_suffix(1);
     return unit;
   }

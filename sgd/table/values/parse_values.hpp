@@ -81,7 +81,7 @@ struct WrittenTime {
 [[nodiscard]] std::optional<double> parse_seconds(std::string_view text);
 
 /// A time zone with its rules. A model stores them, so that it predicts the same on every machine,
-/// with or without a database of zones. The default is the zone of a column that has several.
+/// with or without a database of zones. The default, UTC, is used for a column with several zones.
 struct TimeZone {
   std::string name = "+00:00";        ///< An offset, or a name such as Europe/Rome or UTC.
   std::vector<double> transitions{};  ///< The ascending Unix times at which the offset changes.
@@ -99,11 +99,13 @@ struct TimeZone {
 
 /// Returns a phrase for the type of a time, such as "a date without a time zone".
 [[nodiscard]] std::string describe_time_type(bool has_date, const std::optional<std::string>& zone);
-/// Returns such a phrase if `text` is a time, "a duration" or "a number" if it is one, or else "".
+/// Returns a phrase for the type of the value `text`: the result of describe_time_type(), "a
+/// duration" or "a number". Returns "" for any other text.
 [[nodiscard]] std::string describe_value_type(std::string_view text,
                                               DateOrder order = DateOrder::kBySeparator);
 
-/// A run of calendar values, of which each date has exactly one.
+/// The range of calendar values for the hour, the weekday or the month. The calendar values number
+/// all hours, weekdays and months consecutively, and a date has one value in each range.
 struct CalendarPart {
   unsigned first;
   unsigned count;
@@ -115,7 +117,8 @@ inline constexpr unsigned kCalendarValues = 43;
 
 /// Returns the index in kCalendarParts of the part that has the calendar `value`.
 [[nodiscard]] constexpr std::size_t find_calendar_part(unsigned value) {
-  return value < kCalendarParts[1].first ? 0 : value < kCalendarParts[2].first ? 1 : 2;
+  if (value < kCalendarParts[1].first) return 0;
+  return value < kCalendarParts[2].first ? 1 : 2;
 }
 /// Returns the calendar value of each of kCalendarParts for `days`, a result of parse_date().
 [[nodiscard]] std::array<unsigned, kCalendarParts.size()> find_calendar_values(double days);

@@ -19,7 +19,8 @@
 
 namespace hogwild::sgd {
 
-/// What the writer of a column has said about its meaning. It is evidence for fit_column().
+/// The type that the program which wrote a table has given to a column. fit_column() takes it into
+/// account when it chooses the kind of the column.
 enum class WriterType : std::uint8_t {
   kUnknown,     ///< A field of CSV, or a column without a type.
   kString,      ///< Categories, texts or formatted values, but not plain numbers.

@@ -26,19 +26,32 @@ struct Character {
   std::int32_t code;
 };
 
+/// Decodes the first UTF-8 character of `text`, and classifies it. An invalid byte counts as one
+/// character.
 Character decode_character(std::string_view text) {
   using enum Character::Role;
   std::int32_t code = 0;
   const auto bytes = utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data()),
                                       std::ssize(text), &code);
-  if (bytes <= 0) return {kInvalid, 1, 0};
+  if (bytes <= 0) return {.role = kInvalid, .bytes = 1, .code = 0};
+
   // The categories of letters, marks and numbers have consecutive values.
   const utf8proc_category_t category = utf8proc_category(code);
   const bool is_mark = category >= UTF8PROC_CATEGORY_MN && category <= UTF8PROC_CATEGORY_ME;
-  const auto has_code = [code](auto block) { return code >= block.first && code <= block.second; };
-  Character::Role role = is_mark ? kMark : kLetter;
-  if (std::ranges::any_of(kUnspacedBlocks, has_code)) role = kUnspaced;
-  if (category < UTF8PROC_CATEGORY_LU || category > UTF8PROC_CATEGORY_NO) role = kSeparator;
+  const bool is_word_character =
+      category >= UTF8PROC_CATEGORY_LU && category <= UTF8PROC_CATEGORY_NO;
+  const auto contains_code = [code](auto block) {
+    return code >= block.first && code <= block.second;
+  };
+
+  Character::Role role = kLetter;
+  if (!is_word_character) {
+    role = kSeparator;
+  } else if (std::ranges::any_of(kUnspacedBlocks, contains_code)) {
+    role = kUnspaced;
+  } else if (is_mark) {
+    role = kMark;
+  }
   return {role, static_cast<std::size_t>(bytes), code};
 }
 
@@ -48,15 +61,19 @@ bool take_letter(std::string_view& text, char*& out, bool is_first) {
   using enum Character::Role;
   constexpr std::int32_t kFinalSigma = 0x3c2;
   constexpr std::int32_t kSigma = 0x3c3;
+
   const Character next = decode_character(text);
   if (next.role == kInvalid) {
+    // An invalid byte may be a letter in another encoding, so it is kept.
     *out++ = text.front();
   } else if (next.role == kLetter || (next.role == kMark && !is_first)) {
+    // Greek Σ has two lower cases. Use only σ, so that a word matches its upper-case form.
     const std::int32_t lower = next.code == kFinalSigma ? kSigma : utf8proc_tolower(next.code);
     out += utf8proc_encode_char(lower, reinterpret_cast<utf8proc_uint8_t*>(out));
   } else {
     return false;
   }
+
   text.remove_prefix(next.bytes);
   return true;
 }
@@ -69,9 +86,12 @@ constexpr std::uint64_t kEachByte = 0x0101010101010101U;
 
 /// Sets the top bit of each byte of `bytes` that lies in [first, last], and clears all other bits.
 std::uint64_t match_range(std::uint64_t bytes, unsigned first, unsigned last) {
-  const std::uint64_t ascii = bytes & (0x7f * kEachByte);
-  return (ascii + (0x80 - first) * kEachByte) & ~(ascii + (0x7f - last) * kEachByte) & ~bytes &
-         (0x80 * kEachByte);
+  // Adding 128 − n to a 7-bit value sets the top bit if the value is at least n, and never carries
+  // into the next byte. `~bytes` then excludes the bytes that are not ASCII.
+  const std::uint64_t low_bits = bytes & (0x7f * kEachByte);
+  const std::uint64_t at_least_first = low_bits + (0x80 - first) * kEachByte;
+  const std::uint64_t above_last = low_bits + (0x7f - last) * kEachByte;
+  return at_least_first & ~above_last & ~bytes & (0x80 * kEachByte);
 }
 
 /// Consumes the ASCII letters, digits and underscores at the start of `text`, writes their lower
@@ -79,56 +99,83 @@ std::uint64_t match_range(std::uint64_t bytes, unsigned first, unsigned last) {
 /// avoids a mispredicted branch in most words.
 [[gnu::always_inline]] inline std::size_t take_ascii_letters(std::string_view& text, char*& out) {
   std::size_t length = 0;
-  for (std::size_t count = 8; count == 8; length += count) {
+  while (true) {
+    // Load 8 bytes, with zeros after the end of the text.
     std::uint64_t bytes = 0;
     if (text.size() >= 8) [[likely]] {
       std::memcpy(&bytes, text.data(), 8);
     } else {
       text.copy(reinterpret_cast<char*>(&bytes), 8);
     }
-    bytes |= match_range(bytes, 'A', 'Z') >> 2U;  // sets the bit 0x20
+
+    // match_range() gives 0x80 for each capital. Shifted to 0x20, that bit makes it lower case.
+    bytes |= match_range(bytes, 'A', 'Z') >> 2U;
+
+    // Count the bytes before the first byte that is not part of a word.
     const std::uint64_t letters =
         match_range(bytes, 'a', 'z') | match_range(bytes, '0', '9') | match_range(bytes, '_', '_');
-    count = static_cast<std::size_t>(std::countr_zero(~letters & (0x80 * kEachByte))) / 8;
+    const auto count =
+        static_cast<std::size_t>(std::countr_zero(~letters & (0x80 * kEachByte))) / 8;
+
+    // Store all 8 bytes, but advance only past the letters.
     std::memcpy(out, &bytes, 8);
     out += count;
     text.remove_prefix(count);
+    length += count;
+    if (count != 8) return length;
+  }
+}
+
+/// Consumes the word at the start of `text`, and writes its lower case to `out`. Returns its length
+/// in characters, which is 0 if `text` does not start with a word. It may write 8 more bytes.
+[[gnu::always_inline]] inline std::size_t take_lower_case_word(std::string_view& text, char*& out) {
+  std::size_t length = take_ascii_letters(text, out);
+
+  if (starts_with_non_ascii(text)) [[unlikely]] {
+    // Pass copies to take_letter(), so that `text` and `out` can stay in registers for ASCII words.
+    std::string_view rest = text;
+    char* end = out;
+    while (starts_with_non_ascii(rest) && take_letter(rest, end, /*is_first=*/length == 0)) {
+      length += 1 + take_ascii_letters(rest, end);
+    }
+    text = rest;
+    out = end;
   }
   return length;
 }
 
 }  // namespace
 
+/// Writes the words of `text` to words_, in lower case and each followed by a space, and records
+/// their positions in starts_.
 void Tokenizer::split(std::string_view text) {
-  // Pairs need the most space: each character twice, and a space.
+  // In the worst case, a script without spaces, each character is written twice and with a space.
+  // take_ascii_letters() may write 8 bytes more.
   words_.resize(std::max(words_.size(), 3 * text.size() + 8));
   char* out = words_.data();
   starts_.assign(1, out);
   paired_characters_.clear();
+
   while (!text.empty()) {
-    char* const word = out;
-    std::size_t length = take_ascii_letters(text, out);
-    if (starts_with_non_ascii(text)) [[unlikely]] {
-      // Separate variables keep the common path in registers.
-      std::string_view rest = text;
-      char* end = out;
-      while (starts_with_non_ascii(rest) && take_letter(rest, end, length == 0)) {
-        length += 1 + take_ascii_letters(rest, end);
-      }
-      text = rest;
-      out = end;
-    }
+    // Copy the next word, but discard it if it has fewer than two characters.
+    char* const word_start = out;
+    const std::size_t length = take_lower_case_word(text, out);
     if (length < 2) {
-      out = word;
+      out = word_start;
     } else {
       *out++ = ' ';
       starts_.push_back(out);
     }
+
+    // The word ends at a separator, which is skipped, or at a script without spaces, such as
+    // Chinese, whose pairs of characters become words.
     if (starts_with_non_ascii(text)) [[unlikely]] {
+      // Pass copies, so that `text` and `out` can stay in registers for ASCII text.
       std::string_view rest = text;
       char* end = out;
       split_into_pairs(rest, end);
-      text = rest.size() < text.size() ? rest : text.substr(decode_character(text).bytes);
+      const bool is_separator = rest.size() == text.size();
+      text = is_separator ? text.substr(decode_character(text).bytes) : rest;
       out = end;
     } else if (!text.empty()) {
       text.remove_prefix(1);
@@ -137,33 +184,45 @@ void Tokenizer::split(std::string_view text) {
 }
 
 void Tokenizer::split_into_pairs(std::string_view& text, char*& out) {
-  const auto write = [&](std::string_view word) {
+  const auto write_word = [&](std::string_view word) {
     out = std::ranges::copy(word, out).out;
     *out++ = ' ';
     starts_.push_back(out);
   };
+
+  // Each character forms a word with the previous character, so ABC gives AB and BC.
   std::string_view previous;
   std::size_t length = 0;
-  for (; starts_with_non_ascii(text); ++length) {
+  while (starts_with_non_ascii(text)) {
     const Character next = decode_character(text);
     if (next.role != Character::Role::kUnspaced) break;
-    if (length > 0) write({previous.data(), previous.size() + next.bytes});
-    previous = paired_characters_.emplace_back(text.substr(0, next.bytes));
+
+    if (length > 0) write_word({previous.data(), previous.size() + next.bytes});
+    previous = text.substr(0, next.bytes);
+    paired_characters_.push_back(previous);
     text.remove_prefix(next.bytes);
+    ++length;
   }
-  if (length != 1) return;
-  write(previous);
-  paired_characters_.pop_back();
+
+  // A character that stands alone is a word itself, and not part of a pair.
+  if (length == 1) {
+    write_word(previous);
+    paired_characters_.pop_back();
+  }
 }
 
 bool CharacterTokenizer::take_word(std::string_view& text) {
   const auto starts_with_blank = [&] { return static_cast<unsigned char>(text.front()) <= ' '; };
   while (!text.empty() && starts_with_blank()) text.remove_prefix(1);
   if (text.empty()) return false;
+
+  // The word starts with a space.
   word_.resize(std::max(word_.size(), 2 * text.size() + 2));  // Lower case may take more bytes.
   char* out = word_.data();
   starts_.assign(1, out);
   *out++ = ' ';
+
+  // Copy the characters up to the next blank in lower case, and record where each starts.
   while (!text.empty() && !starts_with_blank()) {
     starts_.push_back(out);
     if (!starts_with_non_ascii(text)) {
@@ -171,11 +230,14 @@ bool CharacterTokenizer::take_word(std::string_view& text) {
       *out++ = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
       text.remove_prefix(1);
     } else if (!take_letter(text, out, /*is_first=*/false)) {
+      // take_letter() has declined the character, such as a symbol, so copy it unchanged.
       const std::size_t bytes = text.copy(out, decode_character(text).bytes);
       out += bytes;
       text.remove_prefix(bytes);
     }
   }
+
+  // The word also ends with a space. The last element of starts_ marks the end of that space.
   *out = ' ';
   starts_.push_back(out);
   starts_.push_back(out + 1);

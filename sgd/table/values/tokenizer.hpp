@@ -18,6 +18,8 @@ namespace hogwild::sgd {
   const auto scramble = [](std::uint32_t k) {
     return std::rotl(k * 0xcc9e2d51U, 15) * 0x1b873593U;
   };
+
+  // Mix in each block of four bytes. All constants are those of the reference implementation.
   std::uint32_t hash = seed;
   std::size_t at = 0;
   for (; at + 4 <= bytes.size(); at += 4) {
@@ -25,9 +27,12 @@ namespace hogwild::sgd {
     std::memcpy(&block, bytes.data() + at, 4);  // assumes a little-endian host
     hash = std::rotl(hash ^ scramble(block), 13) * 5 + 0xe6546b64U;
   }
+
+  // Mix in the remaining zero to three bytes, as a little-endian number.
   std::uint32_t tail = 0;
   if (at > 0) {
-    // Reading the last four bytes again avoids a branch on the length of the tail.
+    // Load the last four bytes, and shift out the bytes that are already hashed. This avoids a
+    // branch on the length of the tail.
     std::memcpy(&tail, bytes.data() + bytes.size() - 4, 4);
     tail = static_cast<std::uint32_t>(std::uint64_t{tail} >> (8 * (at + 4 - bytes.size())));
   } else {
@@ -36,6 +41,8 @@ namespace hogwild::sgd {
     }
   }
   hash ^= scramble(tail);  // has no effect if there is no tail
+
+  // Mix in the length, and let each bit affect all others (fmix32).
   hash ^= static_cast<std::uint32_t>(bytes.size());
   hash = (hash ^ hash >> 16U) * 0x85ebca6bU;
   hash = (hash ^ hash >> 13U) * 0xc2b2ae35U;
@@ -63,8 +70,9 @@ class Tokenizer {
   /// Creates a tokenizer whose terms have 1 to `ngrams` words, joined by spaces.
   explicit Tokenizer(unsigned ngrams) : ngrams_(ngrams) {}
 
-  /// Calls visit(term) for each n-gram of `text`, and for each character of its pairs, since many
-  /// Chinese words have only one. The term is valid only during the call.
+  /// Calls visit(term) for each n-gram of `text`. In scripts without spaces, it also visits each
+  /// single character, because many Chinese words have only one. The term is valid only during the
+  /// call.
   template <typename Visit>
   void for_each(std::string_view text, Visit visit) {
     for_each_ngram(text, visit);
@@ -117,7 +125,8 @@ class CharacterTokenizer {
   static constexpr std::size_t kMinLength = 3;
   static constexpr std::size_t kMaxLength = 4;
 
-  /// Moves the next run of `text` to `word_`. Returns false if there is none.
+  /// Moves the next run of non-blank characters from `text` to `word_`, in lower case and between
+  /// two spaces. Returns false if there is no such run.
   [[nodiscard]] bool take_word(std::string_view& text);
 
   std::string word_;
