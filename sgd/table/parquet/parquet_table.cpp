@@ -17,10 +17,34 @@ extern const char kParquetProgram[];
 
 namespace {
 
+/// Consumes the next field of `frame`, which is a decimal number. Zero bytes separate the fields.
 std::uint64_t take_number_field(std::string_view& frame) {
   return parse_number<std::uint64_t>(take_until(frame, '\0')).value();
 }
 
+/// Consumes the two fields of `frame` that give the version of the files.
+InputVersion take_version_fields(std::string_view& frame) {
+  InputVersion version;
+  version.hash = take_number_field(frame);
+  version.changed_unix_ms = take_number_field(frame);
+  return version;
+}
+
+/// Returns the error for the input `name` if starting Python has failed with the errno value
+/// `error`.
+std::unexpected<DataError> python_start_error(const std::string& name, int error) {
+  auto failure =
+      file_error(name, fmt::format("Parquet needs python3, which cannot be started: {}; install "
+                                   "Python, and then: python3 -m pip install 'pyarrow>=18'",
+                                   std::generic_category().message(error)));
+
+  // Other errors, such as a lack of memory, may be gone at a later attempt.
+  const bool is_python_unusable = error == ENOENT || error == EACCES || error == ENOEXEC;
+  if (!is_python_unusable) failure.error().cause = DataError::Cause::kUnreadable;
+  return failure;
+}
+
+/// Reads Parquet files through requests to a Python child process; see python/hogwild/_parquet.py.
 class ParquetTable final : public TableReader {
  public:
   explicit ParquetTable(const TableInput& input) : input_(input) {}
@@ -59,18 +83,14 @@ class ParquetTable final : public TableReader {
   TableFile columns_;  ///< The columns of all files together, without partition columns.
 };
 
+/// Starts a child process, and lets it open `files`, a list of paths that zero bytes separate.
 Result<ParquetTable::Reader> ParquetTable::start_reader(const std::string& files) const {
   Reader reader{std::make_shared<PythonProcess>(input_.name)};
   if (const int error = reader.process->start(kParquetProgram); error != 0) {
-    auto failure = file_error(
-        input_.name, fmt::format("Parquet needs python3, which cannot be started: {}; install "
-                                 "Python, and then: python3 -m pip install 'pyarrow>=18'",
-                                 std::generic_category().message(error)));
-    if (error != ENOENT && error != EACCES && error != ENOEXEC) {
-      failure.error().cause = DataError::Cause::kUnreadable;
-    }
-    return failure;
+    return python_start_error(input_.name, error);
   }
+
+  // The response has three fixed frames, and then one frame for each warning.
   PythonProcess::Response response = reader.process->request("open" + ('\0' + files));
   const auto header = response.next();
   const auto names = response.next();
@@ -80,26 +100,32 @@ Result<ParquetTable::Reader> ParquetTable::start_reader(const std::string& files
 
   reader.header = header.value().view();
   reader.files = names.value().view();
+
+  // The layout consists of the version of the files, and the size of each segment.
   std::string_view fields = layout.value().view();
-  reader.version = {take_number_field(fields), take_number_field(fields)};
+  reader.version = take_version_fields(fields);
   while (!fields.empty()) reader.segment_bytes.push_back(take_number_field(fields));
   return reader;
 }
 
+/// Sends `request` to the child. If the child has died, starts a new child first, which must find
+/// the files unchanged.
 PythonProcess::Response ParquetTable::send(std::string_view request) const {
   const std::lock_guard lock(mutex_);
   if (reader_.process->has_ended()) {
-    auto next = start_reader(reader_.files);
-    if (next && (next->version.hash != reader_.version.hash || next->header != reader_.header ||
-                 next->segment_bytes != reader_.segment_bytes)) {
-      next = changed_file_error(input_.name);
-    }
-    if (!next) return PythonProcess::Response(next.error());
-    reader_ = std::move(*next);
+    auto restarted = start_reader(reader_.files);
+    if (!restarted) return PythonProcess::Response(restarted.error());
+
+    const bool has_same_files = restarted->version.hash == reader_.version.hash &&
+                                restarted->header == reader_.header &&
+                                restarted->segment_bytes == reader_.segment_bytes;
+    if (!has_same_files) return PythonProcess::Response(changed_file_error(input_.name).error());
+    reader_ = std::move(*restarted);
   }
   return reader_.process->request(request);
 }
 
+/// Starts the child and reads the names of the columns. Returns the size of each segment in bytes.
 Result<std::vector<std::uint64_t>> ParquetTable::open(SourceFindings& findings) {
   std::string files;
   for (const TableInput::File& file : input_.files) files += '\0' + file.path;
@@ -109,14 +135,17 @@ Result<std::vector<std::uint64_t>> ParquetTable::open(SourceFindings& findings) 
 
   const auto header = ArrowBatch::parse(reader_.header);
   if (!header) return file_error(input_.name, header.error());
-  columns_ = describe_binary_table({}, header->list_names(), {});
+  columns_ = describe_binary_table(/*name=*/{}, header->list_names(), /*hints=*/{});
   if (columns_.names.empty()) {
-    return std::unexpected(empty_table_error(input_.name, InputFormat::kTable, false));
+    return std::unexpected(
+        empty_table_error(input_.name, InputFormat::kTable, /*has_header=*/false));
   }
   columns_.is_one_of_several = true;
+
   std::ranges::copy(reader_.warnings, std::back_inserter(findings.warnings));
   findings.version = reader_.version;
-  return segment_bytes_ = reader_.segment_bytes;
+  segment_bytes_ = reader_.segment_bytes;
+  return segment_bytes_;
 }
 
 Result<InputVersion> ParquetTable::fetch_version() const {
@@ -124,7 +153,7 @@ Result<InputVersion> ParquetTable::fetch_version() const {
   const auto version = response.next();
   if (!response.status()) return std::unexpected(response.status().error());
   std::string_view fields = version.value().view();
-  return InputVersion{take_number_field(fields), take_number_field(fields)};
+  return take_version_fields(fields);
 }
 
 Result<TableSample> ParquetTable::sample(const RecipeOptions& options) {
@@ -133,6 +162,8 @@ Result<TableSample> ParquetTable::sample(const RecipeOptions& options) {
     return declared == nullptr || declared->kind != ColumnKind::kIgnored;
   };
   PythonProcess::Response response = send("sample" + select_columns(is_needed));
+
+  // The first frame says whether the sample has all rows of the table. The chunks follow.
   const auto is_complete = response.next();
   TableSample sample;
   while (auto chunk = next_chunk(response)) sample.chunks.push_back(std::move(*chunk));
@@ -148,7 +179,8 @@ Result<void> ParquetTable::read(std::size_t segment, const Request& request,
   };
   PythonProcess::Response rows =
       send(fmt::format("read{}{}{}", '\0', segment, select_columns(is_needed)));
-  const Result<void> done = consume([&] { return next_chunk(rows); }, {});
+
+  const Result<void> done = consume([&] { return next_chunk(rows); }, /*origin=*/{});
   if (request.options.progress != nullptr && rows.status()) {
     request.options.progress->bytes += segment_bytes_[segment];
   }
@@ -156,17 +188,19 @@ Result<void> ParquetTable::read(std::size_t segment, const Request& request,
 }
 
 std::optional<TableChunk> ParquetTable::next_chunk(PythonProcess::Response& rows) const {
+  // A chunk has two frames: its place (file name, first row and row count), and an ArrowBatch.
   const auto place = rows.next();
   auto batch = rows.next();
   if (!batch) return std::nullopt;
+
   std::string_view fields = place.value().view();
   const auto file = std::make_shared<TableFile>(columns_);
   file->name = take_until(fields, '\0');
   add_partition_columns(*file);
-  return TableChunk{.file = file,
-                    .text = std::move(*batch),
-                    .first_line = take_number_field(fields),
-                    .line_count = take_number_field(fields)};
+  const std::uint64_t first_row = take_number_field(fields);
+  const std::uint64_t row_count = take_number_field(fields);
+  return TableChunk{
+      .file = file, .text = std::move(*batch), .first_line = first_row, .line_count = row_count};
 }
 
 }  // namespace

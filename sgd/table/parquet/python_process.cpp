@@ -27,35 +27,62 @@ bool transfer_all(auto transfer, int socket, auto* bytes, std::size_t size) {
   return true;
 }
 
+/// Passes a copy of the file `descriptor` to the process at the other end of the Unix `socket`.
+/// Returns false on failure. See SCM_RIGHTS in unix(7).
 bool send_descriptor(int socket, int descriptor) {
+  // A control message must accompany at least one byte of ordinary data.
   char byte = 0;
   iovec data{&byte, 1};
   alignas(cmsghdr) char control[CMSG_SPACE(sizeof descriptor)] = {};
-  const msghdr message{nullptr, 0, &data, 1, control, sizeof control, 0};
+  msghdr message{};
+  message.msg_iov = &data;
+  message.msg_iovlen = 1;
+  message.msg_control = control;
+  message.msg_controllen = sizeof control;
+
   cmsghdr* const header = CMSG_FIRSTHDR(&message);
   header->cmsg_len = CMSG_LEN(sizeof descriptor);
   header->cmsg_level = SOL_SOCKET;
   header->cmsg_type = SCM_RIGHTS;
   std::memcpy(CMSG_DATA(header), &descriptor, sizeof descriptor);
+
   return TEMP_FAILURE_RETRY(::sendmsg(socket, &message, MSG_NOSIGNAL)) == 1;
+}
+
+/// Returns the last line within the last kilobyte of the file `descriptor`, or nullopt if the file
+/// is empty or unreadable.
+std::optional<std::string> read_last_message_line(int descriptor) {
+  char tail[1024];
+  const off_t file_bytes = ::lseek(descriptor, 0, SEEK_END);
+  const off_t first = std::max<off_t>(0, file_bytes - std::ssize(tail));
+  const ssize_t size = ::pread(descriptor, tail, sizeof tail, first);
+  if (size <= 0) return std::nullopt;
+
+  std::string_view lines(tail, tail + size);
+  std::string_view last_line;
+  while (!lines.empty()) last_line = take_line(lines);
+  return std::string(last_line);
 }
 
 }  // namespace
 
-bool PythonProcess::connect(Descriptor& ours, Descriptor& theirs) {
+bool PythonProcess::connect(Descriptor& parent_end, Descriptor& child_end) {
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return false;
-  ours.number = ends[0];
-  theirs.number = ends[1];
+  parent_end.number = ends[0];
+  child_end.number = ends[1];
   return true;
 }
 
 int PythonProcess::start(std::string_view program) {
+  // Create the child's standard streams: an in-memory file with the program as its input, the
+  // control socket as its output, and another in-memory file for its error messages.
   Descriptor source;
-  Descriptor theirs;
+  Descriptor child_end;
   source.number = ::memfd_create("hogwild-reader", MFD_CLOEXEC);
   messages_.number = ::memfd_create("hogwild-reader-errors", MFD_CLOEXEC);
-  if (source.number < 0 || messages_.number < 0 || !connect(control_, theirs)) return errno;
+  if (source.number < 0 || messages_.number < 0) return errno;
+  if (!connect(control_, child_end)) return errno;
   if (::pwrite(source.number, program.data(), program.size(), 0) != std::ssize(program)) {
     return ENOSPC;
   }
@@ -63,8 +90,10 @@ int PythonProcess::start(std::string_view program) {
   posix_spawn_file_actions_t actions;
   ::posix_spawn_file_actions_init(&actions);
   ::posix_spawn_file_actions_adddup2(&actions, source.number, STDIN_FILENO);
-  ::posix_spawn_file_actions_adddup2(&actions, theirs.number, STDOUT_FILENO);
+  ::posix_spawn_file_actions_adddup2(&actions, child_end.number, STDOUT_FILENO);
   ::posix_spawn_file_actions_adddup2(&actions, messages_.number, STDERR_FILENO);
+
+  // "-" makes Python run its standard input. The last argument names the process in listings.
   const char* arguments[] = {"python3", "-", "hogwild-reader", nullptr};
   pid_t pid = 0;
   const int error =
@@ -84,48 +113,55 @@ PythonProcess::~PythonProcess() {
 PythonProcess::Response PythonProcess::request(std::string_view message) const {
   const StorageCall call(input_, pid_);
   Response response(*this);
-  // Our copy of their end must be closed before we send, or a dead child would block us.
-  if (Descriptor theirs; !connect(response.socket_, theirs)) {
+
+  // Create a socket for this request, and pass one end to the child. Our copy of that end is closed
+  // after the `if`. Otherwise, sending to a dead child would block instead of failing.
+  if (Descriptor child_end; !connect(response.socket_, child_end)) {
     response.status_ = std::unexpected(make_storage_error(input_, "read", errno));
-  } else if (!send_descriptor(control_.number, theirs.number)) {
+  } else if (!send_descriptor(control_.number, child_end.number)) {
     response.status_ = ended_early_error();
   }
+  if (!response.status_) return response;
+
+  // Shutting down our direction of the socket tells the child that the message is complete.
   const int socket = response.socket_.number;
-  if (response.status_ && (!transfer_all(::send, socket, message.data(), message.size()) ||
-                           ::shutdown(socket, SHUT_WR) != 0)) {
-    response.status_ = ended_early_error();
-  }
+  const bool is_sent = transfer_all(::send, socket, message.data(), message.size()) &&
+                       ::shutdown(socket, SHUT_WR) == 0;
+  if (!is_sent) response.status_ = ended_early_error();
   return response;
 }
 
 std::unexpected<DataError> PythonProcess::ended_early_error() const {
-  // The signal bounds the wait, and does not change the status of a child that is exiting.
+  // Kill the child, so that the wait cannot hang. A child that is already exiting keeps its exit
+  // status. WNOWAIT leaves that status for other requests and for the destructor.
   ::kill(*pid_, SIGKILL);
   siginfo_t end{};
   TEMP_FAILURE_RETRY(::waitid(P_PID, static_cast<id_t>(*pid_), &end, WEXITED | WNOWAIT));
   has_ended_ = true;
-  if (end.si_code != CLD_EXITED || end.si_status > 128) {  // A shell reports a signal like this.
+
+  // If python3 is a shell script, it reports a signal as the exit code 128 + the signal's number.
+  const bool was_killed = end.si_code != CLD_EXITED || end.si_status > 128;
+  if (was_killed) {
     return std::unexpected(
         DataError{.file = input_,
                   .reason = "the reader has ended early: it was killed, perhaps for lack of memory",
                   .cause = DataError::Cause::kUnreadable});
   }
-  char tail[1024];
-  const off_t first = std::max<off_t>(0, ::lseek(messages_.number, 0, SEEK_END) - std::ssize(tail));
-  const ssize_t size = ::pread(messages_.number, tail, sizeof tail, first);
-  std::string reason = "exit code " + std::to_string(end.si_status);
-  for (std::string_view lines(tail, tail + std::max<ssize_t>(size, 0)); !lines.empty();) {
-    reason = take_line(lines);
-  }
-  // With this code, the child has explained why it cannot start.
+
+  // The last line of the child's standard error gives the reason. With the exit code
+  // kExplainedExit, that line is a complete message for the user; see parquet_program.cpp.in.
   constexpr int kExplainedExit = 3;
-  return file_error(
-      input_, (end.si_status == kExplainedExit ? "" : "the reader has ended early: ") + reason);
+  const std::string reason = read_last_message_line(messages_.number)
+                                 .value_or("exit code " + std::to_string(end.si_status));
+  if (end.si_status == kExplainedExit) return file_error(input_, reason);
+  return file_error(input_, "the reader has ended early: " + reason);
 }
 
 std::optional<TextBuffer> PythonProcess::Response::next() {
   if (is_at_end_ || !status_) return std::nullopt;
   const StorageCall call(process_->input_, process_->pid_);
+
+  // Receive one frame: its type and size, and then its payload.
   struct {
     FrameType type;
     std::uint64_t size;
@@ -134,23 +170,27 @@ std::optional<TextBuffer> PythonProcess::Response::next() {
   const bool has_header =
       transfer_all(::recv, socket_.number, reinterpret_cast<char*>(&header), sizeof header);
   if (has_header) frame.resize(header.size);
-  if (!has_header || !transfer_all(::recv, socket_.number, frame.data(), frame.size())) {
+  const bool is_complete =
+      has_header && transfer_all(::recv, socket_.number, frame.data(), frame.size());
+  if (is_complete && header.type == FrameType::kData) return frame;
+
+  // Anything else ends the response.
+  if (!is_complete) {
     status_ = process_->ended_early_error();
-  } else if (header.type == FrameType::kData) {
-    return frame;
   } else if (header.type != FrameType::kEnd) {
-    std::string_view reason = frame.view();
-    const std::string file(take_until(reason, '\0'));
-    status_ = file_error(file.empty() ? process_->input_ : file, std::string(reason));
-    if (header.type == FrameType::kUnreadable) {
-      status_.error().cause = DataError::Cause::kUnreadable;
-    }
-    if (header.type == FrameType::kInaccessible) {
-      status_.error().cause = DataError::Cause::kInaccessible;
-    }
+    status_ = std::unexpected(parse_error_frame(header.type, frame.view()));
   }
   is_at_end_ = true;
   return std::nullopt;
+}
+
+DataError PythonProcess::Response::parse_error_frame(FrameType type,
+                                                     std::string_view payload) const {
+  const std::string file(take_until(payload, '\0'));
+  DataError error{.file = file.empty() ? process_->input_ : file, .reason = std::string(payload)};
+  if (type == FrameType::kUnreadable) error.cause = DataError::Cause::kUnreadable;
+  if (type == FrameType::kInaccessible) error.cause = DataError::Cause::kInaccessible;
+  return error;
 }
 
 }  // namespace hogwild::sgd

@@ -52,6 +52,9 @@ class PythonProcess : public std::enable_shared_from_this<PythonProcess> {
 
     explicit Response(const PythonProcess& process) : process_(process.shared_from_this()) {}
 
+    /// Returns the error that the child has sent as the last frame.
+    [[nodiscard]] DataError parse_error_frame(FrameType type, std::string_view payload) const;
+
     std::shared_ptr<const PythonProcess> process_;
     Descriptor socket_;
     bool is_at_end_ = false;
@@ -71,13 +74,15 @@ class PythonProcess : public std::enable_shared_from_this<PythonProcess> {
   [[nodiscard]] bool has_ended() const { return has_ended_; }
 
  private:
-  [[nodiscard]] static bool connect(Descriptor& ours, Descriptor& theirs);
+  /// Creates a pair of connected Unix sockets. Returns false, and sets errno, on failure.
+  [[nodiscard]] static bool connect(Descriptor& parent_end, Descriptor& child_end);
+  /// Ends a child whose connection has broken off, and returns an error that says why it stopped.
   [[nodiscard]] std::unexpected<DataError> ended_early_error() const;
 
   std::string input_;
   std::optional<pid_t> pid_;
   mutable std::atomic<bool> has_ended_ = false;
-  Descriptor control_;
+  Descriptor control_;   ///< The socket over which the child receives the socket of each request.
   Descriptor messages_;  ///< An anonymous file with the child's standard error.
 };
 
