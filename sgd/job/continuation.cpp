@@ -95,6 +95,14 @@ double compute_new_share(const RunSpec& spec) {
   return new_weight / (new_weight + spec.initial->weigh(new_weight));
 }
 
+/// Returns TrainingState::guessed_share for the earlier and the new rows of `spec` together.
+double compute_guessed_share(const RunSpec& spec) {
+  if (!spec.initial) return 0.0;
+  const double share_of_earlier_rows =
+      find_expansion(spec) != nullptr ? spec.initial->model.state->guessed_share : 1.0;
+  return share_of_earlier_rows * (1.0 - compute_new_share(spec));
+}
+
 /// Returns true if the residuals of the new rows alone may set the width of a robust loss.
 bool can_revise_width(const RunSpec& spec) {
   constexpr double kMinShare = 0.25;
@@ -366,10 +374,15 @@ TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
   return {.features = constants.feature_ids,
           .profile = constants.profile,
           .expansion = scale_loss(std::move(expansion), spec.target().rate),
-          .scales = has_slopes ? std::vector<float>() : list_stored_scales(constants)};
+          .scales = has_slopes ? std::vector<float>() : list_stored_scales(constants),
+          .guessed_share = compute_guessed_share(spec)};
 }
 
-bool can_revise_lambda(const RunSpec& spec) { return find_expansion(spec) != nullptr; }
+bool can_revise_lambda(const RunSpec& spec) {
+  // A guessed expansion holds the old weights in place, but it is no evidence about λ.
+  const bool is_mostly_measured = compute_guessed_share(spec) <= 0.5;
+  return find_expansion(spec) != nullptr && is_mostly_measured;
+}
 
 Weights import_weights(const RunSpec& spec) {
   const LinearModel& model = spec.initial->model;

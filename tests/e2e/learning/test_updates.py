@@ -146,6 +146,14 @@ def test_ordinary_days_and_single_rows_are_accepted(swarm, loss):
     assert read_model(update(swarm, days, "--loss", loss))["rows"] == sum(sizes)
 
 
+def test_the_guessed_rows_of_an_exported_model_are_no_evidence_about_lambda(swarm, waits):
+    exported = swarm.directory / "exported.model"
+    hogwild("export", waits, exported)
+    days = [write_waits(swarm, f"day-{i}", 20) for i in range(3)]
+    expected = read_lambda(waits) * 3000 / 3060
+    assert read_lambda(update(swarm, days, "--init", exported)) == pytest.approx(expected, rel=1e-3)
+
+
 def test_the_options_of_the_first_day_may_be_repeated_but_not_changed(swarm):
     day = write(swarm, "day", "shop,member,label", [(f"s{i % 7}", i % 2, i % 3 % 2) for i in range(200)])
     model = update(swarm, [day], "--splines", "--hash", 12)
