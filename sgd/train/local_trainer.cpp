@@ -63,7 +63,7 @@ void LocalTrainer::fill_queue(std::uint64_t epoch) {
       queue_capacity(row_count_) / max_ranges_per_epoch(row_count_);
   const std::uint64_t last_epoch = std::min(epoch, pushed_updates_ / row_count_ + epochs_that_fit);
   const std::uint64_t end_updates =
-      last_epoch < max_updates_ / row_count_ ? last_epoch * row_count_ : max_updates_;
+      last_epoch <= max_updates_ / row_count_ ? last_epoch * row_count_ : max_updates_;
 
   while (pushed_updates_ < end_updates) {
     auto range = *sampler_.next();

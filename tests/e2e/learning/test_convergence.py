@@ -133,3 +133,8 @@ def test_class_weights_move_errors_to_the_other_class():
         )
 
     assert positives("--class-weight", "1=5") > 1.05 * positives()
+
+
+def test_a_fractional_epoch_does_not_overflow_the_queue_of_rows(swarm):
+    rows = swarm.write("rows.svm", "1 1:1\n0 2:1\n" * 500_000)
+    assert trained(rows, "--solver", "sgd", "--epochs", 1.5)["result"]["updates"] == 1_500_000
