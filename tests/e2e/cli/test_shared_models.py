@@ -120,11 +120,11 @@ def test_metrics_scores_and_the_threshold_mean_the_same_class(swarm, classes, op
 @pytest.mark.parametrize("command", ["train", "local async 2 --first-port 0 --split --train"])
 def test_the_rare_class_is_a_guess_on_which_no_threshold_may_rest(swarm, classes, command):
     rows, model = write_patients(swarm, classes), swarm.directory / "m.model"
-    refused = hogwild(*command.split(), rows, "--threshold", 0.3, "--model", model, code=3)
+    refused = hogwild(*command.split(), rows, "--threshold", 0.3, "--model", model, code=3, cwd=swarm.directory)
     assert f"--positive '{classes[0]}'" in refused.stderr
     assert not model.exists()
 
-    hogwild(*command.split(), rows, "--model", model)
+    hogwild(*command.split(), rows, "--model", model, cwd=swarm.directory)
     assert describe(model)["positive_class"] == classes[0]
 
 

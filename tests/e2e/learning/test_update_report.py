@@ -105,7 +105,8 @@ def test_a_steep_trend_may_go_on(swarm):
 @pytest.mark.parametrize("command", ["train", "local async 2 --first-port 0 --split --train"])
 def test_clamping_does_not_hide_absurd_values(swarm, command, fault, column):
     old = fit(swarm, write_trend(swarm, "old", 0), "--splines")
-    refused = hogwild(*command.split(), write_trend(swarm, "new", 10, **fault), "--init", old, code=3)
+    new = write_trend(swarm, "new", 10, **fault)
+    refused = hogwild(*command.split(), new, "--init", old, code=3, cwd=swarm.directory)
     assert f'column "{column}"' in refused.stdout + refused.stderr
 
 
