@@ -9,6 +9,28 @@
 #include "http/util/strings.hpp"
 
 namespace hogwild::http {
+namespace {
+
+/// Returns true if `authority` (HOST or HOST:PORT) names an IP address, localhost, or a host that
+/// `access` lists.
+bool is_allowed_http_host(std::string_view authority, const AccessPolicy& access) {
+  auto parsed = parse_host_port(authority, /*default_port=*/0);
+  if (!parsed) return false;
+  if (parsed->host.ends_with('.')) parsed->host.pop_back();  // "name." is the same as "name".
+
+  const auto matches_host = [&](std::string_view name) { return ascii_iequal(name, parsed->host); };
+  return parsed->is_address() || matches_host("localhost") ||
+         std::ranges::any_of(access.hosts, matches_host);
+}
+
+/// Returns true if `credential` equals `token`. The bytes are compared in constant time, so that
+/// the response time does not reveal how much of a guess was right.
+bool matches_bearer_token(std::string_view credential, std::string_view token) {
+  return credential.size() == token.size() &&
+         CRYPTO_memcmp(credential.data(), token.data(), credential.size()) == 0;
+}
+
+}  // namespace
 
 std::optional<Response> check_host(const Request& request, std::optional<std::string_view> host,
                                    const AccessPolicy& access) {
@@ -17,24 +39,20 @@ std::optional<Response> check_host(const Request& request, std::optional<std::st
       return make_error_response(400, "the " + header + " header appears more than once");
     }
   }
-  if (request.count("Host") == 0 && request.version() > 10) {
+
+  const bool requires_host = request.version() > 10;  // Beast encodes HTTP/1.0 as 10.
+  if (requires_host && request.count("Host") == 0) {
     return make_error_response(400, "the Host header is missing");
   }
-  if (!host) return std::nullopt;
-  if (auto named = parse_host_port(*host, 0)) {
-    if (named->host.ends_with('.')) named->host.pop_back();  // "name." is the same as "name".
-    const auto matches_host = [&](std::string_view name) {
-      return ascii_iequal(name, named->host);
-    };
-    if (named->is_address() || matches_host("localhost")) return std::nullopt;
-    if (std::ranges::any_of(access.hosts, matches_host)) return std::nullopt;
-  }
+
+  if (!host || is_allowed_http_host(*host, access)) return std::nullopt;
   return make_error_response(
       421, "the host name " + to_printable(*host) + " is not allowed; add it with --http-host");
 }
 
 std::optional<Response> check_authorization(const Request& request, std::string_view host,
                                             const AccessPolicy& access) {
+  // A browser sets Origin to the site whose page made the request. Other clients omit the header.
   const UrlParts origin(request["Origin"]);
   const bool is_same_origin =
       !origin.scheme.empty() && ascii_iequal(origin.authority, host) && origin.rest.empty();
@@ -42,22 +60,22 @@ std::optional<Response> check_authorization(const Request& request, std::string_
     return make_error_response(
         403, "the Origin header names another site; cross-origin changes are not allowed");
   }
+
   if (!access.token) {
     return make_error_response(
         403,
         "this node has no token, so it accepts no changes; start it with --http-token-file FILE");
   }
+
+  // The header has the form "Bearer TOKEN".
   std::string_view credential = request["Authorization"];
   const bool is_bearer = ascii_iequal(take_until(credential, ' '), "bearer");
-  credential = trim_ascii(credential);
-  // Compare in constant time, so that the response time reveals nothing about the token.
-  if (is_bearer && credential.size() == access.token->size() &&
-      CRYPTO_memcmp(credential.data(), access.token->data(), credential.size()) == 0) {
-    return std::nullopt;
-  }
-  return make_error_response(401, is_bearer
+  if (is_bearer && matches_bearer_token(trim_ascii(credential), *access.token)) return std::nullopt;
+
+  const std::string_view detail = is_bearer
                                       ? "the bearer token is wrong"
-                                      : "this request needs the header Authorization: Bearer TOKEN")
+                                      : "this request needs the header Authorization: Bearer TOKEN";
+  return make_error_response(401, detail)
       .with_header("WWW-Authenticate", "Bearer realm=\"hogwild\"");
 }
 

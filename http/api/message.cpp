@@ -17,6 +17,8 @@ namespace {
 namespace beast = boost::beast;
 
 constexpr std::size_t kMaxTargetBytes = 4 * 1024;
+constexpr std::size_t kMaxPredictBodyBytes = 1024 * 1024;
+constexpr std::size_t kMaxOtherBodyBytes = 64 * 1024;
 
 Response make_too_large_response(const Request& request) {
   return make_error_response(
@@ -27,8 +29,8 @@ Response make_too_large_response(const Request& request) {
 double parse_quality(std::string_view parameters) {
   while (!parameters.empty()) {
     std::string_view value = trim_ascii(take_until(parameters, ';'));
-    if (!ascii_iequal(trim_ascii(take_until(value, '=')), "q")) continue;
-    return parse_finite_double(value).value_or(0);
+    const std::string_view name = trim_ascii(take_until(value, '='));
+    if (ascii_iequal(name, "q")) return parse_finite_double(value).value_or(0);
   }
   return 1;
 }
@@ -39,23 +41,39 @@ double find_quality(std::initializer_list<std::string_view> names, std::string_v
   for (const std::string_view name : names) {
     for (std::string_view rest = list; !rest.empty();) {
       std::string_view entry = take_until(rest, ',');
-      if (ascii_iequal(trim_ascii(take_until(entry, ';')), name)) return parse_quality(entry);
+      const std::string_view entry_name = trim_ascii(take_until(entry, ';'));
+      if (ascii_iequal(entry_name, name)) return parse_quality(entry);
     }
   }
   return 0;
 }
 
+/// Returns true if the comma-separated header `if_none_match` contains `tag` or the wildcard.
+bool matches_any_etag(std::string_view tag, std::string_view if_none_match) {
+  constexpr std::string_view kWeakPrefix = "W/";
+  while (!if_none_match.empty()) {
+    std::string_view candidate = trim_ascii(take_until(if_none_match, ','));
+    if (candidate == "*") return true;
+    if (candidate.starts_with(kWeakPrefix)) candidate.remove_prefix(kWeakPrefix.size());
+    if (candidate == tag) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 std::size_t max_body_bytes(const Request& request) {
-  const auto target =
-      request.method_string() == "POST" ? parse_target(request.target()) : std::nullopt;
-  return target && target->path == "/v1/predict" ? 1024 * 1024 : 64 * 1024;
+  if (request.method_string() != "POST") return kMaxOtherBodyBytes;
+
+  const auto target = parse_target(request.target());
+  const bool is_prediction = target && target->path == "/v1/predict";
+  return is_prediction ? kMaxPredictBodyBytes : kMaxOtherBodyBytes;
 }
 
 Response make_parse_error_response(const boost::system::error_code& error, const Request& request) {
   if (error == beast::http::error::body_limit) return make_too_large_response(request);
   if (error == beast::http::error::header_limit) {
+    // The parser sets the target only once it has read the whole request line.
     return request.target().empty() ? make_error_response(414, "the request line is too long")
                                     : make_error_response(431, "the request headers are too large");
   }
@@ -66,17 +84,18 @@ Response make_parse_error_response(const boost::system::error_code& error, const
 }
 
 std::optional<Response> check_header(const Request& request, std::uint64_t content_length) {
-  const auto differs = [&](std::string_view name, std::string_view supported) {
+  const auto has_value_other_than = [&](std::string_view name, std::string_view supported) {
     return request.count(name) > 0 && !ascii_iequal(request[name], supported);
   };
+
   if (request.target().size() > kMaxTargetBytes) {
     return make_error_response(414, "the path and query are too long");
   }
   // With any other coding, it is unclear where the next request begins (RFC 9112, 6.1).
-  if (differs("Transfer-Encoding", "chunked")) {
+  if (has_value_other_than("Transfer-Encoding", "chunked")) {
     return make_error_response(501, "only the transfer coding chunked is supported");
   }
-  if (differs("Expect", "100-continue")) {
+  if (has_value_other_than("Expect", "100-continue")) {
     return make_error_response(417, "only the expectation 100-continue is supported");
   }
   if (content_length > max_body_bytes(request)) return make_too_large_response(request);
@@ -87,8 +106,10 @@ std::string format_response_head(Response& response, bool keep_alive) {
   const WallTime now = floor<std::chrono::seconds>(std::chrono::system_clock::now());
   response.set("Date", format_http_date(now));
   response.set("Connection", keep_alive ? "keep-alive" : "close");
+
+  constexpr unsigned kHttp11 = 11;  // Beast's encoding of HTTP/1.1.
   return beast::buffers_to_string(
-      beast::http::fields::writer(response, 11, response.result_int()).get());
+      beast::http::fields::writer(response, kHttp11, response.result_int()).get());
 }
 
 Response::Response(unsigned status, std::string_view content_type, Body content)
@@ -107,6 +128,7 @@ Response make_error_response(unsigned status, std::string_view detail) {
   Response response(status, "application/problem+json", {});
   if (status == 413) response.reason("Content Too Large");  // The name since RFC 9110.
   if (status == 503) response.set("Retry-After", "1");
+
   const std::string_view title = response.reason();
   const boost::json::value body = {
       {"type", "about:blank"}, {"title", title}, {"status", status}, {"detail", detail}};
@@ -117,9 +139,8 @@ Response make_error_response(unsigned status, std::string_view detail) {
 Response apply_etag(Response response, std::string_view tag, std::string_view if_none_match) {
   response.set("ETag", tag);
   response.set("Cache-Control", "no-cache");  // Clients may cache it, but must revalidate.
-  while (!if_none_match.empty()) {
-    const auto candidate = trim_ascii(take_until(if_none_match, ','));
-    if (candidate != "*" && candidate.substr(candidate.starts_with("W/") ? 2 : 0) != tag) continue;
+
+  if (matches_any_etag(tag, if_none_match)) {
     response.result(304);
     response.body = std::string();
   }
@@ -128,10 +149,13 @@ Response apply_etag(Response response, std::string_view tag, std::string_view if
 
 std::string_view negotiate_content_type(std::string_view accept,
                                         std::initializer_list<std::string_view> offered) {
-  return *std::ranges::max_element(offered, {}, [accept](std::string_view type) {
-    const std::string kind(type.substr(0, type.find('/')));
-    return find_quality({take_until(type, ';'), kind + "/*", "*/*"}, accept);
-  });
+  // The most specific entry of Accept sets a type's quality: "text/csv", then "text/*", then "*/*".
+  const auto quality = [accept](std::string_view type) {
+    const std::string top_level_type(type.substr(0, type.find('/')));
+    const std::string_view without_parameters = type.substr(0, type.find(';'));
+    return find_quality({without_parameters, top_level_type + "/*", "*/*"}, accept);
+  };
+  return *std::ranges::max_element(offered, {}, quality);
 }
 
 bool accepts_gzip(std::string_view accept_encoding) {

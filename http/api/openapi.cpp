@@ -205,6 +205,7 @@ struct Property {
   bool is_required;
 };
 
+/// Returns the schema of a struct with these members, described by kFieldDescriptions.
 json::object make_object_schema(std::initializer_list<Property> members) {
   json::object properties;
   json::array required;
@@ -219,6 +220,7 @@ json::object make_object_schema(std::initializer_list<Property> members) {
   return {{"type", "object"}, {"required", required}, {"properties", properties}};
 }
 
+/// Returns `schema`, extended to allow null.
 json::object make_nullable(json::object schema) {
   schema["type"] = {schema["type"], "null"};
   if (auto* values = schema.if_contains("enum")) values->as_array().emplace_back(nullptr);
@@ -246,6 +248,8 @@ json::object make_schema() {
   } else if constexpr (OptionalLike<T>) {
     return make_nullable(make_schema<typename T::value_type>());
   } else if constexpr (Described<T>) {
+    // Make one Property for each member of the struct. A member is required if it is written even
+    // for a default-constructed T.
     return []<class... Member>(boost::mp11::mp_list<Member...>) {
       const T empty{};
       return make_object_schema({Property{
@@ -267,12 +271,15 @@ json::value make_schema_ref(std::string_view schema) {
 /// Returns the Media Type Object of a body that is not JSON.
 json::value describe_text() { return {{"schema", {{"type", "string"}}}}; }
 
+/// Returns the media types of a successful response of `route`, each with its schema.
 json::object describe_content(const Route& route) {
   if (route.is_mutating() || route.response_type == kJsonType) {
     return {{kJsonType, {{"schema", {{"type", "object"}}}}}};
   }
   if (route.response_type == "*/*") return {{route.response_type, {{"schema", json::object()}}}};
   if (route.response_type.contains('/')) return {{route.response_type, describe_text()}};
+
+  // Otherwise, `response_type` is the name of a schema. Most such routes also have a text view.
   json::object content = {{kJsonType, {{"schema", make_schema_ref(route.response_type)}}},
                           {"text/plain", describe_text()}};
   if (route.response_type == "History" || route.response_type == "Predictions") {
@@ -293,13 +300,17 @@ json::object describe_query(const Route& route) {
   return schemas;
 }
 
+/// Returns the Parameter Objects of `route`, for its query and for any placeholder in its path.
 json::array describe_parameters(const Route& route) {
   json::array parameters;
   for (const auto& [name, schema] : describe_query(route)) {
     parameters.push_back({{"name", name}, {"in", "query"}, {"schema", schema}});
   }
+
+  // A placeholder is always the last segment, as in "/v1/members/{id}".
   if (const auto brace = route.pattern.find('{'); brace != std::string_view::npos) {
-    const auto name = route.pattern.substr(brace + 1, route.pattern.size() - brace - 2);
+    std::string_view name = route.pattern.substr(brace + 1);
+    name.remove_suffix(1);  // The closing brace.
     parameters.push_back({{"name", name},
                           {"in", "path"},
                           {"required", true},
@@ -308,6 +319,7 @@ json::array describe_parameters(const Route& route) {
   return parameters;
 }
 
+/// Returns the Request Body Object of a POST or PUT route.
 json::value describe_request_body(const Route& route) {
   if (route.is_mutating()) {
     const json::value schema = {
@@ -315,7 +327,9 @@ json::value describe_request_body(const Route& route) {
     return {{"description", "The parameters as a JSON object, as an alternative to the query."},
             {"content", {{kJsonType, {{"schema", schema}}}}}};
   }
-  // With ?from=, these types may carry any format, even JSON.
+
+  // The only other route with a body is /v1/predict. Its text types have an empty schema, because
+  // ?from= lets them carry any format, even JSON.
   const json::value any_body = {{"schema", json::object()}};
   return {
       {"description",
@@ -334,17 +348,21 @@ std::string make_operation_id(const Route& route) {
   const std::string request =
       std::string(route.method).append(route.pattern == "/" ? "/index" : route.pattern);
   for (const char c : request) {
-    if (c != '{' && c != '}') id += c == '/' || c == '.' || c == '-' ? '_' : ascii_lower(c);
+    if (c == '{' || c == '}') continue;
+    const bool is_separator = c == '/' || c == '.' || c == '-';
+    id += is_separator ? '_' : ascii_lower(c);
   }
   return id;
 }
 
+/// Returns the Operation Object of `route`: its parameters, responses, authorization and body.
 json::object describe_operation(const Route& route) {
   const json::value error_response = {
       {"description", "An error."},
       {"content",
        {{"application/problem+json", {{"schema", make_schema_ref("Problem")}}},
         {"text/plain", describe_text()}}}};  // Failed health checks are plain text.
+
   json::object operation = {
       {"operationId", make_operation_id(route)},
       {"summary", route.summary},
@@ -352,6 +370,7 @@ json::object describe_operation(const Route& route) {
       {"responses",
        {{"2XX", {{"description", "OK"}, {"content", describe_content(route)}}},
         {"default", error_response}}}};
+
   if (route.is_mutating()) operation["security"] = {{{"token", json::array()}}};
   if (route.method != "GET" && route.method != "DELETE") {
     operation["requestBody"] = describe_request_body(route);
@@ -359,6 +378,7 @@ json::object describe_operation(const Route& route) {
   return operation;
 }
 
+/// Adds the schemas of the responses that a node has, but `hogwild serve` does not.
 void add_node_schemas(json::object& schemas) {
   schemas["Status"] = make_schema<NodeStatus>();
   schemas["Members"] = make_schema<MemberList>();
@@ -366,6 +386,7 @@ void add_node_schemas(json::object& schemas) {
   schemas["Timeline"] = make_schema<Timeline>();
   schemas["Logs"] = make_schema<Logs>();
   schemas["Report"] = make_schema<ReportStatus>();
+
   // The schemas of event data, named after the event types. The "status" event uses Status.
   schemas["member"] = make_schema<MemberStatus>();
   schemas["coordinator"] = make_schema<CoordinatorEvent>();
@@ -380,7 +401,9 @@ std::string make_openapi_document(std::span<const Route> routes) {
   json::value document = json::parse(kDocumentTemplate);
   json::object& schemas = document.at("components").at("schemas").as_object();
   schemas["Model"] = make_schema<ModelSummary>();
-  if (!std::ranges::all_of(routes, &Route::is_shared)) add_node_schemas(schemas);
+  const bool has_node_routes = !std::ranges::all_of(routes, &Route::is_shared);
+  if (has_node_routes) add_node_schemas(schemas);
+
   json::object paths;
   for (const Route& route : routes) {
     std::string method(route.method);
@@ -388,6 +411,7 @@ std::string make_openapi_document(std::span<const Route> routes) {
     paths[route.pattern].emplace_object()[method] = describe_operation(route);
   }
   document.as_object()["paths"] = std::move(paths);
+
   return format_json_value(document) + '\n';
 }
 

@@ -69,7 +69,9 @@ class MetricsWriter {
   [[nodiscard]] std::string text() && { return std::move(text_); }
 
  private:
+  /// Makes `name` the current metric. Nothing is written until the metric gets a sample.
   MetricsWriter& begin_metric(std::string_view name, std::string_view kind, std::string_view help);
+  /// Writes one sample of the current metric, such as `name_bucket{le="0.5"} 7`.
   MetricsWriter& append_line(std::string_view suffix, std::string_view value, Labels labels);
 
   std::string name_;            // The name of the current metric.

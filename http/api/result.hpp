@@ -45,8 +45,8 @@ BOOST_DESCRIBE_STRUCT(CalibrationReport, (), (rows, probability, observed))
 struct MetricsReport {
   using Metric = Omissible<double>;
 
-  std::uint64_t rows = 0;  ///< The number of evaluated rows whose weight is not 0.
-  double weight = 0;       ///< Their total weight. All other counts of rows are weighted.
+  std::uint64_t rows = 0;  ///< The number of evaluated rows whose sample weight is not 0.
+  double weight = 0;       ///< Their total sample weight. All other row counts are weighted.
   /// Present only for a regression. `mean_rmse` is the RMSE of always predicting the mean.
   Metric rmse, mae, r2, mean_rmse;
   /// Present only under the log link. `null_deviance` is that of always predicting the mean rate.
@@ -56,9 +56,9 @@ struct MetricsReport {
   Metric majority, majority_accuracy, balanced_accuracy;
   /// Present only with two classes. `positive` is the label of the positive class.
   Metric positive, precision, recall, f1, roc_auc, average_precision;
-  Omissible<std::string> positive_class;                  ///< Its name; not in logs or uploads.
+  Omissible<std::string> positive_class;                  ///< A name; not in logs or uploads.
   Omissible<std::vector<ThresholdReport>> thresholds;     ///< In ascending order.
-  Omissible<std::vector<CalibrationReport>> calibration;  ///< Needs probabilities, too.
+  Omissible<std::vector<CalibrationReport>> calibration;  ///< Only with probabilities.
   /// Present for every classification.
   Metric log_loss, macro_precision, macro_recall, macro_f1, micro_f1;
   Omissible<std::vector<LabelReport>> labels;  ///< The metrics of at most 1,000 labels.
@@ -110,7 +110,7 @@ struct ResultInfo {
 
   // The --init model on the new rows, before it was trained on them. Present only in an update.
   Omissible<double> init_accuracy, init_rmse, init_loss;
-  // The best constant on the same rows.
+  // The metrics of the best constant prediction on those new rows, for comparison.
   Omissible<double> init_baseline_accuracy, init_baseline_rmse, init_baseline_loss;
 
   // The work.
@@ -121,8 +121,8 @@ struct ResultInfo {
   bool far_from_optimum = false;         ///< True if the exact passes did not converge.
   std::optional<double> optimality_gap;  ///< A proven bound on (objective − minimum)/objective.
 
-  // Wall times. All but the first are equal on all nodes, and unset if the node left before the
-  // end.
+  // Wall times. Except for `reading_seconds`, they are equal on all nodes, and are unset if the
+  // node left before the run ended.
   std::optional<double> reading_seconds;  ///< For reading and converting rows, before training.
   std::optional<double> sgd_seconds;
   std::optional<double> exact_seconds;    ///< From the end of SGD to the finished model.
@@ -133,7 +133,7 @@ struct ResultInfo {
   std::optional<SamplingInfo> sampling;
   std::uint64_t nodes = 0;  ///< The number of nodes with the final model, including this node.
   std::vector<std::string> lost;   ///< The members that fell silent and did not return.
-  std::uint64_t missing_rows = 0;  ///< The training rows that absent shards took with them.
+  std::uint64_t missing_rows = 0;  ///< The training rows in the absent shards.
   std::vector<ShardInfo> shards;   ///< Empty without `--shard`.
 };
 BOOST_DESCRIBE_STRUCT(ResultInfo, (),

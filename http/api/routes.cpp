@@ -39,7 +39,8 @@ struct ApiCall {
   /// Returns false if it is absent, and std::nullopt if it has any other value.
   [[nodiscard]] std::optional<bool> get_flag(std::string_view name) const {
     const auto value = target.find(name);
-    if (!value || value->empty() || *value == "true" || *value == "1") return value.has_value();
+    if (!value) return false;
+    if (value->empty() || *value == "true" || *value == "1") return true;
     return std::nullopt;
   }
 };
@@ -67,14 +68,17 @@ HandlerResult render(const ApiCall& call, const Value& value) {
   constexpr bool kHasCsv = std::same_as<Value, History>;
   const auto format = call.target.find("format");
   const std::string_view accept = call.request["Accept"];
-  const auto type = kHasCsv ? negotiate_content_type(accept, {kJsonType, kTextType, kCsvType})
-                            : negotiate_content_type(accept, {kJsonType, kTextType});
+  const auto accepted_type = kHasCsv
+                                 ? negotiate_content_type(accept, {kJsonType, kTextType, kCsvType})
+                                 : negotiate_content_type(accept, {kJsonType, kTextType});
+
   const auto wants = [&](std::string_view name, std::string_view media_type) {
-    return format ? *format == name : type == media_type;
+    return format ? *format == name : accepted_type == media_type;
   };
   const auto respond = [](std::string_view media_type, std::string body) -> Response {
     return Response(200, media_type, std::move(body)).with_header("Vary", "Accept");
   };
+
   if (wants("json", kJsonType)) return respond(kJsonType, format_json(value) + '\n');
   if (wants("text", kTextType)) return respond(kTextType, format_text(value));
   if constexpr (kHasCsv) {
@@ -98,6 +102,7 @@ template <auto kChecks>
 HandlerResult get_health(const ApiCall& call) {
   const auto is_verbose = call.get_flag("verbose");
   if (!is_verbose) return make_parameter_error("verbose", "given without a value");
+
   const Health health = call.backend.health();
   std::string text;
   bool is_healthy = true;
@@ -106,9 +111,12 @@ HandlerResult get_health(const ApiCall& call) {
     text += failure.empty() ? fmt::format("[+]{} ok\n", name)
                             : fmt::format("[-]{} failed: {}\n", name, failure);
   }
+
   text += call.target.path.substr(1) + (is_healthy ? " check passed\n" : " check failed\n");
   if (is_healthy && !*is_verbose) text = "ok\n";
-  // The web page of another node probes this path for failover. It cannot read the body.
+
+  // The web page of another node probes this path to find a node to fail over to. The header
+  // lets that request succeed, but does not let the page read the body.
   return Response(is_healthy ? 200 : 503, kTextType, text)
       .with_header("Cross-Origin-Resource-Policy", "cross-origin");
 }
@@ -119,6 +127,7 @@ HandlerResult get_metrics(const ApiCall& call) {
   return Response(200, "text/plain; version=0.0.4; charset=utf-8", std::move(out).text());
 }
 
+/// Responds with all members, or only with the members in the state that ?state= names.
 HandlerResult get_members(const ApiCall& call) {
   MemberList list = call.node().members();
   if (const auto state = call.target.find("state")) {
@@ -131,11 +140,13 @@ HandlerResult get_members(const ApiCall& call) {
   return render(call, list);
 }
 
+/// Responds with the evaluations of the run. ?since=N selects those after more than N updates.
 HandlerResult get_history(const ApiCall& call) {
   const auto since = call.get_integer<std::uint64_t>("since", 0, UINT64_MAX, 0);
   if (!since) {
     return make_parameter_error("since", "a number of updates, as in a row of the history");
   }
+
   History history = call.node().history();
   if (call.target.find("since")) {
     std::erase_if(history.points, [&](const auto& point) { return point.updates <= *since; });
@@ -147,26 +158,42 @@ HandlerResult get_timeline(const ApiCall& call) {
   return Response(200, kJsonType, format_json(call.node().timeline()) + '\n');
 }
 
+/// Returns a deferred response that exports the model, and sends it with the headers of `head`.
+DeferredResponse defer_model_export(PredictionBackend& backend, ModelFormat format, Response head) {
+  return [&backend, format, head = std::move(head)](ResponseCallback respond) {
+    auto on_exported = [response = head,
+                        respond = std::move(respond)](const ExportResult& bytes) mutable {
+      if (bytes) {
+        response.body = *bytes;
+        respond(std::move(response));
+      } else {
+        respond(to_response(bytes.error()));
+      }
+    };
+    backend.export_model(format, std::move(on_exported));
+  };
+}
+
+/// Responds with the current model as a file in `kFormat`.
 template <ModelFormat kFormat>
 HandlerResult get_model(const ApiCall& call) {
-  constexpr const char* kFiles[] = {"model.liblinear", "weights.csv", "model.bin"};
-  const bool has_state = kFormat == ModelFormat::kBinary && call.has_token;
-  const std::string file = kFiles[std::to_underlying(kFormat)];
-  const std::string state = call.backend.model_tag();
-  if (state.empty()) return make_error_response(503, kNoModelMessage);
-  const std::string tag = fmt::format("\"{}-{}{}\"", state, file, has_state ? "-state" : "");
-  Response head =
-      apply_etag({200, guess_content_type(file), {}}, tag, call.request["If-None-Match"]);
+  const std::string model_tag = call.backend.model_tag();
+  if (model_tag.empty()) return make_error_response(503, kNoModelMessage);
+
+  constexpr const char* kFileByFormat[] = {"model.liblinear", "weights.csv", "model.bin"};
+  const std::string file = kFileByFormat[std::to_underlying(kFormat)];
+  // The training state can reveal training rows, so only a client with the token receives it.
+  const bool with_state = kFormat == ModelFormat::kBinary && call.has_token;
+
+  // Skip the export if the client already has this version (304 Not Modified).
+  const std::string etag = fmt::format("\"{}-{}{}\"", model_tag, file, with_state ? "-state" : "");
+  Response head = apply_etag(Response(200, guess_content_type(file), /*content=*/{}), etag,
+                             call.request["If-None-Match"]);
   if (head.result_int() == 304) return head;
+
   head.set("Content-Disposition", "attachment; filename=\"" + file + '"');
-  return [&backend = call.backend, head, has_state](ResponseCallback respond) {
-    backend.export_model(
-        has_state ? ModelFormat::kBinaryWithState : kFormat,
-        [response = head, respond = std::move(respond)](const ExportResult& bytes) mutable {
-          if (bytes) response.body = *bytes;
-          respond(bytes ? std::move(response) : to_response(bytes.error()));
-        });
-  };
+  const ModelFormat format = with_state ? ModelFormat::kBinaryWithState : kFormat;
+  return defer_model_export(call.backend, format, std::move(head));
 }
 
 HandlerResult get_logs(const ApiCall& call) {
@@ -177,19 +204,26 @@ HandlerResult get_logs(const ApiCall& call) {
   if (!limit) return make_parameter_error("limit", "a number from 1 to 10000");
   const auto since = call.get_integer<std::uint64_t>("since", 0, UINT64_MAX, defaults.since);
   if (!since) return make_parameter_error("since", "the sequence number of a line");
-  return render(call, call.node().logs({*level, *limit, *since}));
+
+  return render(call, call.node().logs({.level = *level, .limit = *limit, .since = *since}));
 }
 
+/// Responds with one of the run's output files.
 HandlerResult get_report_file(const ApiCall& call) {
   // The file name is untrusted. To prevent path traversal, serve only files that the report lists.
   const ReportStatus report = call.node().report();
   if (std::ranges::count(report.files, call.argument, &ReportFile::name) == 0) {
     return make_error_response(404, "the run has no such file; /v1/report lists its files");
   }
+
+  // The model on disk may hold the training state. Without the token, export a model that has none.
   if (call.argument == "model.bin" && !call.has_token) return get_model<ModelFormat::kBinary>(call);
+
   const std::string_view type = guess_content_type(call.argument);
   Response response(200, type, std::filesystem::path(report.directory.value()) / call.argument);
   if (type != kHtmlType) return response;
+
+  // The HTML report is a single file, so it needs inline scripts, styles and images.
   return std::move(response).with_header(
       "Content-Security-Policy",
       "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:; "
@@ -208,15 +242,36 @@ std::optional<RowFormat> select_row_format(const ApiCall& call) {
     if (*from == "svmlight") return RowFormat::kSvmlight;
     return std::nullopt;
   }
+
   std::string_view header = call.request["Content-Type"];
   std::string type(trim_ascii(take_until(header, ';')));
   std::ranges::transform(type, type.begin(), ascii_lower);
+
   if (type == kJsonType || type.ends_with("+json")) return RowFormat::kJson;
   if (type == "text/csv" || type == "text/tab-separated-values") return RowFormat::kCsv;
-  // Any other type is no error, because curl calls every body a form unless it is told otherwise.
+  // Unknown types are read as svmlight, because curl labels every body as form data by default.
   return type == "text/plain" ? RowFormat::kTextOrSvmlight : RowFormat::kSvmlight;
 }
 
+/// Returns the media type of the predictions for rows that were sent in `format`.
+std::string_view select_prediction_media_type(RowFormat format) {
+  if (format == RowFormat::kJson) return kJsonType;
+  if (format == RowFormat::kCsv) return kCsvType;
+  return kTextType;
+}
+
+/// Returns a deferred response that passes `query` to the backend, and sends the predictions.
+DeferredResponse defer_prediction(PredictionBackend& backend, PredictionQuery query) {
+  return [&backend, query = std::move(query)](ResponseCallback respond) mutable {
+    const std::string_view type = select_prediction_media_type(query.from);
+    auto on_predicted = [type, respond = std::move(respond)](PredictResult body) mutable {
+      respond(body ? Response(200, type, std::move(*body)) : to_response(body.error()));
+    };
+    backend.predict(std::move(query), std::move(on_predicted));
+  };
+}
+
+/// Responds with the predictions of the current model for the rows in the request body.
 HandlerResult post_predict(const ApiCall& call) {
   const auto probabilities = call.get_flag("probabilities");
   if (!probabilities) return make_parameter_error("probabilities", "given without a value");
@@ -224,27 +279,25 @@ HandlerResult post_predict(const ApiCall& call) {
   if (!contributions) return make_parameter_error("contributions", "given without a value");
   const auto from = select_row_format(call);
   if (!from) return make_parameter_error("from", "json, csv, text or svmlight");
+
   if (call.backend.model_tag().empty()) return make_error_response(503, kNoModelMessage);
-  PredictionQuery query{call.request.body(), *from, *probabilities, *contributions};
-  return [&backend = call.backend, query = std::move(query)](ResponseCallback respond) mutable {
-    const std::string_view type = query.from == RowFormat::kJson  ? kJsonType
-                                  : query.from == RowFormat::kCsv ? kCsvType
-                                                                  : kTextType;
-    backend.predict(
-        std::move(query), [type, respond = std::move(respond)](PredictResult body) mutable {
-          respond(body ? Response(200, type, std::move(*body)) : to_response(body.error()));
-        });
-  };
+  return defer_prediction(call.backend, {.rows = call.request.body(),
+                                         .from = *from,
+                                         .with_probabilities = *probabilities,
+                                         .with_contributions = *contributions});
 }
 
+/// Responds with the embedded file `name` of the web page, compressed if the client accepts gzip.
 Response serve_asset(const Request& request, std::string_view name) {
   const auto asset = std::ranges::find(embedded_files(), name, &EmbeddedFile::name);
   if (asset == embedded_files().end()) return make_error_response(404, "there is no such asset");
+
   const bool use_gzip = accepts_gzip(request["Accept-Encoding"]);
   Response response(200, asset->type,
                     std::string(use_gzip ? asset->compressed : asset->uncompressed));
   response.set("Vary", "Accept, Accept-Encoding");
   if (use_gzip) response.set("Content-Encoding", "gzip");
+
   const auto tag = fmt::format("\"{}{}\"", asset->digest, use_gzip ? "-gzip" : "");
   return apply_etag(std::move(response), tag, request["If-None-Match"]);
 }
@@ -253,6 +306,8 @@ HandlerResult get_asset(const ApiCall& call) { return serve_asset(call.request, 
 
 // ── Mutating handlers ──
 
+/// Responds with `status` and `body` if the action succeeded, and otherwise with the action's
+/// error.
 HandlerResult make_action_response(const ApiResult<void>& outcome, unsigned status,
                                    const json::value& body) {
   if (!outcome) return to_response(outcome.error());
@@ -356,6 +411,7 @@ std::string format_index(const ApiCall& call) {
     return format_status_summary(node->status(), /*scheme=*/"") +
            "\nSee also /v1/status, /v1/members and /metrics. /v1/openapi.json lists all paths.\n";
   }
+
   const std::string url =
       (call.backend.uses_tls() ? "https://" : "http://") + std::string(call.request["Host"]);
   std::string text = format_server_greeting(call.backend.model_summary(), url) + '\n';
@@ -365,11 +421,13 @@ std::string format_index(const ApiCall& call) {
   return text;
 }
 
+/// Responds with the web page if the client prefers HTML, and otherwise with a short text.
 HandlerResult get_index(const ApiCall& call) {
   // The page loads nothing from other sites, but it probes other nodes for failover.
   constexpr std::string_view kPolicy =
       "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self' http: https:; "
       "img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
   if (negotiate_content_type(call.request["Accept"], {kTextType, kHtmlType}) == kHtmlType) {
     return serve_asset(call.request, "index.html").with_header("Content-Security-Policy", kPolicy);
   }
@@ -377,6 +435,7 @@ HandlerResult get_index(const ApiCall& call) {
       .with_header("Vary", "Accept, Accept-Encoding");
 }
 
+/// Responds with the OpenAPI document, which is generated on the first request and then cached.
 HandlerResult get_openapi(const ApiCall& call) {
   struct Document {
     std::string text;
@@ -385,66 +444,132 @@ HandlerResult get_openapi(const ApiCall& call) {
   const auto respond = [&](const Document& document) {
     return apply_etag({200, kJsonType, document.text}, document.tag, call.request["If-None-Match"]);
   };
+
   if (call.backend.as_node() == nullptr) {
-    static const Document kOfServer{make_openapi_document(list_routes(call.backend))};
-    return respond(kOfServer);
+    static const Document kServeDocument{make_openapi_document(list_routes(call.backend))};
+    return respond(kServeDocument);
   }
-  static const Document kOfNode{make_openapi_document(kRoutes)};
-  return respond(kOfNode);
+  static const Document kNodeDocument{make_openapi_document(kRoutes)};
+  return respond(kNodeDocument);
 }
 
 /// Matches `path` against a route pattern. Returns the segment that matched the placeholder ("" if
 /// the pattern has none), or std::nullopt if the path does not match.
 std::optional<std::string_view> match_pattern(std::string_view pattern, std::string_view path) {
-  const auto fixed = pattern.substr(0, pattern.find('{'));
-  if (!path.starts_with(fixed)) return std::nullopt;
-  const auto argument = path.substr(fixed.size());
-  if (argument.empty() != (fixed == pattern) || argument.contains('/')) return std::nullopt;
+  const auto placeholder = pattern.find('{');
+  const auto prefix = pattern.substr(0, placeholder);
+  if (!path.starts_with(prefix)) return std::nullopt;
+
+  const auto argument = path.substr(prefix.size());
+  const bool has_placeholder = placeholder != std::string_view::npos;
+  const bool is_one_segment = !argument.empty() && !argument.contains('/');
+  const bool matches = has_placeholder ? is_one_segment : argument.empty();
+  if (!matches) return std::nullopt;
   return argument;
 }
 
-/// Rejects compressed bodies, and unknown or repeated parameters. For a mutating route, it also
-/// copies the parameters from the JSON body into `call.target.query`. Returns an error response, or
-/// std::nullopt if the request passes.
-std::optional<Response> check_parameters(const Route& found, ApiCall& call) {
-  const std::string& text = call.request.body();
-  const std::string_view coding = call.request["Content-Encoding"];
-  if (!text.empty() && !coding.empty() && !ascii_iequal(coding, "identity")) {
-    return make_error_response(415, "send the body without a Content-Encoding")
-        .with_header("Accept-Encoding", "identity");
+/// Returns the route for `path`, or null. Each path has exactly one method, so the path suffices.
+const Route* find_route(std::string_view path) {
+  for (const Route& route : kRoutes) {
+    if (match_pattern(route.pattern, path)) return &route;
   }
-  const auto is_known = [&](std::string_view name) {
-    return !name.empty() && std::ranges::count(found.parameters, name) > 0;
-  };
-  auto& query = call.target.query;
-  for (const auto& [name, value] : query) {
-    if (!is_known(name)) {
-      return make_error_response(400, "unknown query parameter '" + to_printable(name) + "'");
-    }
-    if (std::ranges::count(query, name, [](const auto& each) { return each.first; }) > 1) {
-      return make_parameter_error(name, "given once");
-    }
-  }
-  if (!found.is_mutating() || trim_ascii(text).empty()) return std::nullopt;
-  const json::value body = parse_json(text);
+  return nullptr;
+}
+
+bool is_route_parameter(const Route& route, std::string_view name) {
+  return !name.empty() && std::ranges::count(route.parameters, name) > 0;
+}
+
+/// Adds the fields of the request's JSON body to `call.target.query`, where handlers look for
+/// parameters. Returns an error response if the body or one of its fields is invalid.
+std::optional<Response> merge_body_parameters(const Route& route, ApiCall& call) {
+  const json::value body = parse_json(call.request.body());
   if (!body.is_object()) return make_error_response(400, "the body must be empty or a JSON object");
+
   for (const auto& [name, value] : body.get_object()) {
-    if (!is_known(name)) {
+    if (!is_route_parameter(route, name)) {
       return make_error_response(400, "unknown field in the JSON body: " + to_printable(name));
     }
     if (!value.is_string() && !value.is_number()) {
       return make_parameter_error(name, "a string or a number");
     }
     if (call.target.find(name)) return make_parameter_error(name, "given once");
-    query.emplace_back(
+
+    call.target.query.emplace_back(
         name, value.is_string() ? std::string(value.get_string()) : format_json_value(value));
   }
   return std::nullopt;
 }
 
+/// Rejects compressed bodies, and unknown or repeated parameters. For a mutating route, it also
+/// copies the parameters from the JSON body into `call.target.query`. Returns an error response, or
+/// std::nullopt if the request passes.
+std::optional<Response> check_parameters(const Route& route, ApiCall& call) {
+  const std::string& body = call.request.body();
+  const std::string_view encoding = call.request["Content-Encoding"];
+  const bool is_compressed = !encoding.empty() && !ascii_iequal(encoding, "identity");
+  if (!body.empty() && is_compressed) {
+    return make_error_response(415, "send the body without a Content-Encoding")
+        .with_header("Accept-Encoding", "identity");
+  }
+
+  const auto& query = call.target.query;
+  for (const auto& [name, value] : query) {
+    if (!is_route_parameter(route, name)) {
+      return make_error_response(400, "unknown query parameter '" + to_printable(name) + "'");
+    }
+    if (std::ranges::count(query, name, [](const auto& each) { return each.first; }) > 1) {
+      return make_parameter_error(name, "given once");
+    }
+  }
+
+  if (!route.is_mutating() || trim_ascii(body).empty()) return std::nullopt;
+  return merge_body_parameters(route, call);
+}
+
 /// Returns `path` without its prefix /v1, or with that prefix if it has none.
 std::string toggle_version(std::string_view path) {
   return path.starts_with("/v1/") ? std::string(path.substr(3)) : std::string("/v1").append(path);
+}
+
+/// Returns true if `backend` has `route`. A node has all routes, and `hogwild serve` only some.
+bool supports_route(PredictionBackend& backend, const Route& route) {
+  return route.is_shared || backend.as_node() != nullptr;
+}
+
+/// Returns the 404 response for a path that `backend` does not have, with a hint for the client.
+Response make_unknown_path_response(std::string_view path, PredictionBackend& backend) {
+  const Route* intended = find_route(path);
+  if (intended == nullptr) intended = find_route(toggle_version(path));
+
+  if (intended == nullptr) {
+    return make_error_response(404, "there is no such path; /v1/openapi.json lists all paths");
+  }
+  if (!supports_route(backend, *intended)) {
+    return make_error_response(
+        404, "this is hogwild serve, and only a node has this path; GET / lists all paths");
+  }
+  return make_error_response(404, fmt::format("there is no such path; use {}", intended->pattern));
+}
+
+/// Returns a 405 response unless `request` uses the method of `route`. HEAD counts as GET.
+std::optional<Response> check_route_method(const Route& route, const Request& request) {
+  std::string_view method = request.method_string();
+  if (method == "HEAD") method = "GET";
+  if (method == route.method) return std::nullopt;
+
+  const std::string allowed(route.method == "GET" ? "GET, HEAD" : route.method);
+  return make_error_response(405, "this path allows only " + allowed).with_header("Allow", allowed);
+}
+
+/// Returns true if `call` downloads model.bin with a bearer token, to get the training state too.
+///
+/// The token is optional there, but a wrong token must be an error rather than silently yield a
+/// model without the state. Other reads ignore Authorization, because a proxy may set that header.
+bool offers_token_for_model(const ApiCall& call) {
+  constexpr std::string_view kScheme = "bearer ";
+  return call.target.path.ends_with("/model.bin") &&
+         ascii_iequal(call.request["Authorization"].substr(0, kScheme.size()), kScheme);
 }
 
 }  // namespace
@@ -453,47 +578,35 @@ RouteResult route_request(const Request& request, const AccessPolicy& access,
                           PredictionBackend& backend) {
   const auto target = parse_target(request.target());
   if (!target) {
-    return {"other", make_error_response(
-                         400, "the request target must be a path with valid percent-encoding")};
-  }
-  std::optional<std::string_view> host = target->authority;  // RFC 9112, 3.2.2
-  if (!host && request.count("Host") > 0) host = request["Host"];
-  if (auto error = check_host(request, host, access)) return {"other", std::move(*error)};
-
-  // Each path has exactly one method, so the path alone selects the route.
-  const auto find_route = [](std::string_view path) {
-    return std::ranges::find_if(
-        kRoutes, [&](const Route& each) { return match_pattern(each.pattern, path).has_value(); });
-  };
-  const auto found = find_route(target->path);
-  const auto meant = found != std::end(kRoutes) ? found : find_route(toggle_version(target->path));
-  if (meant != std::end(kRoutes) && !meant->is_shared && backend.as_node() == nullptr) {
-    return {"other", make_error_response(404,
-                                         "this is hogwild serve, and only a node has this path; "
-                                         "GET / lists all paths")};
-  }
-  if (found == std::end(kRoutes)) {
-    const std::string hint = meant == std::end(kRoutes)
-                                 ? "/v1/openapi.json lists all paths"
-                                 : std::string("use ").append(meant->pattern);
-    return {"other", make_error_response(404, "there is no such path; " + hint)};
-  }
-  const std::string_view method = request.method_string();
-  if (found->method != (method == "HEAD" ? "GET" : method)) {
-    const std::string allowed(found->method == "GET" ? "GET, HEAD" : found->method);
     return {
-        found->pattern,
-        make_error_response(405, "this path allows only " + allowed).with_header("Allow", allowed)};
+        kUnmatchedRoute,
+        make_error_response(400, "the request target must be a path with valid percent-encoding")};
   }
-  ApiCall call{request, *target, *match_pattern(found->pattern, target->path), backend};
-  // A proxy may send credentials of its own. A wrong token must not silently give less, though.
-  const bool offers_token = target->path.ends_with("/model.bin") &&
-                            ascii_iequal(request["Authorization"].substr(0, 7), "bearer ");
-  call.has_token = found->is_mutating() || offers_token;
-  auto error =
-      call.has_token ? check_authorization(request, host.value_or(""), access) : std::nullopt;
-  if (!error) error = check_parameters(*found, call);
-  return {found->pattern, error ? std::move(*error) : found->handle(call)};
+
+  // A host in the request target takes priority over the Host header (RFC 9112, 3.2.2).
+  std::optional<std::string_view> host = target->authority;
+  if (!host && request.count("Host") > 0) host = request["Host"];
+  if (auto error = check_host(request, host, access)) return {kUnmatchedRoute, std::move(*error)};
+
+  const Route* const route = find_route(target->path);
+  if (route == nullptr || !supports_route(backend, *route)) {
+    return {kUnmatchedRoute, make_unknown_path_response(target->path, backend)};
+  }
+  if (auto error = check_route_method(*route, request)) return {route->pattern, std::move(*error)};
+
+  ApiCall call{.request = request,
+               .target = *target,
+               .argument = *match_pattern(route->pattern, target->path),
+               .backend = backend};
+  if (route->is_mutating() || offers_token_for_model(call)) {
+    if (auto error = check_authorization(request, host.value_or(""), access)) {
+      return {route->pattern, std::move(*error)};
+    }
+    call.has_token = true;
+  }
+  if (auto error = check_parameters(*route, call)) return {route->pattern, std::move(*error)};
+
+  return {route->pattern, route->handle(call)};
 }
 
 }  // namespace hogwild::http

@@ -40,9 +40,12 @@ using DeferredResponse = std::move_only_function<void(ResponseCallback)>;
 /// The result of a route handler: a finished response, a deferred response, or an event stream.
 using HandlerResult = std::variant<Response, DeferredResponse, EventStream>;
 
+/// The route label in the metrics of requests that matched no route.
+inline constexpr std::string_view kUnmatchedRoute = "other";
+
 /// The result of routing a request: the handler's result, and the route that matched.
 struct RouteResult {
-  /// The route's label in metrics, such as "/v1/members/{id}", or "other" if no route matched.
+  /// The route's label in metrics, such as "/v1/members/{id}", or kUnmatchedRoute.
   std::string_view pattern;
   HandlerResult result;
 };

@@ -9,6 +9,7 @@
 namespace hogwild::http {
 namespace {
 
+/// Returns a plausible JSON value for `column`: its example, its rounded mean, or a placeholder.
 std::string format_example_value(const InputColumn& column) {
   if (!column.example.empty()) return format_json(column.example);
   if (column.mean && std::abs(*column.mean) >= 1000) return fmt::format("{:.0f}", *column.mean);
@@ -19,6 +20,7 @@ std::string format_example_value(const InputColumn& column) {
 /// Returns a JSON row with all columns of `model`.
 std::string format_example_row(const ModelSummary& model) {
   if (model.columns.empty()) return R"({"1": 0.5, "2": 1})";
+
   std::string row;
   for (const InputColumn& column : model.columns) {
     row += fmt::format("{}{}: {}", row.empty() ? "" : ", ", format_json(column.name),

@@ -8,6 +8,25 @@
 #include "http/util/strings.hpp"
 
 namespace hogwild::http {
+namespace {
+
+/// Parses the `lines` of one event, and passes the event to `handle` unless it has no data.
+void dispatch_sse_event(std::string_view lines, const EventReader::Handler& handle) {
+  constexpr std::string_view kTypePrefix = "event: ";
+  constexpr std::string_view kDataPrefix = "data: ";
+
+  std::string_view type;
+  std::string_view data;
+  while (!lines.empty()) {
+    const auto line = take_until(lines, '\n');
+    if (line.starts_with(kTypePrefix)) type = line.substr(kTypePrefix.size());
+    if (line.starts_with(kDataPrefix)) data = line.substr(kDataPrefix.size());
+  }
+
+  if (!data.empty()) handle(type, data);
+}
+
+}  // namespace
 
 std::string format_event(std::string_view type, std::string_view data) {
   return fmt::format("event: {}\ndata: {}\n\n", type, data);
@@ -15,27 +34,25 @@ std::string format_event(std::string_view type, std::string_view data) {
 
 bool EventReader::read(std::string_view chunk, const Handler& handle) {
   constexpr std::size_t kMaxEventBytes = 16U << 20U;
+  constexpr std::string_view kEventEnd = "\n\n";
   pending_ += chunk;
+
   std::size_t begin = 0;
-  for (auto end = pending_.find("\n\n"); end != std::string::npos;
-       end = pending_.find("\n\n", begin)) {
-    std::string_view lines = std::string_view(pending_).substr(begin, end - begin);
-    std::string_view type;
-    std::string_view data;
-    while (!lines.empty()) {
-      const auto line = take_until(lines, '\n');
-      if (line.starts_with("event: ")) type = line.substr(7);
-      if (line.starts_with("data: ")) data = line.substr(6);
-    }
-    if (!data.empty()) handle(type, data);
-    begin = end + 2;
+  std::size_t end = pending_.find(kEventEnd);
+  while (end != std::string::npos) {
+    dispatch_sse_event(std::string_view(pending_).substr(begin, end - begin), handle);
+    begin = end + kEventEnd.size();
+    end = pending_.find(kEventEnd, begin);
   }
+
+  // Keep the incomplete last event for the next call.
   pending_.erase(0, begin);
   return pending_.size() <= kMaxEventBytes;
 }
 
 void EventLog::publish(std::string_view type, std::string_view data) {
-  events_.push_back(fmt::format("id: {}{}\n{}", prefix_, ++newest_, format_event(type, data)));
+  ++newest_;
+  events_.push_back(fmt::format("id: {}{}\n{}", prefix_, newest_, format_event(type, data)));
   if (events_.size() > kMaxEvents) events_.pop_front();
 }
 
@@ -49,7 +66,11 @@ std::uint64_t EventLog::find_resume_position(std::string_view last_event_id) con
 std::string EventLog::read_next(std::uint64_t& position) const {
   const std::uint64_t oldest = newest_ + 1 - events_.size();
   position = std::max(position, oldest);
-  return position > newest_ ? "" : events_[position++ - oldest];
+  if (position > newest_) return "";
+
+  const std::string& event = events_[position - oldest];
+  ++position;
+  return event;
 }
 
 }  // namespace hogwild::http

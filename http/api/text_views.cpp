@@ -26,6 +26,7 @@ std::string format_cell(const json::value& value) {
   if (value.is_string()) return std::string(value.get_string());
   if (value.is_double()) return format_rounded(value.get_double());
   if (value.is_number() || value.is_bool()) return format_json_value(value);
+
   std::vector<std::string> parts;
   if (const auto* array = value.if_array()) {
     for (const auto& element : *array) parts.push_back(format_cell(element));
@@ -40,17 +41,21 @@ std::string format_cell(const json::value& value) {
 
 /// Adds a row "outer.inner  value" for each leaf of `value`, and for each object in an array.
 void add_leaves(std::vector<TableRow>& rows, const std::string& name, const json::value& value) {
-  if (const auto* array = value.if_array();
-      array && !array->empty() && array->front().is_object()) {
+  const auto* array = value.if_array();
+  const bool is_array_of_objects = array && !array->empty() && array->front().is_object();
+
+  if (is_array_of_objects) {
     for (const json::value& element : *array) rows.push_back({name, format_cell(element)});
-    return;
-  }
-  if (!value.is_object()) return rows.push_back({name, format_cell(value)});
-  for (const auto& [key, element] : value.get_object()) {
-    add_leaves(rows, name.empty() ? std::string(key) : name + '.' + std::string(key), element);
+  } else if (value.is_object()) {
+    for (const auto& [key, element] : value.get_object()) {
+      add_leaves(rows, name.empty() ? std::string(key) : name + '.' + std::string(key), element);
+    }
+  } else {
+    rows.push_back({name, format_cell(value)});
   }
 }
 
+/// Formats a struct with one line for each field, including the fields of nested structs.
 std::string format_leaves(const Described auto& value) {
   std::vector<TableRow> rows;
   add_leaves(rows, "", to_json(value));
@@ -67,6 +72,7 @@ std::string format_rows(const std::vector<Row>& values) {
   [&]<class... Member>(boost::mp11::mp_list<Member...>) {
     (columns.emplace_back(Member::name), ...);
   }(Members<Row>());
+
   std::vector<TableRow> rows;
   for (const Row& each : values) {
     const json::value row = to_json(each);
@@ -78,10 +84,10 @@ std::string format_rows(const std::vector<Row>& values) {
 
 /// Returns only ":PORT" if `address` has the same host as `other`, and otherwise all of `address`.
 std::string shorten_address(const std::string& address, const std::string& other) {
-  const std::size_t host = address.rfind(':');
-  const bool is_same = host != std::string::npos && host == other.rfind(':') &&
-                       address.compare(0, host, other, 0, host) == 0;
-  return is_same ? address.substr(host) : address;
+  const std::size_t colon = address.rfind(':');
+  const bool has_same_host = colon != std::string::npos && colon == other.rfind(':') &&
+                             address.compare(0, colon, other, 0, colon) == 0;
+  return has_same_host ? address.substr(colon) : address;
 }
 
 /// Removes the column `name` from a table if all rows have the same value in it. Returns a line
@@ -92,6 +98,7 @@ std::string remove_if_uniform(std::string_view name, TableRow& header,
   const std::string value = rows.empty() ? "" : rows.front().begin()[column];
   const auto differs = [&](const TableRow& row) { return row.begin()[column] != value; };
   if (std::ranges::any_of(rows, differs)) return "";
+
   header.erase(header.begin() + column);
   for (TableRow& row : rows) row.erase(row.begin() + column);
   return value.empty() ? "" : fmt::format("{} of all members: {}\n", name, to_printable(value));
@@ -105,12 +112,14 @@ constexpr std::size_t kLabelWidth = 10;
 void add_row(std::string& summary, std::string_view label, std::vector<std::string> items) {
   std::erase(items, "");
   if (items.empty()) return;
+
   std::string line = fmt::format("{:{}} {}", label, kLabelWidth - 1, items.front());
   for (const std::string& item : std::span(items).subspan(1)) {
     if (line.size() + 2 + item.size() < kSummaryWidth) {
       line += ", " + item;
     } else {
-      summary += std::exchange(line, std::string(kLabelWidth, ' ') + item) + ",\n";
+      summary += line + ",\n";
+      line = std::string(kLabelWidth, ' ') + item;
     }
   }
   summary += line + '\n';
@@ -125,6 +134,8 @@ std::string format_if_nonzero(std::string_view pattern, std::uint64_t count) {
   return count > 0 ? format_display(pattern, count) : "";
 }
 
+/// Appends the row about the members. A synchronous run also gets rows about its coordinator and
+/// its rounds.
 void add_cluster(std::string& summary, const ClusterInfo& cluster,
                  const std::optional<RoundsInfo>& rounds) {
   const MemberCounts& members = cluster.members;
@@ -134,11 +145,13 @@ void add_cluster(std::string& summary, const ClusterInfo& cluster,
            format_if_nonzero("{} suspect", members.suspect),
            format_if_nonzero("{} dead", members.dead), format_if_nonzero("{} left", members.left),
            coordinator ? "coordinator " + coordinator->name : ""});
+
   if (coordinator && coordinator->term) {
     add_row(summary, "elected",
             {format_display("term {}", coordinator->term),
              format_if_known("since {}", coordinator->since), coordinator->reason});
   }
+
   if (!rounds) return;
   add_row(summary, "rounds",
           {format_display("{} contributors", rounds->contributors),
@@ -147,40 +160,55 @@ void add_cluster(std::string& summary, const ClusterInfo& cluster,
            format_if_known("waiting: {}", rounds->waiting)});
 }
 
+/// Formats the test RMSE or the test accuracy, or explains that the run has no test data.
+std::string format_status_test_metric(const RunOverview& run, const TrainingInfo& training) {
+  if (training.test_rmse) return format_display("RMSE {}", training.test_rmse);
+
+  const std::string metric_name(primary_metric_name(run.task));
+  const bool lacks_test_data = run.has_test_data.has_value() && !*run.has_test_data;
+  if (training.train_loss && lacks_test_data) {
+    return format_display("{} {}", metric_name, kNoTestData);
+  }
+  return metric_name + ' ' + format_percent(training.test_accuracy);
+}
+
+/// Appends the rows about a run in progress: its settings, its speed and its latest metrics.
 void add_training(std::string& summary, const RunOverview& run, const TrainingInfo& training) {
   add_row(summary, "run",
           {to_display(run.loss), format_display("lambda {}", run.lambda),
            format_display("{} rows", run.rows), format_display("{} features", run.features),
            format_display("seed {}", run.seed)});
+
   add_row(
       summary, "progress",
       {"epoch " + format_fixed(training.epoch, 2), format_if_known("round {}", training.round),
        format_display("{} updates ({} here)", training.updates_total, training.node_updates_total),
        training.updates_per_second ? format_si(*training.updates_per_second) + " rows/s" : "",
        training.eta_seconds ? format_elapsed(*training.eta_seconds) + " left" : ""});
-  const std::string metric_name(primary_metric_name(run.task));
-  const std::string primary_metric =
-      training.test_rmse ? format_display("RMSE {}", training.test_rmse)
-      : training.train_loss && run.has_test_data == false
-          ? format_display("{} {}", metric_name, kNoTestData)
-          : metric_name + ' ' + format_percent(training.test_accuracy);
+
   add_row(summary, "loss",
           {"train " + format_fixed(training.train_loss, 5),
            "test " + format_fixed(training.test_loss, 5),
-           "best " + format_fixed(training.best_test_loss, 5), primary_metric});
+           "best " + format_fixed(training.best_test_loss, 5),
+           format_status_test_metric(run, training)});
+
   if (const auto& sampling = training.sampling) {
     add_row(summary, "sampling",
             {format_display("{} epochs of {} blocks", sampling->epochs, sampling->blocks),
              format_display("{} missed", sampling->missed_blocks),
              format_display("{} repeated", sampling->repeated_blocks)});
   }
-  if (training.waiting_ratio > 0.2) {
+
+  constexpr double kNetworkBoundRatio = 0.2;  // The OpenAPI document states the same threshold.
+  if (training.waiting_ratio > kNetworkBoundRatio) {
     add_row(summary, "limit",
             {format_percent(training.waiting_ratio) + " of the time workers wait for the network",
              "so more nodes will not help"});
   }
 }
 
+/// Appends the rows about the node's traffic, its replica of the model, missing shards and its
+/// latest checkpoint.
 void add_state(std::string& summary, const NodeStatus& status) {
   const NetworkInfo& network = status.network;
   add_row(summary, "network",
@@ -189,6 +217,7 @@ void add_state(std::string& summary, const NodeStatus& status) {
            format_display("{} lost", network.datagrams_lost_total),
            format_display("{} repaired", network.datagrams_repaired_total),
            format_display("{} rejected", network.datagrams_rejected_total)});
+
   add_row(summary, "state",
           {to_display(status.replica.state_digest),
            format_display("{} updates to publish", status.replica.pending_updates),
@@ -196,12 +225,45 @@ void add_state(std::string& summary, const NodeStatus& status) {
   add_row(summary, "missing",
           {format_if_nonzero("{} rows of shards whose nodes are gone",
                              status.run.rows_missing.value_or(0))});
+
   if (const auto& saved = status.checkpoint) {
     add_row(summary, "saved",
             {saved->age_seconds ? format_display("{} updates", saved->updates) : "nothing yet",
              saved->age_seconds ? format_elapsed(*saved->age_seconds) + " ago" : "",
              format_if_nonzero("{} failed", saved->failed_total)});
   }
+}
+
+/// Returns the cell of `member` in the column "note" of the member table.
+std::string format_member_note(const MemberStatus& member) {
+  if (member.exit_code) return fmt::format("exit code {}", *member.exit_code);
+  if (!member.suspected_by.empty()) return "suspected by " + join_with_commas(member.suspected_by);
+  return member.self ? "this node" : " ";  // An empty cell would be shown as "-".
+}
+
+/// Returns the cells of `member` in the member table. The age of its state is measured at `now`.
+TableRow make_member_table_row(const MemberStatus& member, std::optional<WallTime> now) {
+  const bool has_age = now && member.since;
+  return {member.name,
+          std::string(enum_name(member.state)),
+          has_age ? format_age(*now - *member.since) : "",
+          format_member_note(member),
+          member.rtt_seconds ? format_milliseconds(*member.rtt_seconds) : "",
+          member.gossip,
+          shorten_address(member.http.value_or(""), member.gossip),
+          member.version.value_or(""),
+          join_with_commas(member.keys),
+          member.id.substr(0, kShortIdDigits)};
+}
+
+/// Returns a line such as "3 members: 2 alive, 1 suspect, 0 dead, 0 left".
+std::string format_member_state_counts(const std::vector<MemberStatus>& members) {
+  std::array<std::size_t, std::size(kMemberStates)> counts{};
+  for (const MemberStatus& member : members) ++counts[static_cast<std::size_t>(member.state)];
+
+  const auto [alive, suspect, dead, left] = counts;
+  return fmt::format("{} member{}: {} alive, {} suspect, {} dead, {} left\n", members.size(),
+                     members.size() == 1 ? "" : "s", alive, suspect, dead, left);
 }
 
 }  // namespace
@@ -220,41 +282,31 @@ std::string format_text(const History& history) { return format_rows(history.poi
 std::string format_text(const ReportStatus& report) { return format_rows(report.files); }
 
 std::string format_text(const MemberList& list) {
+  TableRow header{"name",   "state", "for",     "note", "rtt_ms",
+                  "gossip", "http",  "version", "keys", "id"};
   std::vector<TableRow> rows;
-  std::array<std::size_t, 4> counts{};
-  // Roles and the reasons of failures are too long for a column.
+  for (const MemberStatus& member : list.members) {
+    rows.push_back(make_member_table_row(member, list.now));
+  }
+
+  // These columns would rarely fit a terminal, and only matter during an upgrade or a key rotation.
+  const std::string uniform_values =
+      remove_if_uniform("version", header, rows) + remove_if_uniform("keys", header, rows);
+
+  // Roles and the reasons of failures are too long for a column, so they go below the table.
   std::string roles;
   std::string failures;
   for (const MemberStatus& member : list.members) {
-    ++counts[static_cast<std::size_t>(member.state)];
     for (const std::string& role : member.roles) {
       roles += to_printable(role + ": " + member.name) + '\n';
     }
-    std::string note = member.self ? "this node" : " ";
-    if (!member.suspected_by.empty()) {
-      note = "suspected by " + join_with_commas(member.suspected_by);
-    }
     if (member.exit_code) {
-      note = fmt::format("exit code {}", *member.exit_code);
       failures += to_printable(member.name + " failed: " + member.failure.value_or("-")) + '\n';
     }
-    const bool has_age = list.now && member.since;
-    rows.push_back({member.name, std::string(enum_name(member.state)),
-                    has_age ? format_age(*list.now - *member.since) : "", note,
-                    member.rtt_seconds ? format_milliseconds(*member.rtt_seconds) : "",
-                    member.gossip, shorten_address(member.http.value_or(""), member.gossip),
-                    member.version.value_or(""), join_with_commas(member.keys),
-                    member.id.substr(0, kShortIdDigits)});
   }
-  TableRow header{"name",   "state", "for",     "note", "rtt_ms",
-                  "gossip", "http",  "version", "keys", "id"};
-  // These columns would rarely fit a terminal, and only matter during an upgrade or a key rotation.
-  const std::string shared =
-      remove_if_uniform("version", header, rows) + remove_if_uniform("keys", header, rows);
-  std::string text = format_table(header, rows);
-  text += fmt::format("\n{} member{}: {} alive, {} suspect, {} dead, {} left\n", rows.size(),
-                      rows.size() == 1 ? "" : "s", counts[0], counts[1], counts[2], counts[3]);
-  text += shared + roles;
+
+  std::string text = format_table(header, rows) + '\n';
+  text += format_member_state_counts(list.members) + uniform_values + roles;
   if (!failures.empty()) text += '\n' + failures;
   if (!list.refused_by.empty()) {
     text += "\nThese nodes refuse messages from this one:\n" + format_rows(list.refused_by);
@@ -282,6 +334,7 @@ std::string format_history_csv(const History& history) {
   };
   std::string out =
       "t_seconds,updates,train_loss,test_loss,test_accuracy,test_rmse,test_r2,exact_passes\n";
+
   for (const HistoryRow& row : history.points) {
     out += fmt::format("{},{},{},{},{},{},{},{}\n", field(row.t_seconds), row.updates,
                        field(row.train_loss), field(row.test_loss), field(row.test_accuracy),
@@ -310,6 +363,8 @@ std::string format_status_summary(const NodeStatus& status, std::string_view sch
            "hogwild " + node.version});
   add_row(summary, "waiting", {format_if_known("for {}", node.waiting_for)});
   add_cluster(summary, status.cluster, status.rounds);
+
+  // Show the result of a run that has ended, or else the progress of the current run.
   if (status.result) {
     for (const auto& [label, text] : status.summary) {
       add_row(summary, to_printable(label), {to_printable(text)});

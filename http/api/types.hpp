@@ -268,7 +268,7 @@ struct NodeStatus {
   NetworkInfo network;
   std::optional<RoundsInfo> rounds;          ///< Unset in asynchronous runs.
   std::optional<CheckpointInfo> checkpoint;  ///< Unset without `--state`.
-  /// Unset until the run has ended on this node. Its measures lack their tables.
+  /// Unset until the run has ended on this node. The tables of `result->measures` are left out.
   std::optional<ResultInfo> result;
   Summary summary;  ///< The result in words.
 };
