@@ -1,7 +1,5 @@
 #include "http/server/connection_limiter.hpp"
 
-#include <utility>
-
 namespace hogwild::http {
 
 void ConnectionLimiter::add(ClientSlot& slot) {
@@ -15,15 +13,18 @@ void ConnectionLimiter::remove(ClientSlot& slot) {
 }
 
 bool ConnectionLimiter::evict_least_active() {
-  ClientSlot* const victim = find_least_active(0);
+  ClientSlot* const victim = find_least_active(/*min_bytes=*/0);
   if (victim != nullptr) victim->close();
   return victim != nullptr;
 }
 
 bool ConnectionLimiter::reserve_bytes(ClientSlot& slot, std::size_t bytes, std::size_t max_bytes) {
-  buffered_bytes_ += bytes - std::exchange(slot.buffered_bytes, bytes);
+  release_bytes(slot);
+  slot.buffered_bytes = bytes;
+  buffered_bytes_ += bytes;
+
   while (buffered_bytes_ > max_bytes) {
-    ClientSlot* const victim = find_least_active(1);
+    ClientSlot* const victim = find_least_active(/*min_bytes=*/1);
     if (victim == nullptr || victim == &slot) return false;
     victim->close();
     release_bytes(*victim);
@@ -32,7 +33,8 @@ bool ConnectionLimiter::reserve_bytes(ClientSlot& slot, std::size_t bytes, std::
 }
 
 void ConnectionLimiter::release_bytes(ClientSlot& slot) {
-  buffered_bytes_ -= std::exchange(slot.buffered_bytes, 0);
+  buffered_bytes_ -= slot.buffered_bytes;
+  slot.buffered_bytes = 0;
 }
 
 void ConnectionLimiter::start_stream(ClientSlot& slot, std::size_t max_streams) {
@@ -43,6 +45,7 @@ void ConnectionLimiter::start_stream(ClientSlot& slot, std::size_t max_streams) 
     ++streams;
     if (oldest == nullptr || each->stream_start < oldest->stream_start) oldest = each;
   }
+
   if (oldest != nullptr && streams >= max_streams) oldest->close();
   slot.stream_start = ++logical_time_;
 }
@@ -50,7 +53,8 @@ void ConnectionLimiter::start_stream(ClientSlot& slot, std::size_t max_streams) 
 ClientSlot* ConnectionLimiter::find_least_active(std::size_t min_bytes) const {
   ClientSlot* victim = nullptr;
   for (ClientSlot* const each : slots_) {
-    if (each->is_awaiting_handler || !each->is_open() || each->buffered_bytes < min_bytes) continue;
+    const bool is_evictable = !each->is_awaiting_handler && each->is_open();
+    if (!is_evictable || each->buffered_bytes < min_bytes) continue;
     if (victim == nullptr || each->last_activity < victim->last_activity) victim = each;
   }
   return victim;

@@ -30,6 +30,8 @@ using asio::ip::tcp;
 /// connections are closed without a response.
 constexpr std::size_t kMaxRejectedConnections = 64;
 
+/// Returns the label of `method` in metrics. Unknown methods share one label, so that clients
+/// cannot create any number of time series.
 std::string_view method_label(std::string_view method) {
   for (const char* const known : {"GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"}) {
     if (method == known) return known;
@@ -41,6 +43,7 @@ Response make_busy_response() {
   return make_error_response(503, "too many large requests and responses at once; try again");
 }
 
+/// Reopens `acceptor` and makes it listen at the address `at`. Returns the first error.
 Connection::Error bind_and_listen(tcp::acceptor& acceptor, const tcp::endpoint& at) {
   Connection::Error error;
   acceptor.close(error);
@@ -52,6 +55,20 @@ Connection::Error bind_and_listen(tcp::acceptor& acceptor, const tcp::endpoint& 
   if (!error) acceptor.bind(at, error);
   if (!error) acceptor.listen(tcp::acceptor::max_listen_connections, error);
   return error;
+}
+
+/// Returns true if a read failed because the request is invalid, rather than because the client
+/// disconnected or timed out.
+bool is_malformed_request(const Connection::Error& error) {
+  const Connection::Error truncated = beast::http::error::partial_message;
+  const bool is_from_parser = error.category() == truncated.category();
+  return is_from_parser && error != truncated && error != beast::http::error::end_of_stream;
+}
+
+/// Returns the size of the body that `response` owns. A file or a shared buffer counts as 0.
+std::size_t count_owned_body_bytes(const Response& response) {
+  const auto* const text = std::get_if<std::string>(&response.body);
+  return text == nullptr ? 0 : text->size();
 }
 
 }  // namespace
@@ -86,8 +103,12 @@ class Server::Session {
   ~Session() {
     server_->limiter.remove(slot_);
     --server_->metrics.connections;
-    if (!server_->limiter.slots().empty() || !server_->on_drained) return;
-    asio::post(executor(), std::exchange(server_->on_drained, nullptr));
+
+    // The last session to end completes a graceful shutdown.
+    if (server_->limiter.slots().empty() && server_->on_drained) {
+      auto on_drained = std::exchange(server_->on_drained, nullptr);
+      asio::post(executor(), std::move(on_drained));
+    }
   }
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
@@ -97,20 +118,27 @@ class Server::Session {
   static void start(const std::shared_ptr<Shared>& server, tcp::socket socket) {
     Connection::Error ignored;
     socket.set_option(tcp::no_delay(true), ignored);
+
     const std::size_t count = server->limiter.slots().size();
     const std::size_t max_connections = server->options.max_connections;
     const bool can_respond = count < max_connections + kMaxRejectedConnections;
-    const bool has_evicted =
-        count >= max_connections && can_respond && server->limiter.evict_least_active();
-    if (has_evicted) ++server->metrics.connections_evicted_total;
-    const bool is_served = count < max_connections || has_evicted;
-    if (!is_served) ++server->metrics.connections_refused_total;
-    // With TLS, close without a 503, because the handshake would be too expensive under overload.
-    if (!is_served && (!can_respond || server->tls)) return;
+    bool is_admitted = count < max_connections;
+    if (!is_admitted && can_respond) {
+      is_admitted = server->limiter.evict_least_active();
+      if (is_admitted) ++server->metrics.connections_evicted_total;
+    }
+
+    if (!is_admitted) {
+      ++server->metrics.connections_refused_total;
+      // With TLS, close without a 503, because the handshake would be too expensive under overload.
+      if (!can_respond || server->tls) return;
+    }
+
+    // The coroutine takes ownership of the session.
     auto session = std::make_unique<Session>(std::move(socket), server);
     Session& served = *session;
     asio::co_spawn(server->acceptor.get_executor(),
-                   is_served ? served.serve(std::move(session)) : reject(std::move(session)),
+                   is_admitted ? served.serve(std::move(session)) : reject(std::move(session)),
                    asio::detached);
   }
 
@@ -137,20 +165,22 @@ class Server::Session {
 
   asio::any_io_executor executor() { return connection_.socket().get_executor(); }
   const ServerOptions& options() const { return server_->options; }
-  /// Records activity on this connection. Returns true if `error` indicates success.
-  bool touch(const Connection::Error& error = {}) {
-    server_->limiter.touch(slot_);
-    return !error;
-  }
+  /// Records activity on this connection, so that the limiter evicts other clients first.
+  void mark_active() { server_->limiter.touch(slot_); }
+  /// Returns true if the Server has been destroyed, which can happen during any co_await.
+  [[nodiscard]] bool is_server_gone() const { return server_->backend == nullptr; }
 
+  /// Records that this client buffers `bytes`. Returns false if the server has no room for them.
   [[nodiscard]] bool reserve_bytes(std::size_t bytes) {
     return server_->limiter.reserve_bytes(slot_, bytes, options().max_buffered_bytes);
   }
 
   // ── Requests ──
 
-  // GCC 12 can miscompile a co_await in a condition if the coroutine has no variable before it.
+  /// Responds with 503 to a client beyond the connection limit, and closes the connection.
   static asio::awaitable<void> reject(std::unique_ptr<Session> session) {
+    // Keep this variable: GCC 12 can miscompile a co_await in a condition if the coroutine has no
+    // variable before it.
     const bool is_sent = co_await session->send(
         make_error_response(503, "there are too many open connections; try again"));
     if (is_sent) co_await session->linger();
@@ -161,26 +191,36 @@ class Server::Session {
     Connection::Error error;
     connection_.set_timeout(options().read_timeout);
     if (server_->tls) error = co_await connection_.handshake(*server_->tls);
-    if (!touch(error)) co_return;
+    mark_active();
+    if (error) co_return;
+
     while (co_await wait_for_request()) {
       auto incoming = co_await read_request();
-      if (!incoming || server_->backend == nullptr) co_return;
+      if (!incoming || is_server_gone()) co_return;
       const Request& request = incoming->request;
       const auto begin = Clock::now();
-      RouteResult routed{"other", EventStream{}};
+
+      // Compute the result. Both branches replace the initial EventStream.
+      RouteResult routed{kUnmatchedRoute, EventStream{}};
       if (incoming->rejection) {
         routed.result = std::move(*incoming->rejection);
       } else {
         routed = co_await dispatch(request);
       }
-      if (server_->backend == nullptr) co_return;
+      if (is_server_gone()) co_return;
+      count_request(request, routed);
+      mark_active();
+
+      // The response replaces the request in the memory budget. An event stream holds no body, and
+      // occupies the connection until the connection closes.
       auto* const response = std::get_if<Response>(&routed.result);
-      ++server_->metrics.requests[{method_label(request.method_string()), routed.pattern,
-                                   response == nullptr ? 200 : response->result_int()}];
-      touch();  // Mark this client as active, so that reserve_bytes() evicts others first.
-      const auto* const text = response ? std::get_if<std::string>(&response->body) : nullptr;
-      const bool is_reserved = reserve_bytes(text == nullptr ? 0 : text->size());
-      if (response == nullptr) co_return co_await stream_events(request);
+      const bool is_event_stream = response == nullptr;
+      const bool is_reserved =
+          reserve_bytes(is_event_stream ? 0 : count_owned_body_bytes(*response));
+      if (is_event_stream) {
+        co_await stream_events(request);
+        co_return;
+      }
       if (!is_reserved) *response = make_busy_response();
 
       const bool keep_alive = incoming->keep_alive && !server_->is_draining;
@@ -189,54 +229,72 @@ class Server::Session {
       server_->metrics.request_duration_seconds.observe(
           std::chrono::duration<double>(Clock::now() - begin).count());
       if (!is_sent) co_return;
+
       server_->limiter.release_bytes(slot_);  // An idle connection holds no body.
-      if (!keep_alive) co_return co_await linger();
+      if (!keep_alive) {
+        co_await linger();
+        co_return;
+      }
     }
+  }
+
+  /// Counts a request in the metrics. An event stream counts with the status 200.
+  void count_request(const Request& request, const RouteResult& routed) {
+    const auto* const response = std::get_if<Response>(&routed.result);
+    const unsigned status = response == nullptr ? 200 : response->result_int();
+    ++server_->metrics.requests[{method_label(request.method_string()), routed.pattern, status}];
   }
 
   /// Waits for the first byte of the next request. Returns false if the connection should close.
   asio::awaitable<bool> wait_for_request() {
     if (connection_.buffer.size() > 0) co_return true;
     if (server_->is_draining) co_return false;
+
     slot_.is_idle = true;
     connection_.set_timeout(options().idle_timeout);
-    const bool has_data = touch(co_await connection_.read_some());
+    const auto error = co_await connection_.read_some();
+    mark_active();
     slot_.is_idle = false;
-    co_return has_data && !server_->is_draining;
+    co_return !error && !server_->is_draining;
   }
 
   /// Reads one request. Returns std::nullopt if the client disconnects or times out.
   asio::awaitable<std::optional<IncomingRequest>> read_request() {
+    // Read the header.
     beast::http::request_parser<beast::http::string_body> parser;
     parser.header_limit(kMaxHeaderBytes);
     parser.body_limit(boost::none);  // The limit depends on the path, so it is set below.
     connection_.set_timeout(options().read_timeout);
     auto error = co_await connection_.read_some(parser);
+    mark_active();
+
     // Copy the header, because the parser would add trailer fields to it (see RFC 9112, 7.1.2).
     IncomingRequest incoming{parser.get()};
     auto& [request, rejection, keep_alive] = incoming;
-    if (touch(error)) {
+
+    // Validate the header. A client that sent Expect waits for permission to send the body.
+    if (!error) {
       rejection = check_header(request, parser.content_length().value_or(0));
       parser.body_limit(max_body_bytes(request));
-      parser.eager(true);
+      parser.eager(true);  // Parse all buffered chunks in each call.
       if (request.count("Expect") > 0 && !rejection && !parser.is_done()) {
         if (!co_await write("HTTP/1.1 100 Continue\r\n\r\n")) co_return std::nullopt;
       }
       connection_.set_timeout(options().read_timeout);
     }
+
+    // Read the body, and charge it to the server's memory budget as it grows.
     while (!error && !rejection && !parser.is_done()) {
       error = co_await connection_.read_some(parser);
       // Newer versions of Beast apply the header limit to the trailer, before the buffer is full.
+      // Report an oversized trailer in the same way with all versions.
       if (error == beast::http::error::header_limit) error = beast::http::error::buffer_overflow;
-      touch();
+      mark_active();
       if (!reserve_bytes(parser.get().body().size())) rejection = make_busy_response();
     }
+
     if (error) {
-      const Connection::Error truncated = beast::http::error::partial_message;
-      if (error.category() != truncated.category() || error == truncated ||
-          error == beast::http::error::end_of_stream) {
-        co_return std::nullopt;
-      }
+      if (!is_malformed_request(error)) co_return std::nullopt;  // The client is gone.
       rejection = make_parse_error_response(error, parser.get());
     }
     request.body() = std::move(parser.get().body());
@@ -248,6 +306,7 @@ class Server::Session {
   asio::awaitable<RouteResult> dispatch(const Request& request) {
     try {
       RouteResult routed = route_request(request, server_->access, *server_->backend);
+
       if (auto* const deferred = std::get_if<DeferredResponse>(&routed.result)) {
         routed.result = co_await wait_for(std::move(*deferred));
       } else if (std::holds_alternative<EventStream>(routed.result)) {
@@ -260,10 +319,12 @@ class Server::Session {
       co_return routed;
     } catch (const std::exception& failure) {
       // A request that fails, for example with std::bad_alloc, must not crash the node.
-      co_return RouteResult{"other", make_error_response(500, failure.what())};
+      co_return RouteResult{kUnmatchedRoute, make_error_response(500, failure.what())};
     }
   }
 
+  /// Starts the work of `deferred` and waits for its response. Returns 503 after the response
+  /// timeout.
   asio::awaitable<Response> wait_for(DeferredResponse deferred) {
     struct PendingResponse {
       asio::steady_timer timer;
@@ -271,7 +332,9 @@ class Server::Session {
     };
     const auto pending = std::make_shared<PendingResponse>(
         asio::steady_timer(executor(), options().response_timeout), std::nullopt);
-    // The callback may run on any thread, even after this session has been destroyed.
+
+    // The callback may run on any thread, even after this session has been destroyed. It
+    // therefore switches to the session's thread, and holds only a weak pointer.
     deferred([session_executor = executor(), weak = std::weak_ptr(pending)](Response response) {
       asio::dispatch(session_executor, [weak, response = std::move(response)]() mutable {
         const auto waiting = weak.lock();
@@ -281,6 +344,8 @@ class Server::Session {
       });
     });
     if (pending->response) co_return std::move(*pending->response);  // It was delivered at once.
+
+    // Sleep until the callback cancels the timer, or until the timer expires.
     slot_.is_awaiting_handler = true;
     co_await pending->timer.async_wait(kAwait);
     slot_.is_awaiting_handler = false;
@@ -292,9 +357,12 @@ class Server::Session {
 
   asio::awaitable<bool> write(std::string_view first, std::string_view second = {}) {
     connection_.set_timeout(options().write_timeout);
-    co_return touch(co_await connection_.write(first, second));
+    const auto error = co_await connection_.write(first, second);
+    mark_active();
+    co_return !error;
   }
 
+  /// Writes `response` to the client. `is_head` omits the body, as a HEAD request demands.
   asio::awaitable<bool> send(Response response, bool keep_alive = false, bool is_head = false) {
     auto body = BodyReader::open(std::move(response.body));
     if (!body) {
@@ -302,15 +370,26 @@ class Server::Session {
           make_error_response(404, "the file no longer exists or cannot be read"), keep_alive,
           is_head);
     }
+
+    // In 304 Not Modified, a Content-Length would describe the cached body, so it is left out.
     if (response.result_int() != 304) response.set("Content-Length", std::to_string(body->size()));
     std::string head = format_response_head(response, keep_alive);
     if (is_head) co_return co_await write(head);
-    for (; !head.empty() || body->offset() < body->size(); head.clear()) {
+
+    // The head goes out with the first chunk, even if the body is empty.
+    while (!head.empty() || body->offset() < body->size()) {
       const auto chunk = body->next();
       if (!chunk) co_return false;  // The file was truncated after Content-Length was set.
       if (!co_await write(head, *chunk)) co_return false;
+      head.clear();
     }
     co_return true;
+  }
+
+  /// Returns an event with the node's current status, and schedules the following status event.
+  std::string next_status_event() {
+    slot_.status_timer.expires_after(options().status_interval);
+    return format_event("status", format_json(server_->backend->as_node()->status()));
   }
 
   /// Streams published events and a periodic status event until either side closes the connection.
@@ -322,16 +401,18 @@ class Server::Session {
       co_await write(head);
       co_return;
     }
-    std::uint64_t next = server_->events.find_resume_position(request["Last-Event-ID"]);
-    const auto status = [this] {
-      slot_.status_timer.expires_after(options().status_interval);
-      return format_event("status", format_json(server_->backend->as_node()->status()));
-    };
-    std::string text = "retry: 2000\n\n" + status();
+
+    // Begin with the current status. "retry" tells a browser to reconnect after 2000 ms.
+    std::uint64_t position = server_->events.find_resume_position(request["Last-Event-ID"]);
+    std::string text = "retry: 2000\n\n" + next_status_event();
     if (!co_await write(head, text)) co_return;
-    while (server_->backend != nullptr && slot_.is_open()) {
-      text = server_->events.read_next(next);
-      if (text.empty() && Clock::now() >= slot_.status_timer.expiry()) text = status();
+
+    // Published events take priority over the status. With nothing to send, sleep until the next
+    // status is due, or until Server::publish() cancels the timer.
+    while (!is_server_gone() && slot_.is_open()) {
+      text = server_->events.read_next(position);
+      if (text.empty() && Clock::now() >= slot_.status_timer.expiry()) text = next_status_event();
+
       if (!text.empty()) {
         if (!co_await write(text)) co_return;
       } else if (server_->is_draining) {
@@ -349,9 +430,12 @@ class Server::Session {
     auto error = co_await connection_.shutdown_write();
     slot_.is_idle = true;
     if (server_->is_draining && connection_.buffer.size() == 0) co_return;
-    while (touch(error)) {
+
+    mark_active();
+    while (!error) {
       connection_.buffer.clear();
       error = co_await connection_.read_some();
+      mark_active();
     }
   }
 
@@ -369,6 +453,7 @@ void ServerMetrics::write_to(MetricsWriter& out) const {
   out.histogram("hogwild_http_request_duration_seconds",
                 "Time from the last byte of a request to the last byte of its response.",
                 request_duration_seconds);
+
   out.gauge("hogwild_http_connections", "Open HTTP connections.").sample(connections);
   out.counter("hogwild_http_connections_refused_total",
               "HTTP connections refused, because too many were open.")
@@ -379,8 +464,11 @@ void ServerMetrics::write_to(MetricsWriter& out) const {
 }
 
 Server::Server(asio::io_context& context, ServerOptions options, PredictionBackend& backend)
-    : shared_(new Shared{options, &backend, tcp::acceptor(context), asio::steady_timer(context),
-                         EventLog(options.instance)}) {}
+    : shared_(new Shared{.options = options,
+                         .backend = &backend,
+                         .acceptor = tcp::acceptor(context),
+                         .timer = asio::steady_timer(context),
+                         .events = EventLog(options.instance)}) {}
 
 Server::~Server() {
   Connection::Error ignored;
@@ -395,9 +483,12 @@ std::expected<HostPort, ListenError> Server::listen(const HostPort& at) {
   if (const auto loaded = load_certificate(); !loaded) {
     return std::unexpected(ListenError{loaded.error()});
   }
+
   const std::string prefix = fmt::format("cannot listen on {} port {}: ", at.host, at.port);
   const auto addresses = resolve_blocking(at);
   if (!addresses) return std::unexpected(ListenError{prefix + addresses.error()});
+
+  // Listen on the first address that can be bound.
   Connection::Error error;
   for (const tcp::endpoint& address : *addresses) {
     error = bind_and_listen(shared_->acceptor, address);
@@ -405,8 +496,8 @@ std::expected<HostPort, ListenError> Server::listen(const HostPort& at) {
     asio::co_spawn(shared_->acceptor.get_executor(), Session::accept(shared_), asio::detached);
     return HostPort{address.address().to_string(), shared_->acceptor.local_endpoint().port()};
   }
-  return std::unexpected(
-      ListenError{prefix + error.message(), error == asio::error::address_in_use});
+  return std::unexpected(ListenError{.message = prefix + error.message(),
+                                     .is_port_in_use = error == asio::error::address_in_use});
 }
 
 void Server::serve(int descriptor) {
@@ -425,12 +516,14 @@ void Server::set_access(AccessPolicy access) { shared_->access = std::move(acces
 std::expected<void, std::string> Server::load_certificate() {
   const ServerOptions& options = shared_->options;
   if (options.certificate.empty()) return {};
+
   std::error_code error;
   if (shared_->tls && (is_fifo(options.certificate, error) || is_fifo(options.key, error))) {
     // Reading a pipe again could block the network thread.
     return std::unexpected(
         "a certificate or key from a pipe cannot be reloaded; use regular files");
   }
+
   auto tls = make_server_tls(options.certificate, options.key);
   if (!tls) return std::unexpected(tls.error());
   shared_->tls = std::move(*tls);
@@ -442,12 +535,21 @@ void Server::drain(std::chrono::milliseconds timeout, std::move_only_function<vo
   shared_->acceptor.close(ignored);
   shared_->is_draining = true;
   if (shared_->limiter.slots().empty()) {
-    return asio::post(shared_->timer.get_executor(), std::move(on_drained));
+    asio::post(shared_->timer.get_executor(), std::move(on_drained));
+    return;
   }
+
+  // The last session to end calls `on_drained`.
   shared_->on_drained = std::move(on_drained);
   for (ClientSlot* const slot : shared_->limiter.slots()) {
-    slot->is_idle ? slot->close() : slot->wake();
+    if (slot->is_idle) {
+      slot->close();
+    } else {
+      slot->wake();  // An event stream then sends its remaining events and ends.
+    }
   }
+
+  // Close the connections that are still open after the timeout.
   shared_->timer.expires_after(timeout);
   shared_->timer.async_wait([shared = shared_](const Connection::Error& cancelled) {
     if (cancelled) return;
