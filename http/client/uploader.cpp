@@ -35,6 +35,7 @@ struct AttemptResult {
   std::string text{};  ///< The link to the stored file, or an error message.
 };
 
+/// Returns true for Request Timeout, Too Early, Too Many Requests and all server errors.
 bool is_retryable(unsigned status) {
   return status == 408 || status == 425 || status == 429 || status >= 500;
 }
@@ -44,10 +45,27 @@ std::string format_status(const ResponseParser& parser) {
   return fmt::format("{} {}", parser.get().result_int(), to_printable(parser.get().reason()));
 }
 
+/// Returns true if `text` is a single HTTP or HTTPS URL that is safe to print.
 bool is_link(std::string_view text) {
+  constexpr std::size_t kMaxLinkBytes = 2048;
   const UrlParts parts(text);
-  return parts.is_http() && !parts.authority.empty() && text.size() <= 2048 &&
+  return parts.is_http() && !parts.authority.empty() && text.size() <= kMaxLinkBytes &&
          std::ranges::all_of(text, is_visible);
+}
+
+/// Returns true if the body of the response is probably HTML. The Content-Type alone does not
+/// decide, because some servers label a bare link or "OK" as HTML.
+bool looks_like_web_page(const ResponseParser& parser) {
+  constexpr std::string_view kByteOrderMarkAndTag = "\xef\xbb\xbf<";
+  const auto& response = parser.get();
+  const std::string_view body = trim_ascii(response.body());
+  if (body.starts_with('<') || body.starts_with(kByteOrderMarkAndTag)) return true;
+
+  constexpr std::string_view kHtml = "text/html";
+  const bool is_labelled_html =
+      ascii_iequal(response["Content-Type"].substr(0, kHtml.size()), kHtml);
+  const bool can_inspect_body = parser.is_done() && response.count("Content-Encoding") == 0;
+  return is_labelled_html && (body.contains('<') || !can_inspect_body);
 }
 
 }  // namespace
@@ -59,7 +77,6 @@ class Uploader::UploadTask {
   UploadTask(asio::io_context& context, UploadOptions options, Completion completion)
       : options_(std::move(options)),
         completion_(std::move(completion)),
-
         connection_(asio::ip::tcp::socket(context)),
         backoff_timer_(context) {
     connection_.time_left = [this] { return deadline() - Clock::now(); };
@@ -73,27 +90,32 @@ class Uploader::UploadTask {
       if (!tls) abort_reason_ = tls.error();
       tls_ = tls.value_or(nullptr);
     }
+
     unreachable_deadline_ = Clock::now() + options_.unreachable_timeout;
     for (Upload& file : files) {
       if (is_cancelled()) break;
-      if (file.make_content && outcome_.links.empty() && !outcome_.errors.empty()) continue;
+
+      // A generated file, such as the report, exists to link to the earlier files.
       if (file.make_content) {
+        const bool have_all_failed = outcome_.links.empty() && !outcome_.errors.empty();
+        if (have_all_failed) continue;
         file.content = file.make_content(outcome_);
         // A server that failed on a large file may still accept a small report, so start afresh.
         abort_reason_.clear();
         unreachable_deadline_ = Clock::now() + options_.unreachable_timeout;
       }
+
       const AttemptResult last = co_await send_with_retries(file);
-      if (last.kind == AttemptResult::kStored) {
-        outcome_.links.emplace_back(file.name, last.text);
-      } else {
-        if (outcome_.errors.empty()) outcome_.first_error = file.name + ": " + last.text;
-        outcome_.errors[file.name] = last.text;
-      }
+      record_result(file.name, last);
     }
-    if (!is_cancelled()) std::exchange(completion_, nullptr)(std::move(outcome_));
+
+    if (is_cancelled()) co_return;
+    // The callback may destroy the Uploader, which resets `completion_`, so move the callback out.
+    Completion completion = std::exchange(completion_, nullptr);
+    completion(std::move(outcome_));
   }
 
+  /// Interrupts the upload. The coroutines then end without calling the completion.
   void cancel() {
     completion_ = nullptr;
     backoff_timer_.cancel();
@@ -108,47 +130,80 @@ class Uploader::UploadTask {
   }
   void record_progress() { stall_deadline_ = Clock::now() + options_.stall_timeout; }
 
+  /// Adds the link or the error of the file `name` to the outcome.
+  void record_result(const std::string& name, const AttemptResult& result) {
+    if (result.kind == AttemptResult::kStored) {
+      outcome_.links.emplace_back(name, result.text);
+    } else {
+      if (outcome_.errors.empty()) outcome_.first_error = name + ": " + result.text;
+      outcome_.errors[name] = result.text;
+    }
+  }
+
+  /// Returns a random delay from `backoff` / 2 to `backoff`, so that nodes that failed together do
+  /// not retry together.
+  UploadOptions::Time draw_retry_delay(UploadOptions::Time backoff) {
+    std::uniform_int_distribution<std::int64_t> jitter(0, backoff.count() / 2);
+    return backoff / 2 + UploadOptions::Time(jitter(random_));
+  }
+
+  /// Sends one file, with exponential backoff, until the file is stored or rejected. A fatal error
+  /// or the deadline sets `abort_reason_`, which also makes the remaining files fail.
   asio::awaitable<AttemptResult> send_with_retries(const Upload& upload) {
     max_bytes_sent_ = 0;
     record_progress();
-    std::string reason;  // The error of the last attempt that the deadline did not interrupt.
-    for (auto backoff = options_.min_backoff; abort_reason_.empty() && !is_cancelled();
-         backoff = std::min(backoff * 2, options_.max_backoff)) {
+
+    std::string reason;
+    auto backoff = options_.min_backoff;
+    while (abort_reason_.empty() && !is_cancelled()) {
       ++outcome_.attempts;
       const AttemptResult last = co_await try_upload(upload);
       connection_.close();
-      if (last.kind <= AttemptResult::kRejected || is_cancelled()) co_return last;
-      auto end = deadline();
-      if (reason.empty() || Clock::now() < end) reason = last.text;
-      if (last.kind == AttemptResult::kFatal) end = Clock::now();
-      // Half of the backoff is random, so that nodes that failed together do not retry together.
-      const UploadOptions::Time jitter(
-          std::uniform_int_distribution<std::int64_t>(0, backoff.count() / 2)(random_));
-      backoff_timer_.expires_at(std::min(end, Clock::now() + backoff / 2 + jitter));
+      const bool is_final =
+          last.kind == AttemptResult::kStored || last.kind == AttemptResult::kRejected;
+      if (is_final || is_cancelled()) co_return last;
+
+      // An attempt that the deadline cut short reports only a timeout, so prefer an earlier error.
+      auto give_up_at = deadline();
+      if (reason.empty() || Clock::now() < give_up_at) reason = last.text;
+      if (last.kind == AttemptResult::kFatal) give_up_at = Clock::now();
+
+      const auto delay = draw_retry_delay(backoff);
+      backoff_timer_.expires_at(std::min(give_up_at, Clock::now() + delay));
       co_await backoff_timer_.async_wait(kAwait);
-      if (Clock::now() >= end) abort_reason_ = reason;
+      if (Clock::now() >= give_up_at) abort_reason_ = reason;
+      backoff = std::min(backoff * 2, options_.max_backoff);
     }
     co_return AttemptResult{AttemptResult::kFatal, abort_reason_};
   }
 
+  /// Returns the request line and the headers of the PUT request for the file `name`.
+  [[nodiscard]] std::string format_put_head(const std::string& name, std::uint64_t bytes) const {
+    const Url& url = options_.url;
+    // A proxy that forwards the request needs the absolute URL and its own credentials.
+    const bool is_forwarded = options_.proxy && !url.is_tls;
+    return fmt::format(
+        "PUT {} HTTP/1.1\r\nHost: {}\r\nUser-Agent: hogwild\r\nContent-Type: {}\r\n"
+        "Content-Length: {}\r\n{}Connection: close\r\n\r\n",
+        is_forwarded ? url.link(name) : url.target(name), url.authority(), guess_content_type(name),
+        bytes, is_forwarded ? proxy_header() : "");
+  }
+
+  /// Makes one attempt to store a file: connects, sends the PUT request and reads the response.
   asio::awaitable<AttemptResult> try_upload(const Upload& upload) {
     auto body = BodyReader::open(upload.content);
     if (!body) co_return AttemptResult{AttemptResult::kRejected, body.error()};
+
     auto failed = co_await connect();
     if (!failed && tls_ && options_.proxy) failed = co_await open_tunnel();
     if (!failed && tls_) failed = co_await handshake();
     if (failed) co_return *failed;
-    unreachable_deadline_ = Clock::time_point::max();
+    unreachable_deadline_ = Clock::time_point::max();  // The server has been reached.
 
-    const Url& url = options_.url;
-    const bool is_forwarded = options_.proxy && !url.is_tls;
-    std::string head = fmt::format(
-        "PUT {} HTTP/1.1\r\nHost: {}\r\nUser-Agent: hogwild\r\nContent-Type: {}\r\n"
-        "Content-Length: {}\r\n{}Connection: close\r\n\r\n",
-        is_forwarded ? url.link(upload.name) : url.target(upload.name), url.authority(),
-        guess_content_type(upload.name), body->size(), is_forwarded ? proxy_header() : "");
+    // Send the file in chunks. The head goes out with the first chunk, even if the file is empty.
+    std::string head = format_put_head(upload.name, body->size());
     Connection::Error error;
-    for (; !error && (!head.empty() || body->offset() < body->size()); head.clear()) {
+    while (!head.empty() || body->offset() < body->size()) {
       const auto chunk = body->next();
       if (!chunk) {
         co_return AttemptResult{AttemptResult::kRejected,
@@ -156,10 +211,16 @@ class Uploader::UploadTask {
       }
       connection_.set_timeout(options_.write_timeout);
       error = co_await connection_.write(head, *chunk);
-      if (error || body->offset() <= max_bytes_sent_) continue;
-      max_bytes_sent_ = body->offset();
-      record_progress();
+      if (error) break;
+      head.clear();
+
+      // Only getting further than all earlier attempts counts as progress.
+      if (body->offset() > max_bytes_sent_) {
+        max_bytes_sent_ = body->offset();
+        record_progress();
+      }
     }
+
     // A server may reject the file and close early. Its response says more than the write error.
     const AttemptResult response = co_await read_response(upload.name);
     if (error && response.kind == AttemptResult::kRetryable) {
@@ -170,6 +231,7 @@ class Uploader::UploadTask {
 
   // connect(), open_tunnel() and handshake() return the failure, or std::nullopt on success.
 
+  /// Opens a TCP connection to the proxy if there is one, and otherwise to the server.
   asio::awaitable<std::optional<AttemptResult>> connect() {
     const auto& proxy = options_.proxy;
     const HostPort& first_hop = proxy ? proxy->server : options_.url.server;
@@ -179,6 +241,7 @@ class Uploader::UploadTask {
       co_return AttemptResult{AttemptResult::kRetryable,
                               (proxy ? "proxy: " : "") + addresses.error()};
     }
+
     const auto error =
         co_await connection_.connect(*addresses, connect_timeout_for(addresses->size()));
     if (is_cancelled()) co_return AttemptResult{};
@@ -193,16 +256,18 @@ class Uploader::UploadTask {
     return std::min(options_.connect_timeout, left / static_cast<std::int64_t>(addresses));
   }
 
+  /// Asks the proxy for a tunnel to the server, with the method CONNECT.
   asio::awaitable<std::optional<AttemptResult>> open_tunnel() {
     const std::string head =
         fmt::format("CONNECT {0} HTTP/1.1\r\nHost: {0}\r\nUser-Agent: hogwild\r\n{1}\r\n",
                     options_.url.server.text(), proxy_header());
     connection_.set_timeout(options_.handshake_timeout);
     ResponseParser parser;
-    parser.skip(true);
+    parser.skip(true);  // Expect no body: the bytes after the header belong to the tunnel.
     auto error = co_await connection_.write(head);
     if (!error) error = co_await connection_.read_some(parser);
     if (error) co_return make_retryable_error("did not open a tunnel", error);
+
     const unsigned status = parser.get().result_int();
     if (status / 100 == 2) co_return std::nullopt;
     co_return AttemptResult{
@@ -210,10 +275,13 @@ class Uploader::UploadTask {
         describe_server() + ": the proxy responded with " + format_status(parser)};
   }
 
+  /// Performs the TLS handshake, which verifies the server's certificate.
   asio::awaitable<std::optional<AttemptResult>> handshake() {
     connection_.set_timeout(options_.handshake_timeout);
     const auto error = co_await connection_.handshake(*tls_, options_.url.server.host);
     if (!error) co_return std::nullopt;
+
+    // A network error may be temporary, but an error of TLS itself would recur on every attempt.
     AttemptResult failed = make_retryable_error("failed the TLS handshake", error);
     if (error.category() != asio::error::get_ssl_category()) co_return failed;
     if (const auto reason = connection_.certificate_error(); !reason.empty()) {
@@ -223,6 +291,8 @@ class Uploader::UploadTask {
     co_return AttemptResult{AttemptResult::kFatal, failed.text};
   }
 
+  /// Reads and classifies the response to the upload of the file `name`. Skips interim (1xx)
+  /// responses.
   asio::awaitable<AttemptResult> read_response(const std::string& name) {
     connection_.set_timeout(options_.response_timeout);
     for (;;) {
@@ -230,6 +300,7 @@ class Uploader::UploadTask {
       parser.body_limit(64 * 1024);
       Connection::Error error;
       while (!error && !parser.is_done()) error = co_await connection_.read_some(parser);
+
       if (!parser.is_header_done()) co_return make_retryable_error("did not respond", error);
       if (parser.get().result_int() / 100 != 1) co_return classify_response(parser, name);
     }
@@ -241,22 +312,21 @@ class Uploader::UploadTask {
     const auto& response = parser.get();
     const unsigned status = response.result_int();
     const std::string_view body = trim_ascii(response.body());
-    // An HTML page with status 200 is probably a gateway's sign-in page. WebDAV servers may also
-    // send a page, but with 201. Content-Type is not enough: some servers label a link or "OK" as
-    // HTML.
-    const bool is_html = ascii_iequal(response["Content-Type"].substr(0, 9), "text/html");
-    const bool is_readable = parser.is_done() && response.count("Content-Encoding") == 0;
-    const bool is_page = body.starts_with('<') || body.starts_with("\xef\xbb\xbf<") ||
-                         (is_html && (body.contains('<') || !is_readable));
-    if (status / 100 == 2 && status != 201 && is_page) {
+    const bool is_success = status / 100 == 2;
+
+    // A web page with status 200 is probably a gateway's sign-in page. WebDAV servers may also send
+    // a page, but with 201 Created.
+    if (is_success && status != 201 && looks_like_web_page(parser)) {
       return {AttemptResult::kRejected,
               describe_server() +
                   " responded with a web page instead of a link, so the file may not be stored"};
     }
-    if (status / 100 == 2) {
+
+    if (is_success) {
       const bool has_link = parser.is_done() && is_link(body);
       return {AttemptResult::kStored, has_link ? std::string(body) : options_.url.link(name)};
     }
+
     std::string text = options_.url.authority() + " responded with " + format_status(parser);
     if (status / 100 == 3) text += ", a redirect to '" + to_printable(response["Location"]) + '\'';
     return {is_retryable(status) ? AttemptResult::kRetryable : AttemptResult::kRejected, text};
@@ -274,6 +344,7 @@ class Uploader::UploadTask {
     return options_.url.authority() + (proxy ? " through the proxy " + proxy->server.text() : "");
   }
 
+  /// Returns the Proxy-Authorization line, or "" without credentials. REQUIRES: a proxy is set.
   [[nodiscard]] std::string proxy_header() const {
     const std::string& value = options_.proxy->authorization;
     return value.empty() ? "" : "Proxy-Authorization: " + value + "\r\n";
@@ -298,7 +369,7 @@ std::expected<UploadOptions, std::string> make_upload_options(
   if (!parsed) return std::unexpected(url + ": " + parsed.error());
   const auto proxy = find_proxy(*parsed);
   if (!proxy) return std::unexpected(proxy.error());
-  return UploadOptions{*parsed, ca_file, *proxy};
+  return UploadOptions{.url = *parsed, .ca_file = ca_file, .proxy = *proxy};
 }
 
 Uploader::Uploader(asio::io_context& context, UploadOptions options, std::vector<Upload> files,

@@ -81,7 +81,7 @@ class Uploader {
   using Completion = std::move_only_function<void(UploadOutcome)>;
 
   /// Starts uploading `files`, and calls `completion` once with the links and errors when it has
-  /// ended. `context` must outlive the uploader. `completion` may destroy it.
+  /// ended. `context` must outlive the uploader. `completion` may destroy the uploader.
   Uploader(boost::asio::io_context& context, UploadOptions options, std::vector<Upload> files,
            Completion completion);
   Uploader(const Uploader&) = delete;
