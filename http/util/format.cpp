@@ -13,7 +13,7 @@ namespace {
 
 struct Unit {
   std::string_view name;
-  double factor;
+  double factor;  ///< The size of this unit, as a multiple of the smallest unit.
 };
 
 constexpr Unit kTimeUnits[] = {{"ns", 1},  {"us", 1e3}, {"ms", 1e6},
@@ -43,20 +43,24 @@ std::string format_amount(double amount, std::span<const Unit> units) {
 /// Formats a time span in its two largest units, such as hours and minutes. `gap` separates numbers
 /// and units, and `minute` is the symbol for minutes.
 std::string format_two_units(std::int64_t seconds, std::string_view gap, std::string_view minute) {
-  const auto parts = [gap](auto large, std::string_view unit, auto small, std::string_view next) {
-    return fmt::format("{1}{0}{2}{0}{3:02}{0}{4}", gap, large, unit, small, next);
+  const auto parts = [gap](auto large, std::string_view large_unit, auto small,
+                           std::string_view small_unit) {
+    return fmt::format("{}{}{}{}{:02}{}{}", large, gap, large_unit, gap, small, gap, small_unit);
   };
+
   if (seconds < 60) return fmt::format("{}{}s", seconds, gap);
   if (seconds < 3600) return parts(seconds / 60, minute, seconds % 60, "s");
   if (seconds < 86400) return parts(seconds / 3600, "h", seconds / 60 % 60, minute);
   return parts(seconds / 86400, "d", seconds / 3600 % 24, "h");
 }
 
+/// Formats `time` in UTC, with a `format` of strftime().
 std::string format_utc(WallTime time, const char* format) {
   const std::time_t seconds = floor<std::chrono::seconds>(time).time_since_epoch().count();
   std::tm parts{};
   char text[64];
-  return {text, std::strftime(text, sizeof text, format, ::gmtime_r(&seconds, &parts))};
+  const std::size_t length = std::strftime(text, sizeof text, format, ::gmtime_r(&seconds, &parts));
+  return {text, length};
 }
 
 }  // namespace
@@ -70,6 +74,7 @@ std::optional<double> parse_finite_double(std::string_view text) {
 
 std::string format_shortest(double number, std::string_view fallback) {
   if (!std::isfinite(number)) return std::string(fallback);
+
   char text[32];
   // Prefer fixed notation while it is short. By default, to_chars writes 200000 as 2e+05.
   const double magnitude = std::abs(number);
@@ -82,9 +87,8 @@ std::string format_shortest(double number, std::string_view fallback) {
 std::string format_rounded(std::optional<double> number) {
   if (!number || !std::isfinite(*number)) return "-";
   const double magnitude = std::abs(*number);
-  return magnitude >= 1e5 && magnitude < 1e15
-             ? format_fixed(number, 0)
-             : fmt::format("{:.6g}", *number + 0.0);  // + 0.0 turns -0 into 0.
+  if (magnitude >= 1e5 && magnitude < 1e15) return format_fixed(number, /*digits=*/0);
+  return fmt::format("{:.6g}", *number + 0.0);  // + 0.0 turns -0 into 0.
 }
 
 std::string format_fixed(std::optional<double> number, int digits, std::string_view unit) {
@@ -98,10 +102,18 @@ std::string format_percent(std::optional<double> fraction, std::string_view suff
 
 std::string format_si(double number, std::string_view unit) {
   if (!std::isfinite(number)) return "-";
+
+  // The thresholds are the values that round up to 1.00, 10.0 and 100 with three digits.
   for (const auto& [size, prefix] : {std::pair(1e12, 'T'), {1e9, 'G'}, {1e6, 'M'}, {1e3, 'k'}}) {
     const double scaled = number / size;
     if (scaled < 0.9995) continue;
-    const int digits = scaled < 9.995 ? 2 : scaled < 99.95 ? 1 : 0;
+
+    int digits = 0;
+    if (scaled < 9.995) {
+      digits = 2;
+    } else if (scaled < 99.95) {
+      digits = 1;
+    }
     return fmt::format("{:.{}f} {}{}", scaled, digits, prefix, unit);
   }
   return fmt::format("{:.3g}{}{}", number, unit.empty() ? "" : " ", unit);
@@ -125,17 +137,21 @@ std::string format_bandwidth(std::uint64_t bits_per_second) {
 
 std::string format_elapsed(double seconds) {
   if (!std::isfinite(seconds) || seconds >= 1e12) return "-";
+  // Show tenths of a second until the value would round to 10.0.
   return seconds < 9.95 ? format_fixed(seconds, 1, " s")
-                        : format_two_units(std::llround(seconds), " ", "min");
+                        : format_two_units(std::llround(seconds), /*gap=*/" ", /*minute=*/"min");
 }
 
 std::string format_age(std::chrono::milliseconds time) {
-  return format_two_units(std::max<std::int64_t>(0, time.count() / 1000), "", "m");
+  return format_two_units(std::max<std::int64_t>(0, time.count() / 1000), /*gap=*/"",
+                          /*minute=*/"m");
 }
 
 std::string format_milliseconds(double seconds) {
   const double ms = seconds * 1000;
-  return format_fixed(ms, ms < 1 ? 3 : ms < 100 ? 1 : 0);
+  if (ms < 1) return format_fixed(ms, /*digits=*/3);
+  if (ms < 100) return format_fixed(ms, /*digits=*/1);
+  return format_fixed(ms, /*digits=*/0);
 }
 
 std::string format_http_date(WallTime time) { return format_utc(time, "%a, %d %b %Y %T GMT"); }
@@ -149,9 +165,10 @@ std::optional<WallTime> parse_iso_8601(const std::string& text) {
   std::tm parts{};
   const char* const rest = ::strptime(text.c_str(), "%Y-%m-%dT%T.", &parts);
   if (rest == nullptr) return std::nullopt;
-  return WallTime(std::chrono::seconds(::timegm(&parts))) +
-         std::chrono::milliseconds(
-             parse_integer(std::string_view(rest).substr(0, 3), 0, 999).value_or(0));
+
+  const std::chrono::seconds seconds(::timegm(&parts));
+  const int milliseconds = parse_integer(std::string_view(rest).substr(0, 3), 0, 999).value_or(0);
+  return WallTime(seconds) + std::chrono::milliseconds(milliseconds);
 }
 
 }  // namespace hogwild::http

@@ -13,7 +13,10 @@ void append_quoted(std::string& out, std::string_view text) {
     out.append(1, '"').append(text).append(1, '"');
     return;
   }
-  // JSON allows DEL and U+0080 to U+009F, but a terminal may interpret them as commands.
+
+  // JSON allows DEL and the C1 controls (U+0080 to U+009F), so Boost leaves them unescaped. Escape
+  // them here, because a terminal may interpret them as commands. In UTF-8, a C1 control is the
+  // byte 0xc2 followed by a byte below 0xa0.
   const std::string quoted = json::serialize(json::string_view{sanitize_utf8(text)});
   for (std::size_t i = 0; i < quoted.size(); ++i) {
     const bool is_c1 = quoted[i] == '\xc2' && static_cast<unsigned char>(quoted[i + 1]) < 0xa0;

@@ -107,12 +107,17 @@ void append_json(std::string& out, const T& value) {
   } else if constexpr (std::floating_point<T>) {
     out += format_shortest(value);
   } else if constexpr (OptionalLike<T>) {
-    value ? append_json(out, *value) : append_json(out, nullptr);
+    if (value) {
+      append_json(out, *value);
+    } else {
+      append_json(out, nullptr);
+    }
   } else if constexpr (std::same_as<T, boost::json::value>) {
     boost::json::visit([&out](const auto& held) -> void { append_json(out, held); }, value);
   } else if constexpr (Described<T>) {
     out += '{';
     [&]<class... Member>(boost::mp11::mp_list<Member...>) {
+      // The fold expression makes one call for each member of the struct.
       (append_member(out, Member::name, value.*Member::pointer), ...);
     }(Members<T>());
     out += '}';
@@ -165,6 +170,7 @@ template <typename T>
   } else if constexpr (Described<T>) {
     boost::json::object object;
     [&]<class... Member>(boost::mp11::mp_list<Member...>) {
+      // The fold expression makes one call for each member of the struct.
       (store_member(object, Member::name, value.*Member::pointer), ...);
     }(Members<T>());
     return object;
@@ -196,7 +202,7 @@ T from_json(const boost::json::value& from);
 template <typename T>
 void load_member(const boost::json::value& from, const char* name, T& member) {
   member = from_json<T>(get_member(from, name));
-  // A member that is present but null was unknown to the writer, rather than omitted.
+  // An empty Omissible is never written, so null stands for a number that was not finite.
   if constexpr (std::same_as<T, Omissible<double>>) {
     if (!member && from.is_object() && from.get_object().contains(name)) {
       member = std::numeric_limits<double>::quiet_NaN();
@@ -218,6 +224,7 @@ template <typename T>
   } else if constexpr (std::same_as<T, bool>) {
     value = from.is_bool() && from.get_bool();
   } else if constexpr (std::is_enum_v<T>) {
+    // An unknown name gives the value after the last enumerator, which enum_name() shows as "-".
     const auto names = enum_names(value);
     value = static_cast<T>(std::ranges::find(names, from_json<std::string>(from)) - names.begin());
   } else if constexpr (std::same_as<T, WallTime>) {
@@ -229,6 +236,7 @@ template <typename T>
     value = from.to_number<T>(error);
     if (error) value = std::numeric_limits<T>::quiet_NaN();  // This is 0 for integers.
   } else if constexpr (OptionalLike<T>) {
+    // The optional stays empty for null, and if a trial conversion to a numeric Value fails.
     using Value = typename T::value_type;
     boost::system::error_code error;
     if constexpr (std::is_arithmetic_v<Value> && !std::same_as<Value, bool>) {
@@ -237,6 +245,7 @@ template <typename T>
     if (!from.is_null() && !error) value = from_json<Value>(from);
   } else if constexpr (Described<T>) {
     [&]<class... Member>(boost::mp11::mp_list<Member...>) {
+      // The fold expression makes one call for each member of the struct.
       (load_member(from, Member::name, value.*Member::pointer), ...);
     }(Members<T>());
   } else if constexpr (MapLike<T>) {

@@ -5,18 +5,26 @@
 namespace hogwild::http {
 namespace {
 
+/// Returns true for the ASCII controls, DEL, and the C1 controls U+0080 to U+009F.
+constexpr bool is_control_code_point(boost::locale::utf::code_point code_point) {
+  return code_point < 0x20 || (code_point >= 0x7f && code_point < 0xa0);
+}
+
+/// Replaces each byte of invalid UTF-8 by U+FFFD. With `replace_controls`, also replaces control
+/// characters by "?", except for the characters in `kept`.
 std::string sanitize(std::string_view text, bool replace_controls, std::string_view kept = {}) {
   namespace utf = boost::locale::utf;
   std::string out;
   out.reserve(text.size());
+
   for (auto next = text.begin(); next != text.end();) {
     const auto first = next;
+    // decode() advances `next` past the bytes that it reads.
     const utf::code_point code_point = utf::utf_traits<char>::decode(next, text.end());
     if (code_point == utf::illegal || code_point == utf::incomplete) {
-      out += "\xef\xbf\xbd";
+      out += "\xef\xbf\xbd";  // U+FFFD, the replacement character.
       next = first + 1;
-    } else if (replace_controls && !kept.contains(*first) &&
-               (code_point < 0x20 || (code_point >= 0x7f && code_point < 0xa0))) {
+    } else if (replace_controls && !kept.contains(*first) && is_control_code_point(code_point)) {
       out += '?';
     } else {
       out.append(first, next);
@@ -59,7 +67,8 @@ std::string clip_to_screen(std::string_view text, std::size_t width, std::size_t
   for (std::size_t rows = 0; rows < height && !text.empty(); ++rows) {
     std::size_t columns = 0;
     for (const char c : take_until(text, '\n')) {
-      if (is_character_start(c) && ++columns > width) break;
+      if (is_character_start(c)) ++columns;
+      if (columns > width) break;
       out += c;
     }
     out += '\n';
@@ -72,6 +81,8 @@ std::string shell_quote(std::string_view text) {
     return is_name_char(c) || std::string_view("/:@%+=,").contains(c);
   };
   if (!text.empty() && std::ranges::all_of(text, is_plain)) return std::string(text);
+
+  // Nothing can be escaped inside single quotes. For a quote, close them, add \', and reopen them.
   std::string word = "'";
   for (const char c : text) word += c == '\'' ? "'\\''" : std::string(1, c);
   return word + "'";
@@ -82,8 +93,10 @@ std::string format_table(const TableRow& header, std::vector<TableRow> rows) {
     std::size_t width = 0;
     bool is_numeric = true;
   };
-  std::vector<ColumnLayout> columns;
   if (!header.empty()) rows.insert(rows.begin(), header);
+
+  // Make the cells printable, and find the width and the type of each column.
+  std::vector<ColumnLayout> columns;
   for (TableRow& row : rows) {
     const bool is_header = !header.empty() && &row == rows.data();
     columns.resize(std::max(columns.size(), row.size()));
@@ -93,6 +106,8 @@ std::string format_table(const TableRow& header, std::vector<TableRow> rows) {
       columns[i].is_numeric &= is_header || is_number(row[i]);
     }
   }
+
+  // Align numeric columns to the right, and all other columns to the left.
   std::string out;
   for (const TableRow& row : rows) {
     std::string line;
@@ -100,7 +115,8 @@ std::string format_table(const TableRow& header, std::vector<TableRow> rows) {
       const std::string padding(columns[i].width - count_characters(row[i]), ' ');
       line += (columns[i].is_numeric ? padding + row[i] : row[i] + padding) + "  ";
     }
-    out += line.erase(line.find_last_not_of(' ') + 1) + '\n';
+    line.erase(line.find_last_not_of(' ') + 1);  // Remove trailing spaces.
+    out += line + '\n';
   }
   return out;
 }
