@@ -30,12 +30,23 @@ bool may_be_incomplete_last_chunk(const beast::flat_buffer& received) {
          *static_cast<const char*>(received.data().data()) == '0';
 }
 
+/// Makes `session` accept only a certificate for `host`, which is an IP address or a DNS name.
+void expect_certificate_for(SSL* session, const std::string& host) {
+  X509_VERIFY_PARAM* const verify_params = SSL_get0_param(session);
+  const bool is_ip_address = X509_VERIFY_PARAM_set1_ip_asc(verify_params, host.c_str()) == 1;
+  if (is_ip_address) return;
+
+  X509_VERIFY_PARAM_set1_host(verify_params, host.c_str(), 0);
+  SSL_set_tlsext_host_name(session, host.c_str());  // Server Name Indication allows only names.
+}
+
 }  // namespace
 
 Connection::Operation Connection::connect(std::span<const asio::ip::tcp::endpoint> addresses,
                                           std::chrono::milliseconds timeout_per_address) {
   tls_.reset();
   buffer.clear();
+
   Error error;
   for (const auto& address : addresses) {
     close();
@@ -48,12 +59,8 @@ Connection::Operation Connection::connect(std::span<const asio::ip::tcp::endpoin
 
 Connection::Operation Connection::handshake(asio::ssl::context& context, std::string host) {
   SSL* const session = tls_.emplace(stream_, context).native_handle();
-  X509_VERIFY_PARAM* const verify_params = SSL_get0_param(session);
-  // If `host` is not an IP address, verify it as a DNS name and send it with SNI.
-  if (!host.empty() && X509_VERIFY_PARAM_set1_ip_asc(verify_params, host.c_str()) != 1) {
-    X509_VERIFY_PARAM_set1_host(verify_params, host.c_str(), 0);
-    SSL_set_tlsext_host_name(session, host.c_str());
-  }
+  if (!host.empty()) expect_certificate_for(session, host);
+
   const auto side =
       SSL_is_server(session) == 1 ? ssl::stream_base::server : ssl::stream_base::client;
   const auto [error] = co_await tls_->async_handshake(side, kAwait);
@@ -88,17 +95,25 @@ template <bool kIsRequest>
 Connection::Operation Connection::read_some(beast::http::basic_parser<kIsRequest>& parser) {
   constexpr std::size_t kMaxReadBytes = 64 * 1024;
   const bool is_chunked = parser.is_header_done() && parser.chunked();
+
+  // Offer the buffered bytes to the parser, and read more for as long as the parser needs more.
   Error error;
   while (!error) {
-    if (buffer.size() > 0 && !(is_chunked && may_be_incomplete_last_chunk(buffer))) {
-      buffer.consume(parser.put(buffer.data(), error));
+    const bool can_parse =
+        buffer.size() > 0 && !(is_chunked && may_be_incomplete_last_chunk(buffer));
+    if (can_parse) {
+      const std::size_t parsed_bytes = parser.put(buffer.data(), error);
+      buffer.consume(parsed_bytes);
       if (error != beast::http::error::need_more) co_return error;
     }
+
     const std::size_t free_bytes = beast::read_size(buffer, kMaxReadBytes);
     if (free_bytes == 0) co_return Error(beast::http::error::buffer_overflow);
     error = co_await read_some(free_bytes);
   }
   if (error != asio::error::eof) co_return error;
+
+  // The peer has closed the connection, either between two messages or within a message.
   if (!parser.got_some()) co_return Error(beast::http::error::end_of_stream);
   error.clear();
   parser.put_eof(error);  // Completes a body that has no stated length.
@@ -129,9 +144,12 @@ std::expected<BodyReader, std::string> BodyReader::open(Body body) {
       return std::unexpected(path->string() + ": " + std::generic_category().message(errno));
     }
     if (!S_ISREG(status.st_mode)) return std::unexpected(path->string() + ": not a regular file");
+
     reader.size_ = static_cast<std::uint64_t>(status.st_size);
     return reader;
   }
+
+  // The body is in memory, as an owned string or as a shared buffer.
   auto* const text = std::get_if<std::string>(&body);
   reader.bytes_ = text != nullptr ? std::make_shared<const std::string>(std::move(*text))
                                   : std::get<SharedBytes>(body);
@@ -140,9 +158,12 @@ std::expected<BodyReader, std::string> BodyReader::open(Body body) {
 }
 
 std::optional<std::string_view> BodyReader::next() {
-  const auto count = std::min<std::uint64_t>(64 * 1024, size_ - offset_);
-  const auto offset = std::exchange(offset_, offset_ + count);
+  constexpr std::uint64_t kBodyChunkBytes = 64 * 1024;
+  const std::uint64_t offset = offset_;
+  const std::uint64_t count = std::min(kBodyChunkBytes, size_ - offset);
+  offset_ += count;
   if (bytes_) return std::string_view(*bytes_).substr(offset, count);
+
   chunk_.resize(count);
   Connection::Error error;
   if (file_.read(chunk_.data(), count, error) != count) return std::nullopt;

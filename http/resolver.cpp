@@ -43,14 +43,17 @@ ResolveResult resolve_error(const HostPort& server, const std::string& reason) {
 /// Resolves a host name with getaddrinfo. Blocks for as long as the system's resolver takes.
 ResolveResult call_getaddrinfo(const HostPort& server) {
   if (kIsStaticProgram) use_builtin_resolver();
+
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = AI_NUMERICSERV;
   addrinfo* first = nullptr;
   const std::string port = std::to_string(server.port);
-  if (const int error = ::getaddrinfo(server.host.c_str(), port.c_str(), &hints, &first);
-      error != 0) {
-    // Some systems leave this name to the myhostname module. It always means loopback (RFC 6761).
+  const int error = ::getaddrinfo(server.host.c_str(), port.c_str(), &hints, &first);
+
+  if (error != 0) {
+    // Some systems resolve "localhost" only through the myhostname module, which a static program
+    // does not load. The name always means the loopback address (RFC 6761).
     if (server.host == "localhost") {
       return std::vector{tcp::endpoint(asio::ip::address_v4::loopback(), server.port)};
     }
@@ -60,6 +63,7 @@ ResolveResult call_getaddrinfo(const HostPort& server) {
     }
     return resolve_error(server, reason);
   }
+
   std::vector<tcp::endpoint> endpoints;
   for (const addrinfo* entry = first; entry != nullptr; entry = entry->ai_next) {
     tcp::endpoint& endpoint = endpoints.emplace_back();
@@ -75,9 +79,11 @@ ResolveResult call_getaddrinfo(const HostPort& server) {
 // The resolver thread cannot wake this coroutine, whose executor may have been destroyed by then.
 // So the coroutine polls for the result, with exponential backoff.
 asio::awaitable<ResolveResult> resolve(HostPort server, std::chrono::milliseconds timeout) {
+  // An IP address needs no lookup.
   boost::system::error_code parse_error;
   const auto address = asio::ip::make_address(server.host, parse_error);
   if (!parse_error) co_return std::vector{tcp::endpoint(address, server.port)};
+
   std::packaged_task<ResolveResult()> lookup([server] { return call_getaddrinfo(server); });
   std::future<ResolveResult> result = lookup.get_future();
   std::thread(std::move(lookup)).detach();

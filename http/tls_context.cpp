@@ -7,6 +7,7 @@ namespace {
 
 namespace ssl = boost::asio::ssl;
 
+/// Creates a context that requires TLS 1.2 or later, and refuses renegotiation.
 TlsContext make_context(ssl::context::method method) {
   auto context = std::make_shared<ssl::context>(method);
   context->set_options(ssl::context::default_workarounds | ssl::context::no_tlsv1 |
@@ -22,6 +23,7 @@ std::expected<TlsContext, std::string> make_client_tls(const std::filesystem::pa
   // Like curl, trust every certificate in the file, even if it is not a root.
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context->native_handle()),
                               X509_V_FLAG_PARTIAL_CHAIN);
+
   boost::system::error_code error;
   if (ca_file.empty()) {
     context->set_default_verify_paths(error);
@@ -29,6 +31,7 @@ std::expected<TlsContext, std::string> make_client_tls(const std::filesystem::pa
     context->load_verify_file(ca_file.string(), error);
   }
   if (!error) return context;
+
   return std::unexpected("cannot load the certificates to trust" +
                          (ca_file.empty() ? "" : " from " + ca_file.string()) + ": " +
                          error.message());
@@ -37,21 +40,27 @@ std::expected<TlsContext, std::string> make_client_tls(const std::filesystem::pa
 std::expected<TlsContext, std::string> make_server_tls(const std::filesystem::path& certificate,
                                                        const std::filesystem::path& key) {
   auto context = make_context(ssl::context::tls_server);
-  // TLS 1.2 gets what TLS 1.3 always has: forward secrecy and authenticated encryption (RFC 9325).
+  // Restrict TLS 1.2 to ciphers with forward secrecy and authenticated encryption (RFC 9325).
+  // TLS 1.3 always has both.
   if (SSL_CTX_set_cipher_list(context->native_handle(), "ECDHE+AESGCM:ECDHE+CHACHA20") != 1) {
     return std::unexpected("OpenSSL has no cipher with ECDHE and AES-GCM or ChaCha20");
   }
+
   // Without this callback, OpenSSL would block on a password prompt for an encrypted key.
   context->set_password_callback([](std::size_t, auto) { return std::string(); });
+
   boost::system::error_code error;
   context->use_certificate_chain_file(certificate.string(), error);
   if (error) {
     return std::unexpected("cannot use the certificate " + certificate.string() + ": " +
                            error.message());
   }
+
   context->use_private_key_file(key.string(), ssl::context::pem, error);
   if (error) return std::unexpected("cannot use the key " + key.string() + ": " + error.message());
-  // Loading checks that key and certificate match only if they have the same type, such as RSA.
+
+  // While loading, OpenSSL compares the key with the certificate only if both have the same type,
+  // such as RSA. This check also catches a key of another type.
   if (SSL_CTX_check_private_key(context->native_handle()) != 1) {
     return std::unexpected("the key " + key.string() + " does not match the certificate " +
                            certificate.string());

@@ -35,12 +35,19 @@ std::optional<ip::address> parse_ip_address(const std::string& host) {
 /// Decodes %XX escapes. Returns std::nullopt for a malformed escape or a control character.
 std::optional<std::string> percent_decode(std::string_view text) {
   std::string out;
-  for (; !text.empty(); text.remove_prefix(text.front() == '%' ? 3 : 1)) {
+  while (!text.empty()) {
     auto byte = static_cast<unsigned char>(text.front());
-    if (byte == '%' &&
-        (text.size() < 3 || std::from_chars(&text[1], &text[2] + 1, byte, 16).ptr <= &text[2])) {
-      return std::nullopt;
+    text.remove_prefix(1);
+
+    if (byte == '%') {
+      constexpr std::size_t kEscapeDigits = 2;
+      if (text.size() < kEscapeDigits) return std::nullopt;
+      const char* const digits_end = text.data() + kEscapeDigits;
+      const auto parsed = std::from_chars(text.data(), digits_end, byte, /*base=*/16);
+      if (parsed.ptr != digits_end) return std::nullopt;
+      text.remove_prefix(kEscapeDigits);
     }
+
     out += static_cast<char>(byte);
     if (is_control(out.back())) return std::nullopt;
   }
@@ -71,6 +78,8 @@ std::expected<HostPort, std::string> parse_host_port(std::string_view text,
                                                      std::optional<std::uint16_t> default_port) {
   constexpr const char* kExpectedFormat = "expected HOST:PORT, such as 10.0.0.5:7420 or [::1]:7420";
   if (text.contains("://")) return std::unexpected("expected HOST:PORT, not a URL");
+
+  // Remove the host from the front of `text`.
   std::string host;
   if (text.starts_with('[')) {
     if (!text.contains(']')) return std::unexpected("the bracket is not closed");
@@ -89,6 +98,8 @@ std::expected<HostPort, std::string> parse_host_port(std::string_view text,
       return std::unexpected(kExpectedFormat);
     }
   }
+
+  // The rest must be ":PORT", unless there is a default port.
   if (text.empty() && default_port) return HostPort{host, *default_port};
   if (!text.starts_with(':')) return std::unexpected(kExpectedFormat);
   const auto port = parse_integer<std::uint16_t>(text.substr(1), 0, UINT16_MAX);
@@ -110,7 +121,9 @@ UrlParts::UrlParts(std::string_view text) {
     scheme = text.substr(0, end);
     text.remove_prefix(end + 3);
   }
+
   // Search for the end of the authority only after any '@': a proxy password may contain '?'.
+  // Without an '@', npos + 1 wraps around to 0.
   const auto user_end = text.substr(0, text.find('/')).rfind('@');
   authority = text.substr(0, text.find_first_of("/?", user_end + 1));
   rest = text.substr(authority.size());
@@ -142,6 +155,7 @@ std::expected<Url, std::string> parse_url(std::string_view text) {
   if (!std::ranges::all_of(text, is_visible)) {
     return std::unexpected("it must be printable ASCII without spaces");
   }
+
   const UrlParts parts(text);
   if (!parts.is_http()) return std::unexpected("it must begin with http:// or https://");
   if (text.contains('?') || text.contains('#')) {
@@ -151,10 +165,12 @@ std::expected<Url, std::string> parse_url(std::string_view text) {
   if (parts.authority.contains('@')) {
     return std::unexpected("it must not contain a user name or password");
   }
+
   const auto server = parse_destination(parts.authority, default_port_for(parts.is_tls()));
   if (!server) return std::unexpected(server.error());
-  return Url{parts.is_tls(), *server,
-             std::string(parts.rest.substr(0, parts.rest.find_last_not_of('/') + 1))};
+
+  const auto trimmed_path = parts.rest.substr(0, parts.rest.find_last_not_of('/') + 1);
+  return Url{.is_tls = parts.is_tls(), .server = *server, .path = std::string(trimmed_path)};
 }
 
 std::optional<std::string_view> RequestTarget::find(std::string_view name) const {
@@ -165,6 +181,7 @@ std::optional<std::string_view> RequestTarget::find(std::string_view name) const
 }
 
 std::optional<RequestTarget> parse_target(std::string_view text) {
+  // The target is either an absolute URL or a path.
   RequestTarget target;
   if (const UrlParts parts(text); parts.is_http()) {
     target.authority = parts.authority;
@@ -172,12 +189,16 @@ std::optional<RequestTarget> parse_target(std::string_view text) {
   } else if (!text.starts_with('/')) {
     return std::nullopt;
   }
+
   const auto path = percent_decode(take_until(text, '?'));
   if (!path) return std::nullopt;
   target.path = path->empty() ? "/" : *path;
+
+  // The rest is the query, "name=value&name=value". In a value, '+' stands for a space.
   while (!text.empty()) {
     std::string_view parameter = take_until(text, '&');
     if (parameter.empty()) continue;
+
     auto name = percent_decode(take_until(parameter, '='));
     std::string encoded_value(parameter);
     std::ranges::replace(encoded_value, '+', ' ');
@@ -193,6 +214,7 @@ std::optional<RequestTarget> parse_target(std::string_view text) {
 namespace {
 
 std::string encode_base64(std::string_view text) {
+  // Base64 turns each group of up to 3 bytes into 4 characters.
   std::string out(4 * ((text.size() + 2) / 3), '\0');
   EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
                   reinterpret_cast<const unsigned char*>(text.data()),
@@ -204,13 +226,24 @@ std::string encode_base64(std::string_view text) {
 bool is_in_cidr_block(const std::string& host, const std::string& block) {
   const auto address = parse_ip_address(host);
   if (!address) return false;
+
+  // canonical() clears the bits after the prefix, so only the prefixes are compared.
   boost::system::error_code error;
-  const auto has = [&]<typename Network>(const Network& network, const auto& ip_address) {
-    return !error &&
-           Network(ip_address, network.prefix_length()).canonical() == network.canonical();
-  };
-  return address->is_v4() ? has(ip::make_network_v4(block, error), address->to_v4())
-                          : has(ip::make_network_v6(block, error), address->to_v6());
+  if (address->is_v4()) {
+    const auto network = ip::make_network_v4(block, error);
+    return !error && ip::network_v4(address->to_v4(), network.prefix_length()).canonical() ==
+                         network.canonical();
+  }
+  const auto network = ip::make_network_v6(block, error);
+  return !error && ip::network_v6(address->to_v6(), network.prefix_length()).canonical() ==
+                       network.canonical();
+}
+
+/// Returns true if `host` is a name below `domain`. An IP address has no subdomains.
+bool is_subdomain(const std::string& host, const std::string& domain) {
+  const std::string suffix = '.' + domain;
+  return host.size() > suffix.size() && !parse_ip_address(domain) &&
+         ascii_iequal(host.substr(host.size() - suffix.size()), suffix);
 }
 
 /// Returns true if `host` matches an entry of `list`, the value of no_proxy.
@@ -219,13 +252,15 @@ bool matches_no_proxy(const std::string& host, std::string_view list) {
     auto entry = list.substr(0, list.find_first_of(", \t"));
     list.remove_prefix(std::min(entry.size() + 1, list.size()));
     if (entry == "*") return true;
+
+    // ".example.com" means "example.com", and "[::1]" means "::1".
     if (entry.starts_with('.')) entry.remove_prefix(1);
     if (entry.starts_with('[') && entry.ends_with(']')) entry = entry.substr(1, entry.size() - 2);
     if (entry.empty()) continue;
-    if (ascii_iequal(host, entry) || is_in_cidr_block(host, std::string(entry))) return true;
-    const std::string domain = '.' + std::string(entry);
-    if (host.size() > domain.size() && !parse_ip_address(std::string(entry)) &&
-        ascii_iequal(host.substr(host.size() - domain.size()), domain)) {
+
+    const std::string pattern(entry);
+    if (ascii_iequal(host, pattern) || is_in_cidr_block(host, pattern) ||
+        is_subdomain(host, pattern)) {
       return true;
     }
   }
@@ -241,16 +276,21 @@ std::pair<std::string_view, std::string_view> get_first_env(
   return {};
 }
 
+/// Parses a proxy of the form [http://][USER:PASSWORD@]HOST[:PORT].
 std::expected<Proxy, std::string> parse_proxy(const UrlParts& url) {
   if (!url.scheme.empty() && !ascii_iequal(url.scheme, "http")) {
     return std::unexpected("only proxies at http:// are supported");
   }
+
+  // Without an '@', npos + 1 wraps around to 0, and the whole authority is the server.
   const auto at = url.authority.rfind('@');
   const auto server = parse_destination(url.authority.substr(at + 1), kDefaultProxyPort);
   if (!server) return std::unexpected(server.error());
   if (at == std::string_view::npos) return Proxy{*server};
-  const std::string user(url.authority.substr(0, at));
-  return Proxy{*server, "Basic " + encode_base64(percent_decode(user).value_or(user))};
+
+  const std::string credentials(url.authority.substr(0, at));
+  return Proxy{*server,
+               "Basic " + encode_base64(percent_decode(credentials).value_or(credentials))};
 }
 
 }  // namespace
@@ -259,10 +299,11 @@ std::expected<std::optional<Proxy>, std::string> find_proxy(const Url& url) {
   const auto [name, value] =
       url.is_tls ? get_first_env({"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"})
                  : get_first_env({"http_proxy", "all_proxy", "ALL_PROXY"});
-  if (name.empty() ||
-      matches_no_proxy(url.server.host, get_first_env({"no_proxy", "NO_PROXY"}).second)) {
-    return std::nullopt;
-  }
+  if (name.empty()) return std::nullopt;
+
+  const std::string_view exceptions = get_first_env({"no_proxy", "NO_PROXY"}).second;
+  if (matches_no_proxy(url.server.host, exceptions)) return std::nullopt;
+
   auto proxy = parse_proxy(UrlParts(value));
   if (proxy) return std::move(*proxy);
   return std::unexpected(
