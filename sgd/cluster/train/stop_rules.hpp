@@ -7,8 +7,8 @@
 
 namespace hogwild::sgd {
 
-/// Triggers the periodic evaluations of a run, and stops the run when a limit, --min-loss or early
-/// stopping requires it.
+/// Triggers the periodic evaluations of a run, and stops the run when a limit or --min-loss
+/// requires it.
 ///
 /// The coordinator evaluates (sgd/cluster/member/coordinator.hpp), and the other members copy its
 /// history rows. Any member that sees a limit reached orders the stop, which is safe because all
