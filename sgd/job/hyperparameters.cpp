@@ -95,8 +95,8 @@ UpdateRule RunSpec::rule() const {
   const double scale = loss_scale();
   const TargetScale target = this->target();
 
-  // The trained weights are those of the standardized features divided by c =
-  // 2^scale_exponent·unit, and the loss is divided by `scale`. So λ becomes λ·c²/scale, and λ₁
+  // The trained weights are those of the standardized features divided by
+  // c = 2^scale_exponent·unit, and the loss is divided by `scale`. So λ becomes λ·c²/scale, and λ₁
   // becomes λ₁·c/scale.
   const double lambda =
       std::ldexp(settings.lambda, 2 * constants.scale_exponent) * target.unit * target.unit / scale;

@@ -114,8 +114,8 @@ class EffectMatrix {
     }
   }
 
-  /// Subtracts from each category's effect the mean over the rows of its column, Σ
-  /// frequency·effect.
+  /// Subtracts from each category's effect the mean over the rows of its column, which is
+  /// Σ frequency·effect.
   void centre_categories() {
     std::map<std::optional<std::uint32_t>, std::vector<std::size_t>> categories;
     for (std::size_t i = 0; i < info_.features.size(); ++i) {

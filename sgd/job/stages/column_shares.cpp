@@ -369,8 +369,7 @@ std::vector<ColumnShare> ColumnContributions::compute_shares(
   const MatrixView products(total.products.data(), columns, columns);
   const MatrixView sums(total.sums.data(), columns, std::ssize(total.sums) / columns);
 
-  // covariance = (Σ c·cᵀ − (Σ c)·(Σ c)ᵀ/n)/n, for the contributions c and the total sample weight
-  // n.
+  // covariance = (Σ c·cᵀ − (Σ c)·(Σ c)ᵀ/n)/n, for contributions c of the total sample weight n.
   Eigen::MatrixXd scatter = products.selfadjointView<Eigen::Upper>();
   scatter -= sums.lazyProduct(sums.transpose()) / total.total_weight;
   return rank_columns(names_, terms_, scatter / total.total_weight);
