@@ -14,8 +14,7 @@
 //   lane        one value that a column gives to a row; only a date has several lanes
 //   table       the cells of a cross, for one lane of each of its factors
 //   side        one dimension of a table. Its levels are categories or bins, or it is a slope,
-//   whose
-//               only level is multiplied by a number
+//               whose only level is multiplied by a number
 //   pair        an unhashed table whose two sides come from different columns or lanes
 //   slot        a row of LinearModel::term_means, with one mean or effect for each output
 //   substitute  the number that stands in for a missing one: the mean of its column
