@@ -12,10 +12,10 @@
 //           with the number t of trained rows. That shrinks all weights, as the L2 penalty demands,
 //           without a write to any of them. With an L1 penalty, the score soft-thresholds u_j.
 //   b       the intercept, which moves along −g too
-//   decay   1 for most of a run. It falls near the end, which averages out the noise of single
-//   rows. im_j    the step size of feature j, from 0 to 1. It is smaller for frequent features. s
-//   the look-ahead: about the number of workers in the cluster. This worker cannot see what
-//           the others are learning right now, so it counts each of its own rows s times.
+//   decay   1 for most of a run. It falls near the end, to average out the noise of single rows.
+//   im_j    the step size of feature j, from 0 to 1. It is smaller for frequent features.
+//   s       the look-ahead: about the number of workers in the cluster. This worker cannot see
+//           what the others are learning right now, so it counts each of its own rows s times.
 //
 // The loop writes only to one worker's private copy of the model. After a *window* of up to a few
 // thousand rows, the Worker shares what it has learned (sgd/learn/workers/worker.hpp).
