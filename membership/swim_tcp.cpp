@@ -15,6 +15,9 @@ namespace hogwild::membership {
 
 namespace {
 
+// The counts in this file are judgements: higher ones reach more members at once, but cost more
+// packets and memory.
+
 /// Maximum number of seeds that are remembered for reconnects.
 constexpr std::size_t kMaxSeeds = 64;
 /// Number of members that a leaving node notifies directly if it has more than kMaxLeaveRecipients

@@ -12,6 +12,9 @@
 namespace hogwild::daemon {
 namespace {
 
+// The limits in this file are judgements. They leave room for a healthy cluster, and bound the
+// memory, traffic and waiting that faulty peers can cause.
+
 using membership::Swim;
 
 /// Returns a nonzero hash of a member's name that is the same on all nodes and in all runs.

@@ -8,7 +8,9 @@
 namespace hogwild::membership {
 
 // Timeouts and limits of the membership protocol. They are not configurable, because probe timeouts
-// adapt to the measured round-trip times. Each comment gives the trade-off.
+// adapt to the measured round-trip times. Values without a derivation are judgements, and their
+// comments give the trade-offs. `bench membership` measures the resulting detection times, traffic
+// and false deaths.
 
 /// Time between two probes by this node. A shorter interval detects failures sooner, and costs
 /// proportionally more traffic in an idle cluster.

@@ -13,6 +13,7 @@ namespace hogwild::membership {
 /// Source: Lifeguard, LHA-Probe.
 class LocalHealth {
  public:
+  /// The saturation limit S of the Lifeguard paper.
   static constexpr std::uint32_t kMaxScore = 8;
 
   /// Raises the score by one, up to kMaxScore, after a sign that this node is slow.

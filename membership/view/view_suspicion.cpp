@@ -10,6 +10,9 @@ namespace hogwild::membership {
 
 namespace {
 
+// The thresholds in this file are judgements, which trade the time to detect a failure against
+// false deaths. `bench membership` measures both.
+
 /// The period in which is_suspicion_storm() counts new suspects.
 constexpr Duration kStormWindow = std::chrono::seconds(2);
 /// Number of members that must find a suspect's port closed to cut its suspicion short.

@@ -8,6 +8,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The counts in this file are judgements, which trade the size and number of heartbeats against the
+// time until every member has heard of a change.
+
 /// A heartbeat has version vector entries for this many other origins of live and departed members.
 constexpr std::size_t kLiveOriginsPerHeartbeat = 16;
 constexpr std::size_t kEndedOriginsPerHeartbeat = 32;

@@ -105,6 +105,7 @@ double compute_guessed_share(const RunSpec& spec) {
 
 /// Returns true if the residuals of the new rows alone may set the width of a robust loss.
 bool can_revise_width(const RunSpec& spec) {
+  // The share is a judgement: a lower one adapts sooner, but lets a few rows decide for all.
   constexpr double kMinShare = 0.25;
   return compute_new_share(spec) >= kMinShare;
 }
@@ -206,7 +207,8 @@ void guess_expansion(const RunSpec& spec, const Problem& problem, LaplacePrior& 
 
   // The solver will assume that the earlier rows have the curvature of the new ones. A few new rows
   // have none in most directions, so add that of some imagined rows with independent columns. The
-  // second derivative is 1 for the squared loss, and at most 1/4 for the logistic loss.
+  // second derivative is 1 for the squared loss, and at most 1/4 for the logistic loss. The number
+  // of rows is a judgement: more of them would hide the curvature of the real rows.
   constexpr double kAssumedRows = 100;
   const std::size_t outputs = problem.size.outputs;
   const double row_curvature =

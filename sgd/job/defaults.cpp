@@ -13,6 +13,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The work budgets and numbers of epochs are judgements: small data get more epochs as long as the
+// user hardly notices the time. `bench overview` measures runs with these defaults.
+
 /// Returns the mean squared norm of the standardized rows. No feature counts as more than 1.
 double mean_squared_norm(const RunSpec& spec) {
   // The preconditioner is each feature's root mean square, but has a floor for absent features.

@@ -114,6 +114,7 @@ std::vector<std::uint32_t> list_penalty_groups(const RunSpec& spec) {
 // choose λ, the crosses start with a smaller scale, which is a stronger penalty.
 // Test: test_a_cross_leaves_the_effect_of_a_column_to_that_column.
 std::vector<double> choose_first_scales(const RunSpec& spec) {
+  // The scale is a judgement. It makes the penalty λ/s² of a cross four times as strong.
   constexpr double kCrossScale = 0.5;
   if (!spec.recipe || spec.recipe->crosses.empty() ||
       plan_selection(spec) != L2Selection::kValidation) {

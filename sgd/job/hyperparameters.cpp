@@ -83,6 +83,8 @@ double RunSpec::learned_weight() const {
 }
 
 double RunSpec::validation_share() const {
+  // These values are judgements: more validation rows compare the trials more precisely, but leave
+  // fewer rows to fit them.
   constexpr double kEnoughRows = 5'000;
   constexpr double kMinShare = 0.05;
   constexpr double kMaxShare = 0.2;

@@ -5,6 +5,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The limits in this file are judgements. Higher ones take more memory, and lower ones cause more
+// compactions and snapshots.
+
 /// by_age_ is compacted when its size exceeds twice the number of datagrams by this many keys.
 constexpr std::size_t kMaxStaleKeys = 1024;
 /// Pinned datagrams may grow the log to this multiple of its limit.

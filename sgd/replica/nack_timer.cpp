@@ -6,6 +6,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The times and counts in this file are judgements. Asking sooner repairs a loss sooner, but
+// requests more datagrams that are still on their way.
+
 using std::chrono::milliseconds;
 using std::chrono::nanoseconds;
 

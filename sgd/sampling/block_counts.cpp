@@ -6,6 +6,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The numbers of stored epochs are judgements, which trade memory against how far a member may lag
+// before its work is no longer counted.
+
 /// The number of closed epochs that stay stored, so that late deltas can correct them.
 constexpr std::uint64_t kMaxClosedEpochs = 8;
 /// An incomplete epoch is closed after this many later epochs, even if it has leftover blocks.

@@ -8,6 +8,7 @@ namespace hogwild::sgd {
 
 unsigned choose_worker_count(const TrainingRows& rows, const RunSpec& spec, std::size_t nodes,
                              unsigned max_workers) {
+  // Both values are judgements: lower ones use more cores, but add exchanges and stale gradients.
   constexpr std::uint64_t kMinWorkPerWorker = 500'000;  // Multiplications per epoch.
   constexpr double kRowsPerSquaredWorker = 1'000;
 

@@ -13,7 +13,7 @@
 
 namespace hogwild::sim {
 
-/// Simulates daemon::TrainingSession: one worker, and the state that it shares with the network
+/// Simulates daemon::Trainer: one worker, and the state that it shares with the network
 /// thread.
 ///
 /// step() follows sgd::Worker::run(), but returns wherever that function would block or take time.

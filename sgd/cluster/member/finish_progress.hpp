@@ -14,7 +14,8 @@ namespace hogwild::sgd {
 /// when the next request says that the solver has accepted them.
 class FinishProgress {
  public:
-  /// A member that is this many passes behind another fetches that member's saved request.
+  /// A member that is this many passes behind another fetches that member's saved request. The
+  /// value is a judgement, which trades transfers against the passes that a takeover repeats.
   static constexpr std::uint64_t kMaxLag = 3;
 
   /// Records a request that this member has made or answered.

@@ -73,7 +73,8 @@ struct Peer {
 
 /// The maximum number of witnesses. A member's witnesses are the few peers whose acknowledgements
 /// it uses for flow control and congestion control, so that the cost is independent of cluster
-/// size.
+/// size. The number is a judgement: more witnesses represent the cluster better, but send more
+/// acks.
 inline constexpr std::size_t kMaxWitnesses = 8;
 
 /// The table of the other live members, with their newest heartbeats. It also remembers members

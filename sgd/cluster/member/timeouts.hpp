@@ -10,6 +10,10 @@
 
 namespace hogwild::sgd {
 
+// Times without a derivation, here and in timeouts.cpp, are judgements. A shorter interval reacts
+// sooner, but costs more messages. A shorter timeout recovers from a failure sooner, but gives up
+// on a slow, healthy member more often.
+
 // ── Heartbeats and ticks ──
 
 /// The time between heartbeats. A stop or a lost last delta is noticed within this time.

@@ -9,6 +9,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The factors and counts in this file are judgements, which trade waiting for a slow member against
+// repeating its work elsewhere.
+
 /// A member is a straggler if it takes this many times as long as usual. The factor exceeds 2,
 /// because the faster half of the members would need twice the time for the work of all.
 constexpr int kReduceStragglerFactor = 3;

@@ -12,7 +12,8 @@ namespace {
 /// pass takes at most computing/k + k·sending, which is the time in a tree of one level.
 /// That time is shortest at k = √(computing / sending).
 std::size_t count_useful_members(const ProblemSize& size) {
-  // The costs are in multiplications, each of which takes about a nanosecond.
+  // The costs are in multiplications, each of which takes about a nanosecond. They are rough
+  // estimates.
   constexpr double kCostOfTask = 2e6;
   constexpr double kCostOfParameter = 40;  // 16 bytes to copy, encrypt and send
 

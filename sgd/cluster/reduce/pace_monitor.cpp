@@ -74,6 +74,7 @@ double PaceMonitor::estimate_time_without_slowest_s(const Loads& loads) const {
 /// Judges each member's time in the window, and starts a new window. Returns the slow members, each
 /// with the seconds that it has cost.
 std::map<PeerId, double> PaceMonitor::close_window(const Loads& loads) {
+  // Both values are judgements: lower ones relieve a slow member sooner, but also react to noise.
   constexpr double kMargin = 1.25;  // Partitions cannot be divided evenly.
   constexpr int kMinLateWindows = 3;
 

@@ -58,6 +58,7 @@ std::optional<Wait> find_wait_for_heartbeats(const Peers& peers) {
 /// them. A small share is read so quickly that network delays would decide, and not the readers'
 /// speed.
 bool should_balance_reading(const LocalMember& local, std::size_t readers) {
+  // The size from which balancing repays its round trips is a judgement.
   constexpr std::uint64_t kMinShareBytes = 8U << 20U;
   const std::vector<std::uint64_t>& bytes = local.data()->segment_bytes;
   return readers > 1 && !local.settings().is_reproducible() &&

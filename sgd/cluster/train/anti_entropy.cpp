@@ -5,6 +5,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The limits in this file are judgements, which trade the speed of a repair against its traffic and
+// the time that it takes from the network thread.
+
 /// The first requests for a missing delta go to its origin, and later requests to any member that
 /// has it.
 constexpr std::uint32_t kTriesAtOrigin = 3;

@@ -8,6 +8,10 @@
 namespace hogwild::sgd {
 namespace {
 
+// Values without a derivation in this file are judgements. Larger windows and rarer deltas save
+// waiting and traffic, but members then train on staler models. `bench machines` measures the
+// resulting time and quality.
+
 /// The bounds of the workers' queue, in rows. It must be long enough to bridge a delay of the
 /// network thread, and short enough that a membership change takes effect soon.
 constexpr std::uint64_t kMaxQueuedRows = 32'768;

@@ -18,6 +18,7 @@ constexpr std::uint64_t kTakeoverNumberJump = 1000;
 /// The maximum number of commits that a member can plausibly have missed, several months' worth.
 constexpr std::uint64_t kMaxMissedCommits = std::uint64_t{1} << 30U;
 /// A member is much faster than the coordinator if its queueing delay is this many times shorter.
+/// The factor is a judgement, high enough that noise does not move the role back and forth.
 constexpr std::uint64_t kMinSuccessorSpeedup = 8;
 /// Clusters of this size repeat their reports with the full backoff. Smaller clusters back off
 /// less, because their few reports cost little and repair lost datagrams sooner.

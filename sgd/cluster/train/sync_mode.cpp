@@ -217,7 +217,8 @@ void SyncMode::collect_batch(RoundBarrier& barrier, Instant now) {
     trained_rows -= range.count;
   }
 
-  // The speed is an exponential moving average, which starts at the first measurement.
+  // The speed is an exponential moving average, which starts at the first measurement. Its factor
+  // 0.3 is a judgement: it smooths over about three rounds, and still follows a change of load.
   const double seconds = seconds_between(active_->started_at, now);
   if (seconds > 0 && trained_rows > 0) {
     const double speed = static_cast<double>(trained_rows) / seconds;

@@ -7,6 +7,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The thresholds for outliers are judgements. Lower ones mistake the tail of a skewed column for
+// outliers, and higher ones let a few values squeeze all others together.
+
 /// A value is an outlier if it lies this many standard deviations from the mean.
 constexpr double kOutlierDeviations = 5.0;
 /// Outliers may make the unit this many times the standard deviation of the other values. Skewed

@@ -19,6 +19,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The sizes of samples and tasks in this file are judgements. Larger samples are more precise but
+// slower, and larger tasks have less overhead but divide less evenly among threads.
+
 /// Distributions are measured for this many of the most frequent features. The other features are
 /// too rare for a sample to say anything about them.
 constexpr std::uint32_t kMaxMeasuredFeatures = 1U << 17U;

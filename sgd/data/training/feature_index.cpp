@@ -9,6 +9,8 @@
 
 namespace hogwild::sgd {
 
+// The limits in bytes are judgements, which trade memory against the speed of a lookup.
+
 FeatureIndex FeatureIndex::from_features(Features features, unsigned threads) {
   constexpr std::size_t kMaxBytesPerFeature = 128;
   constexpr std::size_t kAlwaysAcceptableBytes = std::size_t{16} << 20U;

@@ -11,6 +11,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// Thresholds without a derivation in this file are judgements. Rescaling and centring speed up
+// training on uneven columns, but would distort text and fill in sparse rows.
+
 /// A feature of text is rescaled if its magnitude differs from the typical one by more than this
 /// factor.
 constexpr double kMaxScaleRatio = 8.0;

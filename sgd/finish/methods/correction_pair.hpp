@@ -16,7 +16,8 @@ struct CorrectionPair {
 /// The last steps of L-BFGS. The newest one is last.
 using CorrectionPairs = std::vector<CorrectionPair>;
 
-/// The maximum number of pairs that L-BFGS keeps.
+/// The maximum number of pairs that L-BFGS keeps. Nocedal and Wright (2006), section 7.2, suggest 3
+/// to 20. More pairs save passes, but each takes two vectors of the size of the model.
 inline constexpr std::size_t kMaxCorrectionPairs = 10;
 
 /// Encodes or decodes a `pair` of a model with so many `parameters`.

@@ -14,6 +14,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The floors and tolerances in this file are judgements. Lower ones follow the estimated curvature
+// more closely, but magnify its errors. They change the steps, and not the minimum.
+
 /// Keeps divisions finite for constant columns, without curvature and without regularization.
 constexpr double kMinCurvature = 1e-12;
 

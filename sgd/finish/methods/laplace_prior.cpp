@@ -88,6 +88,8 @@ Eigen::VectorXd LaplacePrior::find_minimum(double l2, const Eigen::VectorXd& sca
   };
 
   // The head may be singular: it may have unused rows, and a softmax ignores a common intercept.
+  // The damping is a judgement: above the rounding error of a float, but too small to distort the
+  // prior.
   constexpr double kRelativeDamping = 1e-6;
   Eigen::MatrixXd system = head;
   if (head.size() > 0) system.diagonal().array() += kRelativeDamping * head.diagonal().maxCoeff();

@@ -23,6 +23,8 @@ class LassoProblem {
         l1_(std::move(l1)) {}
 
   Eigen::VectorXd solve() && {
+    // Both counts are judgements. Sweeps are cheap and find the nonzeros, whereas the exact
+    // solution that ends a round is costly.
     constexpr int kMaxRounds = 30;
     constexpr int kSweepsPerRound = 10;
     for (int round = 0; round < kMaxRounds; ++round) {

@@ -241,6 +241,7 @@ ProposedStep Lbfgs::compute_step(const LoadGradient& load, const FinishStep& fin
 // Discards the preconditioner every few steps, unless the Hessian is constant. This is not part of
 // propose(), because a stale preconditioner suffices to tell that no further step is needed.
 bool Lbfgs::refresh() {
+  // The interval is a judgement: a fresh preconditioner gives better steps, but costs a pass.
   constexpr std::size_t kStepsPerPreconditioner = 8;
   if (preconditioner_age_ < kStepsPerPreconditioner || traits(loss_.function().loss).is_quadratic) {
     return false;

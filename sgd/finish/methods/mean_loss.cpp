@@ -278,6 +278,7 @@ std::optional<double> MeanLoss::find_median_residual(const PassVector& parameter
   const double total = std::accumulate(bins.begin(), bins.end(), 0.0);
   if (!(total > 0.0)) return std::nullopt;
 
+  // The band around the median is a judgement: a wider band is steadier, but more biased.
   const double low = 0.45 * total;
   const double high = 0.55 * total;
   double below = 0.0;

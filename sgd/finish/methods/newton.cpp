@@ -39,7 +39,8 @@ bool Newton::is_hessian_due() const {
   // A sampled Hessian that predicts well is as good as the next sample.
   if (!is_exact_ && was_predicted_) return false;
 
-  // Otherwise, spend at most four times as much on Hessians as on the gradients between them.
+  // Otherwise, spend at most four times as much on Hessians as on the gradients between them. Both
+  // limits are judgements, which trade the cost of a step against the number of steps.
   constexpr double kMaxCostRatio = 4.0;
   constexpr double kNegligibleCost = 3e6;  // multiplications
   const double budget_per_step =

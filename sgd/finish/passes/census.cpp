@@ -9,6 +9,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The thresholds in this file are judgements. Copies that count as independent rows make λ too
+// small, and independent rows that count as copies make it too large.
+
 /// The sums of one bucket. Each tag is followed by its square.
 enum BucketSum : std::uint8_t {
   kBucketRows,

@@ -47,7 +47,8 @@ constexpr std::size_t count_head_sums(std::size_t columns, std::size_t outputs) 
 }
 
 /// PassKind::kCovariance has the sums of x·xᵀ·directions, of x and of x² as its vectors, and the
-/// weight as its one scalar. It samples this many rows.
+/// weight as its one scalar. It samples this many rows. The number is a judgement, which trades the
+/// time of that pass against the quality of the preconditioner.
 inline constexpr std::uint64_t kCovarianceRows = 4096;
 
 /// The scalars of PassKind::kResiduals: the weight in each logarithmic bin of absolute residuals.

@@ -6,6 +6,8 @@
 
 namespace hogwild::sgd {
 
+// The costs in this file are rough estimates, in multiplications.
+
 // Each nonzero is multiplied twice per output: for the score, and for the gradient.
 double ProblemSize::cost_per_row() const {
   constexpr double kCostOfLoss = 30;  // loading the label, an exponential and a logarithm

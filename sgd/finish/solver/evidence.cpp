@@ -11,6 +11,10 @@
 namespace hogwild::sgd {
 namespace {
 
+// The limits and thresholds in this file are judgements. Wider limits reach the best penalties in
+// fewer fits, but rely on the quadratic approximation farther from where it was measured.
+// `bench combinations` compares the resulting λ with a grid of given values.
+
 /// The range in which λ is sought, relative to the summed curvature of the weights.
 constexpr double kMinRelativeL2 = 1e-13;
 constexpr double kMaxRelativeL2 = 1e3;

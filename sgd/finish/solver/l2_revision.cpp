@@ -10,7 +10,9 @@
 namespace hogwild::sgd {
 namespace {
 
-/// A smaller gain in the log likelihood of all new rows together is no reason to change λ.
+/// A smaller gain in the log likelihood of all new rows together is no reason to change λ. The
+/// value is a judgement, which keeps λ from following noise. `bench daily` measures a series of
+/// updates.
 constexpr double kMinGainNats = 0.1;
 
 /// Returns the amount of loss that equals one nat, estimated as mean(ℓ′²)/mean(ℓ″). For a

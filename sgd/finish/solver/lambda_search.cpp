@@ -7,6 +7,9 @@
 
 namespace hogwild::sgd {
 
+// The thresholds and strides of the search are judgements: a finer search ends closer to the best
+// λ, but each trial costs a fit. `bench combinations` compares the result with a grid.
+
 LambdaSearch::LambdaSearch(std::vector<LambdaTrial> trials, double noise)
     : trials_(std::move(trials)) {
   std::ranges::sort(trials_, {}, &LambdaTrial::step);

@@ -8,6 +8,9 @@
 
 namespace hogwild::sgd {
 
+// The tolerances below are judgements, which trade passes against accuracy. `bench objectives` and
+// `bench defaults` measure how close the results are to the optimum.
+
 /// The relative optimality gap at which solve() stops at the latest.
 inline constexpr double kGapTolerance = 1e-6;
 /// An objective is near its minimum if it is at most this fraction above it.

@@ -19,6 +19,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// Limits and thresholds without a derivation in this file are judgements. They end a search where a
+// further fit is unlikely to repay its passes. `bench defaults` measures time and accuracy.
+
 /// The maximum number of iterations that look for a fixed point of λ or of a robust loss's width.
 constexpr int kMaxRevisions = 30;
 /// New penalties for the groups of a wide model are worth a trial only if they lower its validation

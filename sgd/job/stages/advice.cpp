@@ -11,6 +11,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The thresholds in this file are judgements, which trade missed hints against advice that does not
+// help. They do not affect the model.
+
 /// A loss that changes by less than this fraction counts as constant.
 constexpr double kLossTolerance = 0.02;
 

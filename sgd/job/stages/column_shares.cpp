@@ -13,6 +13,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The thresholds in this file are judgements, which keep the report short and cheap to compute.
+// They do not affect predictions.
+
 /// The number of columns that are measured one by one. All further columns get one share together.
 constexpr std::size_t kMaxMeasuredColumns = kMaxColumnShares - 1;
 

@@ -6,6 +6,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The limits in this file are judgements: tighter ones catch more bad models, but also fail runs
+// that are merely short or noisy.
+
 /// A model has diverged if its objective exceeds the baseline by more than these factors. If the
 /// baseline is the optimum, even the finish ends slightly above it.
 constexpr double kMaxSgdRatio = 2;

@@ -14,6 +14,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The thresholds in this file are judgements, which trade missed leaks against warnings about
+// targets that are simply easy to predict.
+
 constexpr double kMaxRelativeError = 0.02;
 /// The leading columns or features are the fewest that have this share together.
 constexpr double kLeadingShare = 0.9;

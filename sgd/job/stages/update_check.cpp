@@ -6,6 +6,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The thresholds in this file are judgements: tighter ones catch more faulty files, but also refuse
+// ordinary drift. The tests that are named below hold cases that they must decide correctly.
+
 /// A model of fewer rows never refuses an update: it may well be wrong, and is cheap to lose.
 constexpr double kMinEarlierRows = 50;
 

@@ -122,6 +122,8 @@ struct SliceProducts {
 
   /// Starts to load the elements of `matrix` that a later entry than `entry` needs.
   static void prefetch(const RowSlice& slice, std::size_t entry, const T* matrix) {
+    // The distance, in entries, is a judgement: the data must arrive in time, yet stay in the
+    // cache.
     constexpr std::size_t kDistance = 12;
     constexpr std::size_t kPerLine = 64 / sizeof(T);
     const std::size_t later = std::min(entry + kDistance, slice.x.entries() - 1);

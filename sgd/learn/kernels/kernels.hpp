@@ -97,7 +97,8 @@ struct WindowParams {
       : bias(outputs), bias_step(outputs), class_weight(outputs) {}
 
   /// The decay of the last rows of a run. With a smaller factor, their gradients would be rounded
-  /// away, and a run of one epoch would not learn from every row.
+  /// away, and a run of one epoch would not learn from every row. The value is a judgement. With 0,
+  /// one epoch ignored some 30 of 20,000 rows (commit 974aaf8).
   static constexpr double kMinDecay = 1.0 / 32;
 
   /// Returns the decay: the factor by which the next row's gradient is multiplied, once `updates`

@@ -17,6 +17,8 @@ T* ensure_size(std::vector<T>& buffer, std::size_t size) {
 }  // namespace
 
 std::size_t choose_block_rows(const RowMatrix& rows, std::size_t outputs) {
+  // The sizes are judgements. Larger blocks need fewer calls, but a block must stay in the cache
+  // between its scores and its gradient. 8,192 floats take 32 KiB.
   constexpr std::size_t kValuesPerDenseBlock = 8192;
   constexpr std::size_t kValuesPerSparseBlock = 1024;
   constexpr std::size_t kLanes = 8;
@@ -146,6 +148,7 @@ void ColumnAccumulator<T>::add(RowBlock<T>& block, const T* factors) {
     has_sparse_rows_ = true;
   }
 
+  // The interval is a judgement, which trades the time for carries against rounding errors.
   constexpr std::size_t kRowsPerCarry = 4096;
   recent_rows_ += rows;
   if (std::is_same_v<T, float> && recent_rows_ >= kRowsPerCarry) carry_into_doubles();

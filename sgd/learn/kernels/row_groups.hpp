@@ -25,7 +25,8 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The prefetch distance in rows. It exceeds the reach of the hardware prefetcher.
+/// The prefetch distance in rows. It exceeds the reach of the hardware prefetcher. The value is a
+/// judgement: rows that are fetched much earlier may be evicted before their use.
 constexpr std::uint64_t kPrefetchRows = 20;
 /// The number of entries past the end of a row that a dot product may read.
 constexpr std::uint64_t kMaxOverread = 8;

@@ -64,9 +64,10 @@ class SgdLoop {
  private:
   static constexpr const LossTraits& kTraits = LossType::kTraits;
 
-  /// The number of rows that are scored together; the values were found by trial. A smooth loss
-  /// updates the model for nearly every row, so its group must stay in the L1 cache until then.
-  /// Besides, similar rows of one group overshoot together, and more so in a larger group.
+  /// The number of rows that are scored together. A smooth loss updates the model for nearly every
+  /// row, so its group must stay in the L1 cache until then. Besides, similar rows of one group
+  /// overshoot together, and more so in a larger group. Both sizes are judgements;
+  /// bench/speed/epoch_bench.cpp measures the speed of this loop.
   static constexpr std::uint32_t kGroupRows = kTraits.is_smooth ? 4 : 16;
 
   /// The factors of a group that depend on how far training has come.

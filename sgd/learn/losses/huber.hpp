@@ -4,7 +4,8 @@
 
 namespace hogwild::sgd {
 
-/// The width of the Huber loss in SGD and in metrics, in units of Weights::unit.
+/// The width of the Huber loss in SGD and in metrics, in units of Weights::unit. The value is a
+/// judgement: a narrower loss resists outliers better, but learns less from ordinary rows.
 inline constexpr float kHuberWidth = 0.5F;
 
 /// The loss ½r² for a residual r = score − target of up to `width`, and width·(|r| − width/2)

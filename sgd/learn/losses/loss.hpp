@@ -112,7 +112,8 @@ template <class Predicate>
 [[nodiscard]] Derivatives<double> evaluate_loss(Loss loss, double target, double score);
 
 /// A model is small if it has at most this many parameters (weights and intercepts). Newton's
-/// method can then afford the full Hessian.
+/// method can then afford the full Hessian. The limit is a judgement: that Hessian takes 2 MiB, and
+/// the time to factorize it grows with the cube of the limit.
 inline constexpr std::uint64_t kMaxSmallModelParameters = 512;
 
 /// Returns true if a model with this many features and outputs is small.
@@ -120,9 +121,10 @@ inline constexpr std::uint64_t kMaxSmallModelParameters = 512;
   return (features + 1) * outputs <= kMaxSmallModelParameters;
 }
 
-/// Returns the factor r of the one-vs-rest sum in the multiclass hinge losses (multiclass.hpp).
-/// The one-vs-rest sum steadies SGD on text. Small models have r = 0, because with few features a
-/// class often lies between others, and cannot be separated from all of them at once.
+/// Returns the factor r of the one-vs-rest sum in the multiclass hinge losses (multiclass.hpp). The
+/// one-vs-rest sum steadies SGD on text. Small models have r = 0, because with few features a class
+/// often lies between others, and cannot be separated from all of them at once. The 1/4 is a
+/// judgement between these two effects.
 [[nodiscard]] constexpr float one_vs_rest_weight(std::uint64_t features, std::uint64_t outputs) {
   return is_small_model(features, outputs) ? 0.0F : 0.25F;
 }

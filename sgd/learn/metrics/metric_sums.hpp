@@ -40,7 +40,8 @@ struct DevianceSum {
 ///
 /// Every added row must have a positive weight. Not thread-safe.
 struct MetricSums {
-  /// The maximum number of scores per class after summarize().
+  /// The maximum number of scores per class after summarize(). The value is a judgement, which
+  /// trades the size of a message against the precision of the ranking metrics.
   static constexpr std::size_t kMaxSummaryScores = 2048;
 
   std::uint64_t rows = 0;

@@ -8,7 +8,8 @@
 namespace hogwild::sgd {
 namespace {
 
-/// An unchanged tile is rebuilt once the relative error of its weights may exceed this value.
+/// An unchanged tile is rebuilt once the relative error of its weights may exceed this value. The
+/// value is a judgement, which trades the time for rebuilds against the accuracy of the scores.
 constexpr float kMaxScaleError = 0.02F;
 
 /// The number of weights that count as frequent. In a model of this size, each window writes most

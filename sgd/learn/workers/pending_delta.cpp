@@ -55,7 +55,7 @@ void PendingDelta::drain(const Consumer& consume, std::size_t max_sums) {
   if (first_stripe == 0) drain_scalars(consume);
 
   // A worker visits the stripes in the same order. If this thread waited for each busy one, it
-  // would follow the worker through its whole exchange.
+  // would follow the worker through its whole exchange. The limit is a judgement.
   constexpr std::uint32_t kMaxWaits = 8;
   std::uint32_t waits = 0;
   std::size_t drained = 0;

@@ -26,6 +26,7 @@ namespace hogwild::sgd {
 class RoundBarrier {
  public:
   /// The maximum number of rows that a worker trains between two checks for the end of the round.
+  /// The value is a judgement: larger batches need fewer checks, but end a round later.
   static constexpr std::uint32_t kMaxBatchRows = 256;
 
   /// Creates a barrier for `workers` threads. The last worker of each round calls `on_finished`.

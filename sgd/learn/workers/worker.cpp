@@ -8,7 +8,7 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The limits of a window, which were found by trial. A shorter window would spend most of its time
+/// The limits of a window, which are judgements. A shorter window would spend most of its time
 /// in the exchange, and a longer one would hide its gradients from the other workers for too long.
 constexpr std::uint64_t kMinWindowRows = 64;
 constexpr std::uint64_t kMaxWindowRows = 8192;
@@ -18,7 +18,9 @@ constexpr std::uint64_t kMaxWindowRows = 8192;
 constexpr float kMaxGradient = 8.0F;
 
 /// The fewest rows in which a node without peers sweeps over its rare weights, unless its epochs
-/// are short. Fewer rows would touch nearly as many tiles.
+/// are short. Fewer rows would touch nearly as many tiles. Found by trial: with 2.1 million
+/// features, a nonzero took 25, 24 and 15 ns at 8,192, 16,384 and 32,768 rows, for the same
+/// objective (commit 0f863c65, whose benchmark has since been removed).
 constexpr double kMinLoneSweepRows = 32768;
 /// The fewest sweeps over the rare weights per epoch, for a node without and with peers. A feature
 /// that is rare in all rows may be frequent in some, so the other nodes must learn of it in time.
@@ -36,6 +38,8 @@ constexpr double kMaxWindowLoss = 0x1p32;
 }  // namespace
 
 double compute_design_effect(const RowLabels& labels) {
+  // A larger design effect lengthens the steps. The limit is a judgement, which keeps a few extreme
+  // sample weights from making the steps unstable.
   constexpr double kMaxDesignEffect = 32.0;
   const double mean = labels.mean_weight();
   return std::min(kMaxDesignEffect, labels.mean_squared_weight() / (mean * mean));
@@ -391,7 +395,8 @@ Worker::OutputEstimate Worker::estimate_output(std::uint32_t output) const {
 //
 // At first this is AdaGrad's 1/G. No penalty shortens the steps of the intercept later, so the last
 // term does: G² = Σ g² + 1 estimates the curvature of all rows so far. With a rare class it grows
-// slowly, and the steps stay long. The divisor was found by trial.
+// slowly, and the steps stay long. The divisor is a judgement: a larger one lets the intercept
+// adapt for longer, but leaves more noise in it.
 float Worker::bias_step(double gradient_norm) const {
   if (!context_.rule.has_bias) return 0.0F;
   constexpr double kCurvatureDivisor = 16.0;

@@ -8,6 +8,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The limits in this file are judgements, which trade time and memory against how many hashed
+// features get the right name.
+
 constexpr std::size_t kMaxNames = std::size_t{1} << 20U;
 constexpr std::size_t kMaxNameBytes = 100;
 /// A vote ends at this lead or after kMaxVotes, so that later occurrences of a feature cost only a

@@ -13,6 +13,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The thresholds in this file are judgements about what tables usually hold. Each trades one wrong
+// guess about a column against the opposite one, and --columns overrides the guessed kind.
+
 constexpr std::uint64_t kMinPatternValues = ColumnProfile::kMinValuesForPatterns;
 /// A category with fewer rows than this is learned poorly.
 constexpr double kMinRowsPerCategory = 5;

@@ -19,6 +19,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The sample sizes in this file are judgements, which trade the time before training against the
+// chance of missing a column's rare values.
+
 /// The columns are profiled in this many rows, or in fewer if the table is wide.
 constexpr std::size_t kMaxProfiledRows = 10'000;
 constexpr std::size_t kMinProfiledRows = 256;

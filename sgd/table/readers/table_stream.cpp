@@ -12,6 +12,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The sizes in this file are judgements: reading more gives safer guesses about the table, but
+// takes time and memory before training starts.
+
 constexpr std::uint64_t kMiB = std::uint64_t{1} << 20U;
 /// A longer record almost certainly comes from a quote that is never closed.
 constexpr std::size_t kMaxQuotedBytes = 64 * kMiB;

@@ -10,6 +10,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// The limits and numbers of sweeps in this file are judgements. This model only selects terms, so
+// they favour speed over a precise fit.
+
 /// The penalty of a new term, as a number of average observations in each cell.
 constexpr double kFirstPenaltyRows = 5.0;
 /// Keeps divisors and the arguments of logarithms positive.

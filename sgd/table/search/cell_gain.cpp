@@ -8,7 +8,8 @@
 namespace hogwild::sgd {
 namespace {
 
-/// The penalties that are tried, as numbers of average observations in each cell.
+/// The penalties that are tried, as numbers of average observations in each cell. The grid is a
+/// judgement: a finer one would take more time for every candidate.
 constexpr std::array kCellPenalties{2.0F, 10.0F, 50.0F, 250.0F};
 
 }  // namespace

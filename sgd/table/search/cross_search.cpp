@@ -14,6 +14,9 @@
 namespace hogwild::sgd {
 namespace {
 
+// Thresholds without a derivation in this file are judgements: looser ones find weaker effects, but
+// take longer and admit more noise. `bench trees` measures the result on real tables.
+
 /// A reader can still look at the charts of this many crosses.
 constexpr std::size_t kMaxChosenCrosses = 16;
 

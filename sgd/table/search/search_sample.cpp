@@ -91,6 +91,7 @@ class RowReservoir {
   }
 
  private:
+  /// The limits are judgements: a larger sample reveals weaker effects, but slows the search.
   static constexpr std::size_t kMinKeptRows = 1'000;
   static constexpr std::size_t kMaxKeptRows = 50'000;
   static constexpr std::size_t kMaxKeptValues = 3'000'000;
