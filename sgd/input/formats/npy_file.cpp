@@ -184,7 +184,7 @@ class NpySource final : public Source {
 
   /// Turns `block` into a batch, or fails if a value is not finite. `labels` and `sample_weights`
   /// cover all rows of `segment`, or are empty.
-  Result<RowBatch> make_batch(const Segment& segment, Block block, std::span<const double> labels,
+  Result<RowBatch> make_batch(const Segment& segment, Block&& block, std::span<const double> labels,
                               std::span<const float> sample_weights) const {
     if (!block.values) return std::unexpected(block.values.error());
 
