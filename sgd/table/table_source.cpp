@@ -38,12 +38,12 @@ class TableSource final : public Source {
   TableSource(const std::string& path, SourceOptions options)
       : input_(path), options_(std::move(options)) {}
 
-  /// Opens the files and obtains the recipe: a given one, the common one of all shards, or a new
-  /// one.
+  /// Opens the files and obtains the recipe: a given one, the common one of all shards,
+  /// or a new one.
   Result<void> open() {
     if (auto opened = open_reader(); !opened) return opened;
     if (options_.initial_recipe) {
-      initial_converter_.emplace(
+      init_model_converter_.emplace(
           *options_.initial_recipe,
           ConversionOptions{.use = TableUse::kPredict,
                             .skips_unlabeled = options_.fitting.needs_labels});
@@ -82,20 +82,23 @@ class TableSource final : public Source {
   /// if the recipe was corrected, so that they must be read again.
   Result<bool> confirm() override {
     // Resume a correction that an error has interrupted.
-    if (needs_sample_) return revise_recipe();
+    if (is_revising_) return revise_recipe();
 
     TableStats stats;
     for (TableStats& segment : segment_stats_) stats.merge(std::exchange(segment, {}));
     findings().skipped_records = options_.fitting.needs_labels ? stats.unlabeled.count : 0;
 
-    if (fitter_) {
+    const bool may_correct_recipe = fitter_.has_value();
+    if (may_correct_recipe) {
       const Result<bool> is_confirmed = confirm_recipe(stats);
-      // A shard reports its warnings later, when it reads its rows with the common recipe.
+      // Stop after an error or a correction. A node with --shard stops too: it reports its warnings
+      // later, when it reads its rows with the recipe that all nodes have agreed on.
       if (!is_confirmed || !*is_confirmed || options_.shard) return is_confirmed;
-    } else if (const auto valid = observe(stats); !valid) {
+    } else if (const auto valid = check_and_widen_recipe(stats); !valid) {
       return std::unexpected(valid.error());
     }
 
+    // Publish the readable names of the hashed features, if they were collected, and the warnings.
     if (names_) findings().names = names_->list();
     add_warnings("", reader_->list_guesses());
     warn_of_values(stats);
@@ -154,11 +157,13 @@ class TableSource final : public Source {
     if (!converted) return std::unexpected(locate_error(origin, converted.error()));
     converted->rows.first_byte = origin.first;
 
-    // An update tests the old model on the new rows, and prediction may echo the original records.
-    if (initial_converter_ && has_new_values(converted->stats)) {
+    // A run with --init first tests the old model on the new rows. Values that this model has not
+    // seen get other features in prediction than in training, so such a chunk is converted twice.
+    if (init_model_converter_ && has_new_values(converted->stats)) {
       const Result<void> added = add_rows_as_predicted(chunk, *converted);
       if (!added) return std::unexpected(locate_error(origin, added.error()));
     }
+    // The output of prediction may repeat fields of the original records.
     if (options_.use == TableUse::kPredict) {
       converted->rows.records = std::make_shared<const TableChunk>(std::move(chunk));
     }
@@ -189,9 +194,9 @@ class TableSource final : public Source {
   }
 
   /// Converts `chunk` once more, as the --init model would, and adds the rows and their novel
-  /// values to `converted`. An update keeps the order of the columns.
+  /// values to `converted`. The old and the new recipe have the same order of columns.
   Result<void> add_rows_as_predicted(const TableChunk& chunk, ConvertedChunk& converted) const {
-    auto predicted = initial_converter_->convert(chunk);
+    auto predicted = init_model_converter_->convert(chunk);
     if (!predicted) return std::unexpected(predicted.error());
     assert(predicted->rows.row_count() == converted.rows.row_count());
 
@@ -212,7 +217,7 @@ class TableSource final : public Source {
 
     fitter_.emplace(options_.fitting, input_.name, options_.shard.has_value());
     if (auto fitted = fitter_->fit(*sample, options_.threads); !fitted) return fitted;
-    if (auto chosen = choose_crosses(*sample); !chosen) return chosen;
+    if (auto chosen = choose_auto_features(*sample); !chosen) return chosen;
 
     const auto recipe = std::make_shared<const Recipe>(
         options_.is_divided ? fitter_->make_provisional_recipe() : fitter_->recipe());
@@ -225,8 +230,9 @@ class TableSource final : public Source {
     return {};
   }
 
-  Result<void> choose_crosses(const TableSample& sample) {
-    return fitter_->choose_crosses(sample, *reader_, segment_bytes().size(), options_.threads);
+  Result<void> choose_auto_features(const TableSample& sample) {
+    return fitter_->choose_auto_features(sample, *reader_, segment_bytes().size(),
+                                         options_.threads);
   }
 
   [[nodiscard]] bool may_extend_recipe() const {
@@ -234,7 +240,7 @@ class TableSource final : public Source {
            std::ranges::any_of(options_.recipe->columns, &Column::is_undecided);
   }
 
-  /// Uses the given recipe, extended by the ignored columns that the rows of an update make usable.
+  /// Uses the given recipe, extended by the ignored columns that the new rows make usable.
   Result<void> extend_recipe() {
     const auto sample = reader_->sample(options_.fitting);
     if (!sample) return std::unexpected(sample.error());
@@ -249,18 +255,20 @@ class TableSource final : public Source {
     return {};
   }
 
-  /// Answers round 2 or 3 of the protocol by which shards agree on a recipe; see
-  /// shard_statistics.hpp.
+  /// Answers round 2 or 3 of the protocol by which nodes with private rows (shards) agree on a
+  /// recipe; see shard_statistics.hpp. The request has the merged answers of the round before. The
+  /// answer is left in findings(), for the caller to send.
   Result<void> answer_round() {
-    // `own` is the fitter of this shard alone, and `common` has the merged statistics of all
-    // shards.
+    // `own` is the fitter of this shard alone,
+    // and `common` has the merged statistics of all shards.
     const auto& [request, own] = *options_.shard;
     const auto common = own->adopt(*request);
     if (!common) return std::unexpected(common.error());
 
     ShardStatistics answer = own->share_profile();
     answer.id = request->id;
-    if (request->sample) {
+    const bool is_last_round = request->sample.has_value();
+    if (is_last_round) {
       // Round 3: the recipe is complete. Its hash shows whether all shards have derived the same.
       use_recipe(std::make_shared<const Recipe>(common->make_provisional_recipe()));
       answer.recipe_hash = hash_recipe(recipe_);
@@ -311,8 +319,8 @@ class TableSource final : public Source {
     }
 
     // One correction can cause another: a new kind of a column changes its scale, and new classes
-    // change the set of rows. No table needs more passes than this, unless it changes while it is
-    // read.
+    // change the set of rows. No table needs more passes than this,
+    // unless it changes while it is read.
     constexpr int kMaxPasses = 6;
     ++passes_;
     if (passes_ == kMaxPasses) {
@@ -320,7 +328,7 @@ class TableSource final : public Source {
                         "the rows differ each time they are read; the files must not change");
     }
 
-    needs_sample_ = true;
+    is_revising_ = true;  // If revise_recipe() fails, the next confirm() calls it again.
     return revise_recipe();
   }
 
@@ -349,15 +357,17 @@ class TableSource final : public Source {
     if (auto listed = fitter_->observe_sample(*sample, options_.threads); !listed) {
       return std::unexpected(listed.error());
     }
-    if (auto chosen = choose_crosses(*sample); !chosen) return std::unexpected(chosen.error());
+    if (auto chosen = choose_auto_features(*sample); !chosen) {
+      return std::unexpected(chosen.error());
+    }
 
-    needs_sample_ = false;
+    is_revising_ = false;
     use_recipe(std::make_shared<const Recipe>(fitter_->recipe()));
     return false;
   }
 
   /// Checks `stats` against a recipe that cannot be corrected, and widens its ranges.
-  Result<void> observe(const TableStats& stats) {
+  Result<void> check_and_widen_recipe(const TableStats& stats) {
     if (options_.use == TableUse::kTest) return reject_third_class(*recipe_, stats);
     if (options_.use == TableUse::kPredict) {
       for (const auto& [label, rows] : stats.labels) findings().unknown_classes.push_back(label);
@@ -383,6 +393,8 @@ class TableSource final : public Source {
   void warn_of_values(const TableStats& stats) {
     const Recipe& recipe = *findings().recipe;
     const bool is_test = options_.use == TableUse::kTest;
+    // Say where the values are if that is not evident: in the test file, or in the part of the
+    // input that this node reads under --split (`is_divided`).
     const std::string place = options_.is_divided ? "in this node's share, " : input_.name + ": ";
     const std::string prefix = is_test || options_.is_divided ? place : "";
 
@@ -392,7 +404,8 @@ class TableSource final : public Source {
       return;
     }
     if (is_test) add_warnings(prefix, describe_novel_values(recipe, stats));
-    if (initial_converter_) {
+    // A run with --init also tests the old model on these training rows.
+    if (init_model_converter_) {
       for (const std::string& line : describe_novel_values(*options_.initial_recipe, stats)) {
         findings().suspicious_values.push_back(prefix + "in the test of the old model, " + line);
       }
@@ -412,10 +425,10 @@ class TableSource final : public Source {
   std::unique_ptr<TableReader> reader_;
   std::optional<RecipeFitter> fitter_;  ///< Set while the rows may still correct the recipe.
   int passes_ = 0;
-  bool needs_sample_ = false;  ///< True while a correction of the recipe awaits the sample.
-  SharedRecipe recipe_;        ///< The recipe of `converter_`.
+  bool is_revising_ = false;  ///< True while a correction of the recipe awaits the sample.
+  SharedRecipe recipe_;       ///< The recipe of `converter_`.
   std::optional<RowConverter> converter_;
-  std::optional<RowConverter> initial_converter_;  ///< Applies SourceOptions::initial_recipe.
+  std::optional<RowConverter> init_model_converter_;  ///< Applies SourceOptions::initial_recipe.
 
   std::mutex mutex_;  ///< Guards the changes that read() makes to the members below.
   std::vector<TableStats> segment_stats_;  ///< From the last read() of each.

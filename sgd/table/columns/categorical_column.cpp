@@ -68,19 +68,23 @@ class CategoricalEncoder final : public ColumnEncoder {
     }
   }
 
-  /// Gives each row the indicator of its category: its own feature if the recipe lists the
-  /// category, and otherwise a hash bucket.
+  /// One-hot encodes a batch. A category that the recipe lists has a feature of its own, and any
+  /// other category is hashed to a bucket. Each lane of `block` is an array with one entry per row.
+  /// Prediction also counts the "novel" categories, which training has not seen, for a warning.
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& names) const override {
     // Fast path: look up all values as they are written. An entry with the value 0 is a miss.
     const std::span<const std::string_view> texts = input.texts();
     const std::span<FeatureEntry> listed = block.add_lane(setup_.features.listed);
     const std::size_t misses = look_up(texts, listed);
+    // If the column is part of a cross, that cross later reads each row's category from `crossed`.
     const std::span<CrossValue> crossed =
         setup_.is_crossed ? block.add_cross_values(setup_.index) : std::span<CrossValue>();
-    const bool needs_second_pass = misses > 0 || !crossed.empty() || !is_novel_.empty();
+    const bool may_list_novel = !is_novel_.empty();  // is_novel_ is only filled for prediction.
+    const bool needs_second_pass = misses > 0 || !crossed.empty() || may_list_novel;
     if (!needs_second_pass) return;
 
-    std::span<FeatureEntry> hashed;
+    const bool reports_novel = setup_.weighted_features.has_value();
+    std::span<FeatureEntry> hashed;  // Allocated when the first row needs it.
     for (std::size_t row = 0; row < texts.size(); ++row) {
       std::string_view key = texts[row];
       // After a miss, try the canonical spelling of the value, which is what the recipe lists.
@@ -92,14 +96,14 @@ class CategoricalEncoder final : public ColumnEncoder {
       const bool is_listed = listed[row].value != 0.0F;
       if (is_listed) {
         const std::uint32_t index = listed[row].feature - setup_.features.listed;
-        if (!is_novel_.empty() && is_novel_[index]) input.count(&UnexpectedValues::novel, row);
+        if (may_list_novel && is_novel_[index]) input.count(&UnexpectedValues::novel, row);
         if (!crossed.empty()) crossed[row] = {static_cast<double>(index), 1.0F};
       } else if (is_training(input.use()) || !column_.has_all_categories) {
         // Training hashes an unlisted category, so its bucket may have a weight.
         if (hashed.empty()) hashed = block.add_hashed_lane();
         hashed[row] = {hash_key(key, row, input, names), 1.0F};
         if (!crossed.empty()) crossed[row] = {.multiplier = 1.0F, .unlisted = block.keep(key)};
-      } else if (setup_.weighted_features) {
+      } else if (reports_novel) {
         // Training has certainly not seen this category. It gets no feature, not even in crosses,
         // because a hash could only collide with the weights of other features.
         input.count(&UnexpectedValues::novel, row);

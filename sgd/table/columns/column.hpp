@@ -10,7 +10,7 @@
 // Other code sees only a Column, and asks it for properties, never for its kind. To add a kind,
 // write its class, and list it in ColumnReading and ColumnKind. It needs kTraits and
 // make_encoder(). All other members of Column are optional, and have the defaults stated here.
-
+//
 // Two terms recur. A *lane* is an array with one entry per row of a batch; see FeatureBlock. A
 // *misfit* is a value that does not suit the kind of its column, such as a word among numbers.
 
@@ -109,7 +109,7 @@ struct Column {
   void forget_range();
   /// Forgets the parameters that come from the machine, and not from the data.
   void forget_local_state();
-  /// Forgets the hashes of training values, which only an update needs and which may reveal data.
+  /// Forgets the hashes of training values, which only --init needs and which may reveal data.
   void forget_values();
   /// Returns true if the column is ignored only for lack of evidence; see take_up_columns().
   [[nodiscard]] bool is_undecided() const;

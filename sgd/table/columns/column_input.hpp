@@ -26,7 +26,7 @@ namespace hogwild::sgd {
 ///   kPredict     is classes.size() + 1     is an error (1)       is clamped
 ///
 /// (1) In a column with NumberScale::is_lenient, it counts as missing and is recorded.
-///     A value of another type also needs NumberScale::has_mixed_types, except in a share.
+///     A value of another type also needs NumberScale::has_mixed_types, except for kTrainShare.
 ///
 /// A number with a curve is clamped for kTest and kPredict.
 enum class TableUse : std::uint8_t {

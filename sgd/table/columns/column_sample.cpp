@@ -150,6 +150,8 @@ void CategoryCounter::add(std::string_view key, double rows) {
   counts_[index].rows += rows;
 }
 
+// The quantiles become the knots (corners) of a column's piecewise-linear curve. In both the
+// argument and the result, the `weight` of a value is the number of rows that it stands for.
 ValueSketch choose_quantiles(ValueSketch values) {
   constexpr double kSegments = kMaxKnots - 1;
   if (values.empty()) return {};

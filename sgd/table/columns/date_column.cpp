@@ -72,8 +72,8 @@ ChartPlan plan_calendar_chart(const DateColumn& column, const std::string& name,
   return {axis, points};
 }
 
-/// The encoder of a DateColumn. It represents a date as days since 1970, or as NaN if it is
-/// missing.
+/// The encoder of a DateColumn. It represents a date as days since 1970,
+/// or as NaN if it is missing.
 class DateEncoder final : public ColumnEncoder {
  public:
   DateEncoder(const DateColumn& column, const EncoderSetup& setup)
@@ -94,7 +94,9 @@ class DateEncoder final : public ColumnEncoder {
   void convert(ColumnInput& input, FeatureBlock& block, std::span<double> days) const {
     if (!convert_typed(input.values(), days)) parse(input, days);
 
-    // Set the indicators of the hour, the weekday and the month, and note which values occur.
+    // One-hot encode the hour, the weekday and the month, each in a lane (one entry per row). All
+    // hours, weekdays and months are numbered in one sequence, and the bit mask `calendar` records
+    // for the column's statistics which of these numbers occur.
     std::array<std::span<FeatureEntry>, kCalendarParts.size()> lanes;
     for (std::span<FeatureEntry>& lane : lanes) lane = block.add_lane(setup_.features.calendar);
     std::uint64_t calendar = 0;
@@ -108,7 +110,8 @@ class DateEncoder final : public ColumnEncoder {
     }
     input.measure(days, calendar);
 
-    // Add the linear trend. Only rows that widen the training range may lie outside it.
+    // Add the date itself as a standardized number, for a linear trend. Dates are first clamped to
+    // the range of the training dates, unless these very rows are going to extend that range.
     const bool widens_range = input.use() == TableUse::kFit || input.use() == TableUse::kTrain;
     if (!widens_range && column_.scale.range) clamp(days, lanes, input);
     column_.scale.encode(days, setup_, expected_, input, block);
@@ -347,6 +350,8 @@ std::vector<std::string> DateColumn::describe_invalid(const std::string& name,
                                                       const ColumnStats& stats) const {
   const UnexpectedValues& values = stats.unexpected;
   std::vector<std::string> notes;
+  // `other_type.value` is the first value of an unexpected type. If it is a time, such as one
+  // without the expected zone, it was still used. Other types are among `invalid` below.
   const bool has_times_of_other_type = parse_time(values.other_type.value, order).has_value();
   if (has_times_of_other_type) {
     notes.push_back(describe_values(
@@ -354,6 +359,7 @@ std::vector<std::string> DateColumn::describe_invalid(const std::string& name,
         fmt::format("are not {}, and count as they are written", describe_expectation(name).type)));
   }
 
+  // A column with a fixed offset such as +01:00 shifts the hours of, for example, summer times.
   if (const Occurrences& other = values.other_offset; other.count > 0) {
     notes.push_back(fmt::format(
         "column \"{0}\": {1} of {2} times are converted to the offset {3}, {4}; for local hours "

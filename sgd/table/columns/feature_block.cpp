@@ -42,6 +42,7 @@ void EntrySorter::sort_and_sum(std::vector<FeatureEntry>& entries) {
     std::ranges::stable_sort(entries, {}, &FeatureEntry::feature);
   } else {
     sort_by_top_bits(entries);
+    // Hashes are about uniform, so the entries are nearly sorted by now.
     insertion_sort(entries);
   }
 
@@ -203,6 +204,8 @@ inline std::span<const FeatureEntry> FeatureBlock::collect_hashed(std::size_t ro
   return hashed_;
 }
 
+// Appends the batch to a CSR matrix (starts_, features_, values_). The encoders have written it by
+// column: a lane has one (feature, value) per row, and a hashed list has any number per row.
 void FeatureBlock::finish_batch() {
   // Put the lanes in the order of their features, so that each row comes out sorted.
   std::ranges::stable_sort(lanes_, {}, [](const auto& lane) { return lane.first; });

@@ -16,7 +16,7 @@ struct IgnoredColumn {
   /// True if it is ignored only because it had no values. Later values are then reported.
   bool is_empty = false;
   /// The smallest hashes of the values, in ascending order, if the column is ignored only because
-  /// no value has repeated. An update uses them to see whether the same values occur again.
+  /// no value has repeated. A run with --init uses them to see whether the values occur again.
   std::vector<std::uint32_t> value_hashes{};
   static constexpr std::size_t kMaxHashes = 64;
 

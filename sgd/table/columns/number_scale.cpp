@@ -78,6 +78,8 @@ void NumberScale::reject(ColumnInput& input, std::size_t row, const std::string&
   input.count_misfit(&UnexpectedValues::invalid, row);
 }
 
+// Gives each row two features: the standardized number, and an indicator that it is missing (NaN).
+// Each feature is written to a lane of `block`, which is an array with one entry per row.
 void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& setup,
                          const Expectation& expected, ColumnInput& input,
                          FeatureBlock& block) const {
@@ -104,7 +106,8 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
   }
   if (irregular == 0) return;
 
-  // Add the indicators of missing values, and report the huge numbers.
+  // Add the indicators of missing values, and report the huge numbers. If a model predicts whose
+  // training had no missing value in this column, also count the missing values for a warning.
   const bool is_missing_unseen = setup.is_unseen(setup.features.missing);
   const std::span<FeatureEntry> missing = block.add_lane(setup.features.missing);
   for (std::size_t row = 0; row < numbers.size(); ++row) {
@@ -113,8 +116,8 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
       input.count(&UnexpectedValues::novel_missing, row);
     }
 
-    // A huge number is no error while fitting, which corrects the scale and converts the rows
-    // again.
+    // A huge number is no error while fitting,
+    // which corrects the scale and converts the rows again.
     const bool is_huge = std::abs(scale.standardize(numbers[row])) > kMaxStandardized;
     if (is_huge && input.use() != TableUse::kFit) {
       input.fail(row, expected.format_invalid(input.format_text(row)));

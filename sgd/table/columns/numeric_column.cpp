@@ -65,8 +65,8 @@ class NumericEncoder final : public ColumnEncoder {
     return numbers;
   }
 
-  /// Parses the text of each row, and reports the texts that are neither numbers nor missing
-  /// values.
+  /// Parses the text of each row, and reports the texts that are neither
+  /// numbers nor missing values.
   std::span<const double> parse(ColumnInput& input) const {
     const std::span<const std::string_view> texts = input.texts();
     const std::span<double> numbers = input.make_numbers();
@@ -166,8 +166,8 @@ void NumericColumn::describe_features(const std::string& name, const ColumnFeatu
   }
 }
 
-// Each knot, and each end of the range, gets the height of the curve there, including the linear
-// term.
+// Each knot, and each end of the range, gets the height of the curve there,
+// including the linear term.
 std::vector<ScoreLine> NumericColumn::list_score_lines(const ColumnFeatures& first) const {
   if (knots.empty()) return {};
   std::set<double> corners(knots.begin(), knots.end());

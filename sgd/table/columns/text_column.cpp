@@ -13,8 +13,8 @@ namespace {
 /// cost accuracy on real texts.
 constexpr std::uint32_t kMinCommonFrequency = 5;
 /// The squared norm of a text is at least this share of the average. New words can then inflate an
-/// average text by at most √2. A share of 1 costs half a point of accuracy on WordNet's short
-/// texts.
+/// average text by at most √2. A share of 1 costs half a point of accuracy
+/// on WordNet's short texts.
 constexpr double kMinSquaredNormShare = 0.5;
 
 /// Splits the texts of one column into terms, and hashes them. Thread safety: not thread-safe.

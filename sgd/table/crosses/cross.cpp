@@ -165,21 +165,24 @@ void CrossEncoder::encode(FeatureBlock& block, NameProposals& names) const {
   }
 }
 
-/// Adds to `block` the product of the two levels of each row. If the recipe lists the cell of these
-/// levels, that cell is the feature. Otherwise the names of the levels are hashed.
+/// Adds the feature of a cross such as city:weekday to each row of `block`. `first` and `second`
+/// have each row's level in the two columns, such as Rome and Monday. The multiplier of a level is
+/// 1 for a category or a bin, and the standardized value for a number.
+///
+/// The pairs of levels that the recipe lists form a row-major grid of features. Any other pair is
+/// hashed by its names, and so are all pairs if the grid would be too large.
 void CrossEncoder::multiply(std::span<const Level> first, std::span<const Level> second,
                             FeatureBlock& block, NameProposals& names) const {
   const auto width = static_cast<std::uint32_t>(sides_[1].names.size());
-  const auto listed =
-      features_.count > 0 ? block.add_lane(features_.first) : std::span<FeatureEntry>();
-  std::span<FeatureEntry> hashed;
+  const bool has_grid = features_.count > 0;
+  const auto listed = has_grid ? block.add_lane(features_.first) : std::span<FeatureEntry>();
+  std::span<FeatureEntry> hashed;  // Allocated when the first row needs it.
 
   for (std::size_t row = 0; row < first.size(); ++row) {
     const Level& a = first[row];
     const Level& b = second[row];
     const float value = a.multiplier * b.multiplier;
-    const bool is_listed =
-        !listed.empty() && a.index != Factor::kNoLevel && b.index != Factor::kNoLevel;
+    const bool is_listed = has_grid && a.index != Factor::kNoLevel && b.index != Factor::kNoLevel;
     if (is_listed) {
       listed[row] = {features_.first + a.index * width + b.index, value};
     } else if (value != 0.0F) {

@@ -48,6 +48,7 @@ std::vector<double> choose_edges(const ValueSketch& values, unsigned bins) {
   double rows_in_bin = 0.0;
   for (std::size_t i = 1; i < values.size() && remaining_bins > 1; ++i) {
     rows_in_bin += count_rows(i - 1);
+    // Value i joins the bin if over half of its rows fit, and a value is left for each later bin.
     const bool fits_in_bin = rows_in_bin + count_rows(i) / 2 < remaining_rows / remaining_bins;
     const bool has_values_to_spare = values.size() - i >= remaining_bins;
     if (fits_in_bin && has_values_to_spare) continue;
@@ -93,17 +94,20 @@ std::vector<std::string> name_bins(std::span<const double> edges, const Column& 
 
 }  // namespace
 
+// Parses one operand of --cross: a column name, alone or with a suffix as in age@8 or date@hour.
 std::optional<Factor> Factor::parse(std::string_view text, std::span<const std::string> names) {
   const auto find = [](const auto& all, std::string_view name) {
     return static_cast<std::size_t>(std::ranges::find(all, name) - all.begin());
   };
   if (const std::size_t whole = find(names, text); whole < names.size()) return Factor{whole};
 
+  // Without an '@', this looks up the whole text again, and so fails.
   const std::size_t at = text.rfind('@');
   const std::size_t index = find(names, text.substr(0, at));
   if (index == names.size()) return std::nullopt;
 
-  // The suffix is a number of bins, or the name of a view other than "whole" and "bins".
+  // The suffix is a number of bins, or names a FactorView from kValues on. The two earlier
+  // enumerators, "whole" and "bins", are never written as a suffix.
   const std::string_view suffix = text.substr(at + 1);
   if (const auto bins = parse_number<unsigned>(suffix); bins && *bins >= 2 && *bins <= kMaxBins) {
     return Factor{index, FactorView::kBins, *bins};

@@ -37,8 +37,8 @@ std::uint64_t find_field_ends(const char* block, char delimiter) {
   return mask;
 }
 
-/// Returns the offset of the first delimiter or line ending at or after `from`, or the end of
-/// `text`.
+/// Returns the offset of the first delimiter or line ending at or after `from`,
+/// or the end of `text`.
 std::size_t find_field_end(std::string_view text, std::size_t from, char delimiter) {
   for (; from + kBlockBytes <= text.size(); from += kBlockBytes) {
     const std::uint64_t ends = find_field_ends(text.data() + from, delimiter);
@@ -167,8 +167,8 @@ bool CsvReader::next() {
 
   const std::size_t first = at_;
   while (true) {
-    // The fast path stops at a field that needs more care, at the latest at the record's last
-    // field.
+    // The fast path stops at a field that needs more care,
+    // at the latest at the record's last field.
     read_plain_fields();
 
     starts_.push_back(at_);
@@ -203,8 +203,8 @@ inline void CsvReader::read_unquoted(std::size_t start, bool starts_with_quote) 
 }
 
 // Reads fields for as long as they end in a delimiter and need neither trimming nor unquoting,
-// which is nearly every field. Finding the ends a block at a time avoids a mispredicted branch per
-// field.
+// which is nearly every field. Finding the ends a block at a time avoids a
+// mispredicted branch per field.
 inline void CsvReader::read_plain_fields() {
   const char* const text = text_.data();
   const char delimiter = dialect_.delimiter;
@@ -286,6 +286,8 @@ bool CsvReader::has_bare_quote() const {
   });
 }
 
+// Returns the length of the prefix of `text` that has only complete records. The text consists of
+// whole lines, so only a quoted field that is still open can leave a record incomplete.
 std::size_t find_whole_records(std::string_view text, CsvDialect dialect) {
   if (dialect.quoting == Quoting::kNone) return text.size();
 
@@ -345,6 +347,8 @@ char detect_delimiter(std::string_view head, char preferred) {
   return best;
 }
 
+// Parses `head`, the start of a file, with each style of quoting until one fits. The two flags of
+// doubt in the result make RecordCursor watch for stray quotes that join several rows into one.
 CsvDialect detect_quoting(std::string_view head, char delimiter, bool is_whole) {
   const auto trial = [&](Quoting quoting) {
     return try_quoting(head, {delimiter, quoting}, is_whole);

@@ -36,7 +36,8 @@ std::vector<FeatureDescription> list_column_features(const Recipe& recipe) {
     const ColumnFeatures& first = layout.columns[i];
     column.describe_features(first, features);
 
-    // Mark each of the column's four ranges of features as belonging to it.
+    // Record column i as the origin (`term`) of its four ranges of features. Only numbers and
+    // dates, which have a scale, have a feature for the value and a feature for "missing".
     const FeatureCounts counts = column.count_features();
     const std::uint32_t numbers = column.scale() != nullptr ? 1 : 0;
     for (const auto& [start, count] : {std::pair(first.value, numbers),
@@ -61,9 +62,9 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
   }
   const std::vector<FeatureDescription> column_features = list_column_features(recipe);
 
-  // The recipe describes the features of columns and the cells of crosses. For hashed features,
-  // only note their positions. That takes a map, since an array of all buckets could dwarf the
-  // model.
+  // Feature ids form three ranges: those of single columns, those of crosses from `first_cell` on,
+  // and hash buckets from `first_hashed` on. The recipe describes the first two. For a bucket, only
+  // note its position in `features`, in a map, since an array of all buckets could dwarf the model.
   boost::unordered_flat_map<std::uint32_t, std::uint32_t> positions;
   if (!names.features.empty()) positions.reserve(features.size());
   std::vector<FeatureDescription> described(features.size());
@@ -80,7 +81,8 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
     }
   }
 
-  // Fill in the hashed features for which `names` has a valid entry.
+  // Describe the buckets from `names`, which training has collected. It has three parallel lists:
+  // the ids, the names (separated by zero bytes), and the columns or crosses of origin (`terms`).
   std::string_view rest = names.joined;
   for (std::size_t i = 0; i < names.features.size(); ++i) {
     const std::string_view name = take_until(rest, '\0');
@@ -98,10 +100,12 @@ FeatureNames::FeatureNames(const Recipe& recipe)
       is_decided_(std::size_t{1} << recipe.hash_bits),
       vote_numbers_(is_decided_.size()) {}
 
-/// Counts a vote for `name` as the name of `bucket`, by the majority vote algorithm of Boyer and
-/// Moore. Returns true if the bucket needs no further votes.
+/// Several words or categories may hash to one `bucket`, which is named after the most common. This
+/// counts one occurrence of `name` in the column or cross `term`, by the majority vote algorithm of
+/// Boyer and Moore. Returns true if the bucket needs no further votes.
 inline bool FeatureNames::count_vote(std::uint32_t bucket, std::uint32_t term,
                                      std::string_view name) {
+  // vote_numbers_ has 1 + the bucket's index in votes_, or 0 if it has no entry there yet.
   const bool is_first_vote = vote_numbers_[bucket] == 0;
   if (is_first_vote) {
     if (votes_.size() == kMaxNames) return true;  // The bucket stays unnamed.

@@ -70,7 +70,8 @@ void LabelReader::read(const RecordBatch& batch, ColumnInput& input,
 }
 
 inline std::optional<double> LabelReader::convert(std::size_t row, ColumnInput& input) {
-  // A typed number needs no parsing.
+  // Unless labels are class names or are tallied by their text, a number from a binary input such
+  // as Parquet is used as it is.
   const ValueArray& values = input.values();
   const bool needs_only_number = recipe_.classes.empty() && !counts_all_labels();
   if (needs_only_number && values.has_plain_numbers() &&
@@ -114,13 +115,16 @@ double LabelReader::read_numeric_label(std::string_view text, std::size_t row,
   return number.value_or(kNoLabel);
 }
 
-/// Works out what the label `text` in `row` means, and reports an invalid label to `input`.
+/// Returns the number that the label `text` in `row` stands for, which is unset for a missing
+/// label. If rows with this label must be tallied, the result also points to the counter, which the
+/// caller increments. Reports an invalid label to `input`.
 LabelReader::KnownLabel LabelReader::look_up(std::string_view text, std::size_t row,
                                              ColumnInput& input) {
   const std::vector<std::string>& names = recipe_.classes;
   KnownLabel known;
   if (counts_all_labels()) known.occurrences = &stats_.labels[std::string(text)];
 
+  // A recipe without class names has numbers as its labels.
   if (names.empty()) {
     if (!is_missing(text)) known.label = read_numeric_label(text, row, input);
     return known;

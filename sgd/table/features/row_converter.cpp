@@ -34,13 +34,16 @@ class RowConverter::Conversion {
   Result<ConvertedChunk> run(std::uint64_t first_line, std::size_t usual_entries) && {
     if (auto bound = bind_columns(); !bound) return std::unexpected(bound.error());
 
+    // fields_[0] is the label's field in the file.
     const bool has_labels = is_text() ? file_.has_labeled_lines : fields_[0] != kNoField;
     LabelReader labels(recipe_, converter_.classes_, options_, has_labels, out_.stats);
-    if (!options_.is_sample && !options_.lists_positions) block_.reserve(usual_entries);
+    const bool builds_sparse_rows = !options_.is_sample && !options_.lists_positions;
+    if (builds_sparse_rows) block_.reserve(usual_entries);
     out_.rows.name = file_.name;
     out_.rows.lines_before = first_line - 1;
     next_line_ = first_line;
 
+    // Stop at the first error. input_ reports invalid values, and reader_ malformed records.
     while (input_.status() && reader_.read(fields_, batch_)) convert_batch(labels);
     if (const Result<void> done = input_.status() ? reader_.status() : input_.status(); !done) {
       return std::unexpected(done.error());
@@ -77,6 +80,7 @@ class RowConverter::Conversion {
       }
     }
 
+    // The first element was reserved for the label, so columns_[i] has the field fields_[i + 1].
     fields_[0] = is_text() ? 0 : file_.find_field(recipe_.label_column);
     if (is_fitting() && !recipe_.label_column.empty() && fields_[0] == kNoField) {
       return missing_column_error(recipe_.label_column, {});
@@ -121,17 +125,21 @@ class RowConverter::Conversion {
     count_joined_rows();
     convert_labels(labels);
 
+    // convert_column() encodes batch_.columns[position_] into block_. Position 0 was the label.
     block_.start_batch(std::span(out_.rows.label).subspan(first_row));
     for (position_ = 1; position_ < fields_.size(); ++position_) convert_column();
     append_row_properties();
 
-    // The samples for fitting and for the search of crosses need no sparse rows.
+    // Two callers need no sparse rows. Fitting a recipe on a sample needs only the values that the
+    // encoders have just collected. The search for crosses needs each row's raw number or category
+    // index in each column, which is called its position.
     if (options_.is_sample) return;
     if (options_.lists_positions) {
       append_positions();
       return;
     }
 
+    // Add the features of the crosses. The terms of a model are its columns and then its crosses.
     for (std::size_t i = 0; i < recipe_.crosses.size(); ++i) {
       converter_.cross_encoders_[i].encode(block_, names_);
       finish_term(recipe_.columns.size() + i);
@@ -238,6 +246,8 @@ RowConverter::RowConverter(const Recipe& recipe, const ConversionOptions& option
       layout_(recipe),
       term_weights_(make_term_weights(recipe, options)) {
   // The crosses come first, because the encoder of a column must know if a cross reads its values.
+  // The search for crosses (`lists_positions`) reads all columns in that way. Fitting a recipe on a
+  // sample (`is_sample`) only collects statistics, and so encodes no crosses.
   std::vector<bool> is_crossed(recipe.columns.size(), options.lists_positions);
   if (!options.is_sample) {
     for (std::size_t i = 0; i < recipe.crosses.size(); ++i) {

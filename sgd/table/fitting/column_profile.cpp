@@ -68,8 +68,8 @@ std::string detect_unit(SampledValues values) {
   return {};
 }
 
-/// Returns true if the valid number `text` is a boolean, or has only a sign, digits, a point and an
-/// exponent.
+/// Returns true if the valid number `text` is a boolean, or has only a sign, digits,
+/// a point and an exponent.
 bool is_plain(std::string_view text) {
   const auto is_plain_byte = [](char c) {
     return is_digit(c) || c == '.' || c == '-' || c == '+' || c == 'e' || c == 'E';
@@ -96,6 +96,7 @@ NumberProfile profile_numbers(SampledValues values) {
     const auto number = reading.parse(value.text, value.decimal_separator);
     if (!number) return false;
 
+    // A plain number has no thousands separators, currency or unit.
     numbers.plain += is_plain(value.text) ? 1 : 0;
     numbers.are_integers &= *number == std::floor(*number);
     numbers.has_leading_zero |= has_leading_zero(value.text);
@@ -142,8 +143,8 @@ std::optional<unsigned> find_short_year(std::string_view text, DateOrder order) 
   return static_cast<unsigned>(static_cast<int>(to_calendar_date(*days).year()) % 100);
 }
 
-/// Parses `values` as dates with the given `order` of day, month and year, and describes the
-/// result.
+/// Parses `values` as dates with the given `order` of day, month and year,
+/// and describes the result.
 DateProfile profile_dates(SampledValues values, DateOrder order) {
   DateProfile dates;
   dates.valid = count_valid(values, &dates.first_invalid, [&](const SampledValue& value) {
@@ -153,9 +154,12 @@ DateProfile profile_dates(SampledValues values, DateOrder order) {
     const double days = time->to_days(0);
     dates.dated += time->has_date ? 1 : 0;
     dates.zoned += time->offset_seconds ? 1 : 0;
+    // `zone` is the zone that all values share. It becomes "" for good once two zones differ.
     if (time->offset_seconds && dates.zone != "") merge_zones(time->format_zone(), dates.zone);
 
     dates.range.merge({days, days});
+    // Note whether all dates are the first of a month, and add two-digit years to a set
+    // of 100 bits.
     dates.are_firsts = dates.are_firsts && to_calendar_date(days).day() == std::chrono::day(1);
     if (const auto year = find_short_year(value.text, order)) {
       dates.short_years[*year / 64] |= std::uint64_t{1} << *year % 64;
@@ -166,8 +170,10 @@ DateProfile profile_dates(SampledValues values, DateOrder order) {
   return dates;
 }
 
-/// Tries `values` as dates in each order, and stores the results in `profile`. kMonthFirst is tried
-/// only if it is the `declared_order`, because inference uses kBySeparator in its place.
+/// Parses `values` as dates in each order of day, month and year, and stores the results in
+/// `profile`, from which fit_column() later picks an order. kBySeparator reads 3/4/2026 with the
+/// month first, and 3.4.2026 with the day first. Inference uses it in place of kMonthFirst, which
+/// is thus tried only if the user has declared it.
 void add_date_profiles(SampledValues values, std::optional<DateOrder> declared_order,
                        ColumnProfile& profile) {
   using enum DateOrder;
@@ -190,14 +196,17 @@ void add_date_profiles(SampledValues values, std::optional<DateOrder> declared_o
   profile.do_orders_differ = ambiguous != values.end();
   if (profile.do_orders_differ) keep_first(*ambiguous, profile.first_ambiguous_date);
 
-  // Countries that write 21.8.2026, or a decimal comma, put the day first.
+  // Countries that write 21.8.2026, or a decimal comma, put the day first. `dotted` counts the rows
+  // with this hint, and the first value speaks for all rows here.
   const SampledValue& first = values.front();
   if (first.decimal_separator == ',' || first.text.substr(0, 3).contains('.')) {
     profile.dotted = profile.filled_rows;
   }
 }
 
-/// Sets `profile.words`, given the `hashes` of `values`.
+/// Counts the words (terms) in the distinct `values`, and how many of these words differ. That
+/// tells free text, whose words repeat although its values do not, from ids and categories.
+/// `hashes` has the hash of each value.
 void add_word_profile(SampledValues values, const std::vector<std::uint64_t>& hashes,
                       ColumnProfile& profile) {
   WordProfile& words = profile.words;
@@ -205,11 +214,12 @@ void add_word_profile(SampledValues values, const std::vector<std::uint64_t>& ha
     words.spaces += static_cast<std::uint64_t>(std::ranges::count(value.text, ' '));
   }
 
-  // Long values and numbers are recognized without looking at their words. So skip tokenizing, and
-  // estimate: terms = distinct values × words per value.
+  // Long values and numbers are recognized without looking at their words. So skip tokenizing,
+  // estimate the words from the spaces, and take all of them to be different.
   if (profile.has_long_values() || profile.numbers.plain == profile.filled_rows) {
-    words.terms =
-        profile.distinct.count_in_parts * (words.spaces + profile.values) / profile.values;
+    const std::uint64_t distinct_values = profile.distinct.count_in_parts;
+    const std::uint64_t words_in_all_values = words.spaces + profile.values;
+    words.terms = distinct_values * words_in_all_values / profile.values;
     words.distinct_terms.count_in_parts = words.terms;
     return;
   }
@@ -229,8 +239,8 @@ void add_word_profile(SampledValues values, const std::vector<std::uint64_t>& ha
 
 /// Adds `other`, the profile of another part of the column, to `numbers`.
 void merge_numbers(const NumberProfile& other, NumberProfile& numbers) {
-  // If the parts have different units, the part with more valid numbers sets the unit. Of the other
-  // part, only the plain numbers remain valid.
+  // If the parts have different units, such as "kg" and "lb", the part with more valid numbers sets
+  // the unit. Of the other part, only the plain numbers, which have no unit, remain valid.
   if (numbers.unit.empty() || other.unit.empty() || numbers.unit == other.unit) {
     numbers.valid += other.valid;
     if (numbers.unit.empty()) numbers.unit = other.unit;
@@ -246,7 +256,8 @@ void merge_numbers(const NumberProfile& other, NumberProfile& numbers) {
   numbers.are_integers &= other.are_integers;
   numbers.has_leading_zero |= other.has_leading_zero;
 
-  // Two different lengths give 0, which means that the values are not codes.
+  // Codes, such as zip codes, all have the same number of digits. The length is unset in a part
+  // without values, and two different lengths give 0, which means "not codes".
   if (other.code_length && numbers.code_length != other.code_length) {
     numbers.code_length = numbers.code_length ? 0 : other.code_length;
   }

@@ -144,12 +144,12 @@ class ColumnFitter {
 
   /// Infers the kind of the column, by the rules that the comment of fit_column() lists.
   [[nodiscard]] FittedColumn infer() const {
-    if (auto typed = follow_writer()) return std::move(*typed);
+    if (auto typed = infer_from_stored_type()) return std::move(*typed);
     if (has_durations()) return fit_numbers();
     if (profile_.values == 0) return make_result(IgnoredColumn{.is_empty = true});
-    if (has_codes()) return with_hashes(infer_codes());
+    if (has_codes()) return mark_repeats_as_relevant(infer_codes());
     if (is_mostly_valid(numbers_.valid)) return infer_numbers();
-    if (is_mostly_valid(dates_.valid)) return with_hashes(fit_dates({}));
+    if (is_mostly_valid(dates_.valid)) return mark_repeats_as_relevant(fit_dates({}));
     return infer_strings();
   }
 
@@ -181,7 +181,7 @@ class ColumnFitter {
 
   /// Returns the column that follows from its type in a typed input, such as Parquet or a
   /// DataFrame. Returns nullopt if the kind must be inferred from the values.
-  [[nodiscard]] std::optional<FittedColumn> follow_writer() const {
+  [[nodiscard]] std::optional<FittedColumn> infer_from_stored_type() const {
     // Writers give an arbitrary type to an empty column. So the type of a file without values
     // counts only if no file has any.
     const bool has_typed_values = std::ranges::any_of(profile_.types, &TypeCounts::values);
@@ -190,6 +190,7 @@ class ColumnFitter {
                               : profile_.values == 0 && profile_.type(type).is_present;
     };
 
+    // These types leave no doubt, so the column is lenient: an invalid value counts as missing.
     if (has_type(WriterType::kTime)) return make_lenient(fit_dates({}));
     if (has_type(WriterType::kDuration)) {
       return make_lenient(make_result(NumericColumn{.is_duration = true}));
@@ -197,6 +198,7 @@ class ColumnFitter {
     if (has_type(WriterType::kNumber)) {
       return make_lenient(make_result(NumericColumn(), describe_numeric_id()));
     }
+    // Numbers in a file may be ids. If there are any, the caller decides by looking at them.
     if (has_type(WriterType::kNumberOrId) && profile_.values == 0) {
       return make_result(NumericColumn());
     }
@@ -337,10 +339,11 @@ class ColumnFitter {
     }
 
     if (are_all_distinct()) {
-      return with_hashes(note.empty() ? ignore_as_ids("categorical")
-                                      : make_result(ignore_until_values_repeat(), note));
+      return mark_repeats_as_relevant(note.empty()
+                                          ? ignore_as_ids("categorical")
+                                          : make_result(ignore_until_values_repeat(), note));
     }
-    return with_hashes(
+    return mark_repeats_as_relevant(
         make_result(CategoricalColumn(), note.empty() ? describe_rare_values() : note));
   }
 
@@ -352,8 +355,8 @@ class ColumnFitter {
       return make_result(NumericColumn{.is_duration = true});
     }
 
-    // A shard that starts with a typo such as "12o" reports a unit, so require it of over 1 % of
-    // rows.
+    // A shard that starts with a typo such as "12o" reports a unit,
+    // so require it of over 1 % of rows.
     const bool has_unit = 100 * (numbers_.valid - numbers_.plain) > profile_.filled_rows;
     FittedColumn fitted = make_result(NumericColumn{.unit = has_unit ? numbers_.unit : ""}, note);
 
@@ -370,19 +373,22 @@ class ColumnFitter {
 
     if (is_named_id(name_)) {
       if (do_values_repeat()) {
-        return with_hashes(make_result(
+        return mark_repeats_as_relevant(make_result(
             CategoricalColumn(), "is named like an id, so its numbers are read as categories; " +
                                      format_option("numeric") + " reads them as numbers"));
       }
-      if (are_all_distinct()) return with_hashes(ignore_as_ids("numeric"));
+      if (are_all_distinct()) return mark_repeats_as_relevant(ignore_as_ids("numeric"));
     }
     if (!is_ascending()) return fit_numbers();
 
-    // Row numbers would leak the label of a file that is sorted by label. Up to 5 % of their steps
-    // may be larger than 1, because the sample has gaps.
+    // Row numbers would leak the label of a file that is sorted by label. `steps` counts the pairs
+    // of consecutive values, and `unit_steps` those that differ by 1. Up to 5 % may differ by more,
+    // because the sample has gaps.
     const bool starts_like_row_numbers = numbers_.range.min == 0.0 || numbers_.range.min == 1.0;
     const bool counts_by_one = 20 * (numbers_.steps - numbers_.unit_steps) < profile_.values;
-    if (starts_like_row_numbers && counts_by_one) return with_hashes(ignore_as_ids("numeric"));
+    if (starts_like_row_numbers && counts_by_one) {
+      return mark_repeats_as_relevant(ignore_as_ids("numeric"));
+    }
     return fit_numbers(
         "has a larger number in each row; if it numbers the rows, leave it out with " +
         format_option("ignored"));
@@ -396,16 +402,17 @@ class ColumnFitter {
            room >= value_count_ * numbers_.valid / profile_.filled_rows - 0.5;
   }
 
-  /// Returns a date column. Infers the order, the century and the time zone unless they are
-  /// `declared`.
+  /// Returns a date column. Infers the order,
+  /// the century and the time zone unless they are `declared`.
   [[nodiscard]] FittedColumn fit_dates(const DeclaredColumn& declared) const {
     DateColumn column = declared.date_order ? DateColumn{.order = *declared.date_order} : order_;
     const DateProfile& dates = profile_.date(column.order);
     column.first_year = declared.first_year.value_or(infer_first_year(dates));
+    // The column holds times of day, such as 14:30, if fewer than half of its values have a date.
     column.is_time_of_day = 2 * dates.dated < dates.valid;
 
-    // The column gets a zone if most values have an offset. Several zones give an empty name, for
-    // UTC.
+    // The column gets a zone if most values have an offset.
+    // Several zones give an empty name, for UTC.
     std::string note;
     if (declared.zone || 2 * dates.zoned > dates.valid) {
       const std::string name = declared.zone.value_or(dates.zone.value_or(""));
@@ -498,7 +505,8 @@ class ColumnFitter {
             note.empty() ? note : fmt::format(R"(column "{}" {})", name_, note)};
   }
 
-  static FittedColumn with_hashes(FittedColumn fitted) {
+  /// Notes that the decision depends on how often values repeat; see FittedColumn::needs_hashes.
+  static FittedColumn mark_repeats_as_relevant(FittedColumn fitted) {
     fitted.needs_hashes = true;
     return fitted;
   }

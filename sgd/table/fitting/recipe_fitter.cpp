@@ -28,7 +28,8 @@ std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& st
     const std::uint64_t entries = numbers.count - numbers.zeros;
     if (entries == 0) continue;
 
-    // Missing values and large offsets need the mean to be subtracted.
+    // Two kinds of column need centring: those with missing values, and those so far from 0 that a
+    // float would blur their differences, as with Unix times. Labels have the same test for that.
     if (numbers.count < stats.rows ||
         choose_label_offset(numbers.range.min, numbers.range.max) != 0.0) {
       return std::nullopt;
@@ -55,36 +56,44 @@ std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& st
       scale->deviation = 1.0;
     }
   }
+  // The loop over the statistics saw only numbers. Other features, such as categories, rule it out.
   return plain.is_plain_matrix() ? std::optional(std::move(plain)) : std::nullopt;
 }
 
-/// Estimates the profile of all rows of a column, after a pass has found values that do not fit its
-/// kind. The `sampled` profile represents the values that fit, and the examples in `stats`
-/// represent the misfits. REQUIRES: there is an example.
+/// Estimates the profile of all rows of a column, after reading them has revealed misfits: values
+/// that do not suit the kind that a sample suggested, such as words among numbers. The `sampled`
+/// profile stands for the values that fit, and `stats.unexpected.examples`, the first few misfits,
+/// stand for all misfits. REQUIRES: there is an example.
 ColumnProfile add_misfits(ColumnProfile sampled, const ColumnStats& stats, char decimal_separator,
                           const DeclaredColumn* declared) {
-  // Profile the examples. Only the line of the first may be known.
+  // Profile the examples. Messages may cite a line, which was recorded only for the first value
+  // that did not parse. It is usable if it counts from the start of the input's only file.
   const UnexpectedValues& unexpected = stats.unexpected;
   std::vector<SampledValue> values;
   for (const std::string& text : unexpected.examples) values.push_back({text, decimal_separator});
-  if (const Occurrences& first = unexpected.invalid;
-      first.has_true_line && !first.is_file_named && first.value == values.front().text) {
+  const Occurrences& first = unexpected.invalid;
+  const bool has_usable_line = first.has_true_line && !first.is_file_named;
+  if (has_usable_line && first.value == values.front().text) {
     values.front().line = first.position.line;
   }
   ColumnProfile misfits = ColumnProfile::from_values(
       values, /*rows=*/0.0, declared != nullptr ? declared->date_order : std::nullopt);
 
+  // Each value that is not missing has either parsed (`numbers`) or not (`invalid`). The misfits
+  // are all invalid values, plus times that parsed but have another type, such as a missing zone.
+  const std::uint64_t present = stats.numbers.count + unexpected.invalid.count;
+  const std::uint64_t fitting = present - unexpected.misfits;
+
   // Scale both profiles to the numbers of rows that they represent, and merge them.
   misfits.scale(static_cast<double>(unexpected.misfits) / static_cast<double>(values.size()));
-  const std::uint64_t fitting = stats.numbers.count + unexpected.invalid.count - unexpected.misfits;
   if (sampled.filled_rows > 0.0) sampled.scale(static_cast<double>(fitting) / sampled.filled_rows);
   sampled.merge(misfits);
   sampled.rows = static_cast<double>(stats.rows);
   return sampled;
 }
 
-/// Returns `recipe` with the ranges and the irregular values of `stats`, which covers all rows if
-/// `is_complete`.
+/// Returns `recipe` with the ranges and the irregular values of `stats`,
+/// which covers all rows if `is_complete`.
 Recipe add_observations(Recipe recipe, const TableStats& stats, bool is_complete) {
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
     recipe.columns[i].record(stats.column(i), is_complete);
@@ -120,8 +129,9 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
     const auto has_new_kinds = revise_columns();
     if (!has_new_kinds) return std::unexpected(has_new_kinds.error());
 
-    // The meaning of the labels decides which records count as rows, as when "NA" becomes a class.
-    // Such a change causes at most one more iteration.
+    // Records without a label are skipped. So if "NA" becomes a class, or the labels turn out to be
+    // regression targets, other records count as rows, and the statistics are out of date. Only the
+    // first iteration is repeated for that reason.
     const bool was_regression = profile_.is_regression;
     const auto has_new_labels = update_labels(sample.is_complete);
     if (!has_new_labels) return std::unexpected(has_new_labels.error());
@@ -245,6 +255,7 @@ Result<bool> RecipeFitter::revise_column(std::size_t index) {
   if (was_tried) return false;
 
   earlier_decisions.push_back(decisions_[index].column);
+  // The sample may lack these values, so add_misfit_categories() later lists them as categories.
   std::ranges::copy(examples, std::back_inserter(misfits_[column.name]));
   profile_.columns[index] = std::move(profile);
   decisions_[index] = std::move(*fitted);
@@ -289,20 +300,24 @@ bool RecipeFitter::has_excess_curves() const {
 
 void RecipeFitter::omit_curves() {
   recipe_.has_splines = false;
-  for (std::size_t i = 0; i < samples_.size(); ++i) {
-    samples_[i].quantiles.clear();
-    recipe_.columns[i].fit(samples_[i], recipe_.document_count);
+  for (std::size_t i = 0; i < column_summaries_.size(); ++i) {
+    column_summaries_[i].quantiles.clear();
+    recipe_.columns[i].fit(column_summaries_[i], recipe_.document_count);
   }
 }
 
-Result<void> RecipeFitter::choose_crosses(const TableSample& sample, TableReader& reader,
-                                          std::size_t segments, unsigned threads) {
+// Makes the two decisions of --auto-features: whether numeric columns keep their curves (splines),
+// and which crosses (interactions of columns) to add to the recipe.
+Result<void> RecipeFitter::choose_auto_features(const TableSample& sample, TableReader& reader,
+                                                std::size_t segments, unsigned threads) {
   if (!options_.has_auto_features || !recipe_.has_column(&ColumnTraits::can_cross)) return {};
 
+  // Both decisions use trial fits on random training rows. These come from `sample`, the raw chunks
+  // on which the recipe was fitted, or else from the start of the input, through `reader`.
   const auto rows = draw_search_sample({sample, reader, segments}, recipe_, conversion_options(),
                                        options_.holdout, threads);
   if (!rows) return std::unexpected(rows.error());
-  searched_prefix_ = rows->prefix_rows;
+  searched_prefix_ = rows->prefix_rows;  // warnings() reports if only the start was used.
 
   // Choose the loss of the search. `hogwild data convert` needs no labels, and so has not yet
   // decided whether numeric labels are classes or targets.
@@ -312,14 +327,15 @@ Result<void> RecipeFitter::choose_crosses(const TableSample& sample, TableReader
   const Loss loss = has_targets ? options_.loss.value_or(Loss::kSquared) : Loss::kLogistic;
 
   // --auto-features implies curves, but a small table may do better with straight lines.
-  if (options_.may_omit_curves && is_sample_complete_ &&
-      (has_excess_curves() || !are_curves_worthwhile(*rows, recipe_, samples_, loss))) {
+  const bool is_small_table = is_sample_complete_;  // The sample holds all of its rows.
+  if (options_.may_omit_curves && is_small_table &&
+      (has_excess_curves() || !are_curves_worthwhile(*rows, recipe_, column_summaries_, loss))) {
     omit_curves();
   }
 
-  std::vector<Cross> chosen = search_crosses(*rows, recipe_, samples_, loss, threads);
+  std::vector<Cross> chosen = search_crosses(*rows, recipe_, column_summaries_, loss, threads);
   std::ranges::move(chosen, std::back_inserter(recipe_.crosses));
-  samples_.clear();
+  column_summaries_.clear();  // These histograms and quantiles were kept only for this function.
   return {};
 }
 
@@ -356,8 +372,8 @@ Result<void> RecipeFitter::observe_sample(const TableSample& sample, unsigned th
   return {};
 }
 
-/// Adds to `summary` the values that have made a column categorical, since the sample may lack
-/// them.
+/// Adds to `summary` the values that have made a column categorical,
+/// since the sample may lack them.
 void RecipeFitter::add_misfit_categories(const Recipe& recipe, SampleSummary& summary) const {
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
     const auto found = misfits_.find(recipe.columns[i].name);
@@ -381,12 +397,13 @@ void RecipeFitter::fit_parameters(const SampleSummary& summary) {
   for (Cross& cross : recipe_.crosses) {
     for (Factor& factor : cross.factors) factor.fit(summary.columns[factor.column]);
   }
-  if (options_.has_auto_features) samples_ = summary.columns;
+  if (options_.has_auto_features) column_summaries_ = summary.columns;
 }
 
 /// Sets the mean and the deviation of all columns from stats_, if `is_first` or if the scale of
 /// some column is far off. Returns true if the scales have changed.
 Result<bool> RecipeFitter::update_scales(bool is_first) {
+  // A document-term matrix stays "plain": it is neither centred nor scaled.
   if (auto plain = fit_term_matrix(recipe_, stats_)) {
     const bool was_plain = recipe_.is_plain_matrix();
     recipe_ = std::move(*plain);
@@ -447,7 +464,9 @@ std::vector<std::string> RecipeFitter::warnings() const {
     if (!decision.note.empty()) notes.push_back(decision.note);
   }
 
-  // Features that were fitted only on the first rows are poor if the rows are sorted.
+  // Features that were fitted only on the first rows are poor if the rows are sorted. That happens
+  // if compression keeps the sample from being spread over the files. The search for crosses also
+  // reads from the start if --test holds out a fraction of the rows, which it picks by row number.
   if (searched_prefix_) {
     notes.push_back(fmt::format(
         "--auto-features has drawn only on the first {} rows; if the rows are sorted, {}",

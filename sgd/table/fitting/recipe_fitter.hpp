@@ -50,10 +50,11 @@ class RecipeFitter {
   /// fit(). Call it whenever confirm() has returned false, since kinds may have changed.
   [[nodiscard]] Result<void> observe_sample(const TableSample& sample, unsigned threads);
 
-  /// Adds the crosses of search_crosses() if the options ask for that. Call it after fit() and
-  /// after observe_sample(), with their `sample`. Fails like draw_search_sample().
-  [[nodiscard]] Result<void> choose_crosses(const TableSample& sample, TableReader& reader,
-                                            std::size_t segments, unsigned threads);
+  /// With --auto-features, drops the curves if they do not pay off, and adds the crosses of
+  /// search_crosses(). Call it after fit() and after observe_sample(), with their `sample`.
+  /// Fails like draw_search_sample().
+  [[nodiscard]] Result<void> choose_auto_features(const TableSample& sample, TableReader& reader,
+                                                  std::size_t segments, unsigned threads);
 
   /// Returns the recipe for use without confirm(), by nodes that each read only some of the rows.
   /// Unless the sample was complete, it tolerates invalid values, and keeps constant columns. Its
@@ -65,8 +66,8 @@ class RecipeFitter {
   /// Returns the answer of round 1.
   [[nodiscard]] ShardStatistics share_profile() const;
   /// Returns a fitter whose kinds and classes come from the merged statistics of `all` shards. If
-  /// these include a sample summary, its make_provisional_recipe() is the common recipe. Fails like
-  /// fit().
+  /// these include a sample summary, its make_provisional_recipe() is the common recipe.
+  /// Fails like fit().
   [[nodiscard]] Result<RecipeFitter> adopt(const ShardStatistics& all) const;
   /// Returns this shard's summary of `sample` for round 2. `common` comes from adopt().
   [[nodiscard]] Result<SampleSummary> share_sample(const RecipeFitter& common,
@@ -112,8 +113,9 @@ class RecipeFitter {
   std::map<std::string, std::vector<std::string>> misfits_;
   std::map<std::string, std::vector<Column>> replaced_;  ///< The earlier decisions, by column.
   Recipe recipe_;
-  TableStats stats_;                   ///< The latest statistics: of the sample, or of all rows.
-  std::vector<ColumnSample> samples_;  ///< Per column; kept only for the search of crosses.
+  TableStats stats_;  ///< The latest statistics: of the sample, or of all rows.
+  /// The quantiles, histogram and categories of each column; kept only for --auto-features.
+  std::vector<ColumnSample> column_summaries_;
   bool is_sample_complete_ = false;
   bool is_sample_spread_ = true;
   /// The number of leading rows from which the search has drawn, unless they cover the input.

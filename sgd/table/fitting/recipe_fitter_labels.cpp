@@ -27,8 +27,8 @@ bool is_plain_number(std::string_view text, char decimal_separator) {
 }  // namespace
 
 /// Returns true if the labels look like regression targets. This only decides whether labels such
-/// as "$5" are parsed as numbers. The task follows later from the converted labels, as in every
-/// format.
+/// as "$5" are parsed as numbers. The task follows later from the converted labels,
+/// as in every format.
 bool RecipeFitter::has_numbers_to_predict() const {
   std::map<double, std::uint64_t> numbers;
   std::uint64_t other_rows = 0;
@@ -91,8 +91,8 @@ Result<std::vector<std::string>> RecipeFitter::list_class_labels(
   return names;
 }
 
-/// Returns true if the labels `names` include a number, and all others are numbers or missing
-/// values.
+/// Returns true if the labels `names` include a number,
+/// and all others are numbers or missing values.
 bool RecipeFitter::are_numeric_classes(std::span<const std::string> names) const {
   // For training, a class must be exact as a float. `hogwild data convert` keeps any number.
   constexpr double kExactFloatLimit = 0x1p24;
@@ -121,6 +121,7 @@ Result<bool> RecipeFitter::update_labels(bool is_complete) {
     return true;
   }
 
+  // The labels are classes. Separate their names from the spellings of "no label", such as "NA".
   std::vector<std::string> missing = list_missing_labels();
   auto labels = list_class_labels(missing);
   if (!labels) return std::unexpected(labels.error());

@@ -7,6 +7,8 @@
 
 namespace hogwild::sgd {
 
+// With --shard, each node keeps its rows private. This returns the counts that a node sends out so
+// that all nodes can agree on the kind of each column (round 1 in shard_statistics.hpp).
 ShardStatistics RecipeFitter::share_profile() const {
   TableProfile profile = profile_;
   profile.rows = stats_.rows;
@@ -16,8 +18,9 @@ ShardStatistics RecipeFitter::share_profile() const {
     ColumnProfile& column = profile.columns[i];
     const bool is_declared = options_.find_declaration(profile.names[i]) != nullptr;
 
-    // Reveal only what the decision needs. For a declared kind, that is at most the format of
-    // numbers and dates.
+    // Reveal only what the decision needs. If the user has declared the kind, only numbers and
+    // dates (the columns with a scale) still have a format to infer. The `smallest` hashes of
+    // values and words are needed only if the kind depends on how often values repeat.
     if (is_declared && !recipe_.columns[i].scale()) column = {};
     if (!decisions_[i].needs_hashes) {
       column.distinct.smallest.clear();
@@ -31,6 +34,9 @@ ShardStatistics RecipeFitter::share_profile() const {
   return {std::move(profile)};
 }
 
+// Nodes with private rows (--shard) each derive the same recipe from `all`, their merged
+// statistics. In round 2 of their protocol, `all` has only the profile, which decides the kinds of
+// the columns. In round 3 it also has `sample`, a summary with categories, quantiles and means.
 Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
   RecipeFitter common(options_, name_);
   common.is_sample_spread_ = is_sample_spread_;
@@ -83,6 +89,9 @@ std::size_t RecipeFitter::find_column(const std::string& name) const {
                                   recipe_.columns.begin());
 }
 
+// Returns the categories, quantiles and means that this node (a shard) sends out in round 2 of
+// agreeing on a recipe. `common` has the kinds of columns that all shards have agreed on. This
+// fitter has the shard's own earlier guesses, with which round 1 read all its rows into stats_.
 Result<SampleSummary> RecipeFitter::share_sample(const RecipeFitter& common,
                                                  const TableSample& sample,
                                                  unsigned threads) const {
@@ -99,7 +108,8 @@ Result<SampleSummary> RecipeFitter::share_sample(const RecipeFitter& common,
   summary->stats.rows = stats_.rows;
   for (std::size_t i = 0; i < common.decisions_.size(); ++i) {
     summary->columns[i].scale(static_cast<double>(stats_.rows) / sampled_rows);
-    if (!recipe.columns[i].scale()) continue;
+    const bool is_number_or_date = recipe.columns[i].scale() != nullptr;
+    if (!is_number_or_date) continue;
 
     // If round 1 has read the column in the format that the shards then agreed on, its statistics
     // of all rows are valid. Otherwise only those of the sample are available.

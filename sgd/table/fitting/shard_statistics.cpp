@@ -38,6 +38,9 @@ SharedShardStatistics share_shard_statistics(ShardStatistics statistics) {
   return shared ? std::make_shared<const ShardStatistics>(std::move(*shared)) : nullptr;
 }
 
+// Nodes with private rows (shards) agree on a recipe in three rounds. The last `request` shows
+// which round has just ended: it is null in round 1, has the merged profile of the columns in round
+// 2, and also a summary of their values in round 3. A null result means that all is done.
 std::expected<SharedShardStatistics, std::string> plan_next_round(
     const SharedShardStatistics& request, std::span<const SharedShardStatistics> answers) {
   constexpr const char* kDisagreement =

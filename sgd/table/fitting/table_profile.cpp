@@ -119,8 +119,11 @@ class ChunkSample {
                         chunk.has_true_lines ? batch.lines[row] : 0});
     };
 
-    const std::optional<std::size_t> fraction = find_fraction(array);
-    const bool is_kind_known = array.writer_type >= WriterType::kNumber || fraction.has_value();
+    // The stored types from kNumber on (numbers, durations, times) settle the kind. So does a
+    // stored number such as 2.5, which cannot be an id. The sample must then include its row.
+    const std::optional<std::size_t> fractional_row = find_fraction(array);
+    const bool is_kind_known =
+        array.writer_type >= WriterType::kNumber || fractional_row.has_value();
     if (!is_kind_known) {
       std::ranges::for_each(picked, add);
       return;
@@ -131,7 +134,7 @@ class ChunkSample {
     for (std::size_t row = 0; row < array.size() && values.size() < kMaxTypedValues; ++row) {
       add(row);
     }
-    if (fraction) add(*fraction);
+    if (fractional_row) add(*fractional_row);
   }
 
   /// Returns the first row with a typed number that is not whole. It proves that these are not ids.
@@ -203,7 +206,8 @@ class SampledTable {
           fit_column(file_.names[i], profiles[i], options.find_declaration(file_.names[i]))
               .value_or(FittedColumn())
               .column;
-      if (column.scale() != nullptr) {
+      const bool is_number_or_date = column.scale() != nullptr;
+      if (is_number_or_date) {
         const auto number = column.parse(name, file_.decimal_separator);
         if (!number) return false;
         numbers.push_back(*number);
@@ -446,7 +450,8 @@ void code(Codec& codec, TableProfile& profile) {
     labels.push_back(label);
     counts.push_back(occurrences.count);
   }
-  codec.strings(labels, 2 * kMaxOutputs + 1, Codec::kAnySize);
+  constexpr std::size_t kMaxCountedLabels = 2 * kMaxOutputs + 1;  // merge_labels() keeps no more.
+  codec.strings(labels, kMaxCountedLabels, Codec::kAnySize);
   codec.list(counts, labels.size());
   codec.counter(profile.rows);
 

@@ -14,9 +14,9 @@ namespace hogwild::sgd {
 namespace {
 
 /// Returns true if at least half of the new `values` of `column` repeat a value of the new rows or
-/// of earlier training. It compares the smallest hashes, which sample the same values on both
-/// sides.
-bool do_values_return(const IgnoredColumn& column, const DistinctValues& values) {
+/// of earlier training. It compares the smallest hashes,
+/// which sample the same values on both sides.
+bool do_values_recur(const IgnoredColumn& column, const DistinctValues& values) {
   constexpr std::uint64_t kMinOccurrences = 10;  // A few repeated ids prove nothing.
   const std::vector<std::uint32_t>& earlier = column.value_hashes;
   std::uint64_t occurrences = 0;
@@ -31,8 +31,9 @@ bool do_values_return(const IgnoredColumn& column, const DistinctValues& values)
   return occurrences >= kMinOccurrences && 2 * first_occurrences <= occurrences;
 }
 
-/// Infers the kind of the undecided `column` from the `profile` of new rows. Returns a column that
-/// is still ignored if these rows do not settle it.
+/// Infers the kind of a `column` that earlier training ignored because it was empty or looked like
+/// unique ids. `profile` describes the new rows of a run with --init. Returns a column that is
+/// still ignored if these rows do not settle it.
 std::expected<FittedColumn, std::string> decide_again(Column column, ColumnProfile profile) {
   auto& ignored = std::get<IgnoredColumn>(column.reading);
   if (ignored.is_empty) {
@@ -44,8 +45,9 @@ std::expected<FittedColumn, std::string> decide_again(Column column, ColumnProfi
     return fit_column(column.name, profile);
   }
 
-  // The column was ignored because no value had repeated.
-  if (do_values_return(ignored, profile.distinct)) {
+  // The column was ignored because no value had repeated. If values recur now, count each new row
+  // twice, so that fit_column() sees the repeats although the earlier rows are gone.
+  if (do_values_recur(ignored, profile.distinct)) {
     ColumnProfile doubled = profile;  // One half stands for the earlier rows.
     doubled.merge(profile);
     auto fitted = fit_column(column.name, doubled);
@@ -54,11 +56,13 @@ std::expected<FittedColumn, std::string> decide_again(Column column, ColumnProfi
     if (!fitted || !std::holds_alternative<NumericColumn>(fitted->column.reading)) return fitted;
   }
 
+  // Keep some hashes of the new values in the column, so that the next run can recognize them.
   for (const DistinctValues::Entry& entry : profile.distinct.smallest) ignored.remember(entry.hash);
   return FittedColumn{std::move(column)};
 }
 
-/// Sets the parameters of the `taken` columns of `recipe` from `sample`.
+/// Fits the categories, knots and scales of some columns of `recipe` to `sample`. `taken` has the
+/// indices of these columns, which were ignored so far and have just got a kind.
 Result<void> fit_taken_columns(const std::vector<std::size_t>& taken, const TableSample& sample,
                                const RecipeOptions& options, unsigned threads, Recipe& recipe) {
   // Summarize the sample with a recipe of only these columns.
@@ -82,15 +86,16 @@ Result<void> fit_taken_columns(const std::vector<std::size_t>& taken, const Tabl
   return {};
 }
 
-/// Gives the undecided `column` its `declared` kind, or else infers one from `profile`, and
-/// explains the outcome in `notes`. Returns true if the column is used from now on, or an error
-/// message.
+/// Reconsiders, in a run with --init, a `column` that was ignored so far for lack of evidence. It
+/// gets the kind that the user has `declared`, or else one inferred from the `profile` of the new
+/// rows. Returns whether it is used from now on, and explains the outcome in `notes`.
 std::expected<bool, std::string> take_up_column(Column& column, const ColumnProfile& profile,
                                                 const DeclaredColumn* declared, bool is_shard,
                                                 std::vector<std::string>& notes) {
   if (declared == nullptr && profile.values == 0) return false;
 
-  // All shards must get the same recipe, so the values of a shard must not affect the column.
+  // With --shard, nodes have different rows but need the same recipe. So a shard applies only a
+  // declared kind, without looking at its values. A kind that it infers only leads to advice.
   const auto fitted = declared == nullptr
                           ? decide_again(column, profile)
                           : fit_column(column.name, is_shard ? ColumnProfile() : profile, declared);
@@ -99,6 +104,7 @@ std::expected<bool, std::string> take_up_column(Column& column, const ColumnProf
 
   const bool is_usable = fitted->column.traits().presence != ColumnTraits::Presence::kNever;
   if (!is_usable) return false;
+  // A usable kind was found. If the column has not received it above, this is a shard.
   if (column.is_undecided()) {
     notes.push_back(fmt::format(
         R"(column "{0}" is still ignored, because shards cannot agree on it in an update; --columns '{0}={1}' uses it)",
@@ -115,6 +121,8 @@ std::expected<bool, std::string> take_up_column(Column& column, const ColumnProf
 
 }  // namespace
 
+// A run with --init starts to use ("takes up") columns that earlier training left undecided because
+// they were empty or looked like unique ids, if `sample` or the options now settle their kind.
 Result<ExtendedRecipe> take_up_columns(const Recipe& recipe, const TableSample& sample,
                                        const RecipeOptions& options, bool is_shard,
                                        unsigned threads) {

@@ -2,7 +2,7 @@
 
 // The first file of a model may say too little about a column: it is empty, or has a different
 // value in each row, as the shops in a file of one day do. Such a column is ignored, but remains
-// undecided, and each update looks at it again. It had no weights, so none need to be converted.
+// undecided, and each run with --init looks at it again. It had no weights to convert.
 
 #include <string>
 #include <vector>

@@ -30,8 +30,8 @@ InputVersion take_version_fields(std::string_view& frame) {
   return version;
 }
 
-/// Returns the error for the input `name` if starting Python has failed with the errno value
-/// `error`.
+/// Returns the error for the input `name` if starting Python has failed with
+/// the errno value `error`.
 std::unexpected<DataError> python_start_error(const std::string& name, int error) {
   auto failure =
       file_error(name, fmt::format("Parquet needs python3, which cannot be started: {}; install "
@@ -83,7 +83,8 @@ class ParquetTable final : public TableReader {
   TableFile columns_;  ///< The columns of all files together, without partition columns.
 };
 
-/// Starts a child process, and lets it open `files`, a list of paths that zero bytes separate.
+/// Starts the Python process that decodes Parquet, and lets it open `files`, a list of paths that
+/// zero bytes separate. Returns the process together with its description of the files.
 Result<ParquetTable::Reader> ParquetTable::start_reader(const std::string& files) const {
   Reader reader{std::make_shared<PythonProcess>(input_.name)};
   if (const int error = reader.process->start(kParquetProgram); error != 0) {
@@ -101,7 +102,8 @@ Result<ParquetTable::Reader> ParquetTable::start_reader(const std::string& files
   reader.header = header.value().view();
   reader.files = names.value().view();
 
-  // The layout consists of the version of the files, and the size of each segment.
+  // The layout has a fingerprint of the files (`version`), by which later changes are detected, and
+  // the size of each segment, a part of the input that can be read on its own.
   std::string_view fields = layout.value().view();
   reader.version = take_version_fields(fields);
   while (!fields.empty()) reader.segment_bytes.push_back(take_number_field(fields));
@@ -125,14 +127,19 @@ PythonProcess::Response ParquetTable::send(std::string_view request) const {
   return reader_.process->request(request);
 }
 
-/// Starts the child and reads the names of the columns. Returns the size of each segment in bytes.
+/// Starts the Python process that decodes the Parquet files, and gets the column names from it.
+/// Adds its warnings and its fingerprint of the files (`version`) to `findings`. Returns the size
+/// in bytes of each segment, a part of the input that read() can deliver on its own.
 Result<std::vector<std::uint64_t>> ParquetTable::open(SourceFindings& findings) {
+  // Join the paths with zero bytes. substr(1) drops the separator before the first path.
   std::string files;
   for (const TableInput::File& file : input_.files) files += '\0' + file.path;
   auto reader = start_reader(files.substr(1));
   if (!reader) return std::unexpected(reader.error());
   reader_ = std::move(*reader);
 
+  // The header is a batch without rows. It gives columns_, the description that next_chunk() copies
+  // for each chunk and completes with the name of the chunk's file.
   const auto header = ArrowBatch::parse(reader_.header);
   if (!header) return file_error(input_.name, header.error());
   columns_ = describe_binary_table(/*name=*/{}, header->list_names(), /*hints=*/{});
@@ -140,11 +147,11 @@ Result<std::vector<std::uint64_t>> ParquetTable::open(SourceFindings& findings) 
     return std::unexpected(
         empty_table_error(input_.name, InputFormat::kTable, /*has_header=*/false));
   }
-  columns_.is_one_of_several = true;
+  columns_.is_one_of_several = true;  // Makes messages about a row always name its file.
 
   std::ranges::copy(reader_.warnings, std::back_inserter(findings.warnings));
   findings.version = reader_.version;
-  segment_bytes_ = reader_.segment_bytes;
+  segment_bytes_ = reader_.segment_bytes;  // read() reports its progress from this copy.
   return segment_bytes_;
 }
 

@@ -89,6 +89,8 @@ class ArrowBatchReader final : public BatchReader {
   }
 
   bool read(std::span<const std::size_t> fields, RecordBatch& batch) override {
+    // Decode the given `fields` of the next rows, [first_, end_), of the chunk's Arrow batch.
+    // arrow_ has no value if the chunk was damaged.
     if (!arrow_ || end_ == arrow_->row_count()) return false;
     first_ = end_;
     const std::size_t rows =

@@ -119,8 +119,8 @@ void index_names(TableFile& file) {
 
 /// Returns true if `record`, which has a quoted field of several lines, is probably several rows
 /// that stray quotes have joined. The test reads each line as a row and compares it with `fields`,
-/// the fields of the whole record: the lines must have numbers in the same columns, or repeat a
-/// value.
+/// the fields of the whole record: the lines must have numbers in the same columns,
+/// or repeat a value.
 bool encloses_rows(std::string_view record, std::span<const std::string_view> fields,
                    char delimiter) {
   // A doubled quote shows that the writer has quoted the field on purpose.
@@ -154,8 +154,9 @@ struct SeparatorCounts {
   /// How much closer to the training mean the ambiguous values are with a comma, in log distances.
   double comma_advantage = 0.0;
 
-  /// Counts `value`, unless the separator is already clear. `column` provides the unit and the
-  /// typical size of the training values, and is null if these are unknown.
+  /// Tallies whether `value` is a number only with a decimal point, only with a decimal comma, or
+  /// with neither. Stops once the decisive values far outnumber the non-numbers. `column` provides
+  /// the unit and the typical size of the training values, and is null if these are unknown.
   void add(std::string_view value, const NumericColumn* column) {
     constexpr std::size_t kDecisiveValues = 50;
     if (point_only + comma_only > kDecisiveValues + neither) return;
@@ -215,7 +216,8 @@ std::vector<PossibleNumberField> list_possible_number_fields(const Recipe* recip
   return fields;
 }
 
-/// Returns the counts of each column that may hold numbers, from the first records of each chunk.
+/// Counts, for each column that may hold numbers, how many values need a decimal point and how many
+/// a decimal comma. Looks only at the first records of each chunk.
 std::vector<SeparatorCounts> count_separator_uses(std::span<const TableChunk> chunks,
                                                   const Recipe* recipe, const TableFile& file) {
   constexpr std::size_t kMaxValues = 50'000;  // In all chunks together.
@@ -262,6 +264,8 @@ void guess_decimal_separator(const std::string& ambiguous, double comma_advantag
   }
   file.decimal_separator = is_comma ? ',' : '.';
 
+  // A first training run, which has no recipe yet, gets a note only if it reads 2,125 as 2125 in a
+  // file that is not comma-separated. With a recipe, the delimiter has changed, so always add one.
   const bool is_expected =
       recipe == nullptr && (is_comma || delimiter == ',' || !ambiguous.contains(','));
   if (is_expected) return;
@@ -325,7 +329,7 @@ Result<void> name_file_columns(CsvReader& reader, const TableHints& hints, const
   if (continues_first_file) {
     file.header = first->header;
     file.names = first->names;
-    file.names.resize(first->width());
+    file.names.resize(first->width());  // Drops the columns that come from the first file's path.
     file.notes.push_back(fmt::format(
         "the first line has none of the column names of {}, so it is read as a row", first->name));
     return {};
@@ -438,7 +442,9 @@ void detect_decimal_separator(std::span<const TableChunk> chunks, const TableHin
   }
   if (file.format != InputFormat::kTable) return;
 
-  // Each column votes +1 for a comma, −1 for a point, or 0.
+  // Each column votes +1 for a comma, −1 for a point, or 0. A tie is broken with the ambiguous
+  // values, such as 2,125: `comma_advantage` is positive if a decimal comma brings them closer to
+  // the training data.
   int votes = 0;
   double comma_advantage = 0.0;
   std::string ambiguous;
@@ -446,7 +452,8 @@ void detect_decimal_separator(std::span<const TableChunk> chunks, const TableHin
     votes += column.vote();
     comma_advantage += column.comma_advantage;
     // Keep an ambiguous value from a column of numbers, preferably one with a comma.
-    if (column.neither == 0 && !ambiguous.contains(',') && !column.ambiguous.empty()) {
+    const bool has_only_numbers = column.neither == 0;
+    if (has_only_numbers && !ambiguous.contains(',') && !column.ambiguous.empty()) {
       ambiguous = column.ambiguous;
     }
   }

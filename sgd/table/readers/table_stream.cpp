@@ -43,8 +43,8 @@ void append_to_file(int file, std::span<const std::byte> bytes) {
 }
 
 /// Returns whether `text`, which consists of whole lines, starts with well-formed records of
-/// `file`. Returns nullopt if more text is needed to tell. `is_last` says that the file ends with
-/// `text`.
+/// `file`. Returns nullopt if more text is needed to tell.
+/// `is_last` says that the file ends with `text`.
 std::optional<bool> starts_records(std::string_view text, bool is_last, const TableFile& file) {
   constexpr std::size_t kVerifiedRecords = 16;
   CsvReader reader(text, file.dialect);
@@ -87,6 +87,7 @@ bool skip_to_records(std::string_view& text, bool is_last, const TableFile& file
       text.remove_prefix(quote);
     }
 
+    // No record starts here, so try the next line.
     std::ignore = take_until(text, '\n');
   }
   return false;
@@ -100,7 +101,7 @@ Result<std::uint64_t> find_record_start(const std::string& path, std::uint64_t o
   const std::uint64_t size = regular_file_size(path);
   if (input.status() && size < offset) return file_error(path, "became shorter while it was read");
 
-  // Start at the beginning of a line, after the header.
+  // Start at the beginning of a line, after the header and a possible byte order mark.
   const auto find_line = [&](std::uint64_t at) {
     return std::min(size, input.find_line_start(at));
   };
@@ -248,6 +249,7 @@ TableInput::TableInput(std::string path) : name(std::move(path)) {
   for (const std::string& file : list_files(name)) files.push_back({file, file});
 }
 
+// Copies each pipe to a temporary file and redirects its path there, so that it can be read twice.
 Result<void> TableInput::make_seekable(const TempFileFactory& create_file) {
   for (File& file : files) {
     const auto stamp = stamp_file(file.path);
@@ -280,6 +282,7 @@ TableFileReader::TableFileReader(const TableInput::File& file, const TableHints&
     : name_(file.name),
       lines_({.file = file.path, .is_whole = true}, LineReader::kChunkBytes, progress) {
   // Detect the syntax and the column names from the start of the file.
+  // read_more() fills pending_. It also returns false for an empty file, which is no error here.
   if (!read_more() && !status_) return;
   auto inspected = inspect_table(name_, pending_.view(), lines_.is_at_end(), hints, first);
   if (!inspected) {
@@ -289,6 +292,7 @@ TableFileReader::TableFileReader(const TableInput::File& file, const TableHints&
   const auto table = std::make_shared<TableFile>(std::move(*inspected));
   table->is_one_of_several = is_one_of_several;
 
+  // `first`, the first file of the input, defines the columns. It is null if this is that file.
   const auto extra = std::ranges::find_if(table->names, [first](const std::string& name) {
     return first != nullptr && !name.empty() && first->find_field(name) == kNoField;
   });
@@ -338,7 +342,8 @@ bool TableFileReader::read_more() {
 /// its whole records. Returns 0 if no text is left.
 std::size_t TableFileReader::buffer_whole_records(std::size_t header_bytes) {
   // The constructor may have read the first chunk. Later, pending_ has at most a partial record.
-  bool needs_text = line_count_ > 0 || pending_.size() == 0;
+  const bool is_first_chunk = line_count_ == 0;
+  bool needs_text = !is_first_chunk || pending_.size() == 0;
   while (true) {
     // If a quote is never closed, pass on all text. Parsing it reports where the quote was opened.
     if (needs_text && !read_more()) return pending_.size();

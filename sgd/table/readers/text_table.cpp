@@ -51,6 +51,7 @@ class TextTable final : public TableReader {
                        : TableFileReader(*known_syntax, *text, LineReader::kChunkBytes, progress);
     if (!reader.status()) return reader.status();
 
+    // Let `consume` pull the chunks. Then keep the detected syntax, for list_guesses() to report.
     const Result<void> done = reader.finish(consume([&] { return reader.next(); }, *text));
     const std::lock_guard lock(mutex_);
     segment.syntax = reader.file();

@@ -124,8 +124,8 @@ const DeclaredColumn* RecipeOptions::find_declaration(std::string_view name) con
 }
 
 FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size()) {
-  // Gives each column the next count(column) features, and stores their start in the member
-  // `first`.
+  // Gives each column the next count(column) features,
+  // and stores their start in the member `first`.
   std::uint32_t next_feature = 0;
   const auto assign = [&](std::uint32_t ColumnFeatures::*first, const auto& count) {
     for (std::size_t i = 0; i < columns.size(); ++i) {
@@ -134,6 +134,8 @@ FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size
     }
   };
 
+  // Numbers and dates, which have a scale, get a feature for the value and one for "missing". Then
+  // come the hours, weekdays and months, and the `listed` categories and basis functions of curves.
   const auto count_numbers = [](const Column& column) { return column.scale() ? 1U : 0U; };
   assign(&ColumnFeatures::value, count_numbers);
   assign(&ColumnFeatures::missing, count_numbers);
@@ -142,6 +144,7 @@ FeatureLayout::FeatureLayout(const Recipe& recipe) : columns(recipe.columns.size
   assign(&ColumnFeatures::listed,
          [](const Column& column) { return column.count_features().listed; });
 
+  // A cross has a feature for each cell, that is, each combination such as (Rome, Monday).
   first_cell = next_feature;
   for (const Cross& cross : recipe.crosses) {
     crosses.push_back({.term = static_cast<std::uint32_t>(columns.size() + crosses.size()),
@@ -230,6 +233,9 @@ Recipe copy_without_values(Recipe recipe) {
   return recipe;
 }
 
+// Converts feature ids of the recipe `from` into those of `to`, which is the same recipe
+// except that some formerly ignored columns have features. Ids below `first_cell` belong
+// to single columns.
 std::vector<std::uint32_t> translate_features(std::vector<std::uint32_t> features,
                                               const Recipe& from, const Recipe& to) {
   const FeatureLayout before(from);

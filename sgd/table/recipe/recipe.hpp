@@ -146,8 +146,8 @@ using SharedRecipe = std::shared_ptr<const Recipe>;
 /// Assigns the zero-based features of a recipe. With k columns that have a NumberScale, the first k
 /// features are their values, and the next k their indicators of a missing value. The calendar
 /// indicators follow, and then the listed categories and the basis functions of curves, each in the
-/// order of their columns. Next are the cells of the crosses, and last the 2^hash_bits hashed
-/// features.
+/// order of their columns. Next are the cells of the crosses,
+/// and last the 2^hash_bits hashed features.
 struct FeatureLayout {
   explicit FeatureLayout(const Recipe& recipe);
 

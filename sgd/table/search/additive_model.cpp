@@ -116,13 +116,14 @@ AdditiveModel::AdditiveModel(const SearchSample& sample, Loss loss)
       loss_(is_regression(loss) ? loss : Loss::kLogistic),
       targets_(sample.labels) {
   const std::size_t rows = sample.row_count();
+  // A row is one observation, unless its sample weight is a count of equal observations.
   Moments targets;
-  Moments unit_weights;  // The sample weight per observation.
+  Moments observation_weights;  // The sample weight per observation.
   for (std::size_t row = 0; row < rows; ++row) {
     observations_ += sample.count_observations(row);
     targets.add(targets_[row], sample.sample_weights[row]);
-    unit_weights.add(sample.sample_weights[row] / sample.count_observations(row),
-                     sample.sample_weights[row]);
+    observation_weights.add(sample.sample_weights[row] / sample.count_observations(row),
+                            sample.sample_weights[row]);
   }
 
   // Choose the initial score: ln(mean) for counts, the median for other numbers, and 0 for classes.
@@ -142,14 +143,17 @@ AdditiveModel::AdditiveModel(const SearchSample& sample, Loss loss)
                             .odds = std::vector(outputs > 1 ? rows : 0, 1.0),
                             .derivatives = std::vector<RowDerivatives>(rows)});
 
+  // Fit the intercepts alone. measure() computes the derivatives and dispersion_, the noise level.
   constexpr int kInterceptSweeps = 2;
   measure();
   for (int i = 0; i < kInterceptSweeps; ++i) sweep(/*terms=*/{});
 
   // Set a lower limit for the noise. In a regression without noise, the errors of this rough fit
-  // would otherwise look like effects.
+  // would otherwise look like effects. The log loss of classes is in nats already, apart from the
+  // sample weights, so its limit is their mean.
   constexpr double kMinUnexplainedShare = 1e-4;
-  min_dispersion_ = is_regression(loss) ? kMinUnexplainedShare * dispersion_ : unit_weights.mean();
+  min_dispersion_ =
+      is_regression(loss) ? kMinUnexplainedShare * dispersion_ : observation_weights.mean();
 }
 
 void AdditiveModel::add_term(Term term) {
@@ -236,13 +240,16 @@ void AdditiveModel::fit_last_term() {
   for (int i = 0; i < kSweeps; ++i) sweep(std::span(terms_).last(1));
 }
 
-/// Takes one Newton step for the intercept and for each of `terms`, in each output.
+/// Runs one pass of backfitting: in each output, takes a Newton step for the intercept and then for
+/// each of `terms`. A term is a curve of a number, or a table with a weight per cell (category).
 void AdditiveModel::sweep(std::span<Term> terms) {
   for (std::size_t i = 0; i < outputs_.size(); ++i) {
     Output& output = outputs_[i];
     if (i > 0) differentiate(i);  // The earlier outputs have changed the softmax.
     update_intercept(output);
-    if (terms.size() == terms_.size()) update_contrasts(output);
+    // Contrasts are the differences of nearly equal columns, which single terms learn too slowly.
+    const bool updates_all_terms = terms.size() == terms_.size();
+    if (updates_all_terms) update_contrasts(output);
     for (Term& term : terms) {
       const bool is_curve = !term.fractions.empty();
       if (is_curve) {
@@ -252,6 +259,7 @@ void AdditiveModel::sweep(std::span<Term> terms) {
       }
     }
 
+    // Refresh e^score for the softmax. `odds` is empty if there is only one output.
     for (std::size_t row = 0; row < output.odds.size(); ++row) {
       output.odds[row] = to_rate(output.scores[row]) + kTinyNumber;
     }
@@ -293,7 +301,9 @@ double AdditiveModel::revise_penalty(double effective_weights, double squares,
          (squares / dispersion_ + 1.0 / (kFirstPenaltyRows * output.mean_curvature));
 }
 
-/// Takes a Newton step for the weight of each cell of `term`, and revises the term's L2 penalty.
+/// Takes a Newton step for the weights of `term`, which has one per cell: a category, a bin, or a
+/// pair of these. Then re-estimates the term's L2 penalty from the size of the weights and their
+/// effective number (degrees of freedom; MacKay 1992).
 void AdditiveModel::update_cells(Term& term, std::size_t output) {
   const std::vector<std::uint16_t>& cells = term.cells.of_row;
   std::vector<RowDerivatives> sums(term.cells.count);
@@ -329,9 +339,12 @@ void AdditiveModel::update_curve(Term& term, std::size_t output) {
   const double damping = outputs_[output].mean_curvature / 10;
   std::vector<TridiagonalRow> system(term.cells.count, {.diagonal = damping});
   const std::vector<std::uint16_t>& cells = term.cells.of_row;
+  // Each row lies between the knot cells[row] and the next, at term.fractions[row] of the way.
   add_rows_to_curve_system(derivatives(output), cells, term.fractions, system);
 
-  // A knot with the curvature h counts as about √(h/(h + 4p)) effective weights.
+  // Count the degrees of freedom, from which revise_penalty() estimates the next penalty. A knot
+  // with the curvature h adds about √(h/(h + 4p)). The sum leaves out one knot, because only the
+  // differences are penalized, of which there is one per segment.
   const double penalty = term.penalties[output];
   const std::size_t knots = system.size() - 2;  // The last two equations are for missing values.
   const std::size_t segments = knots - 1;
@@ -403,6 +416,7 @@ double AdditiveModel::differentiate(std::size_t output) {
             kMaxLogStep);
     }
   } else {
+    // A single output. A robust loss, such as Huber's, needs the width of its quadratic part.
     const double width = traits(loss_).is_robust() ? estimate_robust_width() : 0.0;
     visit_loss(loss_, width, [&](auto loss_function) {
       for (std::size_t row = 0; row < targets_.size(); ++row) {

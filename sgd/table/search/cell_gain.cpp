@@ -38,6 +38,9 @@ Cells combine_cells(const Cells& a, const Cells& b) {
   return cells;
 }
 
+// Stores the rescaled derivatives of each row, from which estimate_gain() predicts how much a new
+// term would lower the loss. The dispersion is the amount of loss that equals one nat. A row stands
+// for several equal observations (`units`) if its sample weight is a count.
 GainEstimator::GainEstimator(const AdditiveModel& model, const SearchSample& sample)
     : dispersion_(model.dispersion()), unit_starts_(sample.unit_starts) {
   const std::size_t rows = sample.row_count();
@@ -47,6 +50,7 @@ GainEstimator::GainEstimator(const AdditiveModel& model, const SearchSample& sam
   for (std::size_t i = 0; i < model.output_count(); ++i) {
     for (const RowDerivatives each : model.derivatives(i)) curvature += each.curvature;
   }
+  // A degenerate fit leaves outputs_ empty, so that all gains are 0.
   if (!std::isnormal(curvature * dispersion_)) return;
 
   // Scale the derivatives so that an average observation has the curvature 1, and so that a gain,
@@ -71,6 +75,10 @@ GainEstimator::GainEstimator(const AdditiveModel& model, const SearchSample& sam
   }
 }
 
+// Calls visit(cell, sums of derivatives) for each unit, which is an independent observation: a
+// single row, or related rows such as those of one patient. `cells` assigns each row to a cell of a
+// candidate cross, such as (Rome, Monday). unit_starts_ has the first row of each unit of several
+// rows, and then the number of all rows.
 void GainEstimator::for_each_unit(const std::vector<Sums>& rows, const Cells& cells,
                                   const auto& visit) const {
   // The leading rows are independent observations, and so are units of their own.
@@ -99,6 +107,9 @@ void GainEstimator::for_each_unit(const std::vector<Sums>& rows, const Cells& ce
   }
 }
 
+// Estimates how much the loss on new rows would fall if each cell, a set of rows such as those with
+// (Rome, Monday), got a weight of its own.
+//
 // Each unit (an independent observation) is scored with the weight that the other units of its cell
 // would give it. Let a cell have n units with the total gradient G, squared gradients S and
 // curvature H, and let h = H/n. With the penalty p, these leave-one-out gains add up to
@@ -127,9 +138,10 @@ double GainEstimator::estimate_gain(const Cells& cells) const {
   return std::isfinite(best) ? dispersion_ * best : 0.0;
 }
 
-// This is a z-score. The agreement of a cell is Σ g_u·g_v over all pairs of its units (independent
-// observations), which equals ((Σg)² − Σg²)/2. If the gradients g had random signs, the agreement
-// would have the mean 0 and the variance Σ g_u²·g_v².
+// Returns a z-score for whether the model errs in the same direction within each cell, a set of
+// rows such as those with (Rome, Monday). The agreement of a cell is Σ g_u·g_v over all pairs of
+// its units (independent observations), which equals ((Σg)² − Σg²)/2. If the gradients g had random
+// signs, the agreement would have the mean 0 and the variance Σ g_u²·g_v².
 double GainEstimator::measure_significance(const Cells& cells) const {
   double agreement = 0.0;
   double variance = 0.0;
@@ -137,8 +149,8 @@ double GainEstimator::measure_significance(const Cells& cells) const {
     std::vector<Sums> totals(cells.count);
     std::vector<double> variances(cells.count);
     for_each_unit(rows, cells, [&](std::size_t cell, Sums unit) {
-      // Pair this unit with the earlier units of its cell. A row with a frequency stands for
-      // several equal units, which also pair with each other.
+      // Pair this unit with the earlier units of its cell. A row may stand for n equal units with
+      // Σg² = S. Their n(n − 1)/2 pairs add (S/n)² each, which is S·S·(1 − 1/n)/2 in total.
       const double within_row = unit.squares * (1.0 - 1.0 / unit.units) / 2.0;
       variances[cell] += unit.squares * (totals[cell].squares + within_row);
       totals[cell].add(unit);

@@ -14,8 +14,8 @@ namespace hogwild::sgd {
 /// Returns a cell for each combination of `a` and `b`. REQUIRES: there are at most 2^16.
 [[nodiscard]] Cells combine_cells(const Cells& a, const Cells& b);
 
-/// Estimates how much a new term with a weight for each cell would improve an AdditiveModel on new
-/// rows.
+/// Estimates how much a new term with a weight for each cell would improve an
+/// AdditiveModel on new rows.
 ///
 /// Let the units of a cell have the gradients g_u and the curvatures h_u, with the sums G and H.
 /// Without unit u, a Newton step with the penalty p gives the cell the weight

@@ -154,9 +154,11 @@ class CrossSearch {
     estimator_ = {model_, sample_};
   }
 
-  /// Adds the terms of `column` to the model, and its axes to those that may be paired. Without
+  /// Adds the effect of `column` alone to the model. Also adds its axes, which are the groupings of
+  /// rows (by category, bin, weekday, …) that the search may pair into crosses. Without
   /// `has_curves`, a number gets a straight line.
   void add_column(std::size_t column, bool has_curves) {
+    // lanes[0] has each row's number or category index. Only a date has further lanes.
     const auto& lanes = sample_.positions[column];
     if (lanes.empty()) return;  // The column cannot be crossed.
 
@@ -201,8 +203,8 @@ class CrossSearch {
     return {range.min, range.max};
   }
 
-  /// Adds a weight for each level of `factor`, and makes it an axis, unless all rows have one
-  /// level.
+  /// Adds a weight for each level of `factor`, and makes it an axis,
+  /// unless all rows have one level.
   void add_indicators(const SampledFactor* factor) {
     const std::vector<std::uint16_t>& cells = factor->cells.of_row;
     if (std::ranges::count(cells, cells.front()) == std::ssize(cells)) return;
@@ -224,8 +226,8 @@ class CrossSearch {
 
   // ── Candidates ──
 
-  /// Returns the gain of `candidate`, or −∞ if it has too many cells or its axes have a cross
-  /// already.
+  /// Returns the gain of `candidate`, or −∞ if it has too many cells or its axes
+  /// have a cross already.
   [[nodiscard]] double estimate_gain(const CrossCandidate& candidate) const {
     constexpr std::size_t kMaxCellsPerRow = 4;
     const std::size_t limit = std::min(kMaxCandidateCells, kMaxCellsPerRow * sample_.row_count());
@@ -263,7 +265,9 @@ class CrossSearch {
     return singles;
   }
 
-  /// Returns the candidates of one round with their gains, the best first.
+  /// Returns the crosses worth trying next, sorted by their gain: the estimated fall of the loss.
+  /// An axis is a column, or a part of a date such as its weekday. Its only factor divides the rows
+  /// by category or by bin.
   CrossCandidates list_candidates() {
     // Score all pairs of axes with coarse bins.
     CrossCandidates pairs;
@@ -287,7 +291,7 @@ class CrossSearch {
       }
     }
 
-    keep_best(all.size(), all);
+    keep_best(all.size(), all);  // Estimates the gains and sorts, without a limit on the number.
     return all;
   }
 
@@ -323,6 +327,8 @@ class CrossSearch {
     const double loss_for_new_round = 0.8 * model_.reducible_loss();
     while (!candidates.empty() && chosen_.size() < kMaxChosenCrosses) {
       const auto leader = std::ranges::max_element(candidates, {}, &CrossCandidate::gain);
+      // A gain is an estimated fall of the loss. It must stand out from the noise (the dispersion),
+      // and also be a noticeable fraction of the remaining loss.
       const double min_gain = std::max(kMinCrossGainNats * model_.dispersion(),
                                        kMinCrossGainShare * model_.reducible_loss());
       if (!(leader->gain > min_gain)) break;
@@ -337,7 +343,8 @@ class CrossSearch {
 
       if (estimator_.measure_significance(leader->make_cells()) >= kMinCrossSignificance) {
         const CrossCandidate best = refine_bins(*leader);
-        // If its two columns explain the gain separately, the pair waits for the next round.
+        // If separate terms for its two columns explain the gain, choose_singles_before() adds
+        // these to the model instead, and the pair waits for the next round.
         if (best.factors.size() == 2 && choose_singles_before(best)) return true;
         choose(best);
       }
@@ -411,7 +418,8 @@ class CrossSearch {
   std::vector<Cross> chosen_;
 };
 
-/// Returns the sum of the squared residuals of the rough model, by cross-validation.
+/// Returns the cross-validated sum of squared residuals of an AdditiveModel of the recipe's
+/// columns. Numbers get piecewise-linear curves if `has_curves`, and otherwise straight lines.
 double cross_validate_terms(const SearchSample& sample, const Recipe& recipe,
                             std::span<const ColumnSample> columns, Loss loss, bool has_curves) {
   constexpr std::size_t kFolds = 5;
@@ -463,14 +471,16 @@ bool are_curves_worthwhile(const SearchSample& sample, const Recipe& recipe,
       std::ssize(sample.labels) < std::max(kRowsForWholeRange, kRowsPerHarmlessCurve * curves);
   if (!is_small || curves == 0 || sample.labels.empty()) return true;
 
-  // To pay off, curves must gain one nat each. The step functions of this estimate find about half
-  // of a curve's gain, and about one nat in total by chance.
+  // Estimate how much log-likelihood (in nats) step functions add to a model of straight lines. To
+  // pay off, curves must gain one nat each. The steps find about half of a curve's gain, and about
+  // one nat in total by chance.
   const double gain =
       CrossSearch(sample, recipe, columns, loss, /*threads=*/1).estimate_gain_of_bends();
   if (gain > 1.0 + static_cast<double>(curves) / 2) return true;
 
-  // A curve also tames the tail of a skewed column, which only held-out rows show.
-  // The rough curves lack the linear weight of the real ones, so the lines must win clearly.
+  // A curve also tames the tail of a skewed column, which only the errors on held-out rows show.
+  // The curves of this trial model lack the separate linear weight that they get in real training,
+  // so the lines must win clearly.
   constexpr double kHandicapOfRoughCurves = 1.25;
   const double with_curves =
       cross_validate_terms(sample, recipe, columns, loss, /*has_curves=*/true);

@@ -22,9 +22,9 @@
 
 namespace hogwild::sgd {
 
-/// Returns up to 16 crosses that improve a model of `recipe` with this
-/// `loss` on the rows of `sample`, in the order of their choice. `columns` is parallel to
-/// Recipe::columns, and has all NumberUses. The result does not depend on the number of threads.
+/// Returns up to 16 crosses that improve a model of `recipe` with this `loss` on the rows of
+/// `sample`, in the order of their choice. `columns` is parallel to Recipe::columns, and has all
+/// NumberUses. The result does not depend on the number of threads.
 [[nodiscard]] std::vector<Cross> search_crosses(const SearchSample& sample, const Recipe& recipe,
                                                 std::span<const ColumnSample> columns, Loss loss,
                                                 unsigned threads);

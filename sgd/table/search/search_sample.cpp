@@ -42,7 +42,9 @@ class RowReservoir {
   /// Returns true if further rows would be ignored.
   [[nodiscard]] bool is_done() const { return is_done_; }
 
-  /// Takes the next rows of the stream, and keeps each training row whose hash is small enough.
+  /// Takes the next rows of the stream, for a uniform sample of the training rows. The key of a row
+  /// is a hash of its number, and the `capacity_` smallest keys win. shrink() drops the other rows
+  /// from time to time, and lowers max_key_ accordingly.
   void add(const ConvertedChunk& chunk) {
     const RowBatch& rows = chunk.rows;
     std::vector<std::size_t> chosen;
@@ -67,12 +69,13 @@ class RowReservoir {
     }
     if (chosen.empty()) return;
 
+    // Copy the values that the chosen rows have in each column.
     append_positions(chunk, chosen);
     if (keys_.size() > 2 * capacity_) shrink();
   }
 
-  /// Returns the sample. `may_have_frequencies` says that the sample weights may count
-  /// observations.
+  /// Returns the sample. `may_have_frequencies` says that the sample
+  /// weights may count observations.
   SearchSample finish(bool may_have_frequencies) && {
     shrink();
     if (is_done_) sample_.prefix_rows = seen_;
@@ -158,10 +161,13 @@ class RowReservoir {
     return false;
   }
 
-  /// Decides what rows with equal inputs mean, as the solver's Census does: they may be copies of
-  /// one observation, or the rows of a table of frequencies. Tests: test_noise_gets_no_term,
-  /// test_a_table_of_frequencies_gets_its_pair.
+  /// Decides what rows with equal inputs mean. They may be copies of one observation, which then
+  /// get the same id in units_ and count only once. Or they form a table of frequencies, which sets
+  /// `has_frequencies`. The solver's Census makes the same distinction.
+  ///
+  /// Tests: test_noise_gets_no_term, test_a_table_of_frequencies_gets_its_pair.
   void examine_equal_rows(bool may_have_frequencies) {
+    // Hash each row's values in all columns, first without the label and then with it.
     std::vector<std::uint64_t> hashes(sample_.row_count());
     for (const auto& lanes : sample_.positions) {
       if (!lanes.empty()) mix_into_hashes(lanes.front(), hashes);
@@ -189,8 +195,9 @@ class RowReservoir {
                               std::ranges::all_of(sample_.sample_weights, is_count);
   }
 
-  /// Puts the rows that are units of their own first, followed by the rows of each larger unit.
-  /// Sets SearchSample::unit_starts.
+  /// Reorders the sample so that related rows are adjacent. Rows with the same id in units_, such
+  /// as copies or the rows of one patient, form a unit. Rows that are alone in their unit come
+  /// first. `unit_starts` gets the start of each larger unit, and then the number of all rows.
   void order_by_unit() {
     const KeyCounts sizes = count_keys(units_);
     std::vector<std::size_t> rows;
@@ -269,6 +276,8 @@ Result<void> add_leading_chunks(const SearchInput& input, const RowConverter& co
 
 }  // namespace
 
+// Draws the random training rows on which --auto-features tries out crosses. If possible, they come
+// from `input.sample`, the chunks already read to fit the recipe, and else from the input's start.
 Result<SearchSample> draw_search_sample(const SearchInput& input, Recipe recipe,
                                         ConversionOptions options,
                                         const std::optional<Holdout>& holdout, unsigned threads) {
@@ -277,7 +286,7 @@ Result<SearchSample> draw_search_sample(const SearchInput& input, Recipe recipe,
     if (column.find_hashed_role() == FeatureRole::kWord) column.reading = IgnoredColumn();
     if (column.traits().is_quantity) column.fit({}, recipe.document_count);
   }
-  options.lists_positions = true;
+  options.lists_positions = true;  // Gives raw numbers and category indices, not sparse rows.
   const RowConverter converter(recipe, options);
 
   // Without groups, the holdout selects rows by their numbers, which a sample with gaps lacks.

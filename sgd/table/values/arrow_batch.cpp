@@ -246,7 +246,7 @@ void ArrowBatch::decode(std::size_t index, std::size_t first, std::size_t count,
   format.load(column.values, first, out);
 
   // Convert all kinds of time to seconds. Arrow counts dates in days.
-  const bool is_time = format.type >= ArrayType::kDurations;
+  const bool is_time = format.type >= ArrayType::kDurations;  // The enum ends with the times.
   if (is_time) {
     for (double& time : out.numbers) {
       time = format.type == ArrayType::kDates ? time * kDaySeconds : time / format.units_per_second;

@@ -26,8 +26,8 @@ struct Character {
   std::int32_t code;
 };
 
-/// Decodes the first UTF-8 character of `text`, and classifies it. An invalid byte counts as one
-/// character.
+/// Decodes the first UTF-8 character of `text`, and classifies it.
+/// An invalid byte counts as one character.
 Character decode_character(std::string_view text) {
   using enum Character::Role;
   std::int32_t code = 0;
@@ -183,6 +183,9 @@ void Tokenizer::split(std::string_view text) {
   }
 }
 
+// Consumes the leading characters of `text` that belong to a script without spaces, such as
+// Chinese, and writes their pairs to `out` as words. The single characters go to
+// paired_characters_, because for_each_ngram() visits them too.
 void Tokenizer::split_into_pairs(std::string_view& text, char*& out) {
   const auto write_word = [&](std::string_view word) {
     out = std::ranges::copy(word, out).out;
@@ -211,6 +214,8 @@ void Tokenizer::split_into_pairs(std::string_view& text, char*& out) {
   }
 }
 
+// Moves the next word of `text` to word_, as " word ", so that character n-grams show where a word
+// starts and ends. Returns false if no word is left.
 bool CharacterTokenizer::take_word(std::string_view& text) {
   const auto starts_with_blank = [&] { return static_cast<unsigned char>(text.front()) <= ' '; };
   while (!text.empty() && starts_with_blank()) text.remove_prefix(1);

@@ -11,8 +11,8 @@
 
 namespace hogwild::sgd {
 
-/// Returns MurmurHash3_x86_32 (Appleby) of `bytes`. With seed 0, it is the hash of scikit-learn's
-/// HashingVectorizer.
+/// Returns MurmurHash3_x86_32 (Appleby) of `bytes`. With seed 0,
+/// it is the hash of scikit-learn's HashingVectorizer.
 [[nodiscard, gnu::always_inline]] inline std::uint32_t murmur3(std::string_view bytes,
                                                                std::uint32_t seed = 0) {
   const auto scramble = [](std::uint32_t k) {
@@ -71,8 +71,8 @@ class Tokenizer {
   explicit Tokenizer(unsigned ngrams) : ngrams_(ngrams) {}
 
   /// Calls visit(term) for each n-gram of `text`. In scripts without spaces, it also visits each
-  /// single character, because many Chinese words have only one. The term is valid only during the
-  /// call.
+  /// single character, because many Chinese words have only one.
+  /// The term is valid only during the call.
   template <typename Visit>
   void for_each(std::string_view text, Visit visit) {
     for_each_ngram(text, visit);
