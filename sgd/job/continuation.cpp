@@ -28,8 +28,9 @@ std::vector<std::uint32_t> to_present_ids(std::vector<std::uint32_t> features,
   return translate_features(std::move(features), *model.recipe, *recipe);
 }
 
-/// Rebuilds the column statistics of the earlier rows from the value sketches in `profile`, whose
-/// features have these `ids`. Only the leading features have a sketch.
+/// Rebuilds the column statistics of the rows that an --init model was trained on. Its `profile`
+/// has a sketch for each of the leading features among `ids`: a list of values, each with the share
+/// of the rows that it stands for.
 ColumnSummary restore_columns(const DataProfile& profile, std::span<const std::uint32_t> ids) {
   ColumnSummary columns{.max_norm = profile.max_norm};
   for (const std::uint32_t id : ids) columns.features.push_back({id});
@@ -56,8 +57,8 @@ ColumnSummary restore_columns(const DataProfile& profile, std::span<const std::u
   return columns;
 }
 
-/// Rebuilds the label statistics from the `profile` of `model`, for so many `rows` with this
-/// `total_weight`.
+/// Rebuilds the label statistics from the `profile` of `model`,
+/// for so many `rows` with this `total_weight`.
 LabelSummary restore_label_summary(const LinearModel& model, const DataProfile& profile,
                                    double rows, double total_weight) {
   LabelSummary labels{.is_multilabel = model.is_multilabel};
@@ -140,12 +141,14 @@ LossExpansion restore_expansion(const LinearModel& model) {
   for (std::size_t j = 0; j < weight_rows.size(); ++j) {
     if (weight_rows[j] == FeatureIndex::kNoIndex) continue;  // Its weights and slopes are 0.
 
+    // The last stored scale also holds for all further features. A group without a scale has 1.
     const double feature_scale = state.scales[std::min(j, state.scales.size() - 1)];
     const double group_scale = groups[j] < penalty_scales.size() ? penalty_scales[groups[j]] : 1.0;
     const double scale = feature_scale * group_scale;
     const double penalty = model.settings->lambda / (scale * scale * expansion.unit);
     for (std::size_t c = 0; c < outputs; ++c) {
       const std::size_t parameter = (j + 1) * outputs + c;  // The intercepts come first.
+      // orientation() is ±1, and restores the sign that the weight had in training.
       expansion.slopes[parameter] = to_finite_float(-penalty * model.orientation() *
                                                     model.weight[weight_rows[j] * outputs + c]);
     }
@@ -153,8 +156,9 @@ LossExpansion restore_expansion(const LinearModel& model) {
   return expansion;
 }
 
-/// Fills `prior` with the `saved` quadratic expansion of the initial model's loss. Converts it to
-/// the feature order and the scales of the run `spec`, whose targets have this `unit`.
+/// Fills `prior` with the `saved` quadratic approximation of the --init model's loss on its own
+/// rows. Converts it to the feature order and the scales of the run `spec`, which divides its
+/// targets by `unit`.
 ///
 /// If a feature is multiplied by s, the slope of its weight grows by s, and the curvature by s².
 void import_expansion(const LossExpansion& saved, const RunSpec& spec, double unit,
@@ -169,7 +173,8 @@ void import_expansion(const LossExpansion& saved, const RunSpec& spec, double un
   prior.loss = unit_ratio * unit_ratio * saved.loss;
   prior.squared_slope = unit_ratio * unit_ratio * saved.squared_slope;
 
-  // Move each parameter to its new position. The intercepts come first, and stay as they are.
+  // Move each parameter from its position in `saved` to that in the run. The intercepts come first,
+  // and keep their places. The weight of feature j for output c is at (j + 1)·outputs + c.
   std::vector<double> head_scales(saved.head_size);
   for (std::size_t from = 0; from < saved.slopes.size(); ++from) {
     std::size_t to = from;
@@ -184,12 +189,13 @@ void import_expansion(const LossExpansion& saved, const RunSpec& spec, double un
     }
     prior.diagonal.data()[to] = std::pow(scale * saved.spreads[from], 2);
 
+    // The leading parameters also have a dense block of the Hessian, called the head.
     if (from >= saved.head_size) continue;
     prior.head_index[to] = static_cast<int>(from);
     head_scales[from] = scale;
   }
 
-  // The head is the dense block of the Hessian for the leading parameters. It keeps its order.
+  // Unpack the head from its lower triangle, and rescale it. Its rows keep their saved order.
   prior.head.resize(saved.head_size, saved.head_size);
   for (std::uint32_t a = 0; a < saved.head_size; ++a) {
     for (std::uint32_t b = 0; b < saved.head_size; ++b) {
@@ -284,7 +290,7 @@ DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encodi
     }
   }
 
-  // Store a sketch of each feature's values, from which an update derives the scales. The rare
+  // Store a sketch of each feature's values, from which --init derives the scales. The rare
   // features of text come last, and need no sketch because they are not scaled.
   std::size_t count = columns.entries.size();
   while (count > kMaxSparseTableColumns && columns.entries[count - 1].share < kRareFraction) {
@@ -303,6 +309,8 @@ DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encodi
 
 DataSummary summarize_earlier_rows(const InitialModel& initial, const DataSummary& new_rows,
                                    const SharedRecipe& recipe) {
+  // The rows that the --init model was trained on are gone. Rebuild their summary from the profile
+  // in the model, so that it can be merged with the summary of the `new_rows`.
   const LinearModel& model = initial.model;
 
   // If the model has no summary of its rows, assume that they resemble the new rows.
@@ -348,6 +356,8 @@ bool keeps_slopes(const RunSpec& spec) {
 }
 
 TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
+  // `expansion` is a quadratic approximation of the loss around the final weights. The model stores
+  // it in the units of the input, so that a later run with --init can use it in place of the rows.
   const RunConstants& constants = spec.constants;
   const std::size_t outputs = constants.labels.output_count();
   const bool has_slopes = keeps_slopes(spec);
@@ -372,7 +382,8 @@ TrainingState export_state(LossExpansion expansion, const RunSpec& spec) {
     }
   }
 
-  // The solver has divided the loss by TargetScale::rate.
+  // Undo the solver's division of the loss by `rate`. A model without slopes stores the features'
+  // scales instead, from which restore_expansion() recomputes the slopes.
   return {.features = constants.feature_ids,
           .profile = constants.profile,
           .expansion = scale_loss(std::move(expansion), spec.target().rate),
@@ -387,6 +398,7 @@ bool can_revise_lambda(const RunSpec& spec) {
 }
 
 Weights import_weights(const RunSpec& spec) {
+  // Convert the --init model to the feature order and the units of the run.
   const LinearModel& model = spec.initial->model;
   const RunConstants& constants = spec.constants;
   const std::size_t outputs = model.output_count();
@@ -394,6 +406,8 @@ Weights import_weights(const RunSpec& spec) {
   Weights weights{std::vector<double>(spec.layout().sum_count()), model.intercept,
                   spec.target().unit};
   weights.bias.resize(outputs);
+  // orientation() is −1 if a binary model's scores have the opposite sign to those of training.
+  // `offset` is subtracted from a regression's targets. Both cases have only one output.
   weights.bias[0] = model.orientation() * weights.bias[0] - constants.labels.offset;
 
   // The run trains on z = (x − mean)·scale, and w·x = (w/scale)·z + w·mean.
@@ -409,6 +423,8 @@ Weights import_weights(const RunSpec& spec) {
 }
 
 void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& problem) {
+  // The rows that the --init model was trained on are gone. A quadratic approximation of their
+  // loss, the prior, stands in for them. The profile counts them together with the new rows.
   const auto [centre, unit, rate] = problem.target;
   const Eigen::Index count = std::ssize(weights.w);
   const Eigen::VectorXd zeros = Eigen::VectorXd::Zero(std::ssize(weights.bias) + count);
@@ -431,7 +447,9 @@ void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& prob
                      prior);
     problem.scales = inherit_penalty_scales(saved->penalty_scales, spec);
 
-    // The expansion was made for one width of a hinge's corners or of the Huber loss, so keep it.
+    // The saved expansion holds for one width of the loss's quadratic zone, so keep that width. For
+    // a hinge, the zone is its smoothed corner. For the robust (Huber) loss, the width is in units
+    // of the targets, and is chosen afresh if the new rows are a large enough part of all rows.
     if (!traits(problem.loss).is_robust()) {
       problem.fixed_width = std::min(1.0, saved->width);
     } else if (!can_revise_width(spec)) {

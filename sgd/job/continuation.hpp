@@ -5,8 +5,8 @@
 // all rows. Its LossExpansion joins each pass of the exact finish.
 //
 // SGD would see only the new rows, so it has no part in the result: the model of the run is the
-// initial one until the finish is complete. See docs/internals/algorithm.md, "Training that
-// continues".
+// initial one until the finish is complete.
+// See docs/internals/algorithm.md, "Training that continues".
 
 #include "sgd/finish/passes/problem.hpp"
 #include "sgd/job/data_summary.hpp"
@@ -35,8 +35,8 @@ namespace hogwild::sgd {
 /// Returns the weights of the initial model in the order and the units of the run.
 [[nodiscard]] Weights import_weights(const RunSpec& spec);
 /// Adds the rows of the initial model, whose import_weights() are `weights`, to `problem`.
-/// Unless the evidence chooses an automatic λ, the groups of `problem` also keep their relative
-/// penalties.
+/// Unless the evidence chooses an automatic λ,
+/// the groups of `problem` also keep their relative penalties.
 void add_earlier_rows(const RunSpec& spec, const Weights& weights, Problem& problem);
 /// Turns the `moments` of the new rows into those of all rows. If the initial model has none, its
 /// rows are taken to resemble the new ones.

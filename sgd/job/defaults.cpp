@@ -71,8 +71,8 @@ double count_learned_rows(const RunSpec& spec) {
          (spec.learned_weight() / spec.constants.total_weight());
 }
 
-/// Returns the default for λ·n, where n is the number of rows. See default_lambda() for the
-/// formula.
+/// Returns the default for λ·n, where n is the number of rows.
+/// See default_lambda() for the formula.
 double choose_prior_strength(const RunSpec& spec) {
   const bool starts_search = spec.settings.finish == Finish::kExactWithLambda;
   const LossTraits& loss = traits(spec.settings.loss);

@@ -46,8 +46,9 @@ double compute_class_dispersion(const RunSpec& spec) {
 }
 
 Problem make_problem(const RunSpec& spec, const UpdateRule& rule) {
-  // The rule's penalties are for the loss divided by loss_scale, whereas the solver divides the
-  // loss by unit²·rate.
+  // Restate the objective of SGD's `rule` for the exact solver. The two normalize the loss
+  // differently: SGD divides it by loss_scale, and the solver by unit²·rate (see TargetScale). The
+  // penalties must change by the same factor, so that the minimum stays the same.
   const double scale = rule.loss_scale / (rule.target.unit * rule.target.unit * rule.target.rate);
   return {.size = measure_problem(spec),
           .loss = rule.loss,
@@ -77,6 +78,8 @@ L2Selection plan_selection(const RunSpec& spec) {
 
 std::vector<std::uint32_t> find_penalty_groups(const Recipe& recipe,
                                                std::span<const std::uint32_t> features) {
+  // The weights of a group have one L2 strength. Each cross is a group, and so are the calendar
+  // features and the listed features (categories or pieces of a curve) of each column.
   const FeatureLayout layout(recipe);
 
   // A group consists of ranges of feature ids. Map the first id of each range to its group.
@@ -127,6 +130,7 @@ std::vector<double> choose_first_scales(const RunSpec& spec) {
 }
 
 std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
+  // Estimate the peak memory, apart from the rows, of the process that runs the exact solver.
   if (spec.settings.finish == Finish::kNone) return 0;
   const ProblemSize size = measure_problem(spec);
   const Problem problem{.size = size,
@@ -134,20 +138,27 @@ std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
                         .l1 = spec.settings.l1,
                         .chooses_l2 = spec.settings.finish == Finish::kExactWithLambda};
 
-  // The next three sizes are bytes per parameter. A message takes up to two floats. Beside the
-  // answers that it holds, a coordinator has four messages: the encoded request, the saved request,
-  // its own answer, and an answer that it is decoding.
-  const std::uint64_t message_bytes =
-      spec.initial_members.size() > 1 ? (kMaxHeldAnswers + 4) * 2 * sizeof(float) : 0;
-  const std::uint64_t prior_bytes =
-      spec.initial ? 4 * sizeof(double) + sizeof(int) : 0;  // LaplacePrior
-  // The penalties of a table's terms: their scales before and after a change, and the shares.
-  const std::uint64_t scale_bytes =
-      spec.recipe && spec.recipe->term_count() > 1 ? 4 * sizeof(double) : 0;
+  // In a cluster, the coordinator holds some answers of other members, and four more messages: the
+  // encoded request, the saved request, its own answer, and an answer that it is decoding. Each
+  // message has up to two floats per parameter.
+  constexpr std::size_t kMessages = kMaxHeldAnswers + 4;
+  const bool is_cluster = spec.initial_members.size() > 1;
+  const std::uint64_t message_bytes = is_cluster ? kMessages * 2 * sizeof(float) : 0;
 
-  // The names of the features do not count, because they come after the solver has ended.
-  return estimate_solver_bytes(problem) +
-         (message_bytes + prior_bytes + scale_bytes) * size.parameters() +
+  // With --init, a LaplacePrior has four doubles per parameter (origin, slopes, diagonal and
+  // centres) and one int (head_index).
+  const std::uint64_t prior_bytes = spec.initial ? 4 * sizeof(double) + sizeof(int) : 0;
+
+  // If a table has several columns or crosses, the solver may tune a penalty for each. This is an
+  // allowance for the working vectors of that search, which have one double per parameter.
+  constexpr std::size_t kTuningVectors = 4;
+  const bool has_several_terms = spec.recipe && spec.recipe->term_count() > 1;
+  const std::uint64_t tuning_bytes = has_several_terms ? kTuningVectors * sizeof(double) : 0;
+
+  // Add the solver itself and the state of SGD. The names of the features need no room here,
+  // because they are built only after the solver has freed its memory.
+  const std::uint64_t bytes_per_parameter = message_bytes + prior_bytes + tuning_bytes;
+  return estimate_solver_bytes(problem) + bytes_per_parameter * size.parameters() +
          estimate_learner_bytes({spec.layout()}, /*threads=*/1);
 }
 

@@ -28,8 +28,8 @@ namespace hogwild::sgd {
 /// Returns the penalty group of each of the `features` of `recipe`. The weights of a group share
 /// one L2 strength. Group 0 has the linear terms, and group 1 the hashed features. Then comes a
 /// group for each cross, and one for the curve, the categories or the calendar of each column.
-/// Ignored columns are counted too, so the numbers stay the same if an update starts to use such a
-/// column.
+/// Ignored columns are counted too,
+/// so the numbers stay the same if an update starts to use such a column.
 [[nodiscard]] std::vector<std::uint32_t> find_penalty_groups(
     const Recipe& recipe, std::span<const std::uint32_t> features);
 /// Returns the penalty group of each feature index, or nothing if all share one penalty.

@@ -67,7 +67,8 @@ SharedRecipe list_unweighted_features(const LinearModel& model, const RunConstan
   if (model.recipe->format == InputFormat::kText) return model.recipe;
   const auto recipe = std::make_shared<Recipe>(*model.recipe);
 
-  // Of the hashed features, only categories are ever looked up.
+  // Collect the features that occurred. Prediction asks whether a hashed feature is known only for
+  // categories, so hashed features are left out unless some column has categories.
   const bool lists_hashed = recipe->has_column(&ColumnTraits::lists_values);
   const std::uint32_t first_hashed = FeatureLayout(*recipe).first_hashed;
   std::vector<std::uint32_t>& features = recipe->unweighted_features;
@@ -78,6 +79,7 @@ SharedRecipe list_unweighted_features(const LinearModel& model, const RunConstan
     }
   }
 
+  // Remove the features that have a weight.
   std::vector<bool> is_weighted(model.feature_count);
   for (const std::uint32_t feature : model.feature) is_weighted[feature] = true;
   std::erase_if(features, [&](std::uint32_t feature) {
@@ -168,9 +170,10 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
   model.term_means = terms.means;
   model.column_shares = terms.shares;
 
-  // In training, a positive score favours the larger label. In a model, it favours the positive
-  // class.
-  if (constants.positive == 0) {
+  // In training, a positive score favours the larger label.
+  // In a model, it favours the positive class.
+  const bool is_smaller_label_positive = constants.positive == 0;
+  if (is_smaller_label_positive) {
     for (auto* numbers : {&model.weight, &model.intercept, &model.term_means}) {
       std::ranges::transform(*numbers, numbers->begin(), std::negate());
     }
@@ -185,7 +188,7 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
   }
   if (spec.initial && !model.recipe) model.class_names = spec.initial->model.class_names;
 
-  // Record how the model was trained, for a later update.
+  // Record how the model was trained, for a later run with --init.
   model.rows =
       static_cast<std::uint64_t>(std::clamp(std::nearbyint(spec.learned_weight()), 1.0, 0x1p62));
   model.settings = {.lambda = spec.settings.lambda,
@@ -204,7 +207,8 @@ LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateR
                             const FeatureIndex* order, unsigned threads) {
   if (!state.terms) state.terms = std::make_shared<const TermStatistics>();
 
-  // Without an exact finish, the result is the model of SGD. An update never uses that model.
+  // Without a solution of the exact finish, the result is the model of SGD. A run with --init
+  // returns its initial model instead, because SGD has seen only the new rows.
   if (!state.solution) {
     if (spec.initial) return spec.initial->model;
     const Weights weights = compute_weights(*state.sums, rule);

@@ -38,7 +38,8 @@ std::shared_ptr<const ValidationRows> select_validation_rows(const RunSpec& spec
                        .spread = scale * common_scale});
   }
 
-  // A recipe leaves out constant columns, which other formats keep.
+  // A constant column of a table has no feature, but would have one in a format such as svmlight.
+  // Add its value, so that the selector sees the same row in both cases.
   for (std::uint32_t id = 0; id < columns.size(); ++id) {
     const double value = columns[id]->scale()->mean;
     if (!is_feature[id]) rows->add_feature({.id = id, .offset = value, .spread = std::abs(value)});
@@ -94,6 +95,7 @@ double RunSpec::validation_share() const {
 }
 
 UpdateRule RunSpec::rule() const {
+  // Convert the user's settings to the hyperparameters of SGD, which works on scaled rows.
   const double scale = loss_scale();
   const TargetScale target = this->target();
 
@@ -104,8 +106,9 @@ UpdateRule RunSpec::rule() const {
       std::ldexp(settings.lambda, 2 * constants.scale_exponent) * target.unit * target.unit / scale;
   const double l1 = std::ldexp(settings.l1, constants.scale_exponent) * target.unit / scale;
 
-  // A feature with outliers has a standard deviation of `ratio` times its unit. Shorten its steps
-  // to those that it would take if it had been divided by that deviation.
+  // A feature with outliers was scaled by the spread of its typical values, and its true standard
+  // deviation is `ratio` times as large. Raising its preconditioner by that factor shortens its
+  // steps to match.
   std::vector<float> preconditioner = constants.preconditioner;
   for (const OutlierFeature& outlier : constants.outliers) {
     preconditioner[outlier.index] *= outlier.ratio;

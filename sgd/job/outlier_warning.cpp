@@ -12,8 +12,8 @@
 namespace hogwild::sgd {
 namespace {
 
-// The thresholds in this file are judgements, which trade missed outliers against needless
-// warnings.
+// The thresholds in this file are judgements,
+// which trade missed outliers against needless warnings.
 
 /// Returns the number or the date from which `column` has made the feature `value`.
 std::string format_source_value(const Column& column, float value) {

@@ -45,7 +45,8 @@ std::vector<Partition> RunSpec::partitions() const {
   }
   if (!partitions.empty()) return partitions;
 
-  // Rows that all members have are cut into a few hundred ranges of whole blocks.
+  // Otherwise all members have all rows, which are cut into at most about 512 ranges. Their length
+  // is a power of two and at least 256, so that no block of rows (the unit of work) spans two.
   const std::uint64_t step = std::max<std::uint64_t>(std::bit_floor(constants.rows / 256), 256);
   for (std::uint64_t first = 0; first < constants.rows; first += step) {
     partitions.push_back({first, std::min(step, constants.rows - first)});

@@ -11,11 +11,10 @@
 //   DataSummary   the statistics of the rows that one member has read
 //
 // The creator of a run computes the constants with derive_spec() from the summaries of all
-// partitions. It then calls plan_job() (stages/plan.hpp), and sends the RunSpec to
-// every member that joins. Each member derives the same hyperparameters from it with
-// RunSpec::rule(), so equal gradient sums give equal weights everywhere. At the end,
-// to_linear_model() (export_model.hpp) converts the weights back to the feature ids and units of
-// the input data.
+// partitions. It then calls plan_job() (stages/plan.hpp), and sends the RunSpec to every member
+// that joins. Each member derives the same hyperparameters from it with RunSpec::rule(), so equal
+// gradient sums give equal weights everywhere. At the end, to_linear_model() (export_model.hpp)
+// converts the weights back to the feature ids and units of the input data.
 //
 // options/ has the options, the settings and the comparison of jobs. stages/ has the steps of a
 // job, from its plan to its outcome. exact_finish.hpp poses the run's problem to sgd/finish/, and
@@ -50,8 +49,8 @@
 
 namespace hogwild::sgd {
 
-/// The statistics of one segment of the input with --split. They are collected before the run
-/// starts.
+/// The statistics of one segment of the input with --split.
+/// They are collected before the run starts.
 struct SegmentSummary {
   std::uint64_t rows = 0;
   std::uint64_t fingerprint = 0;  ///< a hash of the rows, to detect a changed file
@@ -208,11 +207,11 @@ struct RunSpec {
   }
   /// Returns the partitions of the run, which together hold each training row once.
   [[nodiscard]] std::vector<Partition> partitions() const;
-  /// Returns the number of blocks (the runs of consecutive rows that members divide among them) per
-  /// epoch.
+  /// Returns the number of blocks (the runs of consecutive rows
+  /// that members divide among them) per epoch.
   [[nodiscard]] std::uint64_t block_count() const;
-  /// Returns the update limit of the run, the lower of --epochs and --updates, or 0 if neither is
-  /// set.
+  /// Returns the update limit of the run, the lower of --epochs and --updates,
+  /// or 0 if neither is set.
   [[nodiscard]] double max_updates() const;
   /// Returns how many members may train at the same time, or 10⁹ if there is no limit. The other
   /// members stand by. Only short regression runs have a limit, because they would end before the

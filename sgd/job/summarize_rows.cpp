@@ -26,6 +26,7 @@ Result<std::optional<std::vector<ClassCount>>> count_classes(const RowSelection&
     if (!is_new) return;
 
     has_fraction |= label != std::nearbyint(label);
+    // Two distinct labels are classes even if they are fractions; more such labels are targets.
     const bool are_numbers = may_be_targets && has_fraction && classes.size() > 2;
     if (are_numbers || classes.size() > kMaxOutputs || std::abs(label) > kMaxClassLabel) {
       unfit = label;

@@ -138,8 +138,8 @@ std::expected<LabelEncoding, std::string> choose_encoding(const DataSummary& all
   return LabelEncoding{{classes.begin(), classes.end()}, labels.is_multilabel};
 }
 
-/// Returns the index of the likely class of interest: the first if it is clearly rarer, else the
-/// second.
+/// Returns the index of the likely class of interest: the first if it is clearly rarer,
+/// else the second.
 std::uint32_t guess_positive(const RunConstants& constants) {
   // Without this margin, classes of about equal size would change places from sample to sample.
   constexpr double kMaxRareShare = 0.45;
@@ -147,7 +147,8 @@ std::uint32_t guess_positive(const RunConstants& constants) {
   return first_share < kMaxRareShare ? 0 : 1;
 }
 
-/// Returns RunConstants::positive for the classes in `constants`, which have these `names`.
+/// Returns the index of the positive class among the two classes in `constants`, which have these
+/// `names`. Any task that is not binary gets 1.
 std::expected<std::uint32_t, std::string> choose_positive(const RunSettings& settings,
                                                           const RunConstants& constants,
                                                           std::span<const std::string> names) {
@@ -160,8 +161,8 @@ std::expected<std::uint32_t, std::string> choose_positive(const RunSettings& set
 
   if (given.empty()) {
     if (const auto named = find_positive_by_name(names)) return *named;
-    // The guess may flip with other rows. That is harmless, unless a threshold applies to the
-    // class.
+    // The guess may flip with other rows.
+    // That is harmless, unless a threshold applies to the class.
     if (!settings.threshold) return guess_positive(constants);
     return std::unexpected(fmt::format(
         "--threshold needs to know which class it is for; add --positive '{}' or --positive '{}'",
@@ -373,8 +374,8 @@ std::expected<RunConstants, std::string> merge_summaries(
   if (initial != nullptr) valid = add_earlier_summary(*initial, recipe, all);
   if (!valid) return std::unexpected(valid.error());
 
-  // Drop the rare features. A joiner without the --init model skips this step, because it cannot
-  // tell which features the update keeps. The constants of the run will replace its own anyway.
+  // Drop the rare features. The features of an --init model must stay, so a joining node that lacks
+  // this model skips the step. The constants of the run will replace its own anyway.
   const bool lacks_initial_model = !settings.init.empty() && initial == nullptr;
   if (!lacks_initial_model) valid = apply_min_count(settings.min_count, all.columns, constants);
   if (!valid) return std::unexpected(valid.error());

@@ -59,14 +59,15 @@ bool excludes(const Job& job, std::optional<Loss> JobOptions::* /*member*/) {
 
 /// Returns the first option on which the two jobs disagree, if there is one.
 std::optional<JobConflict> find_option_conflict(const Job& job, const Job& other) {
-  const bool is_complete = job.omitted.empty() && other.omitted.empty();
+  // A job that was abridged to fit into a datagram has `omitted` its long values.
+  const bool has_all_values = job.omitted.empty() && other.omitted.empty();
   std::optional<JobConflict> conflict;
   std::uint64_t next_position = 0;
 
   for_each_option([&](const char* name, auto member, OptionUnit unit) {
     const std::uint64_t position = next_position++;
     if (conflict) return;
-    if (is_complete && get_option(job, member) == get_option(other, member)) return;
+    if (has_all_values && get_option(job, member) == get_option(other, member)) return;
 
     // An abridged job has only the hash of a long value, so compare hashes.
     const auto own = find_value(job, position, member, unit);
@@ -196,6 +197,7 @@ std::uint64_t hash_job(const Job& job) {
 }
 
 std::string JobConflict::describe(std::string_view source) const {
+  // `source` is a phrase that says where the other job is. An empty value means "not set".
   const std::string there(source);
   const auto display = [](const std::string& text) { return text.empty() ? "not set" : text; };
   const std::string values = display(value) + " here and " + display(other_value) + " " + there;

@@ -26,8 +26,8 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
   const HistoryPoint& last = history.back();
   const HistoryPoint& previous = history[history.size() - 2];
 
-  // Look for overfitting. Private test rows cannot show it, because their last point covers other
-  // rows than the points before it.
+  // Look for overfitting. That is impossible if each node has its own (private) test rows, because
+  // the last point of the history then covers other rows than the points before it.
   if (!spec.has_private_test()) {
     const HistoryPoint* best = &last;
     for (const HistoryPoint& point : history) {
@@ -46,7 +46,8 @@ std::string diagnose_length(const RunSpec& spec, const EvaluationReport& result,
   }
 
   // Look for a training loss that still falls. Within the first epoch, it does so in every run.
-  if (previous.updates < spec.constants.rows) return {};
+  const bool is_in_first_epoch = previous.updates < spec.constants.rows;
+  if (is_in_first_epoch) return {};
   const double min_fall = std::max(kLossTolerance * previous.train_loss, kMinTrainingLossFall);
   if (has_reached_limit && previous.train_loss - last.train_loss > min_fall) {
     return "the training loss still falls: more --epochs may give a better model";
@@ -71,7 +72,8 @@ std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics
                            ? static_cast<int>(std::ceil(-std::log10(rare_share)))
                            : 2;
 
-  // Advice may be uploaded, so it must not quote the name of a class.
+  // Unless the names of the classes tell which is positive, --threshold also needs --positive.
+  // Advice may be uploaded, so it must not quote the name of that class.
   if (!find_positive_by_name(list_class_names(spec.recipe))) {
     return fmt::format("--threshold {:.{}f} may find the rare class, if --positive names it",
                        rare_share, decimals);

@@ -54,8 +54,8 @@ FeatureColumns find_feature_columns(const RunTerms& terms) {
   return found;
 }
 
-/// Returns the size of a sample that gives the variance of the scores with a relative standard
-/// error of 5 %. The sample must be large if rare values have large effects.
+/// Returns how many rows must be sampled to estimate the variance of the scores with a relative
+/// standard error of 5 %. Many are needed if rare values have large effects.
 ///
 /// For the contributions c of the features, that size is about Σ E[c⁴]/(0.05·Σ E[c²])². The fourth
 /// moments are unknown, so this uses the bound E[c⁴] ≤ max(c²)·E[c²].
@@ -82,6 +82,8 @@ std::uint64_t count_needed_rows(const RunConstants& constants, const Recipe& rec
     for (const double weight : std::span(weights.w).subspan(index * outputs, outputs)) {
       squared_weight += weight * weight;
     }
+    // With c = weight·value, E[c²] = weight²·spread² and max(c²) = weight²·max_value². The
+    // preconditioner holds each feature's root mean square.
     const double spread = constants.preconditioner[index];
     second_moment += squared_weight * spread * spread;
     fourth_moment += squared_weight * spread * spread * squared_weight * max_value * max_value;
@@ -122,13 +124,15 @@ class Redundancy {
 
   /// Returns the variance of the scores that the columns outside `group` cannot reproduce. That is
   /// sᵀ·P⁻¹·s, for the group's standard deviations s and its block P of the precision matrix.
-  [[nodiscard]] double compute_loss(const ColumnGroup& group) const {
+  [[nodiscard]] double compute_lost_variance(const ColumnGroup& group) const {
     const Eigen::MatrixXd block = precision_(group, group);
     const Eigen::VectorXd spread = spread_(group);
     return std::max(0.0, spread.dot(block.ldlt().solve(spread)));
   }
 
-  /// Groups the columns that matter together but hardly alone. Each other column is its own group.
+  /// Groups the columns that matter together but hardly alone, such as a height in cm and in
+  /// inches: the scores lose variance only if both are left out.
+  /// Each other column is its own group.
   [[nodiscard]] std::vector<ColumnGroup> group_columns() const {
     constexpr double kMaxRelativeLossAlone = 0.05;
     ColumnGroup alone(static_cast<std::size_t>(spread_.size()));
@@ -140,10 +144,12 @@ class Redundancy {
     for (const double min_inflation : {kSimilarInflation, kCopyInflation}) {
       ColumnGroup rest = std::exchange(alone, {});
       while (!rest.empty()) {
+        // Take one column out of `rest`, with all that are collinear with it. The threshold is a
+        // variance inflation factor, 1/(1 − R²).
         const ColumnGroup group = take_collinear(rest, min_inflation);
         double loss_alone = 0.0;
-        for (const Eigen::Index i : group) loss_alone += compute_loss({i});
-        if (loss_alone < kMaxRelativeLossAlone * compute_loss(group)) {
+        for (const Eigen::Index i : group) loss_alone += compute_lost_variance({i});
+        if (loss_alone < kMaxRelativeLossAlone * compute_lost_variance(group)) {
           groups.push_back(group);
         } else {
           alone.insert(alone.end(), group.begin(), group.end());
@@ -195,8 +201,9 @@ class Redundancy {
   Eigen::MatrixXd precision_;  ///< The inverse of correlation_.
 };
 
-/// Returns the shares of the columns in descending order, given the `covariance` of their
-/// contributions. `names` and `terms` have one entry per column.
+/// Returns the importance of the columns, as descending shares that add up to 1. `covariance` is
+/// that of the columns' contributions to the scores. `names` and `terms` (the number in the recipe,
+/// if any) have one entry per column.
 std::vector<ColumnShare> rank_columns(std::span<const std::string> names,
                                       std::span<const std::optional<std::uint32_t>> terms,
                                       const Eigen::MatrixXd& covariance) {
@@ -209,7 +216,7 @@ std::vector<ColumnShare> rank_columns(std::span<const std::string> names,
   for (const ColumnGroup& group : redundancy.group_columns()) {
     std::vector<std::string> members;
     for (const Eigen::Index i : group) members.push_back(names[static_cast<std::size_t>(i)]);
-    shares.push_back({format_group_name(members), redundancy.compute_loss(group)});
+    shares.push_back({format_group_name(members), redundancy.compute_lost_variance(group)});
     for (const Eigen::Index i : group) {
       if (const auto term = terms[static_cast<std::size_t>(i)]) {
         shares.back().terms.push_back(*term);
@@ -281,6 +288,8 @@ void add_row_contributions(const std::vector<double>& contributions, std::size_t
 ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& weights,
                                          const TermStatistics* statistics)
     : weights_(weights) {
+  // Choose the columns whose contributions to the scores add_moments() will measure, and how many
+  // rows it samples. A term is a column or a cross; fewer than two leave nothing to compare.
   const SharedRecipe& recipe = spec.recipe;
   if (statistics == nullptr || recipe->term_count() < 2) return;
   const TermLayout& layout = run_terms_.emplace(spec, weights, *statistics).layout();
@@ -301,9 +310,11 @@ ColumnContributions::ColumnContributions(const RunSpec& spec, const Weights& wei
   names_.emplace_back("(the other features)");
   terms_.emplace_back();
 
-  for (const std::size_t i : columns.column) column_.push_back(position[i]);
+  // Map each feature and each term to its position. A cross within one column, such as its square,
+  // is owned by that column.
+  for (const std::size_t i : columns.column) feature_positions_.push_back(position[i]);
   for (std::size_t term = 0; term < recipe->term_count(); ++term) {
-    positions_.push_back(position[layout.find_owner(term)]);
+    term_positions_.push_back(position[layout.find_owner(term)]);
   }
 
   // Sample as many rows as are cheap, or more if the precision needs them.
@@ -320,6 +331,8 @@ std::size_t ColumnContributions::moment_count() const {
 
 void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
                                       std::span<double> moments) const {
+  // Split the scores of a sample of the rows into one contribution per column, and add their sums
+  // and products to `moments`. compute_shares() derives the columns' importance from the total.
   if (names_.empty()) return;
   const std::size_t columns = names_.size();
   const std::size_t outputs = weights_.output_count();
@@ -334,31 +347,32 @@ void ColumnContributions::add_moments(const TrainingRows& rows, RowSpan span,
   std::vector<double> contributions(outputs * columns);
   const auto add_feature = [&](std::uint32_t index, float value) {
     for (std::size_t c = 0; c < outputs; ++c) {
-      contributions[c * columns + column_[index]] +=
+      contributions[c * columns + feature_positions_[index]] +=
           weights_.w[index * outputs + c] * double{value};
     }
   };
   const Decomposition::Sink add_effect = [&](std::size_t term, std::size_t c, double effect) {
-    contributions[c * columns + positions_[term]] += effect;
+    contributions[c * columns + term_positions_[term]] += effect;
   };
 
   RunRowDecoder::Buffer buffer{DecodedRow(run_terms_->layout())};
   for (std::uint64_t row = span.first; row < span.first + span.count(); ++row) {
     if (rows.weight(row) == 0.0) continue;
 
-    // The rows are shuffled, so taking a row if it is among the first `places` samples it with the
-    // probability places/count. That probability is about relative_weight/stride.
+    // Sample about one row in `stride`, and rows with a larger sample weight more often. The rows
+    // are shuffled, so no random number is needed: a row is among the first `cutoff` rows of the
+    // span with the probability cutoff/count ≈ relative_weight/stride.
     const double relative_weight = rows.weight(row) * count / span_weight;
-    const double places =
+    const double cutoff =
         stride <= 1.0 ? count : std::min(count, std::ceil(relative_weight * count / stride));
-    if (static_cast<double>(row - span.first) >= places) continue;
+    if (static_cast<double>(row - span.first) >= cutoff) continue;
 
     std::ranges::fill(contributions, 0.0);
     rows.for_each_nonzero(row, add_feature);
     run_terms_->move_effects(rows, row, buffer, add_effect);
 
     // Dividing by the row's probability makes the sums unbiased.
-    const double sample_weight = rows.weight(row) * count / places;
+    const double sample_weight = rows.weight(row) * count / cutoff;
     add_row_contributions(contributions, columns, sample_weight, total);
   }
 }

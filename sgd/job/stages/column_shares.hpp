@@ -47,9 +47,9 @@ class ColumnContributions {
   std::optional<RunTerms> run_terms_;
   std::vector<std::string> names_;  ///< The measured columns. The last stands for all others.
   std::vector<std::optional<std::uint32_t>> terms_;  ///< For each of names_, its term if it is one.
-  std::vector<std::uint32_t> column_;     ///< For each feature index, an index of names_.
-  std::vector<std::uint32_t> positions_;  ///< For each term, an index of names_.
-  std::uint64_t stride_ = 0;              ///< The number of rows for which one sampled row stands.
+  std::vector<std::uint32_t> feature_positions_;  ///< For each feature index, an index of names_.
+  std::vector<std::uint32_t> term_positions_;     ///< For each term, an index of names_.
+  std::uint64_t stride_ = 0;  ///< The number of rows for which one sampled row stands.
 };
 
 }  // namespace hogwild::sgd

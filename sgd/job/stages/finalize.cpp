@@ -74,8 +74,8 @@ class Finalizer {
   }
 
   /// Minimizes the objective, starting from the model of SGD, or from the pass that an earlier
-  /// coordinator has `saved`. Returns null if neither that coordinator nor this one has made a
-  /// pass.
+  /// coordinator has `saved`. Returns null if neither
+  /// that coordinator nor this one has made a pass.
   [[nodiscard]] std::shared_ptr<const Solution> fit(const ReduceRequest& saved) {
     if (!may_make_passes() && !saved.pass) return nullptr;
 
@@ -97,15 +97,16 @@ class Finalizer {
       solution.expansion->slopes = std::vector<float>();
     }
 
-    // Discard an update (--init) that was cut short. A later update could not continue from a model
-    // without an expansion, and repeating this update on that model would count its rows twice.
+    // A solver that was cut short leaves no expansion, the summary of the rows from which --init
+    // continues. Discard such a result if this run has --init itself: no later run could continue
+    // from it properly, and repeating this run on it would count the new rows twice.
     if (spec_.initial && !solution.expansion) return nullptr;
     return solution.passes > 0 ? std::make_shared<const Solution>(std::move(solution)) : nullptr;
   }
 
-  /// Tests the --init model on the new rows, in the two steps of update_check.hpp. Returns true if
-  /// the finish may go on. A coordinator that resumes repeats the test, in order to report its
-  /// figures.
+  /// Checks that the new rows do not contradict the --init model, and stores the figures in
+  /// `report_`. Returns true if the finish may go on. A coordinator that resumes a finish repeats
+  /// the test for its figures, but goes on if they cannot be summed.
   [[nodiscard]] bool test_update() {
     const bool was_accepted_earlier = options_.resume != nullptr;
     UpdateTest& test = report_.update_test;
@@ -120,7 +121,9 @@ class Finalizer {
     }
     if (!test.is_suspicious || spec_.settings.is_forced) return true;
 
-    // Confirm the suspicion on the rows as training sees them, without the clamping of prediction.
+    // Prediction clamps dates and curves to the range of the earlier rows, and training does not.
+    // Refuse the rows only if they also contradict the model without clamping. With --init,
+    // compute_sgd_weights() returns the weights of that model.
     const auto initial = std::make_shared<const Solution>(Solution{compute_sgd_weights()});
     const auto unclamped = sum({.kind = ReduceKind::kMetrics, .model = initial});
     if (!unclamped) return was_accepted_earlier;
@@ -257,10 +260,13 @@ HistoryPoint make_history_point(const EvaluationReport& report, double t_seconds
 
 void set_progressive_metrics(const RunSpec& spec, std::span<const std::int64_t> before,
                              std::span<const std::int64_t> after, HistoryPoint& point) {
+  // `before` and `after` are two snapshots of SGD's running counters, called cells. Their
+  // difference covers the rows trained on in between, each of which counts as one update.
   const auto increase = [&](std::uint32_t cell) {
     return static_cast<double>(after[cell] - before[cell]);
   };
   const double updates = increase(SumsLayout::kUpdatesCell);
+  // A run with --init does not use the model of SGD, so its metrics would mislead.
   if (updates <= 0 || spec.initial) return;
 
   const std::uint32_t outputs = spec.constants.labels.output_count();

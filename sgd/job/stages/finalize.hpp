@@ -37,8 +37,8 @@ struct EvaluationOptions {
                                                const JobRows& rows,
                                                const EvaluationOptions& options = {});
 
-/// Returns the point of the history for `report`, whose model was reached after `t_seconds` and
-/// `updates`.
+/// Returns the point of the history for `report`,
+/// whose model was reached after `t_seconds` and `updates`.
 [[nodiscard]] HistoryPoint make_history_point(const EvaluationReport& report, double t_seconds,
                                               std::uint64_t updates);
 

@@ -111,7 +111,8 @@ Result<TrainingSums> InitialModelTester::measure_batch(RowBatch& batch,
     zero_loss.add(zero_scores_);
   };
 
-  // The predictor reads batch.rows, so swap in the rows as prediction sees them for this one call.
+  // A table's batch may have a second version of its rows, converted by the initial model's own
+  // recipe. The predictor reads batch.rows, so swap that version in for this one call.
   if (batch.rows_as_predicted) std::swap(batch.rows, *batch.rows_as_predicted);
   auto stats = predictor_.predict(batch, PredictionFormat::kScores, add_row);
   if (batch.rows_as_predicted) std::swap(batch.rows, *batch.rows_as_predicted);
@@ -156,6 +157,8 @@ std::optional<std::string> InitialModelTester::describe_worst_row(Batches& batch
 
 std::string InitialModelTester::describe_strongest_value(const RowMatrix& rows,
                                                          std::size_t row) const {
+  // The result is a clause that ends a warning about `row`, or "" if no value affects its score.
+
   // In a table, the first features are the standardized values of these columns.
   const std::vector<const Column*> columns = list_number_columns(model_.recipe);
   const std::size_t outputs = model_.output_count();

@@ -35,6 +35,7 @@ std::vector<std::uint32_t> find_leading_features(const LinearModel& model,
   for (std::size_t index = 0; index < rows.size(); ++index) {
     const std::size_t row = rows[index];
     if (row == FeatureIndex::kNoIndex) continue;
+    // This is the feature's root mean square in the units of the input, which the weights have too.
     const double spread = constants.preconditioner[index] / constants.total_scale(index);
     double variance = 0.0;
     for (const double weight : std::span(model.weight).subspan(row * outputs, outputs)) {
@@ -109,7 +110,8 @@ std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel&
   const auto max_leaking = static_cast<std::size_t>(std::sqrt(static_cast<double>(rows)));
   auto features = find_leading_features(model, spec.constants, max_leaking + 1);
   const bool may_be_memorized = features.size() > max_leaking;
-  if (result.metrics.rows == 0 && may_be_memorized) return std::nullopt;
+  const bool has_test_rows = result.metrics.rows != 0;
+  if (!has_test_rows && may_be_memorized) return std::nullopt;
 
   if (spec.recipe) features.clear();  // The ids of a recipe's features mean nothing to the user.
   const bool may_have_groups =

@@ -10,8 +10,8 @@ namespace {
 
 /// Returns true if the exact finish, if one was planned, and the check for divergence were done.
 bool has_all_steps(const RunSpec& spec, const EvaluationReport& result, StopReason reason) {
-  // With --max-time, the user accepts a partly finished model. An update (--init) has no such
-  // model.
+  // With --max-time, the user accepts a partly finished model.
+  // An update (--init) has no such model.
   const bool is_finished = (reason == StopReason::kMaxTime && !spec.initial) ||
                            (result.solution && !result.solution->is_cancelled);
   return result.is_checked && (spec.settings.finish == Finish::kNone || is_finished);

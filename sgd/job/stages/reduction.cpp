@@ -52,17 +52,22 @@ bool load_spans(const TrainingRows& rows, std::vector<RowSpan> spans,
   return is_complete;
 }
 
-/// Measures the model of `request` on the `rows` in `spans`, beside a model whose weights are all
-/// 0. The sums are incomplete if `is_abandoned` has returned true.
+/// Measures the model of `request` on the `rows` in `spans`. Returns the sums for its metrics and
+/// for the importance of its columns, and the loss of a baseline whose weights are all 0. The sums
+/// are incomplete if `is_abandoned` has returned true.
 TrainingSums sum_training_metrics(const ReduceRequest& request, const RunSpec& spec,
                                   const UpdateRule& rule, const TrainingRows& rows,
                                   std::span<const RowSpan> spans, unsigned threads,
                                   const CancelCheck& is_abandoned) {
   const Weights& weights = request.model->weights;
-  UpdateRule zero_rule = rule;
-  zero_rule.target.unit = weights.unit;  // The exact finish changes the Huber width.
-  const ColumnContributions columns(spec, weights, request.terms.get());
 
+  // The baseline must be measured by the same loss function as the model. The Huber loss turns from
+  // quadratic to linear at a residual proportional to `target.unit`, and the exact finish may have
+  // changed that unit, so take it from the model.
+  UpdateRule baseline_rule = rule;
+  baseline_rule.target.unit = weights.unit;
+
+  const ColumnContributions columns(spec, weights, request.terms.get());
   TrainingSums sums{.column_moments = std::vector<double>(columns.moment_count())};
   const auto add_part = [&](const TrainingRows& segment, RowSpan span) {
     if (is_abandoned && is_abandoned()) return;
@@ -70,7 +75,8 @@ TrainingSums sum_training_metrics(const ReduceRequest& request, const RunSpec& s
         weights, segment, span, {rule.loss, threads, rule.class_weight, spec.decision_rule()});
     columns.add_moments(segment, span, sums.column_moments);
     sums.metrics += part;
-    sums.zero_loss += part.weight * zero_model_loss(segment, span, zero_rule);
+    // The total sample weight of the part turns its mean loss into a sum.
+    sums.zero_loss += part.weight * zero_model_loss(segment, span, baseline_rule);
   };
   for (const RowSpan span : spans) for_each_loaded_part(rows, span, add_part);
   return sums;
@@ -127,6 +133,8 @@ std::optional<ReduceAnswer> answer_reduction(const ReduceRequest& request, const
                                              std::span<const Partition> partitions,
                                              const PassResources& resources,
                                              const CancelCheck& is_abandoned) try {
+  // Compute this process's part of a sum over all training rows: the part for its `partitions`.
+
   // Cancelling ends only the passes of the finish and the loading of rows, because the model so far
   // should still be measured. Abandoning ends every kind of sum.
   const auto is_set = [](const CancelCheck& check) { return check && check(); };
@@ -199,6 +207,8 @@ MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec, const U
   const auto add = [&](const TrainingRows& segment, RowSpan span) {
     sums += sum_metrics(weights, segment, span, options);
   };
+
+  // With --split and --test N%, `test` spans all segments, but only those in `partitions` count.
   const bool is_held_out_of_segments = spec.has_private_test() && !spec.constants.segments.empty();
   if (is_held_out_of_segments) {
     for (const Partition& each : partitions) {
@@ -208,7 +218,8 @@ MetricSums sum_test_metrics(const Weights& weights, const RunSpec& spec, const U
     add(test, {0, test.row_count()});
   }
 
-  // Training has subtracted an offset from the targets. Reports show the sample without that shift.
+  // A regression keeps some targets and their predictions for the report. Add back the offset that
+  // training has subtracted from the targets.
   for (auto& [key, values] : sums.sample) {
     for (double& value : values) value += spec.constants.labels.offset;
   }

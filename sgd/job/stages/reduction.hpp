@@ -35,8 +35,8 @@ struct ReduceRequest {
   std::shared_ptr<const SolverPass> pass{};  ///< Only for kPass.
   /// The model that kMetrics measures. It has no passes unless it comes from the finish.
   std::shared_ptr<const Solution> model{};
-  /// For kMetrics, the means and the unseen features of a final model with a recipe. Otherwise
-  /// null.
+  /// For kMetrics, the means and the unseen features of a final model with a recipe.
+  /// Otherwise null.
   std::shared_ptr<const TermStatistics> terms{};
   /// For kStatistics, the statistics so far of the shards that fit a recipe together.
   std::shared_ptr<const ShardStatistics> shard_statistics{};
@@ -76,15 +76,15 @@ struct ReduceAnswer {
   void add(ReduceAnswer other);
 };
 
-/// A function that returns the total over all partitions of a job, or nullopt if the sum has
-/// failed.
+/// A function that returns the total over all partitions of a job,
+/// or nullopt if the sum has failed.
 using Reducer = std::function<std::optional<ReduceAnswer>(ReduceRequest)>;
 
 /// Answers `request` for `partitions` of the job `spec`, whose update rule is `rule`. Returns
 /// nullopt if the rows are missing or unreadable. Once `resources` cancel, it makes no pass of the
 /// finish and loads no more rows. Once `is_abandoned` returns true, it ends any kind of sum. In a
-/// reproducible run, the result does not depend on the threads. REQUIRES: `partitions` are in
-/// ascending order, and this process is one of their readers.
+/// reproducible run, the result does not depend on the threads.
+/// REQUIRES: `partitions` are in ascending order, and this process is one of their readers.
 [[nodiscard]] std::optional<ReduceAnswer> answer_reduction(
     const ReduceRequest& request, const RunSpec& spec, const UpdateRule& rule, const JobRows& rows,
     std::span<const Partition> partitions, const PassResources& resources,

@@ -110,11 +110,13 @@ class TermAverager {
     for (std::size_t c = 0; c < outputs_; ++c) sums[c] += factor * weights_.w[index * outputs_ + c];
   }
 
-  /// Adds the mean score of each feature, weight·E[x], to the mean of its term. Skips the unhashed
-  /// cells of crosses, which run() adds table by table.
+  /// Adds the mean score of each feature, weight·E[x], to the mean of its term (its column or
+  /// cross). Skips the unhashed features of crosses (kCell), which run() adds cross by cross.
   void average_features() {
     const std::vector<std::uint32_t> terms = find_feature_terms(spec_, layout_);
     std::vector<double> unassigned_mean(outputs_);
+    // For each term, the fraction of rows with an unhashed value:
+    // the sum of its 0/1 features' means.
     std::vector<double> listed_shares(spec_.recipe->term_count());
     for (std::size_t j = 0; j < terms.size(); ++j) {
       const double mean = moments_.features[j];
@@ -124,6 +126,8 @@ class TermAverager {
       if (terms[j] == RunTerms::kUnknownTerm) {
         add_weights(j, mean, unassigned_mean.data());
       } else if (origin.kind != FeatureOrigin::Kind::kCell) {
+        // `lane` is 0 except in a date, which has a separate mean for each part,
+        // such as the weekday.
         add_weights(j, mean, slot(layout_.first_slot(terms[j]) + origin.lane));
       }
     }
@@ -138,14 +142,14 @@ class TermAverager {
   }
 
   /// Returns the term that gives the rows nearly all of their hashed features, if there is one.
-  /// `listed_shares` are the shares of the rows in which each term has a listed level.
+  /// `listed_shares` has, for each term, the fraction of the rows whose value is not hashed.
   [[nodiscard]] std::optional<std::size_t> find_main_hashed_term(
       std::span<const double> listed_shares) const {
     constexpr double kUsualWords = 20.0;
     constexpr double kMinMainShare = 0.9;
 
-    // Estimate each term's hashed features per row. A level is hashed if the recipe does not list
-    // it.
+    // Estimate each term's hashed features per row: one per word of a text, or else one if the
+    // recipe does not list the row's value.
     std::vector<double> counts(listed_shares.size());
     for (std::size_t term = 0; term < counts.size(); ++term) {
       const std::optional<FeatureRole> role = spec_.recipe->find_hashed_role(term);
@@ -206,20 +210,23 @@ class TermAverager {
     return static_cast<int>(1 + (side == 0 ? 0 : table.sides[0].level_count) + i);
   }
 
-  /// Returns the lower triangle of E[z·zᵀ], the matrix of the normal equations of purify(). For a
-  /// row, z consists of the constant 1, the levels of the first side, and those of the second.
+  /// Returns the lower triangle of E[z·zᵀ], the matrix of the normal equations of purify(). The two
+  /// sides of `table` are the crossed columns, and their levels are categories or bins. For a row,
+  /// z has the constant 1, and then a 0/1 indicator for each level of each side. A side that is a
+  /// plain number (a slope) has that number as its only entry.
   [[nodiscard]] Eigen::SparseMatrix<double> make_gram_matrix(const CrossTable& table) const {
     // The matrix is singular without a ridge: the levels of a side add up to the constant, and the
     // two columns may be copies. The ridge must exceed the rounding errors of the moments. Two
     // similar numbers need a larger ridge, or they would get large and opposite slopes by chance.
     const double ridge = std::ranges::all_of(table.sides, &TableSide::is_slope) ? 1e-3 : 1e-5;
 
-    // If some levels must get no effect, leave out the constant, which would act as their effect.
+    // A very rare level may be denied an effect, which would reveal the values of its few rows.
+    // Then leave out the constant too, because it would act as that level's effect.
     const bool has_constant = !has_withheld_level(table);
 
     // Add the diagonal and the constant's column. Two levels of one side never occur together. A
-    // level without an effect gets a row of the identity matrix, which separates it from the
-    // others.
+    // level without an effect gets a row of the identity matrix,
+    // which separates it from the others.
     std::vector<Eigen::Triplet<double>> entries{{0, 0, 1.0}};
     for (std::size_t side = 0; side < 2; ++side) {
       for (std::size_t i = 0; i < table.sides[side].level_count; ++i) {
@@ -249,14 +256,16 @@ class TermAverager {
     return gram;
   }
 
-  /// Finds the effects of the two sides of a pair, as the least-squares fit of its scores by a sum
-  /// of one function of each side. The rest then has the mean 0 at each level. Lengerich et al.
-  /// reach the same result by moving means in turn, which is slow if the columns are correlated.
+  /// Finds how much of a cross of two columns (its sides) each column explains alone. For city ×
+  /// plan, it fits score ≈ constant + f(city) + g(plan) by least squares, and stores the effects f
+  /// and g for each level, that is, for each city and each plan. Lengerich et al. reach the same
+  /// result by moving means in turn, which is slow if the columns are correlated.
   void purify(const CrossTable& table) {
     const Eigen::SparseMatrix<double> gram = make_gram_matrix(table);
 
-    // The right-hand side of the normal equations is E[z·score], with z as in make_gram_matrix().
-    // Each cell adds to the constant and to its two levels.
+    // The right-hand side of the normal equations is E[z·score], where z has the constant 1 and the
+    // value of each level. The feature for the levels (i, j) scores weight·z_i·z_j. So it adds its
+    // weight times E[z_i·z_j] to the constant, E[z_i²·z_j] to level i, and E[z_i·z_j²] to level j.
     RowMajorMatrix products = RowMajorMatrix::Zero(gram.rows(), static_cast<int>(outputs_));
     for_each_cell(table, index_, [&](std::uint32_t i, std::uint32_t j, std::uint32_t index) {
       add_weights(index, moment(table, i, j), &products(0, 0));
@@ -312,6 +321,8 @@ RunRowDecoder::RunRowDecoder(const RunConstants& constants, const TermLayout& la
 }
 
 void RunRowDecoder::read(const TrainingRows& rows, std::uint64_t row, Buffer& buffer) const {
+  // Undo the run's standardization, stored = (original − mean)·scale, and pass each nonzero
+  // original value to buffer.row. `centred_values` is all 0 between calls.
   buffer.row.clear();
   buffer.centred_values.resize(centred_.empty() ? 0 : centred_.back() + 1);
   rows.for_each_nonzero(row, [&](std::uint32_t index, float value) {
@@ -343,8 +354,10 @@ MomentSummer::MomentSummer(const RunSpec& spec) : layout_(*spec.recipe), sums_(c
   index_cells(spec.constants);
 }
 
-/// Prepares the fast path of add_pairs(). A row in the cell (i, j) of two indicators counts for
-/// four moments, as in a contingency table: the cell, its two margins, and the total.
+/// Prepares the fast path of add_pairs(), for crosses of two columns of categories or bins. Such a
+/// cross is a contingency table with one feature per cell (i, j). For each of these features, this
+/// stores the indices of the four sums that it counts for: the cell, its two margins,
+/// and the total.
 void MomentSummer::index_cells(const RunConstants& constants) {
   const FeatureIndex order = FeatureIndex::make_compact(constants.feature_ids);
   is_cell_.resize(order.size());
@@ -353,6 +366,7 @@ void MomentSummer::index_cells(const RunConstants& constants) {
   for (const CrossTable& table : layout_.tables()) {
     if (!table.is_pair()) continue;
     ++pair_count_;
+    // A cross with a plain number (a slope) needs the row's value, and so has no fast path.
     if (std::ranges::any_of(table.sides, &TableSide::is_slope)) continue;
 
     const auto find = [&](std::size_t i, std::size_t j) {
@@ -374,7 +388,8 @@ std::size_t MomentSummer::count_sums(const RunSpec& spec) {
 void MomentSummer::add(const TrainingRows& rows, RowSpan span, unsigned threads) {
   const auto add_rows = [&](RowSpan part, std::span<double> sums) {
     add_features(rows, part, sums);
-    if (decoder_) add_pairs(rows, part, sums.last(layout_.pair_moment_count()));
+    const bool has_column_pairs = decoder_.has_value();
+    if (has_column_pairs) add_pairs(rows, part, sums.last(layout_.pair_moment_count()));
   };
 
   // Each chunk of rows gets its own copy of the sums. Make the chunks so long that summing their
@@ -407,7 +422,8 @@ void MomentSummer::add_features(const TrainingRows& rows, RowSpan span,
   }
 }
 
-/// Adds the rows in `span` to `sums`, the moments of the crosses of two columns (pairs).
+/// Adds the rows in `span` to `sums`, the contingency tables of the crosses of two columns (pairs).
+/// A cell is the feature for one combination, such as city=Rome × plan=basic.
 void MomentSummer::add_pairs(const TrainingRows& rows, RowSpan span, std::span<double> sums) const {
   RunRowDecoder::Buffer buffer{DecodedRow(layout_)};
   std::vector<std::uint32_t> cells;
@@ -423,8 +439,8 @@ void MomentSummer::add_pairs(const TrainingRows& rows, RowSpan span, std::span<d
       cell_count += is_cell_[indices[i]] & unsigned{values[i] > 0.0F};  // A centred 0 is negative.
     }
 
-    // Most rows have a cell of each pair, which tells both levels. Only the other rows need
-    // decoding.
+    // A row has at most one cell per pair. Most rows have one for every pair, and the sums to raise
+    // can be looked up. For other rows, first recover the values of the columns.
     const double sample_weight = rows.weight(row);
     if (cell_count == pair_count_) {
       for (const std::uint32_t cell : std::span(cells).first(cell_count)) {
@@ -437,8 +453,8 @@ void MomentSummer::add_pairs(const TrainingRows& rows, RowSpan span, std::span<d
   }
 }
 
-/// Adds `row` to the `sums` of each pair: all products of a moment of one side and one of the
-/// other.
+/// Adds `row` to the `sums` of each pair:
+/// all products of a moment of one side and one of the other.
 void MomentSummer::add_decoded_row(const DecodedRow& row, double sample_weight,
                                    std::span<double> sums) const {
   // Calls visit(moment, value) for the moments of `side` that a row with `level` has.
@@ -469,6 +485,8 @@ std::vector<float> MomentSummer::sums() const {
 
 TermStatistics measure_terms(const RunSpec& spec, const Weights& weights,
                              std::span<const float> sums) {
+  // From the `sums` of the features over all training rows, compute the mean score of each column
+  // and cross. Explanations of the model are centred on these means.
   TermStatistics statistics{.moments = average_moment_sums(spec.constants, sums)};
   if (spec.initial) add_earlier_moments(spec, statistics.moments);
 

@@ -1,8 +1,9 @@
 #pragma once
 
-// An update tests before it trains. The new rows are unknown to the initial model, so its loss on
-// them is an honest test figure. It also guards the model: rows that are classified with confidence
-// have almost no curvature, so the summary of the earlier rows cannot resist a few absurd ones.
+// A run with --init, called an update here, tests before it trains. The new rows are unknown to the
+// initial model, so its loss on them is an honest test figure. The test also guards the model: rows
+// that are classified with confidence have almost no curvature, so the summary of the earlier rows
+// cannot resist a few absurd ones.
 //
 // Prediction clamps dates and curves to the old range, whereas training takes each value as it is.
 // Either view alone would refuse good rows: the first if a steep trend goes on, and the second if
@@ -15,8 +16,8 @@
 
 namespace hogwild::sgd {
 
-/// Returns the test of the update `spec`, from the `sums` of an InitialModelTester. It does not set
-/// UpdateTest::is_refused.
+/// Returns the test of the update `spec`, from the `sums` of an InitialModelTester.
+/// It does not set UpdateTest::is_refused.
 [[nodiscard]] UpdateTest judge_update(const RunSpec& spec, const TrainingSums& sums);
 
 /// Returns true if the `sums` of the initial model of `spec` on the new rows are absurdly bad.
