@@ -23,10 +23,12 @@ ModelTerms::ModelTerms(const LinearModel& model, const FeatureIndex& index)
       decomposition_(layout_, model.term_means, outputs_,
                      std::bind_front(&ModelTerms::find_weight, this)) {
   name_contributions();
+  // The marks on the features let may_have_unseen_value() check a row without decoding it.
   if (!model.term_means.empty() && can_impute(*model.recipe)) assign_marks();
 
-  // Compute the part of the contributions that all rows share: each term gives its mean on the
-  // training rows to the intercept, which is the last contribution.
+  // A score is split into one contribution per term (column or cross), and last the intercept.
+  // Compute the part that is equal for all rows, with the shape [outputs, contributions]: each term
+  // is centred by moving its mean on the training rows to the intercept.
   const std::size_t count = names_.size();
   const std::size_t intercept = count - 1;
   constants_.resize(outputs_ * count);
@@ -39,7 +41,8 @@ ModelTerms::ModelTerms(const LinearModel& model, const FeatureIndex& index)
   });
 }
 
-/// Sets `names_`, and the position of each term's contribution among them.
+/// Lists in `names_` a unique name for each part into which a score is split. Sets `positions_`,
+/// which maps each term (the columns, and then the crosses) to its part.
 void ModelTerms::name_contributions() {
   const Recipe& recipe = layout_.recipe();
   std::set<std::string> taken;
@@ -131,6 +134,8 @@ void ModelTerms::impute(const RowMatrix& rows, std::size_t row, DecodedRow& scra
 
 void ModelTerms::split(const RowBatch& rows, std::size_t row, DecodedRow& scratch,
                        std::vector<double>& contributions) const {
+  // Split the scores of `row` into one contribution per term (column or cross). The result has the
+  // shape [outputs, names].
   const auto add = [&](std::size_t term, std::size_t c, double amount) {
     contributions[c * names_.size() + positions_[term]] += amount;
   };
@@ -152,9 +157,11 @@ void ModelTerms::split(const RowBatch& rows, std::size_t row, DecodedRow& scratc
   // The exposure comes just before the intercept. A model of counts has only one output.
   if (!rows.exposure.empty()) contributions[names_.size() - 2] = std::log(rows.exposure[row]);
 
-  // Impute unseen values, and move the effects of single columns out of their crosses.
+  // Give values that training has not seen the average score of their column. Then move the part of
+  // each two-column cross that one column explains alone to that column.
   const bool should_impute = may_have_unseen_value(rows.rows, row);
-  if (!should_impute && layout_.pair_moment_count() == 0) return;
+  const bool has_column_pairs = layout_.pair_moment_count() != 0;
+  if (!should_impute && !has_column_pairs) return;
   decode(rows.rows, row, scratch);
   if (should_impute) decomposition_.impute(scratch, add);
   decomposition_.move_effects(scratch, add);

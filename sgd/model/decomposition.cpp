@@ -30,6 +30,9 @@ double Decomposition::compute_rest(const CrossTable& table, const CellLevels& le
 
 double Decomposition::sum_cross_effects(std::size_t column, std::size_t lane,
                                         const CrossValue& value, std::size_t output) const {
+  // Add up the score that `column` alone explains in all crosses, if it has `value`. A cross is a
+  // table with one side per crossed column, and a level is a category or a bin on that side. `lane`
+  // selects a part of a date, such as its weekday, and is 0 for other columns.
   const auto is_own = [&](const TableSide& side) {
     return side.column() == column && side.lane == lane;
   };
@@ -37,7 +40,7 @@ double Decomposition::sum_cross_effects(std::size_t column, std::size_t lane,
   double sum = 0.0;
   for (const CrossTable& table : layout_.tables()) {
     if (table.is_pair()) {
-      // A pair gives the column only the effect of the column's own side.
+      // A cross with another column gives only the average effect of this column's level.
       for (const TableSide& side : table.sides) {
         if (is_own(side)) sum += compute_effect(side, side.find_level(value), output);
       }
@@ -72,10 +75,13 @@ void Decomposition::impute(const DecodedRow& row, const Sink& add) const {
   for (const CrossTable& table : layout_.tables()) impute_cell(table, row, add);
 }
 
-/// Passes to `add` the score that `row` lacks in one cross `table`, if it has an unseen value
-/// there.
+/// Passes to `add` a replacement for the score of one cross, if `row` has a value there that
+/// training has not seen. The cross is a `table` with one side per crossed column, one level per
+/// category or bin, and one weight per cell.
 void Decomposition::impute_cell(const CrossTable& table, const DecodedRow& row,
                                 const Sink& add) const {
+  // Find the sides on which the row has no level, as with a new category. Also look for a binned
+  // number that is missing, and for which the column's mean was substituted.
   const CellLevels levels = row.find_levels(table);
   std::array<bool, 2> is_average{};
   bool has_binned_substitute = false;

@@ -1,8 +1,8 @@
 #pragma once
 
 // The weights of a model do not say what a column is worth. Only the penalty decides how they
-// divide an effect between the intercept, a column and its crosses. So explanations follow one
-// rule:
+// divide an effect between the intercept, a column and its crosses.
+// So explanations follow one rule:
 //
 //   A column has its whole average effect, a pair has only the rest, and each has the mean 0 on the
 //   training rows.
@@ -61,8 +61,8 @@ class Decomposition {
   /// values. A new category counts as the average one, and a missing number as the substitute of
   /// its column.
   void impute(const DecodedRow& row, const Sink& add) const;
-  /// Passes to `add` the effects that move from the pairs in `row` to their columns. Their sum is
-  /// 0.
+  /// Passes to `add` the effects that move from the pairs in `row` to their columns.
+  /// Their sum is 0.
   void move_effects(const DecodedRow& row, const Sink& add) const;
   /// Passes to `add` the means that move from the terms to the intercept.
   void list_means(const Sink& add) const;

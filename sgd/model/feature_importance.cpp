@@ -88,15 +88,22 @@ class EffectMatrix {
   }
 
  private:
-  /// Adds the average effect that a number or a category has in each cross to its own feature.
-  /// Without that part, the weight of a category may even have the wrong sign.
+  /// Credits each number and category with its average effect in the crosses of two columns
+  /// (pairs). For example, if all features of city × plan with city=Rome raise the score, that
+  /// common part is added to the effect of city=Rome,
+  /// whose weight alone may even have the wrong sign.
   void add_effects_of_pairs(const LinearModel& model) {
     const TermLayout layout(*recipe_);
     for (std::size_t i = 0; i < info_.features.size(); ++i) {
+      // The ids ascend, and from `first_cell` on, all belong to crosses or are hashed.
       if (model.feature[i] >= layout.features().first_cell) break;
+
+      // `position` says which category of `column` the feature indicates. `lane` is the part of a
+      // date, such as its weekday, and is 0 for other columns.
       const auto [kind, lane, column, position] = layout.locate(model.feature[i]);
       if (kind != FeatureOrigin::Kind::kNumber && kind != FeatureOrigin::Kind::kIndicator) continue;
 
+      // Find the pairs that have this column as one of their two sides.
       for (const CrossTable& table : layout.tables()) {
         if (!table.is_pair()) continue;
         for (const TableSide& side : table.sides) {
@@ -104,10 +111,12 @@ class EffectMatrix {
           // The bins of a number correspond to no single feature of its column.
           if (!is_own_side || side.factor->has_points()) continue;
 
+          // Training has stored the average effect of each category (level) of the side in a row of
+          // `term_means`. A plain number has a single level, whose effect is its slope.
           const SideLevel level = side.find_level({.position = static_cast<double>(position)});
+          const std::size_t effect_row = side.level_slot(level.index);
           for (std::size_t c = 0; c < outputs_; ++c) {
-            effects_[i * outputs_ + c] +=
-                model.term_means[side.level_slot(level.index) * outputs_ + c];
+            effects_[i * outputs_ + c] += model.term_means[effect_row * outputs_ + c];
           }
         }
       }
@@ -191,6 +200,8 @@ std::vector<FeatureImportance> list_largest_effects(const LinearModel& model,
                                                     const FeatureInfo& info,
                                                     std::optional<FeatureRole> role) {
   const std::size_t outputs = model.output_count();
+  // A regression gets two lists too: the features that raise the prediction,
+  // and those that lower it.
   const std::size_t labels = model.is_regression() ? 2 : model.labels.size();
   const std::size_t per_label =
       std::clamp(kMaxListedFeatures / labels, kMinFeaturesPerLabel, kMaxFeaturesPerLabel);

@@ -38,20 +38,20 @@ struct FeatureInfo {
 /// place of their basis. docs/reference/formats.md, "Weight tables", also describes the lines of
 /// dates and crosses.
 [[nodiscard]] std::string to_weights_csv(const LinearModel& model, const FeatureInfo& info = {});
-/// Returns the number of hashed features of `model` that to_weights_csv() cannot name from it
-/// alone.
+/// Returns the number of hashed features of `model` that to_weights_csv() cannot name
+/// from it alone.
 [[nodiscard]] std::size_t count_unnamed_features(const LinearModel& model);
 
 /// The influence of one feature on one class, or of one whole CSV column on the predictions.
 struct FeatureImportance {
-  /// A column name, `higher COLUMN` (or lower, later, earlier), `COLUMN=VALUE`, `COLUMN:word` or a
-  /// word.
+  /// A column name, `higher COLUMN` (or lower, later, earlier), `COLUMN=VALUE`,
+  /// `COLUMN:word` or a word.
   std::string name{};
   /// The favoured class, or "more" or "less" for regression. It is empty for a whole column.
   std::string label{};
   /// For a feature, the magnitude of its weight times its spread. The spread of a very frequent
-  /// word is capped, so that it does not outrank the informative ones. For a whole column, its
-  /// ColumnShare.
+  /// word is capped, so that it does not outrank the informative ones.
+  /// For a whole column, its ColumnShare.
   double effect = 0.0;
 
   friend bool operator==(const FeatureImportance&, const FeatureImportance&) = default;

@@ -30,17 +30,17 @@ class TableJoiner {
               TableFormat table)
       : predictor_(predictor),
         format_(format),
-        first_(first.records->file),
+        first_file_(first.records->file),
         has_contributions_(first.term_entries != nullptr),
-        delimiter_(choose_output_delimiter(table, *first_)) {}
+        delimiter_(choose_output_delimiter(table, *first_file_)) {}
 
   /// Returns the header line, or nothing if the input has none.
   [[nodiscard]] std::string format_header(const Recipe& recipe) const {
-    if (!first_->has_header) return {};
+    if (!first_file_->has_header) return {};
 
     // Start with the columns of the input. A new column gets underscores until its name is unique.
-    std::vector<std::string> names = first_->names;
-    std::ranges::copy(first_->header, names.begin());  // Repeated names stay as they were.
+    std::vector<std::string> names = first_file_->names;
+    std::ranges::copy(first_file_->header, names.begin());  // Repeated names stay as they were.
     std::set<std::string> taken(names.begin(), names.end());
     const auto add = [&](std::string name) {
       while (taken.contains(name)) name += '_';
@@ -74,16 +74,16 @@ class TableJoiner {
   [[nodiscard]] Result<PredictionStats> join(const RowBatch& batch, std::string& out) const {
     const TableChunk& chunk = *batch.records;
 
-    // Find each output column in this batch's file, which may order its columns unlike the first
-    // file.
+    // Find each output column in this batch's file,
+    // which may order its columns unlike the first file.
     std::vector<std::size_t> fields;
-    for (const std::string& name : first_->names) {
-      fields.push_back(chunk.file->names == first_->names ? fields.size()
-                                                          : chunk.file->find_field(name));
+    for (const std::string& name : first_file_->names) {
+      fields.push_back(chunk.file->names == first_file_->names ? fields.size()
+                                                               : chunk.file->find_field(name));
     }
 
-    // Read the records in step with the predictions. `next` is the current row's place in
-    // `records`.
+    // Read the records in step with the predictions.
+    // `next` is the current row's place in `records`.
     const auto reader = make_batch_reader(chunk);
     RecordBatch records;
     std::size_t next = 0;
@@ -128,13 +128,13 @@ class TableJoiner {
     const auto rounded = static_cast<float>(number);
     std::string text =
         fits_float_ && std::isnormal(rounded) ? format_number(rounded) : format_number(number);
-    std::ranges::replace(text, '.', first_->decimal_separator);
+    std::ranges::replace(text, '.', first_file_->decimal_separator);
     return text;
   }
 
   const Predictor& predictor_;
   PredictionFormat format_;
-  std::shared_ptr<const TableFile> first_;
+  std::shared_ptr<const TableFile> first_file_;
   bool has_contributions_;
   char delimiter_;
   bool fits_float_ = predictor_.model().find_label_offset() == 0.0;

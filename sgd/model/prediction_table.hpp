@@ -36,8 +36,8 @@ struct PredictionOptions {
 /// of the source.
 ///
 /// Returns an error if the input is invalid or does not fit the model, if it has neither rows nor
-/// columns, or if `write` fails. REQUIRES: a table was opened with the model's recipe, for
-/// TableUse::kPredict.
+/// columns, or if `write` fails. REQUIRES:
+/// a table was opened with the model's recipe, for TableUse::kPredict.
 [[nodiscard]] Result<PredictionStats> predict_source(Source& source, const std::string& name,
                                                      const Predictor& predictor,
                                                      const PredictionOptions& options,

@@ -107,8 +107,8 @@ class ChartPlanner {
   }
 
   /// Returns the values of a number `column` at which its chart needs a point, because the line has
-  /// a corner or a step there. If each distinct value has its own weight, returns only these
-  /// values.
+  /// a corner or a step there. If each distinct value has its own weight,
+  /// returns only these values.
   [[nodiscard]] std::vector<double> list_chart_numbers(std::size_t column) const {
     constexpr int kParabolaSegments = 32;
     const NumberScale* const scale = columns_[column].scale();
@@ -118,7 +118,8 @@ class ChartPlanner {
     std::set<double> corners{min, max};
     for (const double knot : columns_[column].list_knots()) corners.insert(knot);
 
-    // The crosses of the column add the edges of their bins.
+    // Each side (factor) of a cross uses the column in one of three ways: as distinct values or as
+    // bins, whose values or edges are its `points`, or as a plain number (a slope).
     std::set<double> edges;
     for (const CrossTable& table : layout_.tables()) {
       int slopes = 0;
@@ -162,8 +163,8 @@ class ChartPlanner {
       score += value * terms_.find_weight(feature, output);
     }
 
-    // The calendar's charts have no level for a missing date, so the trend's chart shows their part
-    // too.
+    // The calendar's charts have no level for a missing date,
+    // so the trend's chart shows their part too.
     if (lane == 0 && std::isnan(point.value.position)) {
       for (std::size_t other = 1; other < layout_.count_lanes(column); ++other) {
         score += score_point(column, other, {}, output);
@@ -175,8 +176,8 @@ class ChartPlanner {
   /// Returns the chart of one `lane` of `column`, with the axis and the points of `plan`.
   [[nodiscard]] FullChart make_column_chart(std::size_t column, std::size_t lane,
                                             ChartPlan plan) const {
-    // The points of a number all count alike. Other levels are as frequent as their indicator
-    // feature.
+    // The points of a number all count alike.
+    // Other levels are as frequent as their indicator feature.
     const bool has_numbers = columns_[column].scale() != nullptr;
     std::vector<double> frequencies;
     for (std::size_t i = 0; i < plan.points.size(); ++i) {
@@ -193,7 +194,9 @@ class ChartPlanner {
     return chart;
   }
 
-  /// Returns the axis for one `side` of the chart of a pair, with the side's level at each point.
+  /// Returns one axis of the chart of a two-column cross, for the column `side`. For each tick in
+  /// `axis.levels`, the result's `levels` say which category,
+  /// bin or number of the cross to look up.
   [[nodiscard]] SideAxis make_side_axis(const TableSide& side) const {
     const Column& source = columns_[side.column()];
     const double missing_frequency =
@@ -204,7 +207,8 @@ class ChartPlanner {
       return make_point_axis(*side.factor, source, missing_frequency > 0.0);
     }
 
-    // Without bins, reuse the axis of the column's own chart. A slope needs only its two ends.
+    // Without bins, reuse the axis of the column's own chart; a date has one chart per part (lane).
+    // A plain number (a slope) has a linear effect, so the two ends of its range suffice.
     const NumberRange range = side.is_slope ? source.scale()->find_chart_range() : NumberRange();
     const ChartPlan plan = plan_column(side.column(), std::array{range.min, range.max})[side.lane];
     SideAxis result{{plan.axis.name, plan.axis.kind, plan.axis.unit}};
@@ -214,8 +218,9 @@ class ChartPlanner {
       result.levels.push_back(side.find_level(plan.points[i].value));
     }
 
-    // A missing number has no cell in the pair. It still needs a level, because the pair's mean and
-    // the effects of its sides are subtracted in such rows too.
+    // Add a tick for a missing number. Such rows have no feature in the cross, but their score in
+    // the chart is not 0, because the chart subtracts the cross's mean
+    // and each column's own effect.
     if (missing_frequency > 0.0) {
       result.missing_frequency = missing_frequency;
       result.axis.levels.emplace_back();
@@ -262,8 +267,9 @@ std::size_t count_readable_levels(AxisKind kind, std::size_t other_levels) {
   return std::max(kMaxHeatMapLevels, kMaxLinePoints / std::max(other_levels, 1UZ));
 }
 
-/// Returns the levels of each axis that training has seen. Those that add most to the variance of
-/// the scores come first.
+/// Returns, for each axis, the indices of the levels (categories, bins or points) that training has
+/// seen. Those that add most to the variance of the scores come first. A chart with one axis is
+/// treated as a grid of width 1.
 std::array<std::vector<std::size_t>, 2> rank_levels(const FullChart& chart, std::size_t outputs) {
   // Each cell adds frequency·score² to its level on both axes. Unseen levels stay unset.
   std::array<std::vector<std::optional<double>>, 2> variances;
@@ -310,7 +316,8 @@ void choose_levels(const ChartAxis& axis, std::size_t count, std::vector<std::si
 /// A chart whose levels have been chosen.
 class ChartGrid {
  public:
-  /// Keeps as many of the levels of `chart` as a reader can take in.
+  /// Reduces `chart` to as many levels (categories, bins or points) on each of its one or two axes
+  /// as a reader can take in. The limit for one axis depends on the length of the other.
   ChartGrid(FullChart chart, std::size_t outputs) {
     std::array<std::vector<std::size_t>, 2> levels = rank_levels(chart, outputs);
     const std::array seen_counts{levels[0].size(), levels[1].size()};
@@ -385,6 +392,8 @@ struct RankedTerm {
 
 /// Returns the terms that get charts, the most important first.
 std::vector<RankedTerm> select_terms(const LinearModel& model, const ChartPlanner& planner) {
+  // Rank each term (column or cross) by its place in `column_shares`, which is sorted by descending
+  // importance. Terms that are not listed there come last.
   const std::vector<ColumnShare>& shares = model.column_shares;
   std::vector<RankedTerm> terms;
   for (std::size_t term = 0; term < model.recipe->term_count(); ++term) {
@@ -434,6 +443,8 @@ std::vector<TermChart> compute_term_charts(const LinearModel& model, const Featu
   const ChartPlanner planner(model, info);
   const std::vector<RankedTerm> terms = select_terms(model, planner);
 
+  // Name the outputs that are drawn, which may be only the first few. The single output of a
+  // regression keeps an empty name.
   std::vector<std::string> labels(
       std::min<std::size_t>(model.output_count(), count_fitting_outputs(terms)));
   if (!model.is_regression()) {

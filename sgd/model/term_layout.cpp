@@ -76,15 +76,17 @@ SideLevel TableSide::find_level(const CrossValue& value) const {
 // ── TermLayout ──
 
 TermLayout::TermLayout(const Recipe& recipe) : recipe_(recipe), features_(recipe) {
-  // Number the rows (slots) of LinearModel::term_means. A column has one for the mean of each lane.
+  // Assign the rows (slots) of LinearModel::term_means, which holds mean scores. A column gets one
+  // slot per lane: a date has lanes for its trend, its weekday and so on, and others at most one.
   std::size_t slots = 0;
   for (const Column& column : recipe.columns) {
     first_slots_.push_back(slots);
     slots += count_column_lanes(column);
   }
 
-  // Each table of a cross has a slot for its mean. In a pair, each side has one more for its mean
-  // effect, and one for each level.
+  // A cross has one table of weights per combination of lanes, and each table gets a slot for its
+  // mean. If it crosses two columns (a pair), each column (side) also gets a slot for its mean
+  // effect, and one for the effect of each category or bin (level).
   for (std::size_t i = 0; i < recipe.crosses.size(); ++i) {
     first_slots_.push_back(slots);
     for (auto& table : list_cross_tables(recipe.crosses[i], recipe.columns, features_.crosses[i])) {
@@ -94,6 +96,8 @@ TermLayout::TermLayout(const Recipe& recipe) : recipe_(recipe), features_(recipe
           side.slot = slots;
           slots += 1 + side.level_count;
         }
+
+        // Also reserve the pair's range in RowMoments::pairs, from which these effects are fitted.
         table.first_moment = pair_moments_;
         pair_moments_ += table.sides[0].moment_count() * table.sides[1].moment_count();
       }
@@ -111,8 +115,8 @@ std::size_t TermLayout::find_owner(std::size_t term) const {
 
 FeatureOrigin TermLayout::locate(std::uint32_t feature) const {
   // The ids form consecutive blocks: numbers, missing flags, calendars, listed categories and
-  // curves, cells of crosses, and hash buckets. Within a block, the terms follow each other in
-  // order.
+  // curves, cells of crosses, and hash buckets.
+  // Within a block, the terms follow each other in order.
   using Kind = FeatureOrigin::Kind;
   if (feature >= features_.first_hashed) return {};
   if (feature >= features_.first_cell) {
@@ -131,10 +135,12 @@ FeatureOrigin TermLayout::locate(std::uint32_t feature) const {
                          .index = feature - (*column).*first};
   };
 
+  // Each block ends where the first column's part of the next block starts.
   if (feature < columns[0].missing) return search(&ColumnFeatures::value, Kind::kNumber);
   if (feature < columns[0].calendar) return search(&ColumnFeatures::missing, Kind::kMissing);
   if (feature < columns[0].listed) {
     FeatureOrigin origin = search(&ColumnFeatures::calendar, Kind::kIndicator);
+    // Lane 0 of a date is its trend. The parts of the calendar, such as the weekday, follow.
     origin.lane = static_cast<std::uint8_t>(1 + find_calendar_part(origin.index));
     return origin;
   }
