@@ -49,8 +49,8 @@ class Training {
     }
   }
 
-  /// Runs `step`, and passes any exception to the observer, which rethrows it or interrupts
-  /// training.
+  /// Runs `step`, and passes any exception to the observer,
+  /// which rethrows it or interrupts training.
   void report_failure_of(void (Training::*step)()) {
     try {
       (this->*step)();
