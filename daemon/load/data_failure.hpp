@@ -28,8 +28,8 @@ using DataResult = std::expected<T, DataFailure>;
   return std::unexpected(DataFailure{exit_code, std::move(message)});
 }
 
-/// Returns the exit code for `error`. Supervisors restart a node after kFailed, and give up after
-/// kBadData.
+/// Returns the exit code for `error`.
+/// Supervisors restart a node after kFailed, and give up after kBadData.
 [[nodiscard]] inline int to_exit_code(const sgd::DataError& error) {
   return error.cause == sgd::DataError::Cause::kUnreadable ? kFailed : kBadData;
 }

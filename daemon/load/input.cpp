@@ -25,15 +25,15 @@ sgd::Result<void> blame_storage(sgd::Result<void> result, bool was_present) {
 
 /// Runs `step`, and fails if it has met a storage fault, even one that it has not reported. A
 /// probe, such as the test whether a weight file exists, takes a fault for the answer "no".
-sgd::Result<void> check_probes(const std::function<sgd::Result<void>()>& step) {
+sgd::Result<void> run_noticing_faults(const std::function<sgd::Result<void>()>& step) {
   sgd::take_storage_fault();  // Forgets any earlier fault.
   const sgd::Result<void> result = step();
   if (const auto fault = sgd::take_storage_fault()) return std::unexpected(*fault);
   return result;
 }
 
-/// Lists the local files of `input` with their sizes and times, so that later changes can be
-/// noticed.
+/// Lists the local files of `input` with their sizes and times,
+/// so that later changes can be noticed.
 sgd::Result<void> stamp_files(LocatedInput& input) {
   using enum sgd::DataSource::Kind;
   const sgd::DataSource& source = input.source;
@@ -104,11 +104,11 @@ class GuardedSource final : public sgd::Source {
       if (auto same = compare_files(); !same) return same;
       return options.is_divided ? sample_files() : sgd::Result<void>();
     };
-    const auto done = make_retry().run([&] { return diagnose(check_probes(open_once)); });
+    const auto done = make_retry().run([&] { return diagnose(run_noticing_faults(open_once)); });
     if (!done) return done;
 
     input_.was_present = true;
-    may_accept_copies_ = options.is_divided;
+    may_accept_touched_files_ = options.is_divided;
     if (sgd::is_bucket_url(input_.source.path)) bucket_version_ = findings().version;
     for (const std::uint64_t bytes : source_->segment_bytes()) add_segment(bytes);
     return {};
@@ -116,8 +116,8 @@ class GuardedSource final : public sgd::Source {
 
   sgd::SourceFindings& findings() override { return source_->findings(); }
 
-  /// Reads `segment`, and starts over after a storage fault. `sink` still gets each batch only
-  /// once.
+  /// Reads `segment`, and starts over after a storage fault.
+  /// `sink` still gets each batch only once.
   sgd::Result<void> read(std::size_t segment, const sgd::ReadOptions& options,
                          const sgd::BatchSink& sink) override {
     ReadRetry retry = make_retry(options.is_cancelled);
@@ -140,20 +140,21 @@ class GuardedSource final : public sgd::Source {
   }
 
  private:
-  /// Returns the retry policy for one operation. A pipe cannot be read again, so it gets no
-  /// retries.
+  /// Returns the retry policy for one operation.
+  /// A pipe cannot be read again, so it gets no retries.
   [[nodiscard]] ReadRetry make_retry(const sgd::CancelCheck& is_cancelled = {}) const {
     if (!is_repeatable_) return ReadRetry(handlers_, /*is_cancelled=*/[] { return true; });
     return ReadRetry(handlers_, is_cancelled);
   }
 
-  /// Makes one attempt of read(), and advances `delivered` for each batch that `sink` takes.
+  /// Reads `segment` once from its start; read() repeats this after a storage fault. `delivered`
+  /// counts the batches that `sink` has taken in all attempts so far.
   sgd::Result<void> attempt_read(std::size_t segment, const sgd::ReadOptions& options,
                                  const sgd::BatchSink& sink, ReadRetry& retry,
                                  std::uint32_t& delivered) {
     // If the caller verifies the rows by their fingerprint, the times of the files do not matter.
     if (!options.is_verified) {
-      const auto unchanged = check_probes([this] { return accept_copies(); });
+      const auto unchanged = run_noticing_faults([this] { return accept_touched_files(); });
       if (!unchanged) return blame_storage(unchanged, input_.was_present);
     }
 
@@ -162,6 +163,7 @@ class GuardedSource final : public sgd::Source {
     const auto deliver = [&](sgd::RowBatch batch, const sgd::OrderedTicket& ticket) {
       if (ticket.position() < first_new) return sgd::Result<void>();
       sgd::Result<void> taken = sink(std::move(batch), ticket);
+      // Batches arrive on several threads. wait() lets them advance the count in their order.
       if (taken && ticket.wait()) {
         delivered = ticket.position() + 1;
         retry.note_progress();
@@ -169,7 +171,7 @@ class GuardedSource final : public sgd::Source {
       return taken;
     };
 
-    const auto done = check_probes([&] { return source_->read(segment, options, deliver); });
+    const auto done = run_noticing_faults([&] { return source_->read(segment, options, deliver); });
     if (options.is_cancelled && options.is_cancelled()) return done;
     return diagnose(done, options.is_verified);
   }
@@ -207,15 +209,15 @@ class GuardedSource final : public sgd::Source {
   }
 
   /// Sets the version of a divided input from samples of its files, for the nodes to compare.
-  /// Usually only one node reads a segment, so different files of equal sizes would otherwise go
-  /// unnoticed.
+  /// Usually only one node reads a segment,
+  /// so different files of equal sizes would otherwise go unnoticed.
   sgd::Result<void> sample_files() {
-    samples_.clear();
+    sample_hashes_.clear();
     sgd::InputVersion version;
     for (const sgd::FileStamp& file : input_.files) {
       const auto hash = hash_sample(file, input_.files.size());
       if (!hash) return std::unexpected(hash.error());
-      samples_.push_back(*hash);
+      sample_hashes_.push_back(*hash);
       version.hash = sgd::mix64(version.hash) + *hash;
       version.changed_unix_ms = std::max(version.changed_unix_ms, file.changed_unix_ms);
     }
@@ -223,12 +225,13 @@ class GuardedSource final : public sgd::Source {
     return {};
   }
 
-  /// Accepts files that were touched or copied again between open() and the first read, while the
-  /// node waited for its peers. Fails if their sizes or samples differ. No row has been read yet,
-  /// so this check suffices, as it does for the copies that other nodes have.
-  sgd::Result<void> accept_copies() {
+  /// Records the new modification times of files that were touched or copied again between open()
+  /// and the first read, while the node waited for its peers. Fails if their sizes or the hashes of
+  /// their sampled blocks differ. No row has been read yet, so this check suffices, as it does for
+  /// the copies that other nodes have.
+  sgd::Result<void> accept_touched_files() {
     const std::lock_guard lock(mutex_);
-    if (!may_accept_copies_) return {};
+    if (!may_accept_touched_files_) return {};
 
     for (std::size_t i = 0; i < input_.files.size(); ++i) {
       sgd::FileStamp& file = input_.files[i];
@@ -238,7 +241,7 @@ class GuardedSource final : public sgd::Source {
 
       const auto hash = hash_sample(*now, input_.files.size());
       if (!hash) return std::unexpected(hash.error());
-      if (now->bytes != file.bytes || *hash != samples_[i]) {
+      if (now->bytes != file.bytes || *hash != sample_hashes_[i]) {
         return sgd::changed_file_error(file.path);
       }
       file = *now;
@@ -251,7 +254,7 @@ class GuardedSource final : public sgd::Source {
       bucket_version_ = *now;
     }
 
-    may_accept_copies_ = false;
+    may_accept_touched_files_ = false;
     return {};
   }
 
@@ -259,11 +262,11 @@ class GuardedSource final : public sgd::Source {
   const ReadHandlers handlers_;
   const bool is_repeatable_;
   std::unique_ptr<sgd::Source> source_;
-  std::vector<std::uint64_t> samples_;  ///< For each file of a divided input.
+  std::vector<std::uint64_t> sample_hashes_;  ///< For each file of a divided input.
 
   mutable std::mutex mutex_;  ///< Guards `input_.files` and the members below, after open().
   std::optional<sgd::InputVersion> bucket_version_;
-  bool may_accept_copies_ = false;
+  bool may_accept_touched_files_ = false;
 };
 
 }  // namespace
@@ -284,6 +287,8 @@ bool is_input_present(const std::string& text) {
 DataResult<LocatedInput> locate_input(const std::string& text,
                                       std::optional<sgd::InputFormat> format, sgd::DataSplit split,
                                       bool was_present, const ReadHandlers& handlers) {
+  // Parse `text`, such as the value of --train, and list its files. Storage faults are retried. A
+  // malformed `text` bypasses the retries through `usage_error`.
   LocatedInput input{.source = {}, .was_present = was_present};
   std::optional<std::string> usage_error;
   const auto locate = [&]() -> sgd::Result<void> {
@@ -298,10 +303,10 @@ DataResult<LocatedInput> locate_input(const std::string& text,
 
   bool is_retry = false;
   const auto done = ReadRetry(handlers).run([&] {
-    sgd::Result<void> found = check_probes(locate);
-    // The files may have returned in the middle of this attempt, after their format was guessed
-    // without them. So repeat a retry that has succeeded.
-    if (is_retry && found) found = check_probes(locate);
+    sgd::Result<void> found = run_noticing_faults(locate);
+    // The storage may have recovered in the middle of this attempt, after parsing had to guess the
+    // format without seeing the files. So repeat a retry that has succeeded.
+    if (is_retry && found) found = run_noticing_faults(locate);
     is_retry = true;
     return found;
   });

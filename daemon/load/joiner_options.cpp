@@ -12,7 +12,9 @@ namespace hogwild::daemon {
 DataResult<LearnOptions> adopt_reading_options(const sgd::JobOptions& job, LearnOptions own,
                                                const JobInputs& inputs,
                                                const ReadHandlers& handlers) {
-  const sgd::Job required{.options = {.table = own.job.table}};
+  // A node that joins a cluster must read its rows as the cluster's `job` does. Before completing
+  // the node's `own` options, remember which table options its user gave.
+  const sgd::Job given_by_user{.options = {.table = own.job.table}};
 
   // Take the job's options where the joiner has none, except for the recipe.
   sgd::JobOptions reading = job.reading_options();
@@ -27,10 +29,11 @@ DataResult<LearnOptions> adopt_reading_options(const sgd::JobOptions& job, Learn
   const auto input = locate_input(own.train, own.job.table.format, sgd::DataSplit::kTrain,
                                   inputs.was_train_present, handlers);
   if (!input) return std::unexpected(input.error());
-  if (!input->source.format) return own;
+  const bool is_table_or_text = input->source.format.has_value();
+  if (!is_table_or_text) return own;
 
-  const sgd::Job given{.options = {.table = {.recipe = job.table.recipe}}};
-  if (const auto conflict = sgd::find_conflict(required, given)) {
+  const sgd::Job with_job_recipe{.options = {.table = {.recipe = job.table.recipe}}};
+  if (const auto conflict = sgd::find_conflict(given_by_user, with_job_recipe)) {
     return data_failure(kRefused,
                         fmt::format("the job has another {0}; omit {0}", conflict->option));
   }

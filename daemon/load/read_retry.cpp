@@ -55,6 +55,8 @@ bool ReadRetry::back_off(const sgd::DataError& error) {
 }
 
 std::optional<StallDetector::Stall> StallDetector::poll() {
+  // This runs once per second. A pending call to the storage counts as stalled while it uses almost
+  // no CPU time.
   const auto earlier = std::exchange(calls_, {});
   std::optional<Stall> longest;
   has_seen_progress_ = false;

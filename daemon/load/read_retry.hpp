@@ -7,8 +7,8 @@
 //   a read that hangs                  makes a member leave after kStorageTimeout, with exit code 1
 //
 // So a cluster needs no defence against bad storage other than the one against a dead member.
-// open_input() applies the retries to a Source. StartupWatchdog and then ReadMonitor look for
-// hangs.
+// open_input() applies the retries to a Source.
+// StartupWatchdog and then ReadMonitor look for hangs.
 
 #include <chrono>
 #include <cstdint>

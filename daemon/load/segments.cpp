@@ -36,50 +36,54 @@ class SplitSegments::Encoder {
       : files_(std::move(files)),
         store_(files_->store_.limit_to(memory_bytes)),
         encoding_(std::move(encoding)),
-        slots_(spec.constants.segments.size()) {
+        cache_(spec.constants.segments.size()) {
     if (spec.settings.holdout > 0) holdout_ = spec.settings.holdout;
-    if (spec.initial) tester_.emplace(spec);
+    if (spec.initial) init_model_tester_.emplace(spec);
 
     std::uint64_t first_row = 0;
-    for (std::size_t i = 0; i < slots_.size(); ++i) {
+    for (std::size_t i = 0; i < cache_.size(); ++i) {
       const sgd::SegmentSummary& summary = spec.constants.segments[i];
-      slots_[i].summary = summary;
-      slots_[i].first_row = first_row;
+      cache_[i].summary = summary;
+      cache_[i].first_row = first_row;
       first_row += summary.rows + summary.test_rows;
     }
   }
 
-  /// Returns the encoded rows of the segment `index`. The first call encodes and caches them.
+  /// Returns the rows of the segment `index` in the form that the learner reads. The first call
+  /// encodes them, and caches them if there is room.
   sgd::Result<sgd::EncodedRows> load(std::size_t index, const sgd::CancelCheck& is_cancelled) {
-    Slot& slot = slots_[index];
-    const std::lock_guard lock(slot.mutex);
-    if (slot.encoded) return *slot.encoded;
-    auto batches = files_->take(slot.summary, is_cancelled);
+    CachedSegment& segment = cache_[index];
+    const std::lock_guard lock(segment.mutex);
+    if (segment.encoded) return *segment.encoded;
+    auto batches = files_->take(segment.summary, is_cancelled);
     if (!batches) return std::unexpected(batches.error());
 
-    // An update must test its initial model on the rows before they are encoded.
+    // With --init, measure how well that model predicts these rows, which needs them unencoded. The
+    // sums stay attached to the rows. Before the exact finish, the coordinator adds them up over
+    // all segments, to decide whether the new rows contradict the model.
     std::shared_ptr<const sgd::TrainingSums> initial_sums;
-    if (tester_) {
-      auto sums = tester_->measure(*batches, /*threads=*/1);
+    if (init_model_tester_) {
+      auto sums = init_model_tester_->measure(*batches, /*threads=*/1);
       if (!sums) return std::unexpected(sums.error());
       initial_sums = std::make_shared<const sgd::TrainingSums>(std::move(*sums));
     }
 
-    // A segment gets its share of the memory, because this node may have to take over all others,
-    // or share its host with their nodes.
-    sgd::RowStore store = store_.share(files_->compute_share({&slot.summary.index, 1}));
+    // A segment with 1 % of the input's bytes may use 1 % of the memory for rows; the excess goes
+    // to disk. All segments must fit together, because this node may take over those of failed
+    // nodes, and because the other nodes may run on the same host.
+    sgd::RowStore store = store_.share(files_->compute_byte_fraction({&segment.summary.index, 1}));
     auto encoded = sgd::encode_rows(std::move(*batches), *encoding_, store,
-                                    {.holdout = holdout_, .first_row = slot.first_row});
+                                    {.holdout = holdout_, .first_row = segment.first_row});
     if (!encoded) return encoded;
-    if (encoded->rows.row_count() != slot.summary.rows ||
-        encoded->held_out.row_count() != slot.summary.test_rows) {
+    if (encoded->rows.row_count() != segment.summary.rows ||
+        encoded->held_out.row_count() != segment.summary.test_rows) {
       return files_->mismatch_error({});
     }
 
     encoded->rows.set_initial_sums(std::move(initial_sums));
     if (!store.is_overfull()) {
-      slot.encoded.emplace(*encoded);
-      return *slot.encoded;
+      segment.encoded.emplace(*encoded);
+      return *segment.encoded;
     }
 
     // Neither memory nor disk has room for these rows, so they are dropped after each use.
@@ -89,7 +93,7 @@ class SplitSegments::Encoder {
   }
 
  private:
-  struct Slot {
+  struct CachedSegment {
     sgd::SegmentSummary summary;
     std::uint64_t first_row = 0;  ///< In the input, with the held-out rows.
     std::mutex mutex;             ///< Guards `encoded`.
@@ -100,8 +104,8 @@ class SplitSegments::Encoder {
   sgd::RowStore store_;  ///< Has the memory for the encoded rows of all segments.
   std::shared_ptr<const sgd::Encoding> encoding_;
   std::optional<sgd::Holdout> holdout_;
-  std::optional<sgd::InitialModelTester> tester_;  ///< Set in an update.
-  std::vector<Slot> slots_;
+  std::optional<sgd::InitialModelTester> init_model_tester_;  ///< Set with --init.
+  std::vector<CachedSegment> cache_;
 };
 
 SplitSegments::SplitSegments(std::unique_ptr<sgd::Source> source, std::string name,
@@ -131,17 +135,19 @@ void SplitSegments::describe(sgd::LocalData& data) const {
   }
 }
 
-double SplitSegments::compute_share(std::span<const std::uint32_t> indices) const {
+double SplitSegments::compute_byte_fraction(std::span<const std::uint32_t> indices) const {
   std::uint64_t bytes = 0;
   for (const std::uint32_t index : indices) bytes += source_->segment_bytes()[index];
   return static_cast<double>(bytes + 1) / static_cast<double>(total_bytes_ + 1);
 }
 
-sgd::Result<bool> SplitSegments::keep(std::span<const std::uint32_t> indices,
-                                      sgd::LoadProgress* progress) {
+sgd::Result<bool> SplitSegments::read_and_keep(std::span<const std::uint32_t> indices,
+                                               sgd::LoadProgress* progress) {
+  // Read the segments that `kept_` lacks. If memory and disk fill up, only the first of them may be
+  // read, and the result is false.
   std::vector<std::uint32_t> missing(indices.begin(), indices.end());
   std::erase_if(missing, [this](std::uint32_t index) { return kept_.contains(index); });
-  sgd::RowStore store = store_.share(compute_share(missing));
+  sgd::RowStore store = store_.share(compute_byte_fraction(missing));
   auto segments = sgd::read_segments(*source_, missing, store, {threads_, progress});
   if (!segments) return std::unexpected(segments.error());
 
@@ -161,13 +167,15 @@ sgd::Result<bool> SplitSegments::keep(std::span<const std::uint32_t> indices,
       summary.test_rows = sgd::RowSelection(batches, holdout_, sgd::DataSplit::kTest).row_count();
     }
   });
-  return !store.is_overfull();
+
+  const bool has_room = !store.is_overfull();
+  return has_room;
 }
 
 sgd::Result<void> SplitSegments::read(std::span<const std::uint32_t> indices,
                                       sgd::LoadProgress* progress) {
   const std::lock_guard lock(mutex_);
-  const auto has_room = keep(indices, progress);
+  const auto has_room = read_and_keep(indices, progress);
   if (!has_room) return std::unexpected(has_room.error());
   if (*has_room) return {};
   for (const std::uint32_t index : indices) kept_.erase(index);
@@ -188,14 +196,16 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint
                                                        std::span<const std::uint64_t> starts,
                                                        sgd::LabelKind kind,
                                                        sgd::LoadProgress* progress) {
+  // The segments may not all fit at once. So summarize_in_rounds() reads some of them into `kept_`
+  // at a time, and calls this function with the indices that it has `added`.
   const auto summarize_kept = [&](std::span<const std::uint32_t> added) {
     // A RowSelection needs adjacent batches, so borrow them from their segments.
     sgd::Batches batches;
     for (const std::uint32_t index : added) {
       std::ranges::move(kept_[index].batches, std::back_inserter(batches));
     }
-    auto summary =
-        sgd::summarize_rows(sgd::RowSelection(batches), kind, threads_, compute_share(added));
+    auto summary = sgd::summarize_rows(sgd::RowSelection(batches), kind, threads_,
+                                       compute_byte_fraction(added));
 
     // Give the batches back.
     std::size_t next = 0;
@@ -204,7 +214,8 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize(std::span<const std::uint
     }
     if (!summary || starts.empty()) return summary;
 
-    // The held-out rows must not count for --min-count.
+    // The held-out rows must not count for --min-count. They can be identified only if the caller
+    // has passed `starts`, the number of each segment's first row in the whole input.
     std::vector<sgd::RowSelection> held_out;
     for (const std::uint32_t index : added) {
       held_out.emplace_back(kept_[index].batches, holdout_, sgd::DataSplit::kTest, starts[index]);
@@ -225,7 +236,7 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize_in_rounds(
   // This takes one round, unless the rows fit neither into memory nor on disk.
   while (summaries.size() < indices.size()) {
     const auto rest = indices.subspan(summaries.size());
-    const auto has_room = keep(rest, progress);
+    const auto has_room = read_and_keep(rest, progress);
     if (!has_room) return std::unexpected(has_room.error());
 
     // Summarize the leading segments that were read.
@@ -247,7 +258,8 @@ sgd::Result<sgd::DataSummary> SplitSegments::summarize_in_rounds(
     return std::unexpected(confirmed.error());
   }
   all.value().segments = std::move(summaries);
-  all->fingerprint = indices.front();  // For segments, it only orders the summaries.
+  // Each segment has its own fingerprint. This field only serves to sort the nodes' summaries.
+  all->fingerprint = indices.front();
   return std::move(*all);
 }
 
@@ -259,6 +271,7 @@ std::unexpected<sgd::DataError> SplitSegments::mismatch_error(const sgd::Batches
 
 sgd::Result<sgd::Batches> SplitSegments::take(const sgd::SegmentSummary& expected,
                                               const sgd::CancelCheck& is_cancelled) {
+  // Hand over the rows that were kept when this node summarized the segment, if it has them.
   std::unique_lock lock(mutex_);
   auto kept = kept_.extract(expected.index);
   if (kept && kept.mapped().summary.fingerprint == expected.fingerprint) {
@@ -302,8 +315,8 @@ sgd::Result<sgd::EncodedRows> SplitSegments::encode(const sgd::RunSpec& spec,
       std::ranges::equal(segments, own_indices, {}, &sgd::SegmentSummary::index);
   if (!has_same_segments) return mismatch_error({});
 
-  // An empty set of rows tells the lazy rows their features and labels before any segment is
-  // loaded.
+  // Nothing is read here: the result loads each segment on its first use. Encoding zero rows gives
+  // a prototype, from which the result knows its features and labels until then.
   sgd::RowStore unlimited;
   const sgd::EncodedRows empty = sgd::encode_rows({}, *encoding, unlimited).value();
   const auto encoder =

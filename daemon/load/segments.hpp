@@ -67,12 +67,12 @@ class SplitSegments : public std::enable_shared_from_this<SplitSegments> {
       std::span<const std::uint32_t> indices, const Summarizer& summarize_kept,
       sgd::LoadProgress* progress);
   /// Reads the segments `indices` into `kept_`, unless they are there already. Returns false if
-  /// room has run out, in which case the last segments may be missing. REQUIRES: `mutex_` is
-  /// locked.
-  [[nodiscard]] sgd::Result<bool> keep(std::span<const std::uint32_t> indices,
-                                       sgd::LoadProgress* progress);
+  /// room has run out, in which case the last segments may be missing.
+  /// REQUIRES: `mutex_` is locked.
+  [[nodiscard]] sgd::Result<bool> read_and_keep(std::span<const std::uint32_t> indices,
+                                                sgd::LoadProgress* progress);
   /// Returns the fraction of all bytes that the segments `indices` have.
-  [[nodiscard]] double compute_share(std::span<const std::uint32_t> indices) const;
+  [[nodiscard]] double compute_byte_fraction(std::span<const std::uint32_t> indices) const;
   /// Removes and returns the kept batches of `expected`, or else reads them.
   [[nodiscard]] sgd::Result<sgd::Batches> take(const sgd::SegmentSummary& expected,
                                                const sgd::CancelCheck& is_cancelled);

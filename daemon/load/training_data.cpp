@@ -126,8 +126,8 @@ std::optional<sgd::Holdout> RowLoader::find_holdout(const sgd::RunSettings& sett
 }
 
 /// Returns true if the test rows come from an input of their own.
-bool RowLoader::names_test_file() const {
-  return !learn_.test.empty() && !learn_.job.holdout && !context_.fold;
+bool RowLoader::has_test_file() const {
+  return !options_.test.empty() && !options_.job.holdout && !context_.fold;
 }
 
 /// Returns true if the training input can be divided into segments, and read more than once.
@@ -139,7 +139,7 @@ bool RowLoader::can_divide() const {
 }
 
 std::uint64_t RowLoader::compute_fingerprint(const sgd::Batches& batches) const {
-  return context_.needs_fingerprint ? sgd::compute_fingerprint(batches, learn_.threads) : 0;
+  return context_.needs_fingerprint ? sgd::compute_fingerprint(batches, options_.threads) : 0;
 }
 
 TrainingData RowLoader::take_data() {
@@ -154,6 +154,9 @@ TrainingData RowLoader::take_data() {
 // ── Reading ──
 
 DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
+  // Do all the loading that needs no other node. The result is the spec of a run if this call reads
+  // all rows, and otherwise nullopt.
+
   // `hogwild local` has loaded the rows before it started this node.
   if (inputs_.loaded) {
     data_ = *inputs_.loaded;
@@ -161,7 +164,7 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
   }
 
   description_.initial = inputs_.initial;
-  if (inputs_.initial) trained_ = inputs_.initial->model.input();
+  if (inputs_.initial) expected_schema_ = inputs_.initial->model.input();
 
   if (settings_.is_split) {
     if (const auto found = locate(sgd::DataSplit::kTrain); !found) {
@@ -176,10 +179,11 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
   // A process with only a part of the rows must wait for the summaries of the other parts.
   if (divides || settings_.is_sharded) return std::nullopt;
 
-  auto spec = decide();
+  // This process has all rows, so it can derive the constants of the run and encode at once.
+  auto spec = derive_own_spec();
   if (!spec) return std::unexpected(spec.error());
   if (const auto done = encode(*spec); !done) return std::unexpected(done.error());
-  description_.names = std::exchange(names_, {});
+  description_.names = std::exchange(feature_names_, {});
   spec->feature_names = description_.names;
   spec->update_test = description_.update_test;
 
@@ -187,8 +191,8 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
   return std::move(*spec);
 }
 
-/// Tells the user of a node that has read all rows why --split had no effect, or that it would
-/// help.
+/// Tells the user of a node that has read all rows why --split had no effect,
+/// or that it would help.
 void RowLoader::add_note_on_split(const sgd::RunSpec& spec) {
   constexpr std::uint64_t kManyValues = 10'000'000;  // Parsing them takes about a second.
   if (settings_.is_split) {
@@ -206,8 +210,8 @@ DataResult<void> RowLoader::locate(sgd::DataSplit split) {
   bool was_present = is_train ? inputs_.was_train_present : inputs_.was_test_present;
   if (located_.contains(split)) was_present = located_.at(split).was_present;
 
-  auto input = locate_input(is_train ? learn_.train : learn_.test, learn_.job.table.format, split,
-                            was_present, handlers_);
+  auto input = locate_input(is_train ? options_.train : options_.test, options_.job.table.format,
+                            split, was_present, handlers_);
   if (!input) return std::unexpected(input.error());
   located_[split] = std::move(*input);
   return {};
@@ -222,34 +226,37 @@ DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit s
   LocatedInput& located = located_.at(split);
   const sgd::DataSource& input = located.source;
 
-  // A test table, or the table of an update, needs the recipe of the earlier rows. If there is
-  // none, those rows were numeric, and validate_input() explains the mismatch.
+  // Test rows, and the new rows of a run with --init, need the recipe of the rows that the model
+  // was trained on. If there is none, those rows were numeric,
+  // and validate_input() explains the mismatch.
   const bool is_table = input.kind == sgd::DataSource::Kind::kTableOrText;
-  const bool may_fit_recipe = round_.request || (is_train && !trained_);
+  const bool is_fitting_with_shards = shard_round_.request != nullptr;
+  const bool is_first_training_input = is_train && !expected_schema_;
+  const bool may_fit_recipe = is_fitting_with_shards || is_first_training_input;
   if (is_table && !recipe && !may_fit_recipe) {
-    return bad_data(
-        {.file = input.path,
-         .reason =
-             sgd::validate_input(trained_.value_or(sgd::InputSchema()), {input.format}).error()});
+    const auto mismatch =
+        sgd::validate_input(expected_schema_.value_or(sgd::InputSchema()), {input.format});
+    return bad_data({.file = input.path, .reason = mismatch.error()});
   }
 
   sgd::SourceOptions options{.is_divided = is_divided,
                              .recipe = recipe,
-                             .fitting = sgd::resolve_recipe_options(learn_.job),
+                             .fitting = sgd::resolve_recipe_options(options_.job),
                              .use = is_train ? sgd::TableUse::kTrain : sgd::TableUse::kTest,
                              .finds_names = is_train && !is_divided && !settings_.is_sharded,
-                             .threads = learn_.threads,
+                             .threads = options_.threads,
                              .create_file = limits_.create_file};
   options.fitting.holdout = find_holdout(settings_);
 
-  // An update may extend its recipe by columns that were undecided. It does so only on the first
-  // reading, because the same rows must not count as new evidence twice.
-  if (is_train && learn_.job.init) options.initial_recipe = given_recipe_;
-  if (is_train && learn_.job.init && recipe == given_recipe_) {
+  // With --init, the model's recipe may take up columns whose type the earlier rows left undecided.
+  // Only the first reading, which still uses the given recipe, may do so, because the same rows
+  // must not count as new evidence twice.
+  if (is_train && options_.job.init) options.initial_recipe = given_recipe_;
+  if (is_train && options_.job.init && recipe == given_recipe_) {
     options.extension =
         settings_.is_sharded ? sgd::Extension::kDeclared : sgd::Extension::kByValues;
   }
-  if (settings_.is_sharded && !recipe) options.shard = round_;
+  if (settings_.is_sharded && !recipe) options.shard = shard_round_;
 
   auto source = open_input(located, options, handlers_);
   if (!source) return explain(source.error(), split);
@@ -257,8 +264,8 @@ DataResult<std::unique_ptr<sgd::Source>> RowLoader::open_source(sgd::DataSplit s
   return std::move(*source);
 }
 
-/// Reads all rows of `split`, and collects the notes of their source. See open_source() for
-/// `recipe`.
+/// Reads all rows of `split`, and collects the notes of their source.
+/// See open_source() for `recipe`.
 DataResult<sgd::Batches> RowLoader::read(sgd::DataSplit split, sgd::SharedRecipe recipe) {
   if (const auto found = locate(split); !found) return std::unexpected(found.error());
   const auto source = open_source(split, recipe, /*is_divided=*/false);
@@ -266,7 +273,7 @@ DataResult<sgd::Batches> RowLoader::read(sgd::DataSplit split, sgd::SharedRecipe
 
   auto batches = sgd::read_all_rows(**source, located_.at(split).source.path,
                                     sgd::RowStore(limits_).share(choose_memory_share(split)),
-                                    {learn_.threads, context_.progress});
+                                    {options_.threads, context_.progress});
   if (!batches) return explain(batches.error(), split);
   adopt_findings((*source)->findings(), split);
   return std::move(*batches);
@@ -278,22 +285,22 @@ DataResult<void> RowLoader::open_segments() {
     return data_failure(
         kFailed,
         fmt::format("this node's share of {} is kept in {}, which is not writable; set TMPDIR",
-                    learn_.train, limits_.directory));
+                    options_.train, limits_.directory));
   }
 
   auto source = open_source(sgd::DataSplit::kTrain, given_recipe_, /*is_divided=*/true);
   if (!source) return std::unexpected(source.error());
   const auto is_empty = [](std::uint64_t bytes) { return bytes == 0; };
   if (std::ranges::all_of((*source)->segment_bytes(), is_empty)) {
-    return bad_data((*source)->no_rows_error(learn_.train));
+    return bad_data((*source)->no_rows_error(options_.train));
   }
   adopt_findings((*source)->findings(), sgd::DataSplit::kTrain);
 
-  segments_ = std::make_shared<SplitSegments>(std::move(*source), learn_.train, learn_.threads,
+  segments_ = std::make_shared<SplitSegments>(std::move(*source), options_.train, options_.threads,
                                               find_holdout(settings_), *context_.handlers);
   segments_->describe(description_);
   description_.has_test = settings_.holdout > 0;
-  return identify_test_rows(description_.recipe, /*is_read_in_parts=*/true);
+  return fingerprint_test_file(description_.recipe, /*is_read_in_parts=*/true);
 }
 
 /// Reads, validates and summarizes the training rows of this process: all rows, or its shard.
@@ -304,54 +311,57 @@ DataResult<void> RowLoader::read_own_rows() {
     const auto& cause = batches.error().cause;
     const bool is_empty_shard = is_shard && cause && cause->cause == sgd::DataError::Cause::kNoRows;
     if (!is_empty_shard) return std::unexpected(batches.error());
-    data_.notes.emplace_back(learn_.train + " has no rows, so this node does not train");
+    data_.notes.emplace_back(options_.train + " has no rows, so this node does not train");
     return {};
   }
-  train_ = std::move(*batches);
+  raw_train_ = std::move(*batches);
 
-  const sgd::InputSchema schema = sgd::InputSchema::from_rows(train_);
+  const sgd::InputSchema schema = sgd::InputSchema::from_rows(raw_train_);
   if (auto valid = validate_schema(schema, sgd::DataSplit::kTrain, given_recipe_); !valid) {
     return valid;
   }
-  trained_ = schema;
+  expected_schema_ = schema;
 
-  // Check the number of held-out rows. A small shard may have none, and leave testing to the
-  // others.
+  // Check the number of held-out rows.
+  // A small shard may have none, and leave testing to the others.
   const auto holdout = find_holdout(settings_);
-  const sgd::RowSelection rows(train_, holdout);
+  const sgd::RowSelection rows(raw_train_, holdout);
   description_.has_test = rows.row_count() < schema.rows;
   if (holdout && (description_.has_test || !is_shard)) {
     const std::uint64_t test_rows = schema.rows - rows.row_count();
     const auto valid = sgd::validate_holdout(test_rows, schema.rows, rows.has_groups());
-    if (!valid) return bad_data({.file = learn_.train, .reason = valid.error()});
+    if (!valid) return bad_data({.file = options_.train, .reason = valid.error()});
   }
 
   return summarize_own_rows(rows);
 }
 
-/// Describes `rows`, the part of `train_` that is not held out, by a summary and by fingerprints.
+/// Describes `rows`, the part of `raw_train_` that is not held out,
+/// by a summary and by fingerprints.
 DataResult<void> RowLoader::summarize_own_rows(const sgd::RowSelection& rows) {
   const bool is_shard = settings_.is_sharded;
-  auto summary = sgd::summarize_rows(rows, label_kind(), learn_.threads);
+  auto summary = sgd::summarize_rows(rows, label_kind(), options_.threads);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
   if (summary->columns.features.empty() && !is_shard) {  // Other shards may have features.
-    auto failure = bad_data({.file = learn_.train, .reason = sgd::kNoFeaturesMessage});
+    auto failure = bad_data({.file = options_.train, .reason = sgd::kNoFeaturesMessage});
     // The notes say why each column of a table was ignored.
     for (const SensitiveText& note : data_.notes) failure.error().message.text += "; " + note.text;
     return failure;
   }
 
-  train_fingerprint_ = compute_fingerprint(train_);
-  summary->fingerprint = train_fingerprint_ + learn_.shard_id.value_or(0);
+  train_fingerprint_ = compute_fingerprint(raw_train_);
+  // Adding the shard's id, if the user gave one, tells apart shards that have equal rows.
+  summary->fingerprint = train_fingerprint_ + options_.shard_id.value_or(0);
 
   // A shard of a table without a given recipe must first agree on one with the other shards.
-  if (shard_statistics_) return share_profile(std::move(*summary));
+  if (fits_recipe_with_other_shards()) return publish_shard_statistics(std::move(*summary));
 
   if (is_shard) description_.shard = {summary->fingerprint, summary->rows()};
   if (find_holdout(settings_) && !is_shard) {
+    // The held-out rows are identified by the input and by the number of rows that remain.
     description_.test_fingerprint = sgd::mix64(summary->fingerprint + summary->rows());
   }
-  if (auto done = identify_test_rows(description_.recipe, is_shard); !done) return done;
+  if (auto done = fingerprint_test_file(description_.recipe, is_shard); !done) return done;
   return set_summary(std::move(*summary));
 }
 
@@ -359,7 +369,7 @@ DataResult<void> RowLoader::summarize_own_rows(const sgd::RowSelection& rows) {
 /// which will be read again with the common recipe, as will any test rows.
 ///
 /// The shard keeps the fingerprint of this first reading, which a restarted node can repeat alone.
-DataResult<void> RowLoader::share_profile(sgd::DataSummary summary) {
+DataResult<void> RowLoader::publish_shard_statistics(sgd::DataSummary summary) {
   if (!can_divide()) {
     return data_failure(kUsage, "--shard reads CSV or text twice; use regular files, or --recipe");
   }
@@ -372,18 +382,18 @@ DataResult<void> RowLoader::share_profile(sgd::DataSummary summary) {
   description_.shard = {summary.fingerprint, summary.rows()};
   description_.summary = std::make_shared<const sgd::DataSummary>(std::move(summary));
 
-  shard_records_ = sgd::RowSelection(train_).row_count() + skipped_records_;
-  train_.clear();
+  shard_records_ = sgd::RowSelection(raw_train_).row_count() + skipped_records_;
+  raw_train_.clear();
   return {};
 }
 
 DataResult<void> RowLoader::answer_round(sgd::SharedShardStatistics request) {
   assert(description_.shares_shard_statistics());
-  round_.request = std::move(request);
+  shard_round_.request = std::move(request);
 
-  // Round 3: the request has all that is needed to fit the common recipe, and to read the rows by
-  // it.
-  if (round_.request->sample) return read_shard_again(/*recipe=*/nullptr);
+  // Round 3: the request has all that is needed to fit the common recipe,
+  // and to read the rows by it.
+  if (shard_round_.request->sample) return read_shard_again(/*recipe=*/nullptr);
 
   // Round 2: opening the source summarizes a sample of the rows, which is the answer.
   if (const auto found = locate(sgd::DataSplit::kTrain); !found) return found;
@@ -398,17 +408,19 @@ DataResult<void> RowLoader::answer_round(sgd::SharedShardStatistics request) {
 }
 
 DataResult<void> RowLoader::read_shard_again(const sgd::SharedRecipe& recipe) {
+  // The first reading of this shard used a recipe fitted on its rows alone. Read it again with the
+  // recipe that all shards have in common, and check that it still has as many records.
   has_common_recipe_ = true;
   auto batches = read(sgd::DataSplit::kTrain, recipe);
   if (!batches) return std::unexpected(batches.error());
-  train_ = std::move(*batches);
-  train_fingerprint_ = compute_fingerprint(train_);
-  if (sgd::RowSelection(train_).row_count() + skipped_records_ != shard_records_) {
-    return bad_data({.file = learn_.train, .reason = kChangedRowsMessage});
+  raw_train_ = std::move(*batches);
+  train_fingerprint_ = compute_fingerprint(raw_train_);
+  if (sgd::RowSelection(raw_train_).row_count() + skipped_records_ != shard_records_) {
+    return bad_data({.file = options_.train, .reason = kChangedRowsMessage});
   }
 
-  const sgd::RowSelection rows(train_, find_holdout(settings_));
-  auto summary = sgd::summarize_rows(rows, label_kind(), learn_.threads);
+  const sgd::RowSelection rows(raw_train_, find_holdout(settings_));
+  auto summary = sgd::summarize_rows(rows, label_kind(), options_.threads);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
 
   // The shard keeps its identity. Its number of rows may change, because the other shards may have
@@ -417,16 +429,16 @@ DataResult<void> RowLoader::read_shard_again(const sgd::SharedRecipe& recipe) {
   summary->shard_statistics = shard_statistics_;
   description_.shard->rows = summary->rows();
 
-  if (auto done = identify_test_rows(description_.recipe, /*is_read_in_parts=*/true); !done) {
+  if (auto done = fingerprint_test_file(description_.recipe, /*is_read_in_parts=*/true); !done) {
     return done;
   }
   return set_summary(std::move(*summary));
 }
 
 /// Reads the test file, if there is one, and sets the fingerprint by which the nodes compare it.
-DataResult<void> RowLoader::identify_test_rows(const sgd::SharedRecipe& recipe,
-                                               bool is_read_in_parts) {
-  if (!names_test_file()) return {};
+DataResult<void> RowLoader::fingerprint_test_file(const sgd::SharedRecipe& recipe,
+                                                  bool is_read_in_parts) {
+  if (!has_test_file()) return {};
 
   // A node that reads only a part of a table does not yet know the dates and categories of all
   // training rows, to which test rows are clamped. So it hashes the test rows without clamping.
@@ -437,13 +449,13 @@ DataResult<void> RowLoader::identify_test_rows(const sgd::SharedRecipe& recipe,
       read(sgd::DataSplit::kTest, is_provisional ? sgd::copy_without_ranges(recipe) : recipe);
   if (!batches) return std::unexpected(batches.error());
   description_.has_test = true;
-  description_.test_fingerprint = sgd::compute_fingerprint(*batches, learn_.threads);
+  description_.test_fingerprint = sgd::compute_fingerprint(*batches, options_.threads);
 
   // Provisional rows will be read again for the run, so discard them and their notes.
   if (is_provisional) {
     std::tie(data_.notes, data_.warnings) = earlier_notes;
   } else {
-    test_ = std::move(*batches);
+    raw_test_ = std::move(*batches);
   }
   return {};
 }
@@ -453,12 +465,12 @@ DataResult<void> RowLoader::identify_test_rows(const sgd::SharedRecipe& recipe,
 DataResult<void> RowLoader::validate_schema(const sgd::InputSchema& given, sgd::DataSplit split,
                                             const sgd::SharedRecipe& recipe) {
   const sgd::DataSource& input = located_.at(split).source;
-  const auto trained = recipe ? sgd::InputSchema{recipe->format} : trained_;
+  const auto trained = recipe ? sgd::InputSchema{recipe->format} : expected_schema_;
   if (!trained || input.kind == sgd::DataSource::Kind::kTableOrText) return {};
 
   // With --recipe, the user says that the rows were converted by it. A node without --train has
   // only test rows, whose fingerprint is compared with that of the run.
-  const bool is_converted = !learn_.recipe.empty() || learn_.train.empty();
+  const bool is_converted = !options_.recipe.empty() || options_.train.empty();
   if (const auto valid = sgd::validate_input(*trained, given, is_converted); !valid) {
     return bad_data({.file = input.name(), .reason = valid.error()});
   }
@@ -470,8 +482,8 @@ DataResult<void> RowLoader::validate_schema(const sgd::InputSchema& given, sgd::
 
 /// Moves the messages for the user from `findings` to `data_`.
 void RowLoader::collect_notes(sgd::SourceFindings& findings) {
-  // End the description of a table with the result of --auto-features, or with a hint at that
-  // option.
+  // End the description of a table with the result of --auto-features,
+  // or with a hint at that option.
   if (!findings.summary.empty() && !settings_.is_sharded) {
     const sgd::Recipe& recipe = *findings.recipe;
     if (recipe.has_auto_features) {
@@ -499,10 +511,10 @@ void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit spl
   if (split == sgd::DataSplit::kTest) return;
 
   description_.has_train = true;
-  names_ = std::move(findings.names);
+  feature_names_ = std::move(findings.names);
   skipped_records_ = findings.skipped_records;
   if (findings.shard_statistics) shard_statistics_ = findings.shard_statistics;
-  if (findings.fitter) round_.fitter = findings.fitter;
+  if (findings.fitter) shard_round_.fitter = findings.fitter;
 
   // Rows that are converted already do not show which dates and categories they had, so their
   // recipe must not clamp or drop any.
@@ -510,8 +522,8 @@ void RowLoader::adopt_findings(sgd::SourceFindings& findings, sgd::DataSplit spl
 
   // Named classes in the recipe decide the task, unless the recipe is from one shard alone.
   const bool has_classes = !sgd::list_class_names(description_.recipe).empty() &&
-                           (!shard_statistics_ || has_common_recipe_);
-  description_.guesses_task = learn_.job.label_kind() == sgd::LabelKind::kGuess && !has_classes;
+                           (!fits_recipe_with_other_shards() || has_common_recipe_);
+  description_.guesses_task = options_.job.label_kind() == sgd::LabelKind::kGuess && !has_classes;
   if (!description_.guesses_task) description_.loss = settings_.loss;
 }
 
@@ -559,7 +571,7 @@ DataResult<void> RowLoader::summarize(std::span<const std::uint32_t> segments,
 /// Checks the labels of `summary`, completes it, and stores it in the description of the rows.
 DataResult<void> RowLoader::set_summary(sgd::DataSummary summary) {
   if (const auto valid = sgd::validate_declared_labels(summary.labels, settings_.labels); !valid) {
-    return data_failure(kBadData, learn_.train + " has " + valid.error());
+    return data_failure(kBadData, options_.train + " has " + valid.error());
   }
   if (description_.recipe) summary.ranges = sgd::list_ranges(*description_.recipe);
   summary.test_fingerprint = description_.test_fingerprint;
@@ -568,9 +580,9 @@ DataResult<void> RowLoader::set_summary(sgd::DataSummary summary) {
 }
 
 /// Derives the constants of a run from this process's own summary, which must cover all rows.
-DataResult<sgd::RunSpec> RowLoader::decide() {
+DataResult<sgd::RunSpec> RowLoader::derive_own_spec() {
   auto spec = sgd::derive_spec(settings_, description_, std::array{description_.summary});
-  if (!spec) return bad_data({.file = learn_.train, .reason = spec.error()});
+  if (!spec) return bad_data({.file = options_.train, .reason = spec.error()});
   const auto valid = sgd::validate_class_weights(
       spec->settings.class_weight, spec->constants.labels, sgd::list_class_names(spec->recipe));
   if (!valid) return data_failure(kUsage, valid.error());
@@ -582,42 +594,48 @@ DataResult<sgd::RunSpec> RowLoader::decide() {
 // ── Encoding ──
 
 DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
+  // Convert this process's rows to the feature order and the scales of the run `spec`, and store
+  // them in `data_`, unless they are encoded that way already.
   const sgd::RunConstants& constants = spec.constants;
   const std::uint64_t key = sgd::hash_encoding(constants);
   if (description_.encoding_key == key) return {};
 
-  // A shard that has not fitted its recipe with this run must read its rows by the run's recipe.
+  // All shards must convert their tables to features by the same recipe. Read this shard again if
+  // it was read by a preliminary recipe of its own, or by that of another run.
   const bool has_other_recipe =
-      shard_statistics_ &&
+      fits_recipe_with_other_shards() &&
       (!has_common_recipe_ || sgd::hash_recipe(description_.recipe) != spec.settings.recipe);
   if (has_other_recipe) {
     if (auto done = read_shard_again(spec.recipe); !done) return done;
   }
 
+  // Drop the rows of any earlier encoding. Input that is read from now on must fit this run.
   data_.train = data_.test = std::nullopt;
   data_.encoding =
-      std::make_shared<const sgd::Encoding>(sgd::make_encoding(constants, learn_.threads));
-  trained_ = {.array_columns = constants.array_columns,
-              .feature_count = data_.encoding->index.id_count()};
+      std::make_shared<const sgd::Encoding>(sgd::make_encoding(constants, options_.threads));
+  expected_schema_ = {.array_columns = constants.array_columns,
+                      .feature_count = data_.encoding->index.id_count()};
 
-  const bool has_own_rows = segments_ || description_.summary;
-  if (has_own_rows) {
+  // Encode the rows that this process has, and note in the description which kinds these are.
+  const bool has_read_training_rows = description_.summary != nullptr;
+  if (reads_segments_on_demand() || has_read_training_rows) {
     if (auto done = encode_training_rows(spec); !done) return done;
   }
-  if (names_test_file()) {
+  if (has_test_file()) {
     if (auto done = encode_test_rows(spec); !done) return done;
   }
   description_.has_train = data_.train.has_value();
   description_.has_test = data_.test.has_value();
 
-  // A node without rows can download them, unless they are divided among the nodes.
+  // Check that the model fits into memory. Even a node without rows will train, after downloading
+  // them, unless the rows are divided among the nodes.
   const bool will_train = data_.train || !spec.is_read_in_parts();
   if (will_train) {
     const std::size_t features = constants.feature_ids.size();
     const auto fits = validate_memory(
         fmt::format("training on {} with {} features and {} threads",
-                    data_.train ? learn_.train : "the run's data", features, learn_.threads),
-        estimate_model_bytes(spec, learn_.threads, context_), available_memory_bytes());
+                    data_.train ? options_.train : "the run's data", features, options_.threads),
+        estimate_model_bytes(spec, options_.threads, context_), available_memory_bytes());
     if (!fits) return data_failure(kFailed, fits.error() + "; use fewer threads or features");
   }
 
@@ -627,17 +645,17 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
 
 DataResult<std::shared_ptr<const sgd::TrainingSums>> RowLoader::test_initial_model(
     const sgd::RunSpec& spec) {
-  if (!spec.initial || segments_) return nullptr;
+  if (!spec.initial || reads_segments_on_demand()) return nullptr;
   const sgd::InitialModelTester tester(spec);
-  auto sums = tester.measure(train_, learn_.threads);
+  auto sums = tester.measure(raw_train_, options_.threads);
   if (!sums) return bad_data(sums.error());
 
-  // With shards, the sums of all shards decide on the update. A shard's own verdict serves only to
+  // With shards, the sums of all shards decide on a refusal. A shard's own verdict serves only to
   // name a suspicious row.
   const sgd::UpdateTest test = sgd::judge_update(spec, *sums);
   if (!spec.is_read_in_parts()) description_.update_test = test;
   if (test.is_suspicious) {
-    const auto culprit = tester.describe_worst_row(train_, sums->metrics.loss);
+    const auto culprit = tester.describe_worst_row(raw_train_, sums->metrics.loss);
     if (culprit) add_suspicious_value(*culprit);
   }
   return std::make_shared<const sgd::TrainingSums>(std::move(*sums));
@@ -646,32 +664,34 @@ DataResult<std::shared_ptr<const sgd::TrainingSums>> RowLoader::test_initial_mod
 /// Encodes the training input for the run `spec`, and returns its training and its held-out rows.
 DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec) {
   // Encoding consumes the batches. If that has happened for an earlier run, read them again.
-  if (!segments_ && train_.empty()) {
+  if (!reads_segments_on_demand() && raw_train_.empty()) {
     auto batches = read(sgd::DataSplit::kTrain, description_.recipe);
     if (!batches) return std::unexpected(batches.error());
     if (compute_fingerprint(*batches) != train_fingerprint_) {
-      return bad_data({.file = learn_.train, .reason = kChangedRowsMessage});
+      return bad_data({.file = options_.train, .reason = kChangedRowsMessage});
     }
-    train_ = std::move(*batches);
+    raw_train_ = std::move(*batches);
   }
 
+  // With --init, measure that model on the rows while they are unencoded. The sums stay attached to
+  // the rows, so that the coordinator can add them up over all shards.
   const auto initial_sums = test_initial_model(spec);
   if (!initial_sums) return std::unexpected(initial_sums.error());
 
   // Segments are encoded on their first use, and other rows now.
   sgd::RowStore store(limits_);
   const auto holdout = find_holdout(spec.settings);
-  const std::uint64_t model_bytes = estimate_model_bytes(spec, learn_.threads, context_);
+  const std::uint64_t model_bytes = estimate_model_bytes(spec, options_.threads, context_);
   auto encoded =
-      segments_
+      reads_segments_on_demand()
           ? segments_->encode(spec, data_.encoding, find_spare_memory(model_bytes))
           : sgd::encode_rows(
-                std::exchange(train_, {}), *data_.encoding, store,
-                {.holdout = holdout, .threads = learn_.threads, .progress = context_.progress});
+                std::exchange(raw_train_, {}), *data_.encoding, store,
+                {.holdout = holdout, .threads = options_.threads, .progress = context_.progress});
   if (!encoded) return bad_data(encoded.error());
 
   if (!description_.shard && encoded->rows.row_count() != spec.constants.rows) {
-    return bad_data({.file = learn_.train, .reason = "has other rows than the run"});
+    return bad_data({.file = options_.train, .reason = "has other rows than the run"});
   }
   encoded->rows.set_initial_sums(*initial_sums);
   return std::move(*encoded);
@@ -683,7 +703,7 @@ DataResult<void> RowLoader::encode_training_rows(const sgd::RunSpec& spec) {
   if (!encoded) return std::unexpected(encoded.error());
   if (spec.settings.holdout > 0 && !spec.is_read_in_parts() &&
       encoded->held_out.labels().mean_weight() == 0) {
-    return bad_data({.file = "--test " + learn_.test, .reason = sgd::kNoWeightMessage});
+    return bad_data({.file = "--test " + options_.test, .reason = sgd::kNoWeightMessage});
   }
 
   data_.train = std::move(encoded->rows);
@@ -701,9 +721,11 @@ void RowLoader::add_notes_on_run(const sgd::RunSpec& spec) {
     data_.notes.emplace_back(*note);
   }
 
+  // The second class is positive by default. If the first is, and neither --positive nor the names
+  // of the classes have chosen it, then it was chosen for being rarer.
   const std::vector<std::string> classes = sgd::list_class_names(spec.recipe);
-  const bool is_positive_guessed =
-      spec.constants.positive == 0 && !learn_.job.positive && !sgd::find_positive_by_name(classes);
+  const bool is_positive_guessed = spec.constants.positive == 0 && !options_.job.positive &&
+                                   !sgd::find_positive_by_name(classes);
   if (is_positive_guessed) {
     data_.notes.emplace_back(fmt::format(
         R"("{}" is the rarer class, and so the positive one; --positive chooses)", classes[0]));
@@ -719,12 +741,13 @@ void RowLoader::add_notes_on_run(const sgd::RunSpec& spec) {
 
 /// Validates the rows of the test file, and encodes them for the run `spec`.
 DataResult<void> RowLoader::encode_test_rows(const sgd::RunSpec& spec) {
-  if (description_.test_fingerprint == 0) {
-    if (auto done = identify_test_rows(spec.recipe, spec.is_read_in_parts()); !done) return done;
+  const bool has_fingerprint = description_.test_fingerprint != 0;
+  if (!has_fingerprint) {
+    if (auto done = fingerprint_test_file(spec.recipe, spec.is_read_in_parts()); !done) return done;
   }
 
-  // Use the rows that identify_test_rows() has kept, or else read them.
-  DataResult<sgd::Batches> batches = std::exchange(test_, {});
+  // Use the rows that fingerprint_test_file() has kept, or else read them.
+  DataResult<sgd::Batches> batches = std::exchange(raw_test_, {});
   if (batches->empty()) batches = read(sgd::DataSplit::kTest, spec.recipe);
   if (!batches) return std::unexpected(batches.error());
 
@@ -738,10 +761,10 @@ DataResult<void> RowLoader::encode_test_rows(const sgd::RunSpec& spec) {
 
   sgd::RowStore store = sgd::RowStore(limits_).share(kTestMemoryShare);
   auto encoded = sgd::encode_rows(std::move(*batches), *data_.encoding, store,
-                                  {.split = sgd::DataSplit::kTest, .threads = learn_.threads});
+                                  {.split = sgd::DataSplit::kTest, .threads = options_.threads});
   if (!encoded) return bad_data(encoded.error());
   if (encoded->rows.labels().mean_weight() == 0) {
-    return bad_data({.file = learn_.test, .reason = sgd::kNoWeightMessage});
+    return bad_data({.file = options_.test, .reason = sgd::kNoWeightMessage});
   }
 
   data_.test = std::move(encoded->rows);
@@ -751,6 +774,8 @@ DataResult<void> RowLoader::encode_test_rows(const sgd::RunSpec& spec) {
 
 DataResult<void> RowLoader::add_download(const std::string& path, sgd::DataSplit split,
                                          const sgd::RunSpec& spec) {
+  // The file `path` has training or test rows that another member has sent. The id in its header
+  // must show that they were encoded for this run.
   const sgd::RunConstants& constants = spec.constants;
   const auto source =
       sgd::open_row_file(path, /*is_divided=*/false,
@@ -758,10 +783,10 @@ DataResult<void> RowLoader::add_download(const std::string& path, sgd::DataSplit
   if (!source) return bad_data(source.error());
 
   const std::uint64_t spare_bytes =
-      find_spare_memory(estimate_model_bytes(spec, learn_.threads, context_));
+      find_spare_memory(estimate_model_bytes(spec, options_.threads, context_));
   sgd::RowStore store =
       sgd::RowStore(limits_).limit_to(spare_bytes).share(choose_memory_share(split));
-  auto batches = sgd::read_all_rows(**source, path, store, {learn_.threads, context_.progress});
+  auto batches = sgd::read_all_rows(**source, path, store, {options_.threads, context_.progress});
   if (!batches) return bad_data(batches.error());
 
   // The sender has encoded and shuffled the rows. Encoding them by the identity changes nothing,
@@ -772,8 +797,9 @@ DataResult<void> RowLoader::add_download(const std::string& path, sgd::DataSplit
       .labels = {constants.labels.labels, constants.labels.is_multilabel},
       .mean_weight = constants.mean_weight,
       .mean_squared_weight = constants.mean_squared_weight};
-  auto encoded = sgd::encode_rows(std::move(*batches), identity, store,
-                                  {.split = split, .is_shuffled = true, .threads = learn_.threads});
+  auto encoded =
+      sgd::encode_rows(std::move(*batches), identity, store,
+                       {.split = split, .is_shuffled = true, .threads = options_.threads});
   if (!encoded) return bad_data(encoded.error());
 
   if (split == sgd::DataSplit::kTrain) {

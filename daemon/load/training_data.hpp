@@ -42,7 +42,7 @@ struct TrainingData {
   // What the last step of the RowLoader has to tell the user.
   std::vector<SensitiveText> notes{};
   std::vector<SensitiveText> warnings{};  ///< The notes that point to a possible mistake.
-  /// The warnings that may explain why an update is refused.
+  /// The warnings that may explain why a run with --init refuses the new rows.
   std::vector<SensitiveText> suspicious_values{};
   /// A warning about features that may spoil training, or empty.
   SensitiveText feature_warning{};
@@ -82,7 +82,7 @@ struct LoadContext {
 class RowLoader {
  public:
   RowLoader(LearnOptions learn, JobInputs inputs, LoadContext context)
-      : learn_(std::move(learn)), inputs_(std::move(inputs)), context_(std::move(context)) {}
+      : options_(std::move(learn)), inputs_(std::move(inputs)), context_(std::move(context)) {}
   RowLoader(const RowLoader&) = delete;  // `description_` refers to a member.
 
   /// Does all the loading that needs no other node. With --split, it only lists the segments.
@@ -111,8 +111,12 @@ class RowLoader {
 
  private:
   [[nodiscard]] std::optional<sgd::Holdout> find_holdout(const sgd::RunSettings& settings) const;
-  [[nodiscard]] bool names_test_file() const;
+  [[nodiscard]] bool has_test_file() const;
   [[nodiscard]] bool can_divide() const;
+  /// Returns true if --split is in effect, so that this node reads segments as it needs them.
+  [[nodiscard]] bool reads_segments_on_demand() const { return segments_ != nullptr; }
+  /// Returns true for a --shard of a table or text whose recipe all shards must fit together.
+  [[nodiscard]] bool fits_recipe_with_other_shards() const { return shard_statistics_ != nullptr; }
   [[nodiscard]] sgd::LabelKind label_kind() const { return sgd::to_label_kind(description_.loss); }
   [[nodiscard]] std::uint64_t compute_fingerprint(const sgd::Batches& batches) const;
 
@@ -125,12 +129,12 @@ class RowLoader {
   [[nodiscard]] DataResult<void> open_segments();
   [[nodiscard]] DataResult<void> read_own_rows();
   [[nodiscard]] DataResult<void> summarize_own_rows(const sgd::RowSelection& rows);
-  [[nodiscard]] DataResult<void> share_profile(sgd::DataSummary summary);
+  [[nodiscard]] DataResult<void> publish_shard_statistics(sgd::DataSummary summary);
   /// Reads and summarizes the shard again, with the `recipe` that all shards have in common. If
-  /// that is null, the source fits it from the statistics in `round_`.
+  /// that is null, the source fits it from the statistics in `shard_round_`.
   [[nodiscard]] DataResult<void> read_shard_again(const sgd::SharedRecipe& recipe);
-  [[nodiscard]] DataResult<void> identify_test_rows(const sgd::SharedRecipe& recipe,
-                                                    bool is_read_in_parts);
+  [[nodiscard]] DataResult<void> fingerprint_test_file(const sgd::SharedRecipe& recipe,
+                                                       bool is_read_in_parts);
   [[nodiscard]] DataResult<void> validate_schema(const sgd::InputSchema& given,
                                                  sgd::DataSplit split,
                                                  const sgd::SharedRecipe& recipe);
@@ -147,42 +151,45 @@ class RowLoader {
 
   // Summarizing, deciding and encoding.
   [[nodiscard]] DataResult<void> set_summary(sgd::DataSummary summary);
-  [[nodiscard]] DataResult<sgd::RunSpec> decide();
-  /// Tests the --init model of `spec` on `train_`, and returns the sums. They are null without such
-  /// a model, and for segments, which are tested as they are loaded.
+  [[nodiscard]] DataResult<sgd::RunSpec> derive_own_spec();
+  /// Tests the --init model of `spec` on `raw_train_`, and returns the sums. They are null without
+  /// such a model, and for segments, which are tested as they are loaded.
   [[nodiscard]] DataResult<std::shared_ptr<const sgd::TrainingSums>> test_initial_model(
       const sgd::RunSpec& spec);
   [[nodiscard]] DataResult<sgd::EncodedRows> encode_own_rows(const sgd::RunSpec& spec);
   [[nodiscard]] DataResult<void> encode_training_rows(const sgd::RunSpec& spec);
   [[nodiscard]] DataResult<void> encode_test_rows(const sgd::RunSpec& spec);
 
-  const LearnOptions learn_;
-  const sgd::RunSettings settings_ = learn_.settings();
-  const sgd::SharedRecipe& given_recipe_ = learn_.job.table.recipe;
+  const LearnOptions options_;
+  const sgd::RunSettings settings_ = options_.settings();
+  const sgd::SharedRecipe& given_recipe_ = options_.job.table.recipe;
   const JobInputs inputs_;
   const LoadContext context_;
   const ReadHandlers handlers_ = context_.handlers.value_or(ReadHandlers());
   std::map<sgd::DataSplit, LocatedInput> located_;
+  /// The result so far, which take_data() hands out: the encoded rows and the notes for the user.
   TrainingData data_;
+  /// The facts about these rows from which a run is planned, and by which nodes compare their data.
   sgd::LocalData& description_ = data_.description;
   sgd::StorageLimits limits_ = find_storage_limits();
   /// The input of the --init model or of the run, which further rows must fit.
-  std::optional<sgd::InputSchema> trained_;
+  std::optional<sgd::InputSchema> expected_schema_;
 
   // The rows before they are encoded.
-  sgd::Batches train_;
+  sgd::Batches raw_train_;
   std::uint64_t train_fingerprint_ = 0;
-  sgd::Batches test_;
-  sgd::HashedNames names_;
+  sgd::Batches raw_test_;
+  sgd::HashedNames feature_names_;
   std::uint64_t skipped_records_ = 0;
 
   // For a shard that fits its recipe with the others.
-  sgd::ShardRound round_;
+  sgd::ShardRound shard_round_;
   std::shared_ptr<const sgd::ShardStatistics> shard_statistics_;
   std::uint64_t shard_records_ = 0;  ///< The records of round 1, with or without a label.
   bool has_common_recipe_ = false;
 
-  std::shared_ptr<SplitSegments> segments_;  ///< Replaces `train_` if the nodes divide the files.
+  /// Replaces `raw_train_` if the nodes divide the files.
+  std::shared_ptr<SplitSegments> segments_;
 };
 
 }  // namespace hogwild::daemon

@@ -22,8 +22,8 @@ std::unexpected<DataFailure> init_failure(int exit_code, std::string_view path,
   return data_failure(exit_code, fmt::format("--init {}: {}", path, reason));
 }
 
-/// Returns the `given` options of an update, completed by those that `model` keeps. Returns a
-/// message if its class weights are invalid.
+/// Returns the `given` options of a run with --init, completed by those with which its `model` was
+/// trained. Returns a message if the model's class weights are invalid.
 std::expected<sgd::JobOptions, std::string> continue_options(const sgd::JobOptions& given,
                                                              const sgd::LinearModel& model) {
   sgd::JobOptions kept{
@@ -33,8 +33,8 @@ std::expected<sgd::JobOptions, std::string> continue_options(const sgd::JobOptio
   if (model.is_binary()) {
     const std::vector<std::string> names = sgd::list_class_names(model.recipe);
     kept.positive = sgd::format_label(model.labels[0], names);
-    // The threshold is a probability of the positive class, so it flips if --positive swaps the
-    // classes.
+    // The threshold is a probability of the positive class,
+    // so it flips if --positive swaps the classes.
     const bool swaps_classes =
         given.positive && sgd::is_label(*given.positive, model.labels[1], names);
     if (kept.threshold && swaps_classes) kept.threshold = 1 - *kept.threshold;
@@ -51,7 +51,7 @@ std::expected<sgd::JobOptions, std::string> continue_options(const sgd::JobOptio
 }
 
 /// Checks that the job of `learn` can continue from its --init `model`.
-DataResult<void> validate_update(const sgd::LinearModel& model, const LearnOptions& learn) {
+DataResult<void> validate_init_model(const sgd::LinearModel& model, const LearnOptions& learn) {
   const std::string path = learn.init.string();
   const sgd::JobOptions& given = learn.job;
   const sgd::LossTraits& trained = sgd::traits(model.loss);
@@ -92,7 +92,7 @@ DataResult<void> validate_update(const sgd::LinearModel& model, const LearnOptio
 
 }  // namespace
 
-DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool states_job) {
+DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool defines_job) {
   sgd::JobOptions& job = learn.job;
   JobInputs inputs;
   inputs.was_train_present = is_input_present(learn.train);
@@ -114,14 +114,15 @@ DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool states_job) {
   if (!model) {
     return data_failure(to_exit_code(model.error()), "--init: " + model.error().message());
   }
-  if (const auto valid = validate_update(*model, learn); !valid) {
+  if (const auto valid = validate_init_model(*model, learn); !valid) {
     return std::unexpected(valid.error());
   }
 
-  // Complete the job from the model.
+  // Options that the user left out default to those of the model. That holds only if this command
+  // line defines the job; a node that merely joins a cluster gets them from the cluster.
   auto continued = continue_options(job, *model);
   if (!continued) return init_failure(kBadData, path, continued.error());
-  if (states_job) job = std::move(*continued);
+  if (defines_job) job = std::move(*continued);
   // Prefer the model's recipe even to an equal --recipe, which may lack the ranges of the values.
   if (model->recipe) job.table.recipe = model->recipe;
   job.init = sgd::compute_model_digest(sgd::serialize_model(*model));

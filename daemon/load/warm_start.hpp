@@ -22,10 +22,10 @@ struct JobInputs {
 
 /// Loads the --init model and the --recipe, if they are given, and adds them to `learn.job`.
 ///
-/// If the node `states_job`, the job also gets the model's labels, loss, regularization, class
+/// If the node `defines_job`, the job also gets the model's labels, loss, regularization, class
 /// weights, positive class and threshold, unless they are given. A joiner gets those from its job.
 /// Fails with exit code 3 if a file is unusable or the model does not match --loss, and with exit
 /// code 2 if an option contradicts the model's recipe.
-[[nodiscard]] DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool states_job = true);
+[[nodiscard]] DataResult<JobInputs> load_job_inputs(LearnOptions& learn, bool defines_job = true);
 
 }  // namespace hogwild::daemon
