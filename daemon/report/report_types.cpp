@@ -29,6 +29,7 @@ json::value setting_to_json(std::string_view name, const std::string& text) {
   const json::string_view string = text;
   // Seeds and hashes may look like numbers, but must stay strings.
   if (name == "seed" || name == "init" || name == "recipe" || name == "positive") return string;
+  // For these settings, 0 means "not set", which becomes null.
   if (text == "0" && std::ranges::find(kOptionalSettings, name) != kOptionalSettings.end()) {
     return {};
   }

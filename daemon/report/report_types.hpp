@@ -38,8 +38,8 @@ using ReportedLinks = std::vector<std::pair<std::string, std::string>>;
 /// unit, and unset settings are null. The seed is a string, because JSON parsers may round it.
 [[nodiscard]] boost::json::object settings_to_json(const sgd::RunSettings& settings);
 
-/// Returns true if `name` sorts before `other` in natural order, in which "node-2" comes before
-/// "node-10".
+/// Returns true if `name` sorts before `other` in natural order,
+/// in which "node-2" comes before "node-10".
 [[nodiscard]] bool node_name_less(const std::string& name, const std::string& other);
 
 /// Returns the URL of the uploaded file `name`, or std::nullopt if it was not uploaded.

@@ -35,8 +35,8 @@ std::string format_loss(std::optional<double> loss) {
   return *loss >= 10 && *loss < 1e10 ? format_rounded(loss) : fmt::format("{:.4e}", *loss);
 }
 
-/// Joins as many of the first `names` as fit into `columns`. Cuts off a first name that is too
-/// long.
+/// Joins as many of the first `names` as fit into `columns`.
+/// Cuts off a first name that is too long.
 std::string join_to_fit(std::span<const std::string> names, std::size_t columns) {
   std::string text = fmt::format("{:.{}}", names.front(), columns - 1);
   if (text.size() < names.front().size()) return text + "…";
@@ -128,7 +128,7 @@ std::optional<FoldScores> find_main_fold_scores(const CrossValidationReport& fol
 }
 
 /// Starts `summary` with the quality of the model: on the test rows, in a cross-validation, and
-/// before an update. If none of these was measured, a row says so.
+/// of the --init model. If none of these was measured, a row says so.
 void add_quality(const NodeReport& report, http::Summary& summary) {
   const std::string metric(report.link == "log" ? "deviance"
                                                 : http::primary_metric_name(report.task));
@@ -213,10 +213,10 @@ std::string describe_model(const http::ResultInfo& result, const std::string& pa
 /// Adds a row to `summary` for each unusual thing about the end of the run.
 void add_problems(const NodeReport& report, http::Summary& summary) {
   const http::ResultInfo& result = report.result;
-  const bool is_update = !http::get_member(report.settings, "init").is_null();
+  const bool has_init_model = !http::get_member(report.settings, "init").is_null();
   const bool has_stopped_early =
       result.stop_reason && result.stop_reason != to_string(sgd::StopReason::kEpochs);
-  if (has_stopped_early && !is_update) {  // An update has no epochs.
+  if (has_stopped_early && !has_init_model) {  // A run with --init has no epochs.
     summary.push_back({"stopped", fmt::format("{}, after {} epochs", *result.stop_reason,
                                               format_fixed(result.epochs, 2))});
   }
@@ -249,8 +249,9 @@ std::string format_class_tables(const NodeReport& report, const http::MetricsRep
   }
 
   constexpr std::string_view kLine = "{:>{}} {:>10} {:>10} {:>9} {:>9} {:>9}\n";
-  std::string text = fmt::format(kLine, measures.majority_accuracy ? "class" : "label", width,
-                                 "rows", "predicted", "precision", "recall", "F1");
+  const bool is_multilabel = !measures.majority_accuracy;
+  std::string text = fmt::format(kLine, is_multilabel ? "label" : "class", width, "rows",
+                                 "predicted", "precision", "recall", "F1");
   for (const http::LabelReport& label : *measures.labels) {
     text += fmt::format(kLine, name_class(report, label.label), width, to_display(label.rows),
                         to_display(label.predicted), format_fixed(label.precision, 4),
@@ -349,13 +350,15 @@ std::string EvaluationTable::format(std::span<const http::HistoryRow> rows) {
   constexpr std::string_view kLine = "{:>9} {:>7} {:>12} {:>8} {:>10} {:>10} {:>9} {:>6}\n";
   std::string text;
   for (const http::HistoryRow& row : rows) {
-    if (!previous_) {
+    const bool needs_header = !previous_;
+    if (needs_header) {
       text += fmt::format(kLine, "seconds", "epoch", "rows", "rows/s", "train_loss", "test_loss",
                           is_regression_ ? "test_rmse" : "accuracy", "passes");
     }
     const http::HistoryRow before = previous_.value_or(http::HistoryRow());
     previous_ = row;
 
+    // Compute the rows per second since the previous line. `updates` counts the rows trained on.
     std::string rate = "-";
     if (row.updates > before.updates) {
       const auto new_updates = static_cast<double>(row.updates - before.updates);

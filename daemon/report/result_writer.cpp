@@ -46,6 +46,7 @@ std::expected<void, std::string> ResultWriter::open() {
 void ResultWriter::write_model(const sgd::LinearModel& model, const sgd::RunSpec& spec,
                                const sgd::EvaluationReport& evaluation, const sgd::Outcome& outcome,
                                const PathPredicate& is_newer) {
+  // First explain the model. The reports are written later, and take these facts from `result_`.
   const sgd::FeatureInfo features = sgd::make_feature_info(model, spec);
   result_.names = explain_model(model, features, evaluation.metrics);
   if (!options_.report.empty() || !options_.out.empty()) {
@@ -58,12 +59,14 @@ void ResultWriter::write_model(const sgd::LinearModel& model, const sgd::RunSpec
   const sgd::SerializedModel bytes = sgd::serialize_model(model);
   result_.digest = sgd::compute_model_digest(bytes);
   result_.nonzero_weights = model.nonzero_weights();
-  result_.paths.report = options_.report.empty() ? in_out("report.html") : options_.report;
+  result_.paths.report = options_.report.empty() ? path_in_out_dir("report.html") : options_.report;
 
+  // Write the model to the --out directory and to --model. If that fails, rescue() saves a copy in
+  // a temporary directory.
   if (bytes) {
     const File named = place_user_file(options_.model, *bytes, outcome, is_newer);
-    result_.paths.model = named.path.empty() ? in_out("model.bin") : named.path;
-    const bool is_written = write({{in_out("model.bin"), *bytes}, named});
+    result_.paths.model = named.path.empty() ? path_in_out_dir("model.bin") : named.path;
+    const bool is_written = write({{path_in_out_dir("model.bin"), *bytes}, named});
     if (!is_written) rescue(*bytes);
   } else if (!options_.model.empty() || !options_.out.empty()) {
     result_.errors.push_back("the model cannot be written: " + bytes.error());
@@ -81,7 +84,8 @@ ResultWriter::File ResultWriter::place_user_file(std::filesystem::path path,
                                                  std::string_view content,
                                                  const sgd::Outcome& outcome,
                                                  const PathPredicate& is_newer) {
-  // After a refused update, the old model under a new name would pass for the update's result.
+  // If a run with --init has refused the new rows, its model is still the old one. Under the new
+  // name, that model would be mistaken for a trained result.
   if (path.empty() || outcome.shortfall == sgd::Shortfall::kUpdateRefused) return {};
 
   // An incomplete result must replace no file, and no result must replace a newer one.
@@ -102,13 +106,13 @@ ResultWriter::File ResultWriter::place_user_file(std::filesystem::path path,
 }
 
 void ResultWriter::write_statistics(std::span<const http::HistoryRow> history) {
-  write({{in_out("val_stats.csv"), format_val_stats_csv(history)},
-         {in_out("train_stats.csv"), format_train_stats_csv(history)}});
+  write({{path_in_out_dir("val_stats.csv"), format_val_stats_csv(history)},
+         {path_in_out_dir("train_stats.csv"), format_train_stats_csv(history)}});
 }
 
 // The page in --out comes after report.json, because it lists the files beside it.
 void ResultWriter::write_reports(const NodeReport& report) {
-  for (const auto& path : {in_out("report.json"), in_out("report.html")}) {
+  for (const auto& path : {path_in_out_dir("report.json"), path_in_out_dir("report.html")}) {
     if (!path.empty()) write({{path, render_report(path, report, list_run_files(options_.out))}});
   }
   if (!options_.report.empty() && report.result.digest) {
@@ -117,7 +121,7 @@ void ResultWriter::write_reports(const NodeReport& report) {
 }
 
 /// Returns the path of the file `name` in --out, or an empty path without that option.
-std::filesystem::path ResultWriter::in_out(const char* name) const {
+std::filesystem::path ResultWriter::path_in_out_dir(const char* name) const {
   return options_.out.empty() ? "" : options_.out / name;
 }
 

@@ -24,8 +24,8 @@ struct SavedResult {
 };
 
 /// Writes a result to --out, --model, --weights-csv and --report. It defines the meaning of these
-/// options for all commands. One failure does not stop the other files, and does not lose the
-/// model.
+/// options for all commands. One failure does not stop the other files,
+/// and does not lose the model.
 ///
 /// Thread safety: none. Its functions block on the disk.
 class ResultWriter {
@@ -71,7 +71,7 @@ class ResultWriter {
   [[nodiscard]] bool should_wait() const { return policy_.should_wait && policy_.should_wait(); }
   void wait_for_room(const std::string& error);
   void rescue(std::string_view model);
-  [[nodiscard]] std::filesystem::path in_out(const char* name) const;
+  [[nodiscard]] std::filesystem::path path_in_out_dir(const char* name) const;
 
   const NodeOptions& options_;
   FullDiskPolicy policy_;

@@ -61,6 +61,8 @@ bool has_report_of(const std::filesystem::path& directory, std::string_view stat
 }
 
 std::expected<void, std::string> archive_earlier_files(const std::filesystem::path& directory) {
+  // Clear `directory` for a new run. The previous run's files move to a subdirectory if they
+  // include a model, which is always listed first. Otherwise they are deleted.
   keep_crash_logs(directory);
   const auto files = list_run_files(directory);
   const bool has_model = !files.empty() && files.front().name == "model.bin";
@@ -91,6 +93,8 @@ std::expected<void, std::string> archive_earlier_files(const std::filesystem::pa
 }
 
 std::expected<void, std::string> validate_output_names(const NodeOptions& options) {
+  // A run replaces files such as model.bin in --out and in its archives. No file that the user has
+  // named may be one of these.
   const LearnOptions& learn = options.learn;
   std::vector<std::filesystem::path> named{options.model,   options.weights, options.report,
                                            learn.train,     learn.test,      learn.init,
@@ -126,8 +130,8 @@ std::expected<UploadPlan, std::string> plan_upload(const NodeOptions& options, N
     upload.bytes += bytes;
   }
 
-  // The reports are rendered when their turn comes, with the links to the files uploaded before
-  // them.
+  // The reports are rendered when their turn comes,
+  // with the links to the files uploaded before them.
   report.remove_user_data();
   for (const char* name : {"report.html", "report.json"}) {
     const auto render = [name, report, directory](const http::UploadOutcome& so_far) mutable {

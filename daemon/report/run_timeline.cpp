@@ -67,8 +67,8 @@ void RunTimeline::extend_to(double end_s) {
   for (Series& series : series_) series.rows.resize(observed_s_.size());
 }
 
-/// Returns the series of the node `name`. Beyond kMaxNodes, new nodes share the series without a
-/// name.
+/// Returns the series of the node `name`.
+/// Beyond kMaxNodes, new nodes share the series without a name.
 RunTimeline::Series& RunTimeline::find_or_add_series(const std::optional<std::string>& name) {
   const auto found = std::ranges::find(series_, name, &Series::name);
   if (found != series_.end()) return *found;
