@@ -9,8 +9,8 @@
 namespace hogwild::sgd {
 
 /// Reuses the memory of large Arrays. A loop that takes and drops arrays of the same sizes
-/// allocates them only in its first rounds, and so does not wait for the kernel to clear fresh
-/// pages.
+/// allocates them only in its first rounds, and so does not wait for the kernel
+/// to clear fresh pages.
 ///
 /// Copies refer to the same pool, and the last copy frees the spare memory. An Array may outlive
 /// the pool. Thread safety: any thread may take and drop arrays.

@@ -64,6 +64,8 @@ std::uint64_t ByteReader::long_varint() {
   return 0;
 }
 
+// The fast path for `count` ≤ 16 varints: if all are between 1 and 127, copies them to `out` and
+// consumes them. Otherwise returns false and consumes nothing.
 bool ByteReader::try_small_varints(unsigned count, std::array<std::uint8_t, 16>& out) {
   if (in_.size() < out.size()) return false;  // the caller reads the last varints one by one
   std::memcpy(out.data(), in_.data(), out.size());

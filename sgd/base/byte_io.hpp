@@ -97,8 +97,8 @@ class ByteReader {
   [[nodiscard]] bool try_small_varints(unsigned count, std::array<std::uint8_t, 16>& out);
   /// Returns true if all unread bytes are zero.
   [[nodiscard]] bool has_only_zeros_left() const;
-  /// Reads sizeof(T) bytes as a little-endian T. If fewer bytes remain, returns zero and makes ok()
-  /// false.
+  /// Reads sizeof(T) bytes as a little-endian T.
+  /// If fewer bytes remain, returns zero and makes ok() false.
   template <typename T>
   T fixed() {
     T value{};

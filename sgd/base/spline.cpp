@@ -5,6 +5,9 @@
 
 namespace hogwild::sgd {
 
+// Turns the number `x` into a few features, whose weighted sum is a piecewise-linear curve with
+// corners at the `knots`. Returns the index and the value of each basis function that covers x.
+// Unused elements of the result have the value 0.
 std::array<SplineTerm, kSplineLevels + 1> evaluate_spline_basis(std::span<const double> knots,
                                                                 double x) {
   constexpr float kRise = 4.0F;  // About the range of a standardized column.
@@ -19,8 +22,8 @@ std::array<SplineTerm, kSplineLevels + 1> evaluate_spline_basis(std::span<const 
   std::array<SplineTerm, kSplineLevels + 1> terms{};
   terms[0].value = kRise * static_cast<float>(position / segments - 0.5);
 
-  // The other functions are nested triangles, and on each level only one triangle covers x. Find
-  // these triangles by bisecting the range of knots [low, high].
+  // The other functions are nested triangles: one spans all knots, two span its halves, and so on.
+  // Only one triangle of each size covers x. Find these by bisecting the knots [low, high].
   std::size_t front = 1;
   std::size_t back = kSplineLevels;
   std::uint32_t low = 0;
@@ -28,15 +31,16 @@ std::array<SplineTerm, kSplineLevels + 1> evaluate_spline_basis(std::span<const 
   while (high - low > 1) {
     // The triangle is 0 at `low` and `high`. Its height makes the sum of its squared steps from
     // knot to knot, height²·(1/left_width + 1/right_width), equal to that of the line, 1/segments.
+    // An L2 penalty on the weights then penalizes the curve's steps, which keeps it smooth.
     const std::uint32_t peak = (low + high) / 2;
     const double left_width = peak - low;
     const double right_width = high - peak;
     const double height =
         std::sqrt(left_width * right_width / ((left_width + right_width) * segments));
-    const double share_of_height =
+    const double fraction_of_height =
         std::min((position - low) / left_width, (high - position) / right_width);
     const SplineTerm term{.index = peak,
-                          .value = kRise * static_cast<float>(height * share_of_height)};
+                          .value = kRise * static_cast<float>(height * fraction_of_height)};
 
     // Continue in the half that contains x. Peaks to the right of x are found in descending order,
     // so they are stored from the back, which keeps the indices ascending.
