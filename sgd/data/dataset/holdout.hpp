@@ -31,8 +31,8 @@ struct Fold {
   }
 
   /// Returns true if the row with the number `row` is in this fold. Each run of `count` rows
-  /// gives one row to each fold, in a varying order, so that sorted and periodic rows are divided
-  /// fairly.
+  /// gives one row to each fold, in a varying order,
+  /// so that sorted and periodic rows are divided fairly.
   [[nodiscard]] bool contains(std::uint64_t row) const {
     const std::uint64_t rotation = mix64(row / count) % count;
     return (row + rotation) % count == index;

@@ -161,8 +161,8 @@ bool have_one_peak_and_thin_tail(const std::map<double, std::uint64_t>& counts) 
 }
 
 /// Returns true if up to kManyClasses integer labels are clearly counts, or scores such as 0, 2,
-/// …, 10. Treating classes as numbers does more harm than the reverse, so doubtful labels are
-/// classes.
+/// …, 10. Treating classes as numbers does more harm than the reverse,
+/// so doubtful labels are classes.
 bool look_like_few_counts(const std::map<double, std::uint64_t>& counts) {
   constexpr std::size_t kMinLabels = 6;
   constexpr double kMinCodeStep = 10;  // The codes of classes often go up by tens or hundreds.

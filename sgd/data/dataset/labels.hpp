@@ -174,8 +174,8 @@ class RowLabels {
 [[nodiscard]] Result<void> validate_single_labels(const RowBatch& batch,
                                                   const std::string& expected);
 
-/// Converts the labels and sample weights of `rows` to the form that the learner reads, in the same
-/// order.
+/// Converts the labels and sample weights of `rows` to the form that the learner reads,
+/// in the same order.
 ///
 /// Multiclass and multilabel rows may have labels that `encoding` lacks (see RowLabels::unseen()).
 /// No model can predict those labels, so such rows always count as misclassified.
@@ -213,8 +213,8 @@ inline constexpr std::uint64_t kManyClasses = 20;
 
 /// Returns the key by which a category or a class is compared, whichever program has written it:
 /// "true" for "True" or "TRUE", likewise "false", and "17" for "17.0" or "17.00". Any other value
-/// is its own key, since "017", "1.10" and "12e3" may be codes. The result lives as long as
-/// `value`.
+/// is its own key, since "017", "1.10" and "12e3" may be codes.
+/// The result lives as long as `value`.
 [[nodiscard]] std::string_view to_key(std::string_view value, char decimal_separator = '.');
 
 /// Orders class names by to_key(), so that a set or a map keeps the first spelling of each class.

@@ -61,8 +61,8 @@ struct RowBatch {
   std::uint64_t first_byte = 0;    ///< where the rows' segment starts in a text file
   /// The records of the rows, if they come from a table and are read for prediction.
   std::shared_ptr<const TableChunk> records{};
-  /// The exposure of each row, if the rows come from a table with exposures and are read for
-  /// prediction.
+  /// The exposure of each row, if the rows come from a table with exposures
+  /// and are read for prediction.
   std::vector<double> exposure{};
   /// The group id of each row, or empty if the rows have no groups. The rows of a group stay
   /// together when test rows and validation rows are chosen.

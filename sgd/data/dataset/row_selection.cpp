@@ -4,6 +4,8 @@
 
 namespace hogwild::sgd {
 
+// Selects either the training rows or the test rows of `batches`, as `split` says, and numbers them
+// consecutively. `holdout` decides which rows are test rows.
 RowSelection::RowSelection(std::span<const RowBatch> batches, std::optional<Holdout> holdout,
                            DataSplit split, std::uint64_t first_row)
     : batches_(batches) {

@@ -40,8 +40,8 @@ class RowStore {
 
   /// Returns an empty store that shares the file of this store, and has `fraction` of its memory.
   [[nodiscard]] RowStore share(double fraction) const;
-  /// Returns an empty store that shares the file of this store, and has at most `bytes` of its
-  /// memory.
+  /// Returns an empty store that shares the file of this store,
+  /// and has at most `bytes` of its memory.
   [[nodiscard]] RowStore limit_to(std::uint64_t bytes) const;
 
   /// Returns an uninitialized matrix. Throws std::bad_alloc, or std::system_error on a full disk.

@@ -17,8 +17,8 @@ unsigned count_threads_for_segment(std::uint64_t segment_bytes, std::uint64_t to
   return static_cast<unsigned>(((segment_bytes + 1) * threads + total_bytes) / (total_bytes + 1));
 }
 
-/// Reads one `segment`, copies its rows into `store`, and appends its batches to `batches` in
-/// order.
+/// Reads one `segment`, copies its rows into `store`,
+/// and appends its batches to `batches` in order.
 Result<void> read_segment_into_store(Source& source, std::uint32_t segment, RowStore& store,
                                      const ReadOptions& options, Batches& batches) {
   const auto keep_batch = [&](RowBatch batch, const OrderedTicket& ticket) -> Result<void> {
@@ -92,6 +92,8 @@ Result<Batches> read_all_rows(Source& source, const std::string& name, const Row
   }
 }
 
+// Passes all rows of `source` to `sink`, without keeping them. Returns false if the source then
+// finds that it has guessed wrongly, for example the type of a column, and must be read again.
 Result<bool> stream_rows(Source& source, const std::string& name, const ReadOptions& options,
                          const BatchSink& sink) {
   const std::vector<std::uint64_t>& sizes = source.segment_bytes();
@@ -101,7 +103,8 @@ Result<bool> stream_rows(Source& source, const std::string& name, const ReadOpti
 
   std::atomic<bool> has_rows{false};
   const auto forward_batch = [&](RowBatch batch, const OrderedTicket& ticket) -> Result<void> {
-    // A table that is read for prediction has `records`, and is passed on even without rows.
+    // Skip empty batches, except those of a table that is read for prediction, which is allowed to
+    // have no rows. Only such batches have `records`.
     if (batch.row_count() == 0 && !batch.records) return {};
     has_rows = true;
     if (options.progress != nullptr) options.progress->rows += batch.row_count();

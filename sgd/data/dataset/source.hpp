@@ -42,7 +42,7 @@ struct SourceFindings {
   std::vector<std::string> unknown_classes{};  ///< Sorted labels to predict that `recipe` lacks.
   std::optional<InputVersion> version{};       ///< Set for Parquet and for divided inputs.
   std::uint64_t skipped_records = 0;           ///< Records of a table that have no label.
-  /// In an update, lines for the user about values far outside the range of the --init model.
+  /// Lines for the user about values far outside the range of the --init model.
   std::vector<std::string> suspicious_values{};
 
   // The next fields are set if several shards fit a recipe together; see shard_statistics.hpp.

@@ -223,6 +223,9 @@ void Archive::transfer(std::uint32_t& number) {
   if (is_reading_) number = static_cast<std::uint32_t>(wide);
 }
 
+// Reads or writes `numbers`, depending on the direction of this archive. The file holds them as
+// elements of the type Stored, which NumPy calls `dtype`. Each field() likewise either writes its
+// variable or overwrites it with the file's value, and a failed check() sets `error_`.
 template <typename Stored, typename Number>
 void Archive::transfer_array(std::vector<Number>& numbers, std::string_view dtype) {
   // The JSON header only describes the array. Its bytes follow after the header.

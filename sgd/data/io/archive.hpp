@@ -46,8 +46,8 @@ class Archive {
   [[nodiscard]] bool is_reading() const { return is_reading_; }
   /// Returns the first error, as a message for the user.
   [[nodiscard]] const std::optional<std::string>& error() const { return error_; }
-  /// Returns the file with the fields that have been written. Releases each array once it is
-  /// copied.
+  /// Returns the file with the fields that have been written.
+  /// Releases each array once it is copied.
   [[nodiscard]] std::string to_file() &&;
 
   /// Writes or reads a field. If it is absent or null, `value` stays as it is. An enum needs the

@@ -6,8 +6,8 @@
 
 namespace hogwild::sgd {
 
-/// The first bytes of a row file. As in PNG, converting line endings or dropping bit 7 corrupts
-/// them.
+/// The first bytes of a row file.
+/// As in PNG, converting line endings or dropping bit 7 corrupts them.
 inline constexpr std::string_view kRowFileMagic = "\x89HWD\r\n\x1a\n";
 
 /// The first bytes of a NumPy file (`.npy`).

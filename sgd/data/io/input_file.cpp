@@ -131,8 +131,8 @@ std::uint64_t regular_file_size(const std::string& file) {
 }
 
 std::uint64_t choose_segment_bytes(const std::vector<std::string>& files) {
-  // The limits are judgements: more segments divide the work more evenly, but each has a fixed
-  // cost.
+  // The limits are judgements: more segments divide the work more evenly,
+  // but each has a fixed cost.
   constexpr std::uint64_t kUsualSegmentCount = 256;
   constexpr std::uint64_t kMaxSegmentCount = 16'384;
   constexpr std::uint64_t kMinBytes = 64U << 10U;

@@ -348,6 +348,8 @@ std::size_t LineReader::decompress_into(std::span<char> buffer) {
   return filled;
 }
 
+// Starts a decompressor for the next member, which is one of the compressed streams that a file may
+// concatenate (as after `cat a.gz b.gz`). Returns false at the end of the file, or after an error.
 bool LineReader::begin_member() {
   // xz allows zeros between its streams, in groups of four.
   constexpr std::string_view kPadding("\0\0\0\0", 4);

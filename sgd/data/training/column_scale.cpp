@@ -18,8 +18,8 @@ constexpr double kMaxOutlierInflation = 8.0;
 /// The largest standardized value for which the gradient sums stay in range.
 constexpr double kMaxStandardizedValue = 32'768;
 
-/// The minimum or the maximum of a column. It may be a placeholder for missing values, such as
-/// −999.
+/// The minimum or the maximum of a column. It may be a placeholder for missing values,
+/// such as −999.
 struct RangeEnd {
   double value = 0.0;
   double tolerance = 0.0;      ///< Closer values belong to the end, as the code 998 does to 999.
@@ -119,6 +119,8 @@ RangeEnd find_placeholder_candidate(std::span<const WeightedValue> values, doubl
 
 }  // namespace
 
+// Chooses how to standardize a column with these `values`, as (value − centre)/unit. Usually the
+// centre is the mean, and the unit is the standard deviation.
 ColumnScale measure_column_scale(std::span<const WeightedValue> values) {
   const Moments all = measure_moments(values);
   const double mean = all.mean();
@@ -134,7 +136,8 @@ ColumnScale measure_column_scale(std::span<const WeightedValue> values) {
   }
 
   // Dividing a nearly constant column by its tiny deviation would inflate the few other values. The
-  // deviation grows with √varying_share, so use the deviation at the share kMinVaryingShare.
+  // deviation grows with the root of the fraction of rows that differ from the usual value. So use
+  // the deviation that the column would have if that fraction were kMinVaryingShare.
   const double varying_share = weigh_unusual_values(values) / all.weight();
   if (varying_share < kMinVaryingShare) {
     const double unit = deviation * std::sqrt(kMinVaryingShare / varying_share);
@@ -143,7 +146,8 @@ ColumnScale measure_column_scale(std::span<const WeightedValue> values) {
 
   ColumnScale scale = choose_outlier_resistant_scale(values, all, range);
 
-  // Record the most suspicious value: a placeholder such as −999, or else the farthest value.
+  // Record the most suspicious value, for the list of columns with outliers: a placeholder such as
+  // −999, which a wide gap separates from all other values, or else the farthest value.
   scale.extreme = max - mean > mean - min ? max : min;
   const RangeEnd end = find_placeholder_candidate(values, min, mean, max);
   if (end.is_isolated(all)) {

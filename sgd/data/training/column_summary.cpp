@@ -60,8 +60,8 @@ std::span<const IndexedSampleEntry> look_up_sample_entries(std::span<const Sampl
     const auto [batch, row] = rows[i];
     const float sample_weight = batch->row_weight(row);
     batch->rows.for_each_nonzero(row, [&](std::uint32_t id, float value) {
-      // An entry without an index is overwritten by the next entry. A branch would be
-      // unpredictable.
+      // An entry without an index is overwritten by the next entry.
+      // A branch would be unpredictable.
       *end = {index.to_index(id), value, sample_weight};
       end += end->index != FeatureIndex::kNoIndex ? 1 : 0;
     });
@@ -88,6 +88,7 @@ void for_each_entry(std::span<const SampledRow> rows, const FeatureIndex& index,
     const auto entries =
         look_up_sample_entries(rows.subspan(first, last - first), index, buffer.data());
 
+    // Wait until the earlier rows have been visited. That fails only if another task has failed.
     if (!ticket.wait()) return Result<void>();
     for (const auto [j, value, sample_weight] : entries) {
       visit(j, double{value}, double{sample_weight});
@@ -99,18 +100,19 @@ void for_each_entry(std::span<const SampledRow> rows, const FeatureIndex& index,
   parallel_for_ranges_ordered(rows.size(), rows_per_task, threads, visit_rows).value();
 }
 
-/// Returns a sort key for each feature in `sums`, by slot. `width` of the features occur in `rows`.
+/// Returns a sort key for each element of sums.totals, so that weights that are used together end
+/// up close in memory. `occurring_features` is the number of features that occur in `rows`.
 ///
-/// Frequent features get the smallest keys. Rare features follow in the order in which the shuffled
-/// rows first use them, and absent features come last. The keys are small enough for a counting
-/// sort.
+/// Frequent features get the keys below the size of a sample of the rows. Rare features follow in
+/// the order in which the shuffled rows first use them, and absent features come last. The keys are
+/// small enough for a counting sort.
 std::vector<std::uint32_t> rank_features(const RowSelection& rows, const FeatureTotals& sums,
-                                         std::size_t width, unsigned threads) {
+                                         std::size_t occurring_features, unsigned threads) {
   constexpr std::uint64_t kCountedRows = 8192;
   std::vector<std::uint32_t> ranks(sums.totals.size());
 
   // Dense rows keep the order of their columns: the rank is 0, or 1 for an absent feature.
-  if (is_dense_enough(rows.nonzero_count(), rows.row_count(), width)) {
+  if (is_dense_enough(rows.nonzero_count(), rows.row_count(), occurring_features)) {
     std::ranges::transform(sums.totals.span(), ranks.begin(), std::not_fn(&FeatureTotal::occurs));
     return ranks;
   }
@@ -120,14 +122,15 @@ std::vector<std::uint32_t> rank_features(const RowSelection& rows, const Feature
   for_each_entry(sample, sums.slots, threads,
                  [&](std::uint32_t slot, double, double) { ++ranks[slot]; });
 
-  const std::uint64_t rare_ranks = std::min(rows.row_count(), width);
+  const std::uint64_t rare_rank_count = std::min(rows.row_count(), occurring_features);
   for (std::size_t i = 0; i < ranks.size(); ++i) {
     const std::size_t count = std::min<std::size_t>(ranks[i], sample.size());
     const bool is_frequent = count > 1;
 
     // first_key / 2^kKeyBits is the fraction of the shuffled rows that precede the feature's first
     // use. For an absent feature, it is above 1.
-    const std::uint64_t first_use = sums.totals[i].first_key * rare_ranks >> FeatureTotal::kKeyBits;
+    const std::uint64_t first_use =
+        sums.totals[i].first_key * rare_rank_count >> FeatureTotal::kKeyBits;
     ranks[i] =
         static_cast<std::uint32_t>(is_frequent ? sample.size() - count : sample.size() + first_use);
   }
@@ -144,8 +147,8 @@ std::vector<std::uint32_t> convert_ranks_to_positions(std::vector<std::uint32_t>
   return ranks;
 }
 
-/// Returns the id and the statistics of each feature that occurs in `rows`, in training order.
-/// `sums` has the totals of the features in the order of their ids.
+/// Returns the id and the statistics of each feature that occurs in `rows`, with the frequent
+/// features first. `sums` has the totals in the order of the ids; a slot is an index into them.
 std::vector<FeatureSize> order_features(const RowSelection& rows, const FeatureTotals& sums,
                                         unsigned threads) {
   constexpr std::size_t kSlotsPerTask = 1 << 16;
@@ -158,7 +161,8 @@ std::vector<FeatureSize> order_features(const RowSelection& rows, const FeatureT
 
   const auto place_features = [&](std::size_t first, std::size_t last) {
     for (auto slot = static_cast<std::uint32_t>(first); slot < last; ++slot) {
-      // The positions are scattered, so prefetch the destination of a later feature.
+      // The positions are scattered, so prefetch the destination of a later feature. Absent
+      // features have positions beyond the end of `features`.
       const std::size_t ahead =
           positions[std::min(slot + FeatureIndex::kPrefetchDistance, last - 1)];
       __builtin_prefetch(&features[std::min(ahead, features.size() - 1)], 1);
@@ -190,8 +194,9 @@ std::int32_t choose_scale_exponent(std::span<const SampledRow> sample) {
   return to_scale_exponent(*median);
 }
 
-/// Corrects the distribution of feature `index` if the sample has missed an outlier. If the extreme
-/// of all rows is over twice as large as `sampled_extreme`, it is added with the share of one row.
+/// Corrects the distribution of feature `index`, which comes from a sample of the rows, if that
+/// sample has missed an outlier. If the extreme of all rows is over twice as large as
+/// `sampled_extreme`, it is added with the probability 1/rows.
 void add_missed_outlier(std::uint32_t index, float sampled_extreme, ColumnSummary& summary) {
   const float value = summary.features[index].extreme;
   if (std::abs(value) <= 2 * std::abs(sampled_extreme)) return;
@@ -199,7 +204,9 @@ void add_missed_outlier(std::uint32_t index, float sampled_extreme, ColumnSummar
   const double sample_weight = 1.0 / static_cast<double>(summary.rows);
   EntryStats& stats = summary.entries[index];
 
-  // Add the outlier to the sketch. A frequent feature that seemed constant needs a new sketch.
+  // Add the outlier to the feature's sketch, a short list of values and their probabilities. Rare
+  // features need no sketch (stats.share is the fraction of rows that have the feature). A frequent
+  // feature that seemed constant has none yet, and gets one now.
   auto sketch = std::ranges::lower_bound(summary.sketches, index, {}, &ColumnSketch::index);
   if (sketch != summary.sketches.end() && sketch->index == index) {
     sketch->values.push_back({value, sample_weight});
@@ -230,12 +237,15 @@ std::vector<SketchBuilder> make_column_sketch_builders(std::span<const SampledRo
   return builders;
 }
 
-/// Fills summary.sketches with compact distributions of the columns in `sample`, whose rows have
+/// Fills summary.sketches. A sketch is a short list of values and probabilities that approximates
+/// the distribution of a column. It is made from a histogram of the rows in `sample`, which have
 /// `total_sample_weight`. The few `pilot` rows only serve to place the bins.
 void sketch_columns(std::span<const SampledRow> pilot, std::span<const SampledRow> sample,
                     double total_sample_weight, unsigned threads, ColumnSummary& summary) {
   // Rare and constant columns need no sketch, because their scale follows from their moments.
   std::vector<std::uint32_t> ids;
+
+  // stats.share is the fraction of the rows that have an entry in the column.
   for (std::uint32_t j = 0; j < summary.entries.size(); ++j) {
     const EntryStats stats = summary.entries[j];
     if (stats.share < kMinVaryingShare || stats.deviation == 0.0F) continue;
@@ -244,17 +254,17 @@ void sketch_columns(std::span<const SampledRow> pilot, std::span<const SampledRo
   }
   if (ids.empty()) return;
 
-  const FeatureIndex slots = FeatureIndex::from_features(ids);
-  std::vector<SketchBuilder> builders = make_column_sketch_builders(pilot, slots, threads);
-  for_each_entry(sample, slots, threads,
-                 [&](std::uint32_t slot, double value, double sample_weight) {
-                   builders[slot].add(value, sample_weight);
+  const FeatureIndex sketch_numbers = FeatureIndex::from_features(ids);
+  std::vector<SketchBuilder> builders = make_column_sketch_builders(pilot, sketch_numbers, threads);
+  for_each_entry(sample, sketch_numbers, threads,
+                 [&](std::uint32_t number, double value, double sample_weight) {
+                   builders[number].add(value, sample_weight);
                  });
 
   // Add the value 0 for the rows without an entry, and normalize each sketch to a total of 1.
-  for (std::size_t slot = 0; slot < summary.sketches.size(); ++slot) {
-    auto& [j, values] = summary.sketches[slot];
-    values = builders[slot].finish();
+  for (std::size_t number = 0; number < summary.sketches.size(); ++number) {
+    auto& [j, values] = summary.sketches[number];
+    values = builders[number].finish();
     if (summary.entries[j].share < 1.0F) {
       values.push_back({0.0, total_sample_weight - measure_moments(values).weight()});
     }
@@ -265,6 +275,8 @@ void sketch_columns(std::span<const SampledRow> pilot, std::span<const SampledRo
 /// Completes `summary` with the distributions of its most frequent features in a sample of `rows`.
 void survey_sample(const RowSelection& rows, unsigned threads, ColumnSummary& summary) {
   const std::vector<SampledRow> sample = sample_rows(rows, summary.sampled_rows);
+
+  // If rows are longer than 1, find the power of two that shrinks a typical row to at most 1.
   if (summary.max_norm > kUnitRowNorm) summary.scale_exponent = choose_scale_exponent(sample);
 
   double total_sample_weight = 0.0;
@@ -332,7 +344,8 @@ void sort_by_descending_entry_share(std::vector<std::pair<std::uint32_t, EntrySt
       [&](const auto& a, const auto& b) { return to_key(a) < to_key(b); });
 }
 
-/// Merges the sampled statistics of the `parts` into all.entries, and puts the ids of these
+/// Merges all `parts`' EntryStats into all.entries: for each sampled feature, the fraction of rows
+/// that have it (`share`), and the mean and the deviation of its values. Puts the ids of these
 /// features into all.features, the most frequent first. REQUIRES: all.total_weight() is final.
 void combine_entries(std::span<const ColumnSummary* const> parts, ColumnSummary& all) {
   // Each part orders its features differently, so give them common positions. `positions` has one
@@ -414,7 +427,9 @@ struct PooledDistribution {
   std::uint64_t rows = 0;  ///< The rows of the parts that `values` covers.
 };
 
-/// Returns the pooled distribution of each feature that is frequent in one of the `parts`, by id.
+/// Returns the pooled distribution of each feature that is frequent in one of the `parts`, by
+/// id. Each part summarizes some of the rows, and a feature's `share` is the fraction of them
+/// that have it.
 boost::unordered_flat_map<std::uint32_t, PooledDistribution> pool_frequent_features(
     std::span<const ColumnSummary* const> parts, double total_sample_weight) {
   boost::unordered_flat_map<std::uint32_t, PooledDistribution> by_id;

@@ -44,12 +44,14 @@ class RowEncoder {
     return count;
   }
 
-  /// Writes the encoded entries of `row`, and returns the number of its values whose features are
-  /// unknown. The size of `values` must be the length of the encoded row.
+  /// Writes the entries of `row` as feature indices and scaled values. Returns the number of values
+  /// whose features are unknown (have no index). REQUIRES: values.size() == count_entries(row).
   std::size_t write_sparse(std::size_t row, std::uint32_t* indices, std::span<float> values) {
     // Text usually has one factor for all features and no centring, which allows faster loops.
-    if (scales_.size() == 1) {
-      if (rows_.values(row).size() == values.size()) return write_all(row, indices, values);
+    const bool has_common_scale = scales_.size() == 1;
+    if (has_common_scale) {
+      const bool keeps_all_entries = rows_.values(row).size() == values.size();
+      if (keeps_all_entries) return write_all(row, indices, values);
       if (!rows_.is_dense()) return write_known(row, indices, values);
     }
 
@@ -65,6 +67,8 @@ class RowEncoder {
 
     // The remaining entries are for centred features that the row lacks, because centring makes
     // their implicit 0 nonzero. Mark the features that the row has, and then write the others.
+    // The mark is the row's number, so it never needs clearing. All features beyond `scales_` use
+    // its last element, which is not centred.
     last_row_.resize(scales_.size(), SIZE_MAX);
     for (const std::size_t index : std::span(indices, count)) {
       last_row_[std::min(index, scales_.size() - 1)] = row;
@@ -169,8 +173,8 @@ class RowEncoder {
 /// SGD needs a full shuffle, because files are often sorted. But writing each row straight to its
 /// place would touch all pages of the matrix while all batches still exist. So the matrix is
 /// divided into buckets by the leading bits of row_key(), each of which fills from its start, and
-/// is sorted in the end (Rao 1961; Sandelius 1962). Without a shuffle, each batch is its own
-/// bucket.
+/// is sorted in the end (Rao 1961; Sandelius 1962).
+/// Without a shuffle, each batch is its own bucket.
 class MatrixWriter {
  public:
   /// Measures the rows of `selection`, and allocates their matrix in `store`.
@@ -195,8 +199,9 @@ class MatrixWriter {
     }
   }
 
-  /// Encodes the selected rows of the batch `index`, and writes each row to its bucket of the
-  /// matrix. Calls for different batches may overlap.
+  /// Encodes the selected rows of the batch `index` into the matrix. To shuffle the rows, a hash of
+  /// each row's number selects a bucket, which is a range of the matrix that finish() later sorts
+  /// by that hash. Calls for different batches may run concurrently.
   void add(std::size_t index) {
     if (selection_.row_count() == 0) return;
     RowEncoder encoder(selection_.batches()[index].rows, encoding_, centred_);
@@ -209,7 +214,7 @@ class MatrixWriter {
     selection_.for_each_row(index, [&](const RowBatch&, std::size_t row, std::uint64_t number) {
       Position& at = positions[find_bucket(number)];
       const std::span values = matrix_.all_values().subspan(at.entry, find_length(index, row));
-      if (!has_long_rows_) populate_ahead(at.entry, values.size());
+      if (!has_long_rows_) prefault_pages_ahead(at.entry, values.size());
 
       if (is_dense()) {
         unknown += encoder.write_dense(row, values);
@@ -310,8 +315,8 @@ class MatrixWriter {
 
   /// Returns the bucket of the row `number`, counted from the first bucket of its batch.
   [[nodiscard]] std::size_t find_bucket(std::uint64_t number) const {
-    // This is ⌊key / 2⁶⁴ · buckets⌋, from the upper half of the key, so buckets ascend with the
-    // keys.
+    // This is ⌊key / 2⁶⁴ · buckets⌋, from the upper half of the key,
+    // so buckets ascend with the keys.
     return (row_key(number) >> 32U) * buckets_per_batch_ >> 32U;
   }
 
@@ -358,7 +363,7 @@ class MatrixWriter {
 
   /// Asks the kernel for the pages of the next kStep entries, if the entries [first, first + count)
   /// reach a multiple of kStep. Faulting pages in one by one would take longer than filling them.
-  void populate_ahead(std::size_t first, std::size_t count) const {
+  void prefault_pages_ahead(std::size_t first, std::size_t count) const {
     constexpr std::size_t kStep = 8192;
     const std::size_t boundary = (first + count) / kStep * kStep;
     if (boundary <= first) return;
@@ -417,12 +422,14 @@ class MatrixWriter {
     return rows;
   }
 
-  /// Sorts the rows of the bucket [begin, end) of the matrix by their shuffle keys. Calls for
-  /// different buckets may overlap.
+  /// Completes the shuffle within the rows [begin, end) of the matrix, by sorting them
+  /// by the hashes of their row numbers. Calls for different buckets (ranges of rows)
+  /// may run concurrently.
   void sort_bucket(Position begin, Position end) {
     std::vector<Row> rows = list_rows_by_key(begin, end);
 
-    // Move the values, and for sparse rows also the feature indices.
+    // Move the values, and for sparse rows also the feature indices. Long rows are always dense and
+    // so of equal length, which lets them move without a copy of the bucket.
     const auto reorder_from_copy = [&]<class T>(std::span<T> all) {
       T* next = all.data() + begin.entry;
       const std::vector<T> unsorted(next, all.data() + end.entry);
@@ -439,8 +446,7 @@ class MatrixWriter {
     Position at = begin;
     for (const Row& row : rows) {
       row_numbers_[at.row] = row.number;
-      // The first offset is unchanged. Writing it would race with the thread of the previous
-      // bucket.
+      // The first offset is unchanged, and the thread of the previous bucket may be reading it.
       if (!is_dense() && at.row > begin.row) matrix_.starts()[at.row] = at.entry;
       at = at + Position{.row = 1, .entry = row.length};
     }
@@ -478,6 +484,8 @@ class MatrixWriter {
 
 }  // namespace
 
+// Converts `batches` from the ids, values and labels of the input to those that the learner reads.
+// Returns the rows that options.holdout sets aside for testing separately from the others.
 Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding, RowStore& store,
                                 const EncodeOptions& options) {
   const RowSelection kept(batches, options.holdout, DataSplit::kTrain, options.first_row);
@@ -511,6 +519,7 @@ Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding, RowSt
                       "has features or labels that no training row had when the run began");
   }
 
+  // Count the entries of test rows whose features the model lacks.
   const std::uint64_t unknown =
       held_out_writer.unknown_entries() + (is_train ? 0 : writer.unknown_entries());
   EncodedRows encoded{.rows = std::move(writer).finish(std::move(*labels)),

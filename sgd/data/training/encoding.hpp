@@ -53,8 +53,8 @@ struct EncodedRows {
 /// Converts `batches` by `encoding` to rows in `store`, in the layout that suits their density.
 /// Training rows are put in the order of row_key(). Each batch is freed once it is converted, so
 /// the rows are not held twice. Fails like encode_labels(), or if a training row has a
-/// class that `encoding` lacks, or a feature that it neither has nor drops. Throws like
-/// RowStore::allocate().
+/// class that `encoding` lacks, or a feature that it neither has nor drops.
+/// Throws like RowStore::allocate().
 [[nodiscard]] Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding,
                                               RowStore& store, const EncodeOptions& options = {});
 

@@ -77,7 +77,7 @@ void FeatureIndex::build_bitmap(std::size_t table_size) {
 }
 
 /// Builds a sorted list of the ids for binary search, and a directory that narrows each search down
-/// to a few ids.
+/// to a few ids. All ids are below `table_size`.
 void FeatureIndex::build_ranges(std::size_t table_size) {
   // Sort the pairs of feature and index by feature, and unpack them into ids_ and indices_.
   std::vector<std::uint64_t> keys;  // feature in the high half, index in the low half

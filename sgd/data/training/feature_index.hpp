@@ -10,8 +10,8 @@
 
 namespace hogwild::sgd {
 
-/// Maps between a data set's sparse feature ids and the consecutive feature indices used in
-/// training.
+/// Maps between a data set's sparse feature ids
+/// and the consecutive feature indices used in training.
 ///
 /// A "feature" here is a 0-based source id (the svmlight id minus 1), and an "index" is a position
 /// in the weight vector. A feature that occurs in no training row has no index.
@@ -27,8 +27,8 @@ class FeatureIndex {
   /// Returns the mapping in which features[i] has index i. REQUIRES: they are distinct.
   [[nodiscard]] static FeatureIndex from_features(Features features, unsigned threads = 1);
   /// Returns the same mapping as from_features(), for a caller that looks up each feature about
-  /// once. It takes at most 32 bytes per feature instead of 144, but may be slower for scattered
-  /// ids.
+  /// once. It takes at most 32 bytes per feature instead of 144,
+  /// but may be slower for scattered ids.
   [[nodiscard]] static FeatureIndex make_compact(Features features);
 
   /// Returns the number of features that have an index.
@@ -83,8 +83,8 @@ class FeatureIndex {
   [[nodiscard]] Array<std::uint32_t> find_bitmap_slots(Features features) const;
 
   Array<std::uint32_t> features_;  ///< by index
-  /// The indexed features in ascending order, if a table over all ids would be too large; else
-  /// empty.
+  /// The indexed features in ascending order, if a table over all ids would be too large;
+  /// else empty.
   std::vector<std::uint32_t> ids_;
   Array<BitmapWord> bitmap_;  ///< If it is not empty, it replaces the search in ids_.
   /// For each value of `id >> range_shift_`, the first position in ids_. It shortens the search.

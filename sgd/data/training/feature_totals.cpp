@@ -60,6 +60,9 @@ void add_sparse_batch(const RowSelection& rows, std::size_t index,
                       std::span<const std::uint32_t> slots, FeatureTotals& sums) {
   rows.for_each_row(index, [&](const RowBatch& batch, std::size_t row, std::uint64_t number) {
     FeatureTotal* const totals = sums.totals.data();
+
+    // Training visits the rows by ascending key. Each total keeps its least key, from which
+    // rank_features() learns when the feature is first used.
     const auto shuffle_key =
         static_cast<std::uint32_t>(row_key(number) >> (64 - FeatureTotal::kKeyBits));
     // A row with the sample weight 0 adds only zeros, but still marks its features as occurring.
@@ -153,8 +156,9 @@ TotalsTablePlan plan_totals_tables(const RowSelection& rows, unsigned threads) {
   return {.slots = std::move(slots), .is_compact = is_compact, .table_count = table_count};
 }
 
-/// Returns the totals of the batches table, table + n, table + 2n, …, where n is plan.table_count.
-/// The `threads` look up slots concurrently, but add to the totals in the order of the batches.
+/// Sums the statistics of each feature over every n-th batch, starting with batch number `table`,
+/// where n is plan.table_count. A feature's slot is its position in the resulting table. The
+/// `threads` look up slots concurrently, but add to the totals in the order of the batches.
 FeatureTotals fill_totals_table(const RowSelection& rows, const TotalsTablePlan& plan,
                                 std::size_t table, unsigned threads) {
   FeatureTotals sums{.totals = Array<FeatureTotal>(plan.slots.size())};
@@ -164,7 +168,8 @@ FeatureTotals fill_totals_table(const RowSelection& rows, const TotalsTablePlan&
     const std::size_t index = table + offset;
     const RowMatrix& matrix = rows.batches()[index].rows;
 
-    // The feature ids serve as slots, unless the table is compact.
+    // The feature ids serve as slots, unless the table is compact, which means that it
+    // omits unused ids.
     std::span<const std::uint32_t> slots = matrix.all_features();
     Array<std::uint32_t> compact_slots;
     if (plan.is_compact) {
@@ -184,10 +189,13 @@ FeatureTotals fill_totals_table(const RowSelection& rows, const TotalsTablePlan&
 
 }  // namespace
 
+// Sums the statistics of each feature over `rows`. The batches are dealt out to several tables of
+// partial totals, which are then merged. A feature has the same position, or slot, in all tables.
 FeatureTotals sum_features(const RowSelection& rows, unsigned threads) {
   TotalsTablePlan plan = plan_totals_tables(rows, threads);
 
-  // If threads are spare, a second thread per table looks up slots while the first thread adds.
+  // A compact table omits unused ids, so its slots must be looked up. If threads are spare, a
+  // second thread per table does that while the first thread adds.
   const unsigned threads_per_table = plan.is_compact && threads >= 2 * plan.table_count ? 2 : 1;
 
   // Fill the tables in parallel, but merge them in order, so that the rounding is reproducible.
@@ -195,6 +203,7 @@ FeatureTotals sum_features(const RowSelection& rows, unsigned threads) {
   const auto add_table = [&](std::size_t table, std::size_t /*last*/, OrderedTicket& ticket) {
     FeatureTotals sums = fill_totals_table(rows, plan, table, threads_per_table);
     if (table == 0) {
+      // This needs no lock, because ticket.wait() holds back all later tables until this task ends.
       all = std::move(sums);
     } else if (ticket.wait()) {
       const std::uint32_t slot_count = plan.slots.size();

@@ -14,8 +14,8 @@ namespace {
 // Thresholds without a derivation in this file are judgements. Rescaling and centring speed up
 // training on uneven columns, but would distort text and fill in sparse rows.
 
-/// A feature of text is rescaled if its magnitude differs from the typical one by more than this
-/// factor.
+/// A feature of text is rescaled if its magnitude differs from the typical one by more
+/// than this factor.
 constexpr double kMaxScaleRatio = 8.0;
 /// In sparse data, a column is centred only if more than this fraction of the rows has it. Centring
 /// adds an entry to all other rows, and one frequent word among many does not slow training down.
@@ -46,8 +46,9 @@ double choose_min_centred_share(const ColumnSummary& summary, double row_length)
   return dense_length > row_length / 2.0 ? 0.5 : kMinCentredFraction;
 }
 
-/// Decides which columns to centre, and returns the magnitude of each column after any centring.
-/// The result ends with the last column that can be frequent.
+/// Decides which columns to centre, and returns the magnitude of each column after any centring. A
+/// column's `share` is the fraction of rows in which it is nonzero, which centring raises to 1. The
+/// columns come by descending frequency, and the result ends with the last that can be frequent.
 std::vector<FeatureMoments> compute_moments(const ColumnSummary& summary,
                                             const StandardizationOptions& options) {
   // The shares of all columns add up to the mean row length, which bounds the number of columns
@@ -85,7 +86,8 @@ struct TypicalScale {
 };
 
 /// Returns the magnitude of a typical entry, and the norm of a row of such entries. Features of
-/// text are rescaled only if they are far from this reference.
+/// text are rescaled only if they are far from this reference. A column's `mean` is the amount that
+/// centring subtracts, and so is 0 if the column is not centred.
 TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns) {
   // Count the entries of a mean row. A column contributes the share of the rows that have it.
   double entries = 0.0;
@@ -183,8 +185,8 @@ class StandardizationFitter {
   /// Multiplies all factors by the power of two that brings the typical row norm close to 1.
   void apply_common_factor() {
     if (const double norm = estimate_typical_norm(); norm > 0.0) {
-      // The factor 2^(−1 − ⌊log₂(norm / kMaxUnitNorm)⌋) gives a norm of 0.5 to 1 times
-      // kMaxUnitNorm.
+      // The factor 2^(−1 − ⌊log₂(norm / kMaxUnitNorm)⌋) gives a norm of 0.5
+      // to 1 times kMaxUnitNorm.
       result_.common_factor = std::ldexp(0.5F, -std::ilogb(norm / kMaxUnitNorm));
     }
     for (float& factor : result_.factor) factor *= result_.common_factor;
@@ -319,8 +321,8 @@ class StandardizationFitter {
     record_if_suspicious(j, scale, has_outliers);
   }
 
-  /// Lists column `j` in result_.outliers if it has outliers, a placeholder, or too little
-  /// precision.
+  /// Lists column `j` in result_.outliers if it has outliers, a placeholder,
+  /// or too little precision.
   void record_if_suspicious(std::uint32_t j, const ColumnScale& scale, bool has_outliers) {
     // Floats near x are up to 2⁻²³·|x| apart, so a spread of 2⁻²¹·|x| covers only a few of them.
     const bool is_blurred = scale.unit > 0.0 && scale.unit < 0x1p-21 * std::abs(scale.centre);
@@ -342,8 +344,8 @@ class StandardizationFitter {
     if (is_constant) return offset == 0.0 ? 1.0 : offset;
     if (options_.has_intercept) return scale.unit;
 
-    // Without an intercept, the column cannot be centred, so divide by at least its root mean
-    // square.
+    // Without an intercept, the column cannot be centred,
+    // so divide by at least its root mean square.
     return std::max(scale.unit, std::hypot(scale.deviation, offset));
   }
 

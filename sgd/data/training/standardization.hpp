@@ -9,8 +9,8 @@ namespace hogwild::sgd {
 
 struct ColumnSummary;
 
-/// The largest row norm that counts as 1. Unit rows that are printed with few digits are slightly
-/// off.
+/// The largest row norm that counts as 1. Unit rows
+/// that are printed with few digits are slightly off.
 inline constexpr double kUnitRowNorm = 1.001;
 
 /// A column that occurs in a smaller fraction of the rows is rare. It is rescaled only if a value
@@ -67,8 +67,8 @@ struct StandardizationOptions {
   std::optional<std::uint32_t> numeric_ids{};
 };
 
-/// Chooses the `columns` to centre or rescale. The result applies to rows in the units of the
-/// input.
+/// Chooses the `columns` to centre or rescale. The result applies to rows in the units
+/// of the input.
 [[nodiscard]] Standardization fit_standardization(const ColumnSummary& columns,
                                                   const StandardizationOptions& options);
 

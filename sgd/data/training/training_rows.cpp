@@ -76,6 +76,8 @@ TrainingRows::TrainingRows(const TrainingRows& reference,
   }
 }
 
+// Returns rows in memory that include `row`, and its position among them, or nullopt if cancelled.
+// Lazy rows are read on first use, one segment (a file, or a part of one) at a time.
 std::optional<TrainingRows::Lease> TrainingRows::load(std::uint64_t row,
                                                       const CancelCheck& is_cancelled) const {
   // Returns a shared_ptr that owns nothing. That suffices for rows that stay loaded, and spares the
@@ -91,7 +93,7 @@ std::optional<TrainingRows::Lease> TrainingRows::load(std::uint64_t row,
 
   // Read the segment, unless another thread has read it and its rows still exist.
   const std::lock_guard lock(segment.load_mutex);
-  auto rows = segment.leased.lock();
+  auto rows = segment.leased.lock();  // `leased` is a weak_ptr.
   if (!rows) rows = lazy_->read(segment, is_cancelled);
   if (!rows) return std::nullopt;
   segment.leased = rows;
@@ -110,8 +112,8 @@ std::uint64_t TrainingRows::hash_features(std::uint64_t row) const {
   const std::span values = rows_->values(row);
 
   // Hash each entry by multiplications and xor-shifts, and add up the hashes of the nonzeros. The
-  // factors are the two of MurmurHash3's finalizer, and a prime near 2³² divided by the golden
-  // ratio.
+  // factors are the two of MurmurHash3's finalizer,
+  // and a prime near 2³² divided by the golden ratio.
   std::uint32_t sum = 0;  // With 32 bits and no branch, the loop is vectorized.
   for (std::size_t i = 0; i < values.size(); ++i) {
     const auto bits = std::bit_cast<std::uint32_t>(values[i]);

@@ -37,8 +37,8 @@ SketchBuilder::SketchBuilder(ValueSketch pilot, int resolution)
   if (pilot.empty()) return;
   median_ = find_weighted_median(pilot);
 
-  // The typical distance is the median absolute deviation of the values that differ from the
-  // median.
+  // The typical distance is the median absolute deviation of the values
+  // that differ from the median.
   std::erase_if(pilot, [this](WeightedValue each) { return each.value == median_; });
   for (WeightedValue& each : pilot) each.value = std::abs(each.value - median_);
   if (!pilot.empty()) inverse_distance_ = 1.0 / find_weighted_median(pilot);
