@@ -181,7 +181,8 @@ Result<void> NpyArray::validate_layout() {
 }
 
 /// Ensures that buffer_ holds the rows [first, first + rows) of an array in Fortran order, which is
-/// stored column after column. The buffered range of rows is called the band.
+/// stored column after column. The buffered range of rows is called the band. Rows are read in
+/// ascending order, so `first` never lies before the band.
 Result<void> NpyArray::buffer_band(std::uint64_t first, std::uint64_t rows) {
   constexpr std::uint64_t kReadAheadRows = 250;
   constexpr std::uint64_t kMaxReadAheadBytes = 32U << 20U;

@@ -110,7 +110,10 @@ class RowFileSource final : public Source {
  public:
   explicit RowFileSource(std::string path) : path_(std::move(path)) {}
 
-  /// Reads the head of the file, and groups its blocks into segments of about `segment_bytes`.
+  /// Reads the head of the file (the header, the sizes of the blocks of rows, and the feature
+  /// names), and groups the blocks into segments of about `segment_bytes`, which can be read
+  /// independently. `encoded_id` identifies the run whose encoded rows are expected, or is 0
+  /// for ordinary input.
   Result<void> open(std::uint64_t segment_bytes, std::uint64_t encoded_id) {
     const InputFile file(path_);
     if (const auto valid = read_header(file); !valid) return valid;
@@ -177,6 +180,7 @@ class RowFileSource final : public Source {
       if (has_overflowed) return damaged("the counts are impossible");
 
       // End the current segment if it is large enough, or if this is the last block.
+      // first_blocks_ has the first block of each segment, including the current one.
       const std::uint64_t bytes_in_segment = offset - blocks_[first_blocks_.back()].offset;
       if (bytes_in_segment >= segment_bytes || blocks_.size() == sizes.size()) {
         add_segment(bytes_in_segment);
@@ -304,6 +308,8 @@ Result<std::unique_ptr<Source>> open_row_file(const std::string& path, bool is_d
   return source;
 }
 
+// Prepares a row file of `batches`, which must outlive it. No row is copied yet: make_part() later
+// fetches each row through get_row_, which also appends the row's labels to `labels`.
 RowFileImage::RowFileImage(std::span<const RowBatch> batches, const HashedNames& names)
     : header_{.has_weights = std::ranges::any_of(batches, &RowBatch::has_weights),
               .has_groups = RowSelection(batches).has_groups(),
@@ -327,13 +333,15 @@ RowFileImage::RowFileImage(std::span<const RowBatch> batches, const HashedNames&
   lay_out(starts.back(), entries, names);
 }
 
+// Prepares a row file of `rows` that are already encoded for training, to send them to another
+// node. make_part() later fetches each row and its labels through get_row_.
 RowFileImage::RowFileImage(TrainingRows rows, LabelEncoding labels, std::uint64_t encoded_id)
     : header_{.has_weights = !rows.weights().empty(),
               .has_groups = !rows.labels().groups().empty(),
               .encoded_id = encoded_id,
               .dense_columns = static_cast<std::uint32_t>(rows.matrix().dense_columns())} {
-  // The file stores labels, so outputs must be converted back. The outputs after the known classes
-  // stand for labels that only test rows have.
+  // The rows have class numbers (outputs), but the file stores the original labels. The numbers
+  // after the known classes stand for labels that only test rows have.
   std::ranges::copy(rows.labels().unseen(), std::back_inserter(labels.labels));
 
   get_row_ = [rows, classes = std::move(labels.labels)](std::uint64_t row,
@@ -394,6 +402,8 @@ void RowFileImage::lay_out(std::uint64_t rows, std::uint64_t entries, const Hash
   }
 }
 
+// Returns the bytes of one part of the file. Part 0 is its head, and each further part is a
+// block of rows.
 Bytes RowFileImage::make_part(std::size_t part) const {
   if (part == 0) return head_;
   const std::size_t block = part - 1;

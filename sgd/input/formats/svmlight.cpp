@@ -96,8 +96,8 @@ class SvmlightParser {
     return read_entries(at);
   }
 
-  /// Returns the start of the next line if `at` is at a line ending or a comment, and null
-  /// otherwise.
+  /// Returns the start of the next line if `at` is at a line ending or a comment,
+  /// and null otherwise.
   [[gnu::noinline]] const char* skip_line_end(const char* at) const {
     if (at == end_) return at;
     if (*at == '\n') return at + 1;
@@ -131,7 +131,8 @@ class SvmlightParser {
   }
 
   /// Parses one label, and adds it to the current row. The second and later labels of that row are
-  /// in rows_.extra_labels, from the position `first_extra` on.
+  /// in rows_.extra_labels, from the position `first_extra` on. Returns the end of the label, or
+  /// null after an error.
   const char* read_label(const char* at, std::size_t first_extra) {
     const Decimal label = read_decimal(at, end_);
     if (label.state == DecimalState::kNotANumber) {
@@ -145,7 +146,8 @@ class SvmlightParser {
     // The first label may be a regression target that a float would blur, so parse it again as a
     // double. Short labels such as -1 skip this slower step.
     double& first_label = rows_.label.back();
-    if (std::isnan(first_label)) {
+    const bool is_first_label = std::isnan(first_label);  // A row starts without a label.
+    if (is_first_label) {
       first_label = static_cast<double>(label.value);
       if (label.end - at > 2) std::from_chars(*at == '+' ? at + 1 : at, label.end, first_label);
       return label.end;
@@ -176,8 +178,9 @@ class SvmlightParser {
     return at;
   }
 
-  /// Parses the id:value entries up to the end of the line, and completes the row.
-  /// This is the inner loop of the parser, so it tries three ways to read an id, the fastest first.
+  /// Parses the id:value entries up to the end of the line, and completes the row. This is the
+  /// inner loop of the parser, so it tries three ways to read an id, the fastest first. Returns the
+  /// start of the next line, or null after an error.
   [[gnu::noinline]] const char* read_entries(const char* const first_entry) {
     std::uint32_t* const features = feature_.data() + starts_.back();
     float* const values = value_.data() + starts_.back();
@@ -272,8 +275,7 @@ class SvmlightParser {
       return false;
     }
 
-    // Each sort key has a feature in its upper half, and its position in the line in the lower
-    // half.
+    // A sort key has a feature in its upper half, and its position in the line in the lower half.
     keys_.resize(count);
     for (std::size_t i = 0; i < count; ++i) keys_[i] = (std::uint64_t{features[i]} << 32U) | i;
     std::sort(keys_.begin(), keys_.end());

@@ -95,6 +95,8 @@ class SvmlightSource final : public Source {
     if (!done) return done;
 
     // Only at the end of a file is it known whether there was exactly one sample weight per row.
+    // A segment that starts at byte 0 begins the next file. Without sample weights, both
+    // counts are 0.
     const bool ends_file = index + 1 == segments_.size() || segments_[index + 1].first == 0;
     if (!ends_file || cursor->row == cursor->sample_weights.size()) return {};
     return file_error(segment.file + std::string(kWeightSuffix),
@@ -152,7 +154,8 @@ class SvmlightSource final : public Source {
   /// sample weights of the segment's file into `file` on first use.
   Result<WeightCursor> find_sample_weights(std::size_t index, FileWeights& file) const {
     const std::lock_guard lock(file.mutex);
-    if (file.first_rows.empty()) {
+    const bool is_first_use = file.first_rows.empty();
+    if (is_first_use) {
       auto sample_weights = load_row_weights(segments_[index].file + std::string(kWeightSuffix));
       if (!sample_weights) return std::unexpected(sample_weights.error());
       file.sample_weights = std::move(*sample_weights);
