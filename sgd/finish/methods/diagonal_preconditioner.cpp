@@ -73,8 +73,8 @@ void DiagonalPreconditioner::restrict_to(const float* is_free, double damping) {
   head_.emplace(std::move(restricted), static_cast<Eigen::Index>(problem_.size.outputs), l2_);
 }
 
-// Returns M⁻¹·vector for the parameters before the tail, as if the columns of the tail were
-// centred.
+// Returns M⁻¹·vector for the parameters before the tail,
+// as if the columns of the tail were centred.
 Eigen::VectorXd DiagonalPreconditioner::solve_head(std::span<const float> vector) const {
   const auto size = static_cast<Eigen::Index>(hessian_->tail);
   const Eigen::VectorXd head = Eigen::VectorXf::Map(vector.data(), size).cast<double>();
@@ -85,8 +85,10 @@ Eigen::VectorXd DiagonalPreconditioner::solve_head(std::span<const float> vector
   return head.array() / (curvatures + damping_);
 }
 
-// Calls use(part, centred, divisors, sums) for each tile's part of the tail, and returns the totals
-// of the `sum_count` sums to which `use` adds. For the weights j of that part,
+// Visits the tail: the weights of rare features, for which the preconditioner M is diagonal.
+//
+// Calls use(part, centred, divisors, sums) for consecutive parts of the tail, and returns the
+// totals of the `sum_count` sums to which `use` adds. For the weights j of a part,
 //
 //     centred_j  = vector_j − (mean of column j)·(the intercept's element of `vector`)
 //     divisors_j = curvature_j + l2 + damping
@@ -104,6 +106,7 @@ std::span<const double> DiagonalPreconditioner::sweep_tail(std::span<const float
 
   const auto ridge = static_cast<float>(l2_ + damping_ + kHessianDamping);
   return tiles.sum(sum_count, [&](ParameterTile tile, double* sums) {
+    // A tile is a range of parameters. Drop those before the index at which the tail begins.
     const std::size_t end = tile.first + tile.size;
     const std::size_t first = std::clamp(hessian_->tail, tile.first, end);
     const ParameterTile part{first, end - first};
@@ -112,7 +115,10 @@ std::span<const double> DiagonalPreconditioner::sweep_tail(std::span<const float
         part.of(vector.data()) -
         ParameterTile{0, part.size}.of(intercepts_.data()) * part.of(hessian_->centres.data());
     const auto divisors = part.of(diagonal()) + ridge;
-    if (is_free_ == nullptr) {
+
+    // With an L1 term, `is_free_` is a mask with 0 for each weight that must not move.
+    const bool are_all_free = is_free_ == nullptr;
+    if (are_all_free) {
       use(part, centred, divisors, sums);
     } else {
       use(part, centred * part.of(is_free_), divisors, sums);
@@ -120,8 +126,8 @@ std::span<const double> DiagonalPreconditioner::sweep_tail(std::span<const float
   });
 }
 
-// Replaces `vector` by M⁻¹·vector, where M is a dense block for the head and a diagonal for the
-// tail.
+// Replaces `vector` by M⁻¹·vector, where M is a dense block for the head and a diagonal
+// for the tail.
 void DiagonalPreconditioner::solve(std::span<float> vector) {
   Eigen::VectorXd head = solve_head(vector);
 

@@ -168,9 +168,9 @@ ColumnCovariance estimate_covariance(MeanLoss& loss, const Problem& problem) {
   Whitened basis = orthonormalize(
       multiply_by_covariance(make_random_directions(features), /*is_second_sample=*/false));
 
-  // The Nyström approximation is C ≈ Bᵀ·B, for B = (Q·C·Qᵀ)^−½·Q·C. Its eigenvectors are the
-  // singular vectors of B. Q has fitted the noise of the first sample, so this step uses other
-  // rows.
+  // The Nyström approximation is C ≈ Bᵀ·B, for `root` B = (Q·C·Qᵀ)^−½·Q·C and `image` Q·C. Its
+  // eigenvectors are the singular vectors of B. Q has fitted the noise of the first sample, so this
+  // step uses a second sample. Q is empty if no column varies.
   if (basis.rows.rows() > 0) {
     constexpr double kFloatTolerance = 1e-6;
     const Eigen::MatrixXd image = multiply_by_covariance(basis.rows, /*is_second_sample=*/true);
@@ -180,7 +180,8 @@ ColumnCovariance estimate_covariance(MeanLoss& loss, const Problem& problem) {
   covariance.directions = std::move(basis.rows);
   covariance.variances = std::move(basis.eigenvalues);
 
-  // The sample may have missed the few nonzeros of a column, so assume one typical value in each.
+  // Fit the diagonal to the variance that the eigenvectors leave unexplained. The sample may have
+  // missed the few nonzeros of a column, so assume at least one typical value in each column.
   const double min_variance = std::abs(variances.mean()) / kCovarianceRows;
   fit_remainder(variances.max(min_variance), covariance);
   return covariance;
@@ -222,8 +223,8 @@ void KroneckerPreconditioner::divide_by_curvatures(Eigen::MatrixXd& matrix,
 //
 //     M⁻¹ = Uᵀ·(c·Λ + l2)⁻¹·U + (I − UᵀU)·(c·D + l2)⁻¹·(I − UᵀU)
 //
-// U has the leading eigenvectors of the covariance, Λ their eigenvalues, and D the remaining
-// variances.
+// M approximates the Hessian. U has the leading eigenvectors of the columns' covariance, Λ their
+// eigenvalues, and the diagonal D the variances that they leave unexplained.
 void KroneckerPreconditioner::solve_into_buffer(std::span<const float> vector) {
   const Eigen::Index outputs = curvatures_.size();
   const Eigen::MatrixXd& directions = covariance_->directions;  // U

@@ -20,8 +20,8 @@ struct ColumnCovariance {
   Eigen::MatrixXd mean{};        ///< (features, 1); 0 if the covariance is not centred
   Eigen::MatrixXd directions{};  ///< (rank, features): the orthonormal eigenvectors
   Eigen::VectorXd variances{};   ///< (rank): their eigenvalues
-  /// (features): the variance along the part of each column's axis that is orthogonal to all
-  /// `directions`.
+  /// (features): the variance along the part of each column's axis that is orthogonal
+  /// to all `directions`.
   Eigen::VectorXd remaining_variances{};
 };
 
@@ -29,8 +29,8 @@ struct ColumnCovariance {
 /// Source: the randomized Nyström approximation (Frangella, Tropp and Udell 2023).
 [[nodiscard]] ColumnCovariance estimate_covariance(MeanLoss& loss, const Problem& problem);
 
-/// Approximates the Hessian of the mean loss by the ColumnCovariance times one curvature for each
-/// output.
+/// Approximates the Hessian of the mean loss by the ColumnCovariance times one curvature
+/// for each output.
 class KroneckerPreconditioner final : public Preconditioner {
  public:
   /// Both arguments must outlive this object.

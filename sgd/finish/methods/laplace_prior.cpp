@@ -25,8 +25,12 @@ void LaplacePrior::assume_similar_to(const LossPoint& point, const LossHessian& 
   }
 }
 
-// Evaluates the earlier rows' quadratic, loss + slopes·z + ½·zᵀ·C·z, and its gradient. C is a
-// diagonal plus a dense head, and C·z is called the pull.
+// In a run with --init, the quadratic loss + slopes·z + ½·zᵀ·C·z stands in for the rows that the
+// initial model (`origin`) was trained on. Writes these earlier rows' part of the `gradient`, and
+// mixes their loss into `point`, in which the new rows keep the fraction `new_share`.
+//
+// C is `diagonal` plus the dense matrix `head`, which covers only some parameters. C·z is called
+// the pull. The parameters are one intercept per output, and then as many weights for each feature.
 template <class T>
 void LaplacePrior::compute_gradient(std::span<const T> parameters, std::span<T> gradient,
                                     double new_share, LossPoint& point) const {
@@ -77,8 +81,10 @@ template void LaplacePrior::compute_gradient(std::span<const float>, std::span<f
 template void LaplacePrior::compute_gradient(std::span<const double>, std::span<double>, double,
                                              LossPoint&) const;
 
-// Minimizes the earlier rows' quadratic plus the penalty, by one Newton step z from `origin`. For
-// centred columns, only the parameters of the head are coupled, and need a linear system.
+// Returns the model that the earlier rows of a run with --init would give alone, if weight i had
+// the L2 strength l2/scales[i]². Their loss is a quadratic around `origin`, so one Newton step z
+// reaches the minimum. For centred columns, its Hessian is `diagonal` plus the dense matrix `head`,
+// so only the few parameters that `head` covers need a linear system.
 Eigen::VectorXd LaplacePrior::find_minimum(double l2, const Eigen::VectorXd& scales,
                                            const Problem& problem) const {
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
@@ -88,8 +94,7 @@ Eigen::VectorXd LaplacePrior::find_minimum(double l2, const Eigen::VectorXd& sca
   };
 
   // The head may be singular: it may have unused rows, and a softmax ignores a common intercept.
-  // The damping is a judgement: above the rounding error of a float, but too small to distort the
-  // prior.
+  // The damping is a judgement: just above the rounding error of a float.
   constexpr double kRelativeDamping = 1e-6;
   Eigen::MatrixXd system = head;
   if (head.size() > 0) system.diagonal().array() += kRelativeDamping * head.diagonal().maxCoeff();
@@ -107,6 +112,7 @@ Eigen::VectorXd LaplacePrior::find_minimum(double l2, const Eigen::VectorXd& sca
       head_slopes[row] = slope;
       const bool is_fixed_intercept = i < outputs && !problem.has_bias;
       if (is_fixed_intercept) {
+        // LDLT gives an unknown without coefficients the value 0.
         system.row(row).setZero();
         system.col(row).setZero();
       }
@@ -126,7 +132,9 @@ Eigen::VectorXd LaplacePrior::find_minimum(double l2, const Eigen::VectorXd& sca
   return origin + z;
 }
 
-// Sets each stored entry of `hessian` to (1 − new_share)·(earlier entry) + new_share·(new entry).
+// In a run with --init, turns the `hessian` of the new rows into that of all rows, including those
+// that the initial model was trained on: entry = (1 − new_share)·earlier entry + new_share·entry.
+// Both Hessians have a dense matrix, the head, for only some of the parameters.
 void LaplacePrior::mix_into(LossHessian& hessian, const Problem& problem) const {
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
 
@@ -154,6 +162,7 @@ void LaplacePrior::mix_into(LossHessian& hessian, const Problem& problem) const 
     }
   }
 
+  // `hessian` is not centred yet, so its `centres` still hold the entries (i, intercept of i).
   for (Eigen::Index i = 0; i < std::ssize(hessian.diagonal.span()); ++i) {
     float& on_diagonal = hessian.diagonal.data()[i];
     float& with_intercept = hessian.centres.data()[i];

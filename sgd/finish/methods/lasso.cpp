@@ -52,8 +52,8 @@ class LassoProblem {
     }
   }
 
-  /// Moves towards the minimum for the current signs, until a weight reaches zero. Returns true if
-  /// none did.
+  /// Moves x_ towards the minimum of a quadratic plus Σ l1_j·|x_j|, but stops where a weight would
+  /// change its sign. Penalized weights at 0 stay there. Returns true if it took the whole step.
   bool solve_for_nonzeros() {
     std::vector<Eigen::Index> free;
     for (Eigen::Index j = 0; j < x_.size(); ++j) {

@@ -120,8 +120,10 @@ void Lbfgs::adapt_pairs_to_l2() {
   }
 }
 
-// Loads the gradient g into `step_`, and returns s_i·g for each pair i. To read the pairs only
-// once, the same sweep computes the products s_i·y_j (i ≤ j) that are not cached yet.
+// Loads the gradient g into `step_`, and returns s_i·g for each pair i of a past step s_i and its
+// change y_i of the gradient. To read the pairs only once, the same sweep stores the missing
+// s_i·y_j (i ≤ j) in product(i, j), for the two loops of compute_step(). `is_free` is null, or a
+// mask with 1 for each parameter that may move.
 Lbfgs::Coefficients Lbfgs::load_gradient(const LoadGradient& load, const float* is_free) {
   // Products over only the free parameters cannot be cached, because the mask changes in each step.
   const bool is_masked = is_free != nullptr;
@@ -204,6 +206,9 @@ Lbfgs::Coefficients Lbfgs::run_forward_loop(Coefficients alpha, double gamma,
 // Computes the step by the two-loop recursion (Nocedal and Wright 2006, algorithm 7.4), from the
 // gradient g, the preconditioner M, and the past changes s_i of the parameters and y_i of the
 // gradient. The two loops need only dot products. `step_` holds g, q, r and the step in turn.
+//
+// `load` writes one tile (a range of elements) of g. `finish` may adjust a tile of the step, and
+// returns the objective's slope along it. `is_free` is null, or has 0 for each fixed parameter.
 ProposedStep Lbfgs::compute_step(const LoadGradient& load, const FinishStep& finish,
                                  const float* is_free) {
   adapt_pairs_to_l2();
@@ -259,8 +264,8 @@ void Lbfgs::drop_oldest_pair() {
 }
 
 Array<float> Lbfgs::take_step(const LossPoint& point, double length) {
-  // Make room for the next pair now, so that the pass that evaluates this step can reuse the
-  // memory.
+  // Make room for the next pair now, so that the pass
+  // that evaluates this step can reuse the memory.
   while (pairs_.size() >= max_pairs_) drop_oldest_pair();
 
   Array<float> moved = tiles().take_vector<float>();

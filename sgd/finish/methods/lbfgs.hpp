@@ -8,8 +8,8 @@
 
 namespace hogwild::sgd {
 
-/// L-BFGS (Nocedal 1980): corrects a Preconditioner by the last few steps. The parameters are
-/// floats.
+/// L-BFGS (Nocedal 1980): corrects a Preconditioner by the last few steps.
+/// The parameters are floats.
 ///
 /// The usual two-loop recursion sweeps over the weights four times for each pair. Here it runs on
 /// the small matrix of the pairs' dot products (Chen, Wang and Zhou 2014), so a step takes the same
@@ -44,8 +44,8 @@ class Lbfgs : public SearchDirection {
   using FinishStep = std::function<double(ParameterTile tile, float* step)>;
 
   /// Computes the step −H⁻¹·gradient, where H is the prepared preconditioner, corrected by the
-  /// pairs. `is_free` is null, or a mask with 1 for each parameter that may move, and 0 for the
-  /// others.
+  /// pairs. `is_free` is null, or a mask with 1 for each parameter that may move,
+  /// and 0 for the others.
   [[nodiscard]] ProposedStep compute_step(const LoadGradient& load, const FinishStep& finish,
                                           const float* is_free = nullptr);
 

@@ -178,8 +178,9 @@ void MeanLoss::include_prior() {
   prior_ = std::move(prior);
 }
 
-// Sets the gradient of `point` to factor·totals, averaged with the gradient of the earlier rows if
-// there is a prior. The same sweep over the parameters computes LossPoint::weights.
+// Sets the gradient of `point` to factor·totals. In a run with --init, `prior_` stands in for the
+// rows that the initial model was trained on, and their gradient and loss are averaged in. The same
+// sweep computes point.weights, the sums such as ‖w‖² that the penalty needs.
 template <class T>
 void MeanLoss::set_gradient(std::span<const T> totals, double factor, LossPoint& point) const {
   const std::span<const T> parameters = point.parameters.view<T>();
@@ -207,11 +208,14 @@ void MeanLoss::set_gradient(std::span<const T> totals, double factor, LossPoint&
   point.gradient = PassVector(std::move(gradient));
 }
 
+// Makes one pass over all rows, and returns the mean loss and its gradient at `parameters`. ℓ′ and
+// ℓ″ are the derivatives of a row's loss by its score.
 LossPoint MeanLoss::evaluate(PassVector parameters) {
   using At = GradientLayout;
   const PassSums totals = run_pass(PassKind::kGradient, parameters);
 
-  // Turn the sums into means. Until the last line, `point` has the model's unscaled parameters.
+  // Turn the sums into means; `factor` is 0 if there are no training rows. run_pass() has left
+  // parameters·scales_, the model's real weights, in `request_`. The last line converts back.
   const std::vector<double>& sums = totals.scalars;
   const double factor = to_mean_factor(sums[At::kWeight]);
   LossPoint point{
@@ -224,9 +228,9 @@ LossPoint MeanLoss::evaluate(PassVector parameters) {
       .is_overconfident = sums[At::kOverconfidence] > 0.0,
       .validation_rows = factor > 0.0 ? sums[At::kValidationRows] : 0.0};
 
-  // The noise of counts is later estimated as mean(ℓ′²)/mean(ℓ″). That is too low if the model has
-  // fitted the largest counts. The deviance, 2·loss, is another estimate, but is too low for rare
-  // events. So use the larger of the two.
+  // For a loss of counts, the choice of λ estimates the noise as mean(ℓ′²)/mean(ℓ″). That is too
+  // low if the model has fitted the largest counts. The deviance, 2·loss, is another estimate, but
+  // is too low for rare events. So raise mean(ℓ′²) until the ratio is at least the deviance.
   if (traits(problem_.loss).has_log_link()) {
     point.mean_squared_gradient =
         std::max(point.mean_squared_gradient, 2.0 * point.loss * point.mean_curvatures[0]);
@@ -236,6 +240,8 @@ LossPoint MeanLoss::evaluate(PassVector parameters) {
   return scales_.size() == 0 ? point : rescale(std::move(point), scales_);
 }
 
+// Estimates the Hessian of the mean loss in one pass, from samples of the rows x. ℓ″ is the second
+// derivative of a row's loss by its score.
 LossHessian MeanLoss::compute_hessian(const PassVector& parameters) {
   PassSums totals = run_pass(PassKind::kCurvature, parameters);
   PassVector& intercept_sums = totals.vectors[0];       // Σ ℓ″·x
@@ -264,6 +270,8 @@ LossHessian MeanLoss::compute_hessian(const PassVector& parameters) {
     hessian.diagonal = scale_to_floats(diagonal_sums, diagonal_factor, tiles_);
   }
 
+  // Add the earlier rows of a run with --init. Then centre the columns of the tail, which removes
+  // their coupling with the intercepts, and convert to the parameters weight/scale.
   if (prior_) prior_->mix_into(hessian, problem_);
   if (has_tail) centre_tail(outputs, tiles_, hessian);
   if (scales_.size() > 0) hessian.rescale(scales_);
@@ -292,11 +300,14 @@ std::optional<double> MeanLoss::find_median_residual(const PassVector& parameter
   return ResidualLayout::to_residual(position_sum / (high - low));
 }
 
-// Returns the means of x, x² and directions·x·xᵀ. The parameters are weight/scale, so x must be a
-// row times the scales. A pass sees only unscaled rows, so this scales its input and its results.
+// Returns the means of x, x² and directions·x·xᵀ over one of two samples of the rows.
+//
+// The solver's parameters are weight/scale, so its x is a row times the features' scales. A pass
+// sees only unscaled rows, so this function scales the pass's input and its results.
 ColumnMoments MeanLoss::measure_columns(const Eigen::MatrixXd& directions, bool is_second_sample) {
   const auto outputs = static_cast<Eigen::Index>(size_.outputs);
   const auto scale = [&](Eigen::Index feature) {
+    // Take the scale of the feature's first weight. The intercepts precede all weights.
     return scales_.size() > 0 ? scales_[(feature + 1) * outputs] : 1.0;
   };
 

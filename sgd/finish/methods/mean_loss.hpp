@@ -35,8 +35,8 @@ struct LossPoint {
 };
 
 /// The Hessian of the mean loss. It is a dense matrix for the *head*, which is the intercepts and
-/// the weights of the most frequent features, and a diagonal for the *tail*, which is all other
-/// weights.
+/// the weights of the most frequent features, and a diagonal for the *tail*,
+/// which is all other weights.
 struct LossHessian {
   Eigen::MatrixXd head{};
   /// The number of leading parameters that are not in the tail: the head, or else the intercepts.
@@ -78,8 +78,8 @@ class MeanLoss {
   using Summation = std::function<PassSums(const PassRequest&)>;
 
   /// `first` has the settings of all passes, and the parameters that requests carry until the first
-  /// evaluation. `passes` is the number of passes before a resume. `problem` must outlive this
-  /// object.
+  /// evaluation. `passes` is the number of passes before a resume.
+  /// `problem` must outlive this object.
   MeanLoss(const Problem& problem, Summation sum, PassRequest first, ParameterTiles tiles,
            std::uint64_t passes = 0)
       : problem_(problem),

@@ -96,6 +96,8 @@ Eigen::VectorXd Newton::solve_with_corrections(Eigen::VectorXd vector) const {
   return vector;
 }
 
+// Computes the next step from `point`, and keeps it in `proposal_` for advance(). Returns the slope
+// of the objective along that step, and its norm, for the line search.
 ProposedStep Newton::propose(const LossPoint& point) {
   const RegularizedHessian& curvature = hessian(point);
   const Eigen::VectorXd parameters = to_eigen(point.parameters);

@@ -78,8 +78,8 @@ double OrthantLbfgs::project_step(const LossPoint& point, const FreeSet& free_se
   const auto l2 = static_cast<float>(this->l2());
   return vector_math::sum(tile.size, [&](std::size_t i) {
     const std::size_t j = tile.first + i;
-    const float side = w[j] == 0.0F ? step[j] : w[j];
-    return (loss_gradient[j] + l2 * w[j] + std::copysign(l1_, side)) * step[j];
+    const float sign_source = w[j] == 0.0F ? step[j] : w[j];
+    return (loss_gradient[j] + l2 * w[j] + std::copysign(l1_, sign_source)) * step[j];
   });
 }
 

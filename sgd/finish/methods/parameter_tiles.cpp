@@ -26,6 +26,8 @@ void ParameterTiles::for_each(const std::function<void(ParameterTile)>& work) co
   std::ignore = sum(0, [&](ParameterTile tile, double* /*sums*/) { work(tile); });
 }
 
+// Calls work(tile, sums) in parallel for tiles (short ranges) that cover all parameters. `work`
+// adds to `count` sums. Returns their totals, which stay valid until the next call.
 std::span<const double> ParameterTiles::sum(
     std::size_t count, const std::function<void(ParameterTile, double*)>& work) const {
   const std::size_t task_size = kTilesPerTask * tile_size_;

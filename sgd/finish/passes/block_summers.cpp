@@ -90,7 +90,9 @@ class ScoredBlock {
         parameters_(context.request.parameters.view<T>()),
         rows_(context.resources.instruction_set) {}
 
-  /// Scores the rows of `block`, loads their sample weights, and sets the validation rows aside.
+  /// Scores the rows of `block`, loads their sample weights, and sets the validation rows
+  /// aside. These are chosen by a hash of either their content, which keeps copies together,
+  /// or their position.
   void assign(const LoadedBlock& block) {
     const std::size_t outputs = problem_.size.outputs;
     scores_.resize(block.count * outputs);
@@ -130,8 +132,8 @@ class ScoredBlock {
   }
 
  private:
-  /// Lists the rows i for which is_validation_row(i) holds, and gives them the sample weight 0 in
-  /// training.
+  /// Lists the rows i for which is_validation_row(i) holds,
+  /// and gives them the sample weight 0 in training.
   void set_aside(const auto& is_validation_row) {
     // A branch would be unpredictable. So every row is written, and the next row overwrites it
     // unless it is a validation row.
@@ -164,6 +166,8 @@ class GradientSummer final : public BlockSummer {
  public:
   explicit GradientSummer(const PassContext& context) : context_(context) {}
 
+  /// Adds the rows of `block` to the sums of the loss and its gradient. ℓ′ (`gradients`) and ℓ″
+  /// (`curvatures`) are the derivatives of a row's loss by its scores.
   void add(const LoadedBlock& block) override {
     using At = GradientLayout;
     block_.assign(block);
@@ -267,13 +271,14 @@ class HeadSummer final : public BlockSummer {
  public:
   explicit HeadSummer(const PassContext& context) : context_(context) {}
 
-  /// Adds each row's outer product x·xᵀ, times its sample weight and the Hessian of its loss by its
-  /// scores.
+  /// Adds the rows of `block` to the dense part of the Hessian. Each row x contributes x·xᵀ times
+  /// score_hessian_, which is its sample weight times the Hessian of its loss by its scores.
   void add(const LoadedBlock& block) override {
     block_.assign(block);
     scores_.assign(block_.scores().begin(), block_.scores().end());
     loss_.evaluate(block.rows.labels(), block.first, block.count, scores_.data());
-    sums_[0] += add_elements(block_.sample_weights());
+    double& total_sample_weight = sums_[0];
+    total_sample_weight += add_elements(block_.sample_weights());
 
     for (std::size_t i = 0; i < block.count; ++i) {
       if (block_.sample_weights()[i] == 0) continue;
@@ -313,7 +318,8 @@ class HeadSummer final : public BlockSummer {
   [[nodiscard]] double intercept_value() const { return context_.problem.has_bias ? 1.0 : 0.0; }
 
   /// Adds x_a·x_b·score_hessian_ to the head, for each pair (a, b) of the nonzeros of a sparse
-  /// `row`.
+  /// `row`. The head is the Hessian of the first `columns_` columns. It is stored as a lower
+  /// triangle, row after row, so the pair a ≥ b has the index triangle_size(a) + b.
   void add_pairs(const RowMatrix& rows, std::size_t row) {
     // Collect the nonzeros that belong to the head. Column 0 is the intercept.
     entries_.assign(1, {.column = 0, .row_start = 0, .value = intercept_value()});
@@ -324,7 +330,7 @@ class HeadSummer final : public BlockSummer {
       }
     });
 
-    // Equals packed_index(a.column, b.column) for either order, but needs no multiplication.
+    // The larger of the two candidates is always the one that starts from the larger column.
     const auto pair_index = [](const Entry& a, const Entry& b) {
       return std::max(a.row_start + b.column, b.row_start + a.column);
     };
@@ -351,10 +357,11 @@ class HeadSummer final : public BlockSummer {
     }
   }
 
-  /// Buffers a `row` x of dense data, so that one matrix product can add (S_k·x)·xᵀ for many rows
-  /// at once. S_k is each entry of score_hessian_.
+  /// Buffers a `row` x of dense data, so that one matrix product can add (S_k·x)·xᵀ to the Hessian
+  /// for many rows at once. The S_k in score_hessian_ are the second derivatives of the row's
+  /// weighted loss by its scores.
   void add_to_product(const RowMatrix& rows, std::size_t row) {
-    // Copy the head's columns of the row. Column 0 is the intercept.
+    // Copy the leading columns, which alone get a dense Hessian. Column 0 is the intercept.
     double* const __restrict x = values_.data() + collected_ * columns_;
     std::fill_n(x, columns_, 0.0);
     x[0] = intercept_value();
@@ -433,8 +440,8 @@ class CovarianceSummer final : public BlockSummer {
     load_block_sample_weights(block, context_.problem, sample_weights_);
     total_sample_weight_ += add_elements(sample_weights_);
 
-    // The projections xᵀ·directions are the scores of a model that has the directions as its
-    // weights.
+    // The projections xᵀ·directions are the scores of a model that has the directions
+    // as its weights.
     projections_.resize(block.count * rank_);
     rows_.assign(block.rows.matrix(), block.first, block.count);
     rows_.score(context_.request.directions.view<T>().data(), no_offsets_, projections_.data());

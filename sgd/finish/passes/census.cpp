@@ -16,7 +16,7 @@ namespace {
 enum BucketSum : std::uint8_t {
   kBucketRows,
   kBucketWeight,
-  kBucketFractions,  ///< The rows whose weight is no whole number.
+  kBucketFractionalWeights,  ///< The rows whose weight is no whole number.
   kFeatureTags,
   kLabelTags = kFeatureTags + 2,
   kSumsPerBucket = kLabelTags + 2,
@@ -38,8 +38,8 @@ void add_tag(std::uint64_t hash, double* sums) {
   sums[1] += tag * tag;
 }
 
-/// Returns true if add_tag() has added the same tag for all `rows`, so that the tags have no
-/// variance.
+/// Returns true if add_tag() has added the same tag for all `rows`,
+/// so that the tags have no variance.
 bool are_tags_equal(const double* sums, double rows) {
   const double tag = std::round(sums[0] / rows);
   return sums[0] == rows * tag && sums[1] == rows * tag * tag;
@@ -111,6 +111,10 @@ std::size_t count_census_sums(const ProblemSize& size) {
   return count_levels(size) * kBucketsPerLevel * kSumsPerBucket;
 }
 
+// Hashes the rows in `span` into the buckets in `sums`, from which read_census() estimates how many
+// rows are duplicates. It can only use buckets whose rows all have the same features. So there are
+// several hash tables, or levels, each with half the rows of the one before: whatever the size of
+// the data, some level is sparse enough.
 void add_to_census(const TrainingRows& rows, RowSpan span, const ProblemSize& size, double* sums) {
   const std::size_t last_level = count_levels(size) - 1;
   for (std::uint64_t row = span.first; row < span.last; ++row) {
@@ -127,14 +131,18 @@ void add_to_census(const TrainingRows& rows, RowSpan span, const ProblemSize& si
 
     bucket[kBucketRows] += 1.0;
     bucket[kBucketWeight] += sample_weight;
-    bucket[kBucketFractions] += sample_weight == std::floor(sample_weight) ? 0.0 : 1.0;
+    bucket[kBucketFractionalWeights] += sample_weight == std::floor(sample_weight) ? 0.0 : 1.0;
+
+    // Sum a few bits of each hash and their square. A variance of 0 then reveals equal hashes.
     add_tag(hash, bucket + kFeatureTags);
     add_tag(hash_label(rows, row), bucket + kLabelTags);
   }
 }
 
-// Decides from a sample of the groups of rows with equal features whether such rows are copies or
-// separate observations.
+// Estimates the number of independent observations from the hash buckets of add_to_census(), which
+// give a sample of the groups of rows with equal features. If the labels in such groups agree, the
+// rows may be mere copies. If they are mixed, the rows are repeats: separate observations, such as
+// two passengers of the same class and sex.
 Census read_census(std::span<const double> totals, const ProblemSize& size) {
   double rows = 0.0;
   double total_sample_weight = 0.0;
@@ -143,7 +151,7 @@ Census read_census(std::span<const double> totals, const ProblemSize& size) {
   for (std::size_t i = 0; i < totals.size(); i += kSumsPerBucket) {
     rows += totals[i + kBucketRows];
     total_sample_weight += totals[i + kBucketWeight];
-    rows_with_fractional_weight += totals[i + kBucketFractions];
+    rows_with_fractional_weight += totals[i + kBucketFractionalWeights];
     sample.add(&totals[i]);
   }
 
@@ -154,6 +162,7 @@ Census read_census(std::span<const double> totals, const ProblemSize& size) {
   const bool are_repeats_rare = sample.mixed_groups < kMinMixedShare * sample.groups;
   if (are_repeats_rare) return {.effective_sample_size = rows, .has_repeats = false};
 
+  // Sample weights can be counts of observations only if they are whole numbers, and not all 1.
   const bool lacks_frequencies = rows_with_fractional_weight > 0.0 || total_sample_weight == rows;
   if (lacks_frequencies) return {.effective_sample_size = rows, .has_repeats = true};
 

@@ -21,8 +21,8 @@ namespace hogwild::sgd {
 /// Describes how many independent observations the rows hold, as a PassKind::kCensus found.
 struct Census {
   /// The number of independent observations, at least 1. Copies of a row count once. Sample weights
-  /// count only in a table of frequencies: they are whole numbers, and equal rows differ in their
-  /// labels.
+  /// count only in a table of frequencies: they are whole numbers,
+  /// and equal rows differ in their labels.
   double effective_sample_size = 1.0;
   bool has_repeats = false;  ///< True if many equal rows are independent observations.
 };

@@ -17,17 +17,21 @@ struct SumCounts {
   std::size_t scalars;
 };
 
-/// Returns the sizes that the answer to `request` must have; see pass_layout.hpp.
+/// Returns the length of each vector, and the number of scalars, that a pass over the rows sums up
+/// for `request`. kCurvatures and kHead are the offsets at which the last run of scalars begins.
 SumCounts count_sums(const PassRequest& request, const ProblemSize& size) {
   switch (request.kind) {
     case PassKind::kGradient:
+      // The gradient; some totals such as the loss, and then one curvature per output.
       return {.vectors = {size.parameters()},
               .scalars = GradientLayout::kCurvatures + size.outputs};
     case PassKind::kCurvature:
+      // Σ ℓ″·x and Σ ℓ″·x²; two total sample weights, and then the Hessian of the leading columns.
       return {.vectors = {size.parameters(), size.parameters()},
               .scalars = CurvatureLayout::kHead +
                          count_head_sums(request.hessian.head_columns, size.outputs)};
     case PassKind::kCovariance: {
+      // Σ x·xᵀ·directions, Σ x and Σ x², with a column for the intercept; the total sample weight.
       const std::size_t columns = 1 + size.features;
       return {.vectors = {columns * (request.directions.size() / size.features), columns, columns},
               .scalars = 1};

@@ -1,7 +1,7 @@
 #pragma once
 
-// sgd/finish/passes/ is the one way in which the solver reaches rows: it asks for a sum over all of
-// them.
+// sgd/finish/passes/ is the one way in which the solver reaches rows:
+// it asks for a sum over all of them.
 //
 // A PassRequest says what to sum for a Problem. Whoever holds some of the rows calls sum_rows() on
 // them, and the PassSums of disjoint rows are added element by element. Apart from rounding, a
@@ -71,8 +71,8 @@ struct PassRequest {
   bool is_second_sample = false;  ///< True to sample the last rows in place of the first ones.
 };
 
-/// The answer to a PassRequest for some rows. Each row counts by its sample weight, divided by
-/// Problem::mean_weight.
+/// The answer to a PassRequest for some rows. Each row counts by its sample weight,
+/// divided by Problem::mean_weight.
 struct PassSums {
   std::vector<PassVector> vectors{};  ///< The sums whose number grows with that of the features.
   std::vector<double> scalars{};      ///< All other sums.
@@ -87,8 +87,8 @@ struct PassSums {
 void code(Codec& codec, LossFunction& function);
 /// Encodes or decodes `request`, with vectors from `pool`. A decoded one must also pass is_valid().
 void code(Codec& codec, PassRequest& request, const ProblemSize& size, const ArrayPool& pool);
-/// Encodes or decodes the `sums` that answer `request`, with vectors from `pool`, and checks their
-/// sizes.
+/// Encodes or decodes the `sums` that answer `request`, with vectors from `pool`,
+/// and checks their sizes.
 void code(Codec& codec, PassSums& sums, const PassRequest& request, const ProblemSize& size,
           const ArrayPool& pool);
 

@@ -51,8 +51,8 @@ class PassVector {
   [[nodiscard]] bool is_finite() const;
 
   /// Adds `term`, in place unless a copy shares the elements.
-  /// REQUIRES: `term` has the same size and precision, and no other thread has a copy of this
-  /// vector.
+  /// REQUIRES: `term` has the same size and precision,
+  /// and no other thread has a copy of this vector.
   void add(const PassVector& term);
 
  private:
@@ -64,8 +64,8 @@ class PassVector {
 
 /// Encodes or decodes `vector`, with its precision. `max_size` must come from the run, because a
 /// short message can describe a long vector. Floats, which only large models use, travel without
-/// their zeros (sgd/finish/passes/sparse_floats.hpp). A decoded vector takes its memory from
-/// `pool`.
+/// their zeros (sgd/finish/passes/sparse_floats.hpp).
+/// A decoded vector takes its memory from `pool`.
 void code(Codec& codec, PassVector& vector, std::size_t max_size, const ArrayPool& pool);
 
 /// Returns the element-wise sum of `terms`, as floats or as doubles. Adds doubles in the order of

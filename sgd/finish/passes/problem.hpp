@@ -30,8 +30,8 @@ struct ProblemSize {
   [[nodiscard]] bool is_dense() const { return is_dense_enough(nonzeros, rows, features); }
   /// Returns the multiplications that an average row adds to a gradient.
   [[nodiscard]] double cost_per_row() const;
-  /// Returns the cost of one pass over the rows and of the step that follows it, in
-  /// multiplications.
+  /// Returns the cost of one pass over the rows and of the step that follows it,
+  /// in multiplications.
   [[nodiscard]] double pass_cost() const;
   /// Returns the multiplications that an average row adds to a full Hessian of so many `columns`.
   [[nodiscard]] double hessian_cost_per_row(std::uint64_t columns) const;
@@ -59,7 +59,7 @@ struct Problem {
   bool has_groups = false;      ///< True if the rows have groups, and so are not independent.
   /// The rows on which L2Selection::kValidation chooses `l2`, or null.
   std::shared_ptr<const ValidationRows> validation{};
-  /// The summary of the earlier rows of an update, or null. These rows count in the mean loss,
+  /// The summary of the --init model's rows, or null. These rows count in the mean loss,
   /// although no pass reaches them. Only solve() reads this and the remaining fields.
   std::shared_ptr<const LaplacePrior> prior{};
   double new_share = 1.0;               ///< The new rows' share of the total sample weight.

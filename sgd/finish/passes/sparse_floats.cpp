@@ -60,8 +60,8 @@ void write_sparse_block(Codec& codec, std::span<const float> block) {
   codec.elements(std::span(nonzeros.data(), next));
 }
 
-/// Reads what write_sparse_block() wrote. If the input is invalid, fails `codec` and clears
-/// `block`.
+/// Reads `block` as a bitmap of its nonzeros, followed by their values. If the input is invalid,
+/// fails `codec` and clears `block`.
 void read_sparse_block(Codec& codec, std::span<float> block) {
   // Read the bitmap, which must have no bit beyond the end of the block.
   BlockBitmap bitmap{};

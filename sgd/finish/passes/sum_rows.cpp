@@ -80,8 +80,7 @@ class ParallelPass {
       return static_cast<std::size_t>(std::clamp<double>(cost / range_cost, 1.0, max_ranges));
     };
 
-    // A wide model, whose parameters are floats, has large sums, and gets at most one range per
-    // thread.
+    // Only large models use floats. Their sums are large too, so allow one range per thread.
     if (has_floats_ && !resources_.is_reproducible) {
       return count_affordable(/*cost_per_sum=*/2, resources_.threads);
     }
@@ -174,6 +173,8 @@ PassSums sum_hessian_parts(const ParallelPass& pass, const HessianSample& sample
 
 }  // namespace
 
+// Computes the sums that the solver's `request` asks for, over the `spans` of `rows`. The sizes
+// given to pass.run() say how many rows to sample, and let it divide the work among threads.
 PassSums sum_rows(const PassRequest& request, const Problem& problem, const TrainingRows& rows,
                   std::span<const RowSpan> spans, const PassResources& resources) {
   const ParallelPass pass(request, problem, rows, spans, resources);

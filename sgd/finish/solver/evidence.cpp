@@ -47,11 +47,13 @@ double compute_negative_log_evidence(const LossPoint& point, RegularizedHessian&
 
   // The step changes the objective by ½·gradient·step, but cannot make the loss negative.
   const double loss = estimate_squared_loss(point);
+
+  // So the objective after the step is at least its penalty.
   const double minimum =
       std::max(loss + penalty(start) + gradient.dot(step) / 2.0, penalty(start + step));
 
-  // With more columns than rows, the evidence hardly objects to a model without any noise. So the
-  // prior of ln(l2) is √(noise/(noise + signal)), where signal/noise = trace/(n·l2).
+  // With more columns than rows, a tiny l2 fits the noise, and the first two terms hardly object.
+  // So the prior of ln(l2) is √(noise/(noise + signal)), where signal/noise = trace(H)/(n·l2).
   // Test: test_more_columns_than_rows_do_not_make_the_model_fit_the_noise.
   const double log_prior = -std::log1p(hessian.trace() / (sample_size * l2)) / 2.0;
 
@@ -103,8 +105,8 @@ double estimate_dispersion(const Problem& problem, const LossPoint& point, doubl
                   2.0 * estimate_squared_loss(point) + l2 * point.weights.squared_norm);
 }
 
-/// Weights that share the L2 strength l2/scale². Their evidence is stationary if `squares` equals
-/// `effective_weights`.
+/// Weights that share the L2 strength l2/scale².
+/// Their evidence is stationary if `squares` equals `effective_weights`.
 struct PenaltyGroup {
   double scale = 1.0;
   double min_scale = kMinPenaltyScale;
@@ -196,7 +198,9 @@ struct EffectiveShareBin {
 constexpr std::size_t kShareBinsPerGroup = 32;
 
 /// Returns a histogram (group_count, kShareBinsPerGroup) of the weights of `point`, by their
-/// penalty group and their effective share. Omits the weights about which the rows say nothing.
+/// penalty group (features with a common L2 strength) and their element of `shares`. That
+/// share says how far the rows, and not the penalty, determine a weight, from 0 to 1. Weights
+/// with 0 are omitted.
 std::vector<EffectiveShareBin> bin_weights_by_share(const Problem& problem, const LossPoint& point,
                                                     const Eigen::VectorXd& shares,
                                                     std::size_t group_count) {
@@ -221,6 +225,8 @@ std::vector<EffectiveShareBin> bin_weights_by_share(const Problem& problem, cons
 
 }  // namespace
 
+// Returns the L2 strength λ with the highest evidence (marginal likelihood), judged from the model
+// `point` that was fitted with `l2`. The limits of λ are multiples of the trace of the Hessian.
 EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& point,
                                    const RegularizedHessian& hessian, double l2,
                                    double sample_size) {
@@ -230,12 +236,13 @@ EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& poin
 
   double best_l2 = 0.0;
   if (is_regression(problem.loss)) {
-    // In an update, the gradient of the earlier rows is approximate. In a direction without
-    // curvature, a far smaller λ would turn that error into a large apparent gain.
+    // A run with --init knows the gradient of its earlier rows (problem.prior) only
+    // roughly. In a direction without curvature, a far smaller λ would turn that error into
+    // a large apparent gain.
     constexpr double kMaxFall = 64;
-    const double min_ratio = problem.prior ? l2 / kMaxFall / hessian.trace() : 0.0;
-    best_l2 =
-        scan_evidence(point, hessian, sample_size, std::clamp(min_ratio, kMinRelativeL2, 1.0));
+    const double min_relative_l2 = problem.prior ? l2 / kMaxFall / hessian.trace() : 0.0;
+    best_l2 = scan_evidence(point, hessian, sample_size,
+                            std::clamp(min_relative_l2, kMinRelativeL2, 1.0));
   } else {
     // The quadratic approximation of the logistic loss holds only nearby, so take just one step of
     // MacKay's iteration: λ = dispersion·(effective number of weights)/(n·‖w‖²).
@@ -244,7 +251,8 @@ EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& poin
   }
   if (!std::isnormal(best_l2)) return {.l2 = l2};
 
-  // A perfect fit also asks for λ = 0, but loses nothing by the lower bound.
+  // Report whether the lower bound holds λ back, in which case the run has not converged. A perfect
+  // fit also asks for λ = 0, but loses nothing by that bound.
   constexpr double kPerfectFit = 1e-6;
   const bool has_errors = point.mean_squared_gradient > kPerfectFit;
   const double min_l2 = kMinRelativeL2 * hessian.trace();
@@ -252,8 +260,10 @@ EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& poin
           .is_at_bound = best_l2 <= min_l2 && has_errors};
 }
 
-// Runs MacKay's iteration for the penalty of each group, on the quadratic approximation of the loss
-// around `point`. The parameters are weight/scale, so they all have the same Gaussian prior.
+// Returns better `scales`, which give each group of features the L2 strength l2/scale². Maximizes
+// the evidence (marginal likelihood) by MacKay's fixed-point iteration, on the quadratic
+// approximation of the loss around `point`. The parameters are weight/scale, so they all have the
+// same Gaussian prior.
 ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
                             RegularizedHessian hessian, double l2, double sample_size,
                             std::span<const double> scales) {
@@ -276,7 +286,8 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
     gradient.tail(weight_count) += l2 * parameters.tail(weight_count);
     parameters -= hessian.solve(gradient);
 
-    // Sum both sides of each group's condition for a maximum, Σ γ_j = precision·Σ w_j².
+    // Sum both sides of each group's condition for a maximum, Σ γ_j = precision·Σ w_j². The share
+    // γ_j, from 0 to 1, says how far the rows, and not the penalty, determine weight j.
     const Eigen::VectorXd shares = hessian.measure_effective_shares();
     for (Eigen::Index i = 0; i < weight_count; ++i) {
       const double weight = parameters[outputs + i];
@@ -285,6 +296,7 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
       group.squares += prior_precision * weight * weight;
     }
 
+    // Move the scales in `groups` and `estimate` to balance the two sums, and clear the sums.
     const bool should_continue = take_evidence_step(groups, estimate);
     if (!should_continue) break;
     hessian.rescale(expand_scales(problem, estimate.scales).cwiseQuotient(present_scales));
@@ -292,7 +304,9 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
   return estimate;
 }
 
-// Runs MacKay's iteration for the penalty of each group, as if the Hessian were diagonal.
+// Returns better `scales`, which give each group of features the L2 strength λ = l2/scale², for a
+// model that is too large for a full Hessian. Runs MacKay's iteration towards
+// Σ γ_j = precision·Σ w_j² in each group, as if the Hessian were diagonal.
 //
 // A weight with the curvature h then has the effective share γ = h/(h + λ). If λ grows by the
 // factor r, both the weight and γ are divided by (h + r·λ)/(h + λ) = γ + r·(1 − γ). That shrinkage
@@ -324,6 +338,7 @@ ScaleEstimate revise_wide_scales(const Problem& problem, const LossPoint& point,
       group.squares += prior_precision * penalty_growth * bin.squares / (shrinkage * shrinkage);
     }
 
+    // Move the scales in `groups` and `estimate` to balance the two sums, and clear the sums.
     const bool should_continue = take_evidence_step(groups, estimate);
     if (!should_continue) break;
   }

@@ -11,8 +11,8 @@ namespace hogwild::sgd {
 namespace {
 
 /// A smaller gain in the log likelihood of all new rows together is no reason to change λ. The
-/// value is a judgement, which keeps λ from following noise. `bench daily` measures a series of
-/// updates.
+/// value is a judgement, which keeps λ from following noise.
+/// `bench daily` measures a series of updates.
 constexpr double kMinGainNats = 0.1;
 
 /// Returns the amount of loss that equals one nat, estimated as mean(ℓ′²)/mean(ℓ″). For a
@@ -95,8 +95,9 @@ double find_max_l2_halvings(const Problem& problem, const MeanLoss& loss) {
 
 }  // namespace
 
-// Walks from Problem::l2 by factors of 2, first downwards, and upwards if that gains nothing. Each
-// λ is judged by the loss that its model of the earlier rows has on the new rows.
+// Chooses λ in a run with --init. For each candidate, it derives the model that the initial model's
+// rows would have given, and measures its loss on the new rows. The search walks from Problem::l2
+// by factors of 2, first downwards, and upwards if that gains nothing.
 // Test: test_updates_revise_a_lambda_that_the_first_files_made_far_too_large.
 RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
   const auto validate = [&](double l2) {
@@ -104,6 +105,8 @@ RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
     return loss.evaluate(loss.from_model(to_pass_vector(std::move(model)).convert(has_floats)));
   };
   const LossPoint start = validate(problem.l2);
+
+  // Convert the least worthwhile gain from a total log likelihood to a mean loss.
   const double min_gain =
       kMinGainNats * estimate_dispersion(problem, start) / static_cast<double>(problem.size.rows);
 

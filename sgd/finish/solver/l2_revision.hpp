@@ -1,6 +1,6 @@
 #pragma once
 
-// How an update revises λ if it cannot use the evidence.
+// How a run with --init revises λ if it cannot use the evidence.
 //
 // The earlier rows are gone, but the quadratic approximation of their loss (LaplacePrior) tells
 // which model they would have given with another λ. No such model has seen the new rows, so all new

@@ -54,7 +54,8 @@ std::optional<std::int32_t> LambdaSearch::bisect_beside_best() const {
 }
 
 // Returns the step to try beyond the largest λ so far (`direction` = 1) or the smallest (−1), or
-// nullopt if the search ends on that side. REQUIRES: there are at least two trials.
+// nullopt if the search ends in that direction. A step k stands for λ = initial λ·kFactor^k, and a
+// trial's `loss` is that of the validation rows. REQUIRES: there are at least two trials.
 std::optional<std::int32_t> LambdaSearch::extend(std::int32_t direction) const {
   const LambdaTrial& outer = direction > 0 ? trials_.back() : trials_.front();
   const LambdaTrial& inner = direction > 0 ? trials_[trials_.size() - 2] : trials_[1];
@@ -68,7 +69,8 @@ std::optional<std::int32_t> LambdaSearch::extend(std::int32_t direction) const {
   const bool is_near_minimum = surround_minimum(outer, inner);
   if (loss_change < -tolerance_ && !is_near_minimum) return step_outwards(1);
 
-  // A far smaller λ may still reveal a signal in the differences of similar columns.
+  // Using the small difference of two similar columns takes huge weights, which only a far smaller
+  // λ allows. So jump ahead if the data may have such columns.
   if (direction < 0) {
     constexpr std::int32_t kProbeStride = 6;
     return outer.may_hide_signal ? std::optional(step_outwards(kProbeStride)) : std::nullopt;
@@ -99,8 +101,8 @@ double LambdaSearch::interpolate_best_step() const {
 }
 
 // Returns true if the best λ seems to lie between the trials `a` and `b`. The validation loss is
-// flat around its minimum, so there λ changes it far less than the training loss. The ratio is
-// heuristic.
+// flat around its minimum, so there λ changes it far less than the training loss.
+// The ratio is heuristic.
 bool LambdaSearch::surround_minimum(const LambdaTrial& a, const LambdaTrial& b) const {
   constexpr double kMinRatio = 7.0;
   return std::abs(a.training_loss - b.training_loss) >

@@ -38,8 +38,9 @@ bool Minimizer::minimize(const Tolerance& tolerance) {
   return has_converged;
 }
 
-// Runs the iterations of minimize(), and returns true if they have converged. All gains (decreases
-// of the objective) and gaps are fractions of scale().
+// Takes steps that lower the objective F, records them in `descent`, and returns true if they have
+// converged. A gain is a decrease of F, and the gap is an upper bound of F − min F. Both are
+// relative to scale(), which is roughly F. Each evaluation of F costs a pass over all rows.
 bool Minimizer::descend(const Tolerance& tolerance, Descent& descent) {
   record_point(descent);
   while (true) {
@@ -47,7 +48,9 @@ bool Minimizer::descend(const Tolerance& tolerance, Descent& descent) {
     const std::optional<double> best_loss = tolerance.best_validation_loss;
     if (best_loss && has_trial_lost(descent.validation_losses, *best_loss)) return false;
 
-    const bool is_step_forced = tolerance.forces_step && descent.objectives.size() == 1;
+    // If the caller insists on a first step, only the strictest tolerance may prevent that step.
+    const bool is_first_step = descent.objectives.size() == 1;
+    const bool is_step_forced = tolerance.forces_step && is_first_step;
     const double max_gap = is_step_forced ? kGapTolerance : tolerance.max_gap;
     const double min_gain = is_step_forced ? kGapTolerance : tolerance.min_gain;
 
@@ -131,8 +134,7 @@ double Minimizer::choose_min_gain(double min_gain, double relative_gap) const {
 // Each length takes a pass. Returns false if no length helps, which means that the remaining
 // decrease is lost in rounding. Source: Nocedal and Wright (2006), sections 3.1 and 3.5.
 bool Minimizer::search_line(ProposedStep step) {
-  // Except for c₁, the limits are judgements. Each trial costs a pass, and at least halves the
-  // step.
+  // Except for c₁, the limits are judgements. Each trial at least halves the step.
   constexpr int kMaxTrials = 12;
   constexpr double kSufficientDecrease = 1e-4;  // c₁, with the textbook's value.
   constexpr double kMinContraction = 0.1;
@@ -207,14 +209,13 @@ double Minimizer::gap() const {
 
   double bound = point_.loss - point_.weights.slope;  // loss − g·w
 
-  // No penalty limits the intercepts. Assume that each intercept b is within 1 + |b| of its
-  // optimum.
+  // No penalty limits an intercept b, so assume that it is within 1 + |b| of its optimum.
   for (std::size_t c = 0; c < outputs; ++c) {
     bound -= std::abs(point_.gradient[c]) * (1.0 + std::abs(point_.parameters[c]));
   }
 
   if (l2_ > 0.0) {
-    // The minimum of the bracket is −Σ max(0, |g_j| − l1)²/(2·l2).
+    // The minimum of the bracket is −excess/(2·l2), where excess = Σ max(0, |g_j| − l1)².
     bound -= point_.weights.excess / (2.0 * l2_);
   } else {
     // The minimum of the bracket is 0 if all |g_j| ≤ l1, and −∞ otherwise. But the loss is never

@@ -19,7 +19,9 @@ double compute_mean(std::span<const double> values) {
   return std::reduce(values.begin(), values.end()) / static_cast<double>(values.size());
 }
 
-/// Implements to_parameters() in the precision T. Each parameter is (value − shift)/target.unit.
+/// Returns the intercepts and then the weights of `model` as the solver's
+/// parameters. The solver fits the targets (y − target.centre)/target.unit, so each
+/// parameter is (value − shift)/target.unit.
 template <class T>
 PassVector normalize(const Weights& model, const Problem& problem, const ArrayPool& pool) {
   const std::size_t outputs = model.bias.size();
@@ -44,7 +46,7 @@ PassVector normalize(const Weights& model, const Problem& problem, const ArrayPo
     append(model.w, 0.0);
   }
 
-  // SGD may have diverged.
+  // If SGD has diverged, the solver starts from zero.
   if (!std::ranges::all_of(parameters.span(), [](T value) { return std::isfinite(value); })) {
     std::ranges::fill(parameters.span(), T{0});
   }
@@ -96,6 +98,9 @@ Weights to_weights(const PassVector& parameters, const Problem& problem, double 
   return weights;
 }
 
+// Returns the quadratic approximation of the loss around the minimum `point`, or nullopt if it
+// overflows. It is saved with the model, and stands in for these rows in a later run with --init.
+// At a minimum, the slopes of the loss are those that cancel the slopes of the penalty.
 std::optional<LossExpansion> to_expansion(const LossPoint& point, LossHessian hessian,
                                           const Problem& problem, const SolverState& state,
                                           const Eigen::VectorXd& scales) {
@@ -109,8 +114,9 @@ std::optional<LossExpansion> to_expansion(const LossPoint& point, LossHessian he
                           .centres = std::vector<float>(parameters),
                           .head_size = static_cast<std::uint32_t>(hessian.head.rows())};
 
-  // Store the Hessian by the model's own weights: one triangle of its dense head, and the root of
-  // its diagonal for all other parameters.
+  // Convert the Hessian from the solver's parameters, weight/scale, to the model's weights. Store
+  // one triangle of the dense matrix of the leading parameters (the head). For each other
+  // parameter, store the root of its diagonal entry, and the mean of its column.
   if (scales.size() > 0) hessian.rescale(scales.cwiseInverse());
   for (std::uint32_t a = 0; a < expansion.head_size; ++a) {
     for (std::uint32_t b = 0; b <= a; ++b) expansion.head.push_back(hessian.head(b, a));

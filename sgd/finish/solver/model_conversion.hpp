@@ -10,8 +10,8 @@
 
 namespace hogwild::sgd {
 
-/// Returns the intercepts and weights of `model` as floats or doubles, or zeros if any is not
-/// finite.
+/// Returns the intercepts and weights of `model` as floats or doubles,
+/// or zeros if any is not finite.
 [[nodiscard]] PassVector to_parameters(const Weights& model, const Problem& problem, bool to_floats,
                                        const ArrayPool& pool = {});
 

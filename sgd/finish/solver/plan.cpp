@@ -41,8 +41,8 @@ double choose_min_gain(const Problem& problem) {
 }
 
 /// Returns the number of rows on which to measure the dense head of the Hessian, which has
-/// `columns` columns. That is as many as `budget` multiplications pay for, but at least 8 per
-/// parameter.
+/// `columns` columns. That is as many as `budget` multiplications pay for,
+/// but at least 8 per parameter.
 std::uint64_t count_head_rows(const ProblemSize& size, std::uint64_t columns, double budget) {
   constexpr std::uint64_t kMinRowsPerParameter = 8;
   if (columns == 0) return 0;
@@ -120,7 +120,7 @@ HessianSample sample_wide_hessian(const ProblemSize& size) {
 Method choose_lbfgs_method(const Problem& problem) {
   if (problem.l1 > 0.0) return Method::kOrthantLbfgs;
 
-  // An update could measure the covariance only on its new rows, and would miss the earlier rows.
+  // A run with --init could measure the covariance only on its new rows, not on the earlier rows.
   const bool can_use_covariance = problem.size.is_dense() && !problem.prior;
   return can_use_covariance ? Method::kKroneckerLbfgs : Method::kDiagonalLbfgs;
 }
@@ -150,7 +150,10 @@ Tolerance make_lbfgs_tolerance(double min_gain, std::uint64_t max_passes) {
       .min_gain = min_gain, .max_gap = std::max(kGapTolerance, min_gain), .max_passes = max_passes};
 }
 
-/// Returns the plan for a model that is too wide for Newton's method.
+/// Returns the plan for a model that has too many parameters for Newton's method.
+///
+/// The solver makes trial fits, for example one per candidate λ, and then a last fit. A fit ends
+/// when a step would lower the objective by less than the fraction `trial_gain` or `last_gain`.
 SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
   const ProblemSize& size = problem.size;
   const LossTraits& loss = traits(problem.loss);
@@ -189,14 +192,15 @@ SolverPlan plan_lbfgs(const Problem& problem, L2Selection selection) {
           .trial = make_lbfgs_tolerance(trial_gain, kMaxTrialPasses),
           .last = make_lbfgs_tolerance(last_gain, kMaxPasses),
           .resolution = computes_in_floats ? 1e-10 : 1e-13,
-          // With a given λ, SGD is already closer to the minimum than a wider corner would get.
+          // The corner of a hinge is first rounded over this width, and then sharpened. With a
+          // given λ, SGD is already closer to the minimum than a wider corner would get.
           .first_corner_width = searches_l2 ? 1.0 : 0.25,
           .min_width_factor = 1.1};
 }
 
 }  // namespace
 
-// The evidence needs the full Hessian, and independent rows. In an update, it also needs a loss
+// The evidence needs the full Hessian, and independent rows. With --init, it also needs a loss
 // that has curvature wherever it has a slope. Otherwise the quadratic approximation of the earlier
 // rows would promise unlimited gains from a smaller λ.
 L2Selection plan_selection(const Problem& problem) {
@@ -216,8 +220,9 @@ std::uint64_t estimate_solver_bytes(const Problem& problem) {
   const ProblemSize& size = problem.size;
   const SolverPlan plan = plan_solver(problem);
 
-  // Count the vectors of one float per parameter. Every method has the present point and the best
-  // trial with their gradients, the step, the preconditioner, and the sums of a pass.
+  // Count the vectors of one float per parameter. kCommonVectors is an allowance for what every
+  // method holds, such as points, gradients and the preconditioner. L-BFGS adds two vectors for
+  // each step that it remembers.
   constexpr std::uint64_t kCommonVectors = 12;
   constexpr std::uint64_t kVectorsForDoublePrecision = 10;
   constexpr std::uint64_t kVectorsForL1 = 3;
@@ -225,7 +230,8 @@ std::uint64_t estimate_solver_bytes(const Problem& problem) {
   if (!plan.computes_in_floats) vectors += kVectorsForDoublePrecision;
   if (plan.method == Method::kOrthantLbfgs) vectors += kVectorsForL1;
 
-  // Count the doubles in matrices: copies of the Hessian's dense head, and the covariance.
+  // Count the doubles in matrices: copies of the dense Hessian of the leading columns (the head),
+  // and the Kronecker method's working matrices for the eigenvectors of the columns' covariance.
   constexpr std::uint64_t kHeadCopies = 4;
   constexpr std::uint64_t kCovariancePerFeature = 6 * kMaxDirections;
   const std::uint64_t head_size = plan.hessian.head_columns * size.outputs;

@@ -102,14 +102,15 @@ std::unique_ptr<SearchDirection> make_direction(const Problem& problem, const So
 ///
 ///     by the evidence      kCommonPenalty → kGroupPenalties ────────┐
 ///     on validation rows   kSearchSetup → kSearch → kPenaltyRatios ─┼→ kWidth → kLastSteps
-///     on an update's rows  kRevision ───────────────────────────────┘
+///     on new rows (--init) kRevision ───────────────────────────────┘
 ///
 /// With a given λ, the solver begins at kWidth. Another node may resume from the SolverState of any
-/// pass. It then calls the function of that stage from the top, so each stage keeps its progress in
-/// `state_`.
+/// pass. It then calls the function of that stage from the top,
+/// so each stage keeps its progress in `state_`.
 class Solver {
  public:
-  /// Prepares to continue from the state and the parameters of `first`. Makes no pass.
+  /// Prepares to start, or to resume, from the state and the parameters in `first`. `sum` will run
+  /// the passes over the rows, but the constructor makes none.
   Solver(const Problem& problem, const SolverPlan& plan, const PassFunction& sum, SolverPass first,
          const SolveOptions& options)
       : problem_(problem),
@@ -126,6 +127,8 @@ class Solver {
             ParameterTiles(problem.size, options.threads, options.pool), state_.passes),
         direction_(make_direction(problem, plan, loss_, state_.l2, std::move(first.pairs))),
         minimizer_(problem, plan, loss_, *direction_, state_.l2, state_.minimizer) {
+    // Restore the L2 strength, l2/scale², of each group of features. This must come first, because
+    // from_model() divides the weights by these scales.
     if (!state_.scales.empty() && !problem.penalty_groups.empty()) {
       loss_.set_scales(expand_scales(problem, state_.scales));
     }
@@ -151,6 +154,7 @@ class Solver {
       if (best_trial_) return_to_best_trial();
     }
 
+    // Report λ relative to its initial value, and averaged over the groups of features.
     const double l2_ratio = problem_.chooses_l2 ? state_.l2 / problem_.l2 : 1.0;
     solution.weights =
         to_weights(loss_.to_model(point().parameters), problem_, state_.function.width);
@@ -206,7 +210,7 @@ class Solver {
     return loss_.evaluate(make_zero_parameters(problem_, plan_));
   }
 
-  /// Lets the new rows of an update revise λ. It must measure the new rows alone, so it runs before
+  /// With --init, lets the new rows revise λ. It must measure the new rows alone, so it runs before
   /// choose_starting_point() adds the earlier rows to the loss.
   void revise_penalty() {
     auto [l2, parameters] = revise_l2(problem_, loss_, plan_.has_floats());
@@ -233,7 +237,8 @@ class Solver {
   /// Runs the present stage, and enters the next one.
   void run_stage() {
     switch (state_.stage) {
-      // The evidence chooses λ.
+      // The evidence (marginal likelihood) chooses λ: first for all features, then for each group.
+      // end_selection() enters kWidth.
       case SolverStage::kCommonPenalty:
         settle_common_penalty();
         state_.stage = SolverStage::kGroupPenalties;
@@ -258,7 +263,7 @@ class Solver {
         end_selection();
         return;
 
-      // λ is known.
+      // λ is known. The width is the Huber threshold, or the rounding of the corner of a hinge.
       case SolverStage::kWidth:
         settle_width();
         state_.stage = SolverStage::kLastSteps;
@@ -513,11 +518,13 @@ class Solver {
   /// smaller λ, and one small fold often has no such row.
   /// Test: test_few_validation_rows_without_errors_do_not_make_the_model_overconfident.
   void search_on_validation_rows() {
+    // A step is a logarithm of λ. The list is part of `state_`, so that a resumed search keeps it.
     std::vector<double>& best_steps = state_.folds;
     while (true) {
       if (point().validation_rows > 0.0) best_steps.push_back(search_fold());
 
-      // With few groups of rows, all planned folds may be empty. Further folds are then tried.
+      // Rows of one group, such as one customer, stay in one fold. So with few groups, all planned
+      // folds may be empty. Further folds are then tried.
       const bool needs_extra_folds = best_steps.empty() && problem_.has_groups;
       const std::size_t fold_count = needs_extra_folds ? kMaxFolds : plan_.fold_count;
       LossFunction next = state_.function;
@@ -566,7 +573,7 @@ class Solver {
   /// Compares the validation loss of the scales on trial with that of the `previous` scales, and
   /// restores the previous scales unless the trial has gained a nat on all validation rows
   /// together. Returns true if another trial should follow.
-  bool judge_scales(const AcceptedScales& previous, Lbfgs& method) {
+  bool keep_or_revert_scales(const AcceptedScales& previous, Lbfgs& method) {
     constexpr std::uint64_t kMaxTrials = 6;
     const double loss = point().validation_loss;
     const double min_gain = estimate_nat(loss) / point().validation_rows;
@@ -580,8 +587,9 @@ class Solver {
     return previous.trials < kMaxTrials && !has_gained_little;
   }
 
-  /// Gives each group of a wide model's features its own penalty. The evidence of a wide model is
-  /// only approximate, so it proposes the penalties, and the validation rows judge each proposal.
+  /// Gives each group of a large model's features its own L2 strength, l2/scale². The evidence
+  /// (marginal likelihood) of such a model is only approximate, so it merely proposes scales. The
+  /// model is refitted with each proposal, which stays only if the validation loss falls.
   /// Test: test_useless_ids_do_not_harm_a_wide_table.
   void search_penalty_ratios() {
     auto* const method = dynamic_cast<Lbfgs*>(direction_.get());
@@ -591,6 +599,9 @@ class Solver {
 
     // Check that there is anything to gain before refitting. Most large tables end here.
     std::optional<AcceptedScales>& accepted = state_.accepted;
+
+    // `accepted` holds the fallback while a proposal is on trial, and `descent` is set during a
+    // fit. So either shows that this solver has taken over from an interrupted one.
     const bool is_resumed = accepted || minimizer_.state().descent;
     if (!is_resumed && !propose_scales(*method)) return;
 
@@ -600,7 +611,7 @@ class Solver {
       // The first fit only measures the validation loss that the first proposal must beat.
       minimizer_.minimize(tolerance);
       if (accepted) {
-        const bool should_continue = judge_scales(*accepted, *method);
+        const bool should_continue = keep_or_revert_scales(*accepted, *method);
         if (!should_continue) break;
       }
 
@@ -713,12 +724,12 @@ class Solver {
   }
 
   /// Returns the quadratic approximation of the loss around point(), which stands in for these rows
-  /// in a later update (--init). Returns nullopt if it overflows. Makes one pass.
+  /// in a later run with --init. Returns nullopt if it overflows. Makes one pass.
   [[nodiscard]] std::optional<LossExpansion> expand_loss() {
     direction_->reset();  // Frees memory for the Hessian.
 
-    // An update moves the margins by far more than the width of a sharp corner, so the curvature
-    // of a hinge is measured with a wide corner.
+    // A hinge has curvature only where its corner is rounded. That later run moves the margins far
+    // beyond a narrow corner, so measure the curvature with a wide one.
     if (!minimizer_.is_smooth()) loss_.set_function({.loss = problem_.loss, .width = 1.0});
     LossHessian hessian = loss_.compute_hessian(point().parameters);
     pool_.release();
@@ -726,8 +737,8 @@ class Solver {
     auto expansion = to_expansion(point(), std::move(hessian), problem_, state_, loss_.scales());
     if (!expansion) return std::nullopt;
 
-    // The model reports the strength λ·m, for the mean penalty factor m. Multiplying the scales by
-    // √m keeps the strength λ/scale² of each group.
+    // Each group of features has the L2 strength λ/scale². The model stores λ·m in place of λ, for
+    // the mean penalty factor m, so multiply the scales by √m to keep these strengths.
     const double factor = std::sqrt(compute_mean_penalty_factor());
     for (const double scale : state_.scales) {
       expansion->penalty_scales.push_back(

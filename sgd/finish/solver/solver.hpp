@@ -18,7 +18,7 @@
 //   SolverState     holds what solve() has decided, so that another node can resume from any pass
 //   evidence.hpp    says which λ a small model should have
 //   LambdaSearch    says which λ a larger model should try next on validation rows
-//   revise_l2()     says which λ an update should have, unless the evidence does
+//   revise_l2()     says which λ a run with --init should have, unless the evidence does
 //   Minimizer       the line search and the stopping rules for one λ, and the optimality gap
 //
 // A model is *small* if Newton's method can afford its full Hessian, and *wide* otherwise. A *gain*

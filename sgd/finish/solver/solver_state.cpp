@@ -33,6 +33,7 @@ static void code(Codec& codec, AcceptedScales& accepted) {
   codec.check([&] { return std::ranges::all_of(accepted.scales, is_penalty_scale); });
 }
 
+// Writes or reads `pass`, depending on the direction of `codec`. Reading enforces the given limits.
 void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPool& pool) {
   SolverState& state = pass.state;
   codec.bounded(state.stage, SolverStage::kLastSteps);
@@ -44,6 +45,8 @@ void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPo
   codec.array(state.scales, kMaxFeatures);
 
   // The progress of the search for λ.
+  // For the optional `accepted`, the flag says whether it is present. `folds` has the best λ of
+  // each finished fold, as an exponent (step).
   codec.flags(state.is_l2_at_bound, state.accepted);
   if (state.accepted) code(codec, *state.accepted);
   codec.list(state.trials, LambdaSearch::kMaxTrials);
@@ -61,15 +64,17 @@ void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPo
 /// loss function of `state`.
 static bool has_valid_stage(const SolverState& state, const Problem& problem,
                             L2Selection selection) {
-  const bool has_own_loss = state.function.loss == problem.loss;
+  const bool uses_requested_loss = state.function.loss == problem.loss;
   const bool validates = state.function.validation != Validation::kNone;
-  const bool is_searching = selection == L2Selection::kValidation && has_own_loss && validates;
+  const bool is_searching =
+      selection == L2Selection::kValidation && uses_requested_loss && validates;
 
   switch (state.stage) {
     case SolverStage::kRevision:
-      return selection == L2Selection::kNewRows && has_own_loss && !validates;
+      return selection == L2Selection::kNewRows && uses_requested_loss && !validates;
     case SolverStage::kCommonPenalty:
     case SolverStage::kGroupPenalties:
+      // In these stages, a classifier uses the logistic loss, whichever loss was requested.
       return selection == L2Selection::kEvidence && !validates;
     case SolverStage::kSearchSetup:
     case SolverStage::kSearch:
@@ -79,7 +84,7 @@ static bool has_valid_stage(const SolverState& state, const Problem& problem,
       return is_searching;
     case SolverStage::kWidth:
     case SolverStage::kLastSteps:
-      return has_own_loss && !validates;
+      return uses_requested_loss && !validates;
   }
   return false;
 }
