@@ -5,8 +5,8 @@
 // A product with sparse rows waits for memory, so it is fast only if many loads are under way at a
 // time. The branch at the end of a row is often mispredicted, which discards those loads. With one
 // output, the loops that miss the cache therefore run over all entries of a block at once, and
-// other loops relate entries to rows. With several outputs, the loops prefetch across the ends of
-// rows.
+// other loops relate entries to rows. With several outputs,
+// the loops prefetch across the ends of rows.
 //
 // Like sgd_loop.hpp, this header must be included after the pragma that selects the target.
 
@@ -122,8 +122,8 @@ struct SliceProducts {
 
   /// Starts to load the elements of `matrix` that a later entry than `entry` needs.
   static void prefetch(const RowSlice& slice, std::size_t entry, const T* matrix) {
-    // The distance, in entries, is a judgement: the data must arrive in time, yet stay in the
-    // cache.
+    // The distance, in entries, is a judgement: the data must arrive in time,
+    // yet stay in the cache.
     constexpr std::size_t kDistance = 12;
     constexpr std::size_t kPerLine = 64 / sizeof(T);
     const std::size_t later = std::min(entry + kDistance, slice.x.entries() - 1);
@@ -171,9 +171,10 @@ template <class T, std::size_t kBytes>
 struct BlockLoops {
   static constexpr std::size_t kLanes = kBytes / sizeof(T);
 
-  /// Divides the outputs of each row into slices that fit into four vector registers, and calls
-  /// visit(products, slice, row, first_output) for each. The type of `products` has the loops for
-  /// the width of that slice. REQUIRES: outputs ≥ 2.
+  /// Divides the outputs (the model's scores, such as one per class) of each row into slices
+  /// that fit into four vector registers of kLanes numbers. Calls visit(products, slice, row,
+  /// first_output) for each. The type of `products` has the loops for the width of that
+  /// slice. REQUIRES: outputs ≥ 2.
   template <class Visit>
   static void for_each_slice(SparseBlock x, std::size_t outputs, const Visit& visit) {
     constexpr std::size_t kMaxWidth = 4 * kLanes;

@@ -4,6 +4,8 @@
 
 namespace hogwild::sgd {
 
+// Computes the loss of the rows [first, first + count) from their `scores` (count, outputs). Leaves
+// one loss per row in values(), and its derivatives by each score in gradients() and curvatures().
 template <class T>
 void BlockLoss<T>::evaluate(const RowLabels& labels, std::size_t first, std::size_t count,
                             const T* scores) {
@@ -27,6 +29,7 @@ void BlockLoss<T>::evaluate(const RowLabels& labels, std::size_t first, std::siz
     load_signs(labels, first, count);
   }
 
+  // A loss of counts predicts e^(score + offset), so it centres the scores instead of the targets.
   const auto offset = static_cast<T>(loss.has_log_link() ? options_.target.centre : 0.0);
   const ScoreBlock<T> block{.size = size,
                             .targets = targets_.data(),
@@ -117,6 +120,7 @@ void BlockLoss<T>::evaluate_multiclass(const RowLabels& labels, std::size_t firs
                       .gradients = gradients_.data(),
                       .curvatures = curvatures_.data()};
   if (options_.has_hessians) {
+    // Off its diagonal, a row's Hessian is added·addedᵀ − subtracted·subtractedᵀ; see hessian().
     added_.resize(count * classes);
     subtracted_.resize(count * classes);
     block.added = added_.data();
@@ -135,6 +139,7 @@ void BlockLoss<T>::evaluate_multiclass(const RowLabels& labels, std::size_t firs
   }
 }
 
+// Returns the loss of a test row whose class did not occur in training, and so has no score.
 template <class T>
 T BlockLoss<T>::evaluate_unseen_class(std::span<const T> scores) const {
   // Append the row's class as a further output, with the score 0.

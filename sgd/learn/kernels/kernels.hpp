@@ -24,6 +24,7 @@
 //
 //   s           the look-ahead, by which a worker multiplies its own gradients to stand in for the
 //               concurrent work of all other workers; s_cluster is that factor for a whole node
+//               (sgd/learn/workers/worker.hpp explains both)
 //   P, W        gradients that the worker has not merged, and that the node has not published
 //   ρ, im       ρ = √(A + 1)/(δ + λ·t), and the inverse scale im_j = 1/(1 + ρ·sv_j)
 //   u           the local model, (q·(S + s_cluster·W) + s·P)·im; the weights are u/(δ + λ·t)
@@ -69,7 +70,7 @@ enum class InstructionSet : std::uint8_t {
 /// The parameters that stay constant while a worker trains on one window, the rows between two
 /// exchanges with the shared state (docs/internals/algorithm.md, "The worker").
 struct WindowParams {
-  double lookahead = 1.0;  ///< The factor by which this worker scales its gradients.
+  double lookahead = 1.0;  ///< The worker's look-ahead s, by which it scales its gradients.
   /// The divisor δ + λ·t of all weights at the start of the window, where δ is its initial value
   /// and t the number of updates so far.
   double denominator = 1.0;
@@ -83,8 +84,8 @@ struct WindowParams {
   /// The decay of the first row, before decay_after() limits its range.
   double decay = 1.0;
   double decay_decrement = 0.0;  ///< The decrease of `decay` per row.
-  /// The limit at which the weighted derivative of the loss is clipped. It applies only if
-  /// LossTraits::has_linear_gradient.
+  /// The limit at which the weighted derivative of the loss is clipped.
+  /// It applies only if LossTraits::has_linear_gradient.
   float max_gradient = std::numeric_limits<float>::max();
   /// For regression, training uses the target (y − centre)·inverse_unit.
   float centre = 0.0F;
@@ -102,8 +103,8 @@ struct WindowParams {
   static constexpr double kMinDecay = 1.0 / 32;
 
   /// Returns the decay: the factor by which the next row's gradient is multiplied, once `updates`
-  /// rows of the window are done. It is 1 for most of a run, and falls to kMinDecay to average out
-  /// noise.
+  /// rows of the window are done. It is 1 for most of a run,
+  /// and falls to kMinDecay to average out noise.
   [[nodiscard]] double decay_after(std::uint64_t updates) const {
     return std::clamp(decay - decay_decrement * static_cast<double>(updates), kMinDecay, 1.0);
   }
@@ -202,8 +203,8 @@ struct Kernels {
   float (*sparse_dot)(const std::uint32_t* feature, const float* value, std::size_t size,
                       const float* u);
   /// Runs SGD on `range` of `rows` in order. Updates one worker's private `model`, and adds to
-  /// `stats`. `params` is constant for the window, the rows between two merges with the shared
-  /// state.
+  /// `stats`. `params` is constant for the window,
+  /// the rows between two merges with the shared state.
   ///
   /// sgd_loop.hpp has the formula.
   /// Rows are processed in groups: 16 for the hinge loss, and 4 for other losses. With several

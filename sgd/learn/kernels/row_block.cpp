@@ -34,6 +34,8 @@ std::size_t choose_block_rows(const RowMatrix& rows, std::size_t outputs) {
   return std::clamp(fitting_rows, min_rows, kMaxRows);
 }
 
+// Makes this block a view of the rows [first, first + count). Either `sparse_` or `dense_`
+// describes them, and the other is empty.
 template <class T>
 void RowBlock<T>::assign(const RowMatrix& rows, std::size_t first, std::size_t count) {
   const std::size_t offset = rows.offset(first);
@@ -130,9 +132,12 @@ ColumnAccumulator<T>::ColumnAccumulator(Array<T> sums, std::size_t outputs)
   std::ranges::fill(sums_.span(), T{0});
 }
 
+// Adds Xᵀ·factors to the sums, for the rows X of `block` and `factors` (rows, outputs). Long sums
+// of floats lose digits, so they are regularly moved ("carried") into the doubles of `carried_`.
 template <class T>
 void ColumnAccumulator<T>::add(RowBlock<T>& block, const T* factors) {
   // The sums for the intercepts' column of ones go straight into doubles.
+  // A block is either dense or sparse, so one of its two row counts is 0.
   const std::size_t rows = block.dense_.rows + block.sparse_.rows;
   add_column_totals(factors, rows, std::span(carried_).first(outputs_));
 

@@ -10,13 +10,13 @@
 // The dot products and the updates of the SGD loop, for a group of consecutive sparse or dense
 // rows. SparseGroups and DenseGroups have the same members, and the kernel is a template on either:
 //
-//   group_size()      the number of rows in a group of a model with several outputs
-//   dot_one()         sets dot[r] = Σ x_j·u_j for each row r; with kL1, u_j is soft-thresholded
-//   dot_many()        is dot_one() for a model with several outputs
-//   update_one()      adds step[r]·im_j·x_j to u_j for each row r, and flags the changed tiles
-//   update_many()     is update_one() for a model with several outputs
-//   scaled_square()   returns Σ x_j²·im_j for one row and output
-//   count_entries()   returns the number of values in the rows
+//   group_size()            the number of rows in a group of a model with several outputs
+//   dot_single_output()     sets dot[r] = Σ x_j·u_j for each row r; kL1 soft-thresholds u_j
+//   dot_multi_output()      is dot_single_output() for a model with several outputs
+//   update_single_output()  adds step[r]·im_j·x_j to u_j for each row r, and flags changed tiles
+//   update_multi_output()   is update_single_output() for a model with several outputs
+//   scaled_square()         returns Σ x_j²·im_j for one row and output
+//   count_entries()         returns the number of values in the rows
 //
 // The long loops are not inlined, so that they are compiled once and not for each loss.
 //
@@ -52,7 +52,7 @@ class SparseGroups {
   [[nodiscard]] static constexpr std::uint32_t group_size() { return 1; }
 
   template <bool kL1>
-  void dot_one(RowRange group, float threshold, float* dot) const {
+  void dot_single_output(RowRange group, float threshold, float* dot) const {
     for (std::uint32_t r = 0; r < group.count; ++r) {
       prefetch(group.first + r + kPrefetchRows);
       dot[r] = row_dot<kL1>(group.first + r, threshold);
@@ -60,7 +60,7 @@ class SparseGroups {
   }
 
   template <bool kL1>
-  void dot_many(RowRange group, float threshold, float* dot) const {
+  void dot_multi_output(RowRange group, float threshold, float* dot) const {
     const std::size_t outputs = outputs_;
     prefetch(group.first + kPrefetchRows);
     std::fill(dot, dot + outputs, 0.0F);
@@ -82,7 +82,7 @@ class SparseGroups {
 
   /// Lists the rows with a nonzero step first, so that the loop has no unpredictable branch.
   template <std::uint32_t kMaxRows>
-  [[gnu::noinline]] void update_one(RowRange group, const float* step) const {
+  [[gnu::noinline]] void update_single_output(RowRange group, const float* step) const {
     std::uint32_t active[kMaxRows];
     std::uint32_t count = 0;
     for (std::uint32_t r = 0; r < group.count; ++r) {
@@ -101,7 +101,7 @@ class SparseGroups {
 
   /// Updates the weights for the only row of `group`. Under a hinge loss, most outputs have the
   /// step 0. Visiting only the others pays if at most 1 in 8 remains, as a vector holds 8 floats.
-  [[gnu::noinline]] void update_many(RowRange group, const float* step) const {
+  [[gnu::noinline]] void update_multi_output(RowRange group, const float* step) const {
     std::size_t active = 0;
     for (std::size_t c = 0; c < outputs_; ++c) active += step[c] != 0.0F ? 1U : 0U;
     if (active == 0) return;
@@ -135,13 +135,15 @@ class SparseGroups {
     }
   }
 
-  /// Returns Σ x_j·u_j for `row`. With kL1, each u_j is soft-thresholded by threshold·im_j.
+  /// Returns Σ x_j·u_j for the values x of `row` and the worker's unnormalized weights u. With kL1,
+  /// each u_j is first moved towards 0 by threshold·inverse_scale_j (soft thresholding).
   template <bool kL1>
   [[nodiscard]] float row_dot(std::uint64_t row, float threshold) const {
     const std::uint32_t* const feature = feature_ + start_[row];
     const float* const value = value_ + start_[row];
     const std::size_t size = start_[row + 1] - start_[row];
 
+    // The SIMD functions of the instruction set (Isa) read up to kMaxOverread entries past the row.
     if (start_[row + 1] + kMaxOverread <= start_[row_count_]) {
       if constexpr (kL1) {
         return Isa::soft_dot(feature, value, size, model_.u, model_.inverse_scale, threshold);
@@ -161,7 +163,8 @@ class SparseGroups {
     return sum;
   }
 
-  /// Adds step·im_j·x_j to u_j for each feature j of `row`.
+  /// Adds step·inverse_scale_j·x_j to the weight u_j for each feature j of `row`. With kMarkDirty,
+  /// flags each changed tile (kTileSize weights), so that the next merge can skip the other tiles.
   ///
   /// Four entries are read before any is written, which is safe because a row has no duplicate
   /// features. Otherwise each load waits until the CPU knows that it does not alias the previous
@@ -258,12 +261,12 @@ class DenseGroups {
   }
 
   template <bool kL1>
-  void dot_one(RowRange group, float threshold, float* dot) const {
-    dot_many<kL1>(group, threshold, dot);
+  void dot_single_output(RowRange group, float threshold, float* dot) const {
+    dot_multi_output<kL1>(group, threshold, dot);
   }
 
   template <bool kL1>
-  void dot_many(RowRange group, float threshold, float* dot) const {
+  void dot_multi_output(RowRange group, float threshold, float* dot) const {
     if constexpr (kL1) {
       for (std::size_t i = 0; i < columns_ * outputs_; ++i) {
         buffer_[i] = soft_threshold(model_.u[i], threshold * model_.inverse_scale[i]);
@@ -273,12 +276,12 @@ class DenseGroups {
   }
 
   template <std::uint32_t kMaxRows>
-  [[gnu::noinline]] void update_one(RowRange group, const float* step) const {
+  [[gnu::noinline]] void update_single_output(RowRange group, const float* step) const {
     if (!sum_steps(group, step)) return;
     for (std::size_t j = 0; j < columns_; ++j) model_.u[j] += model_.inverse_scale[j] * buffer_[j];
   }
 
-  [[gnu::noinline]] void update_many(RowRange group, const float* step) const {
+  [[gnu::noinline]] void update_multi_output(RowRange group, const float* step) const {
     if (!sum_steps(group, step)) return;
 
     // The model has the shape [columns, outputs], and the buffer is its transpose.

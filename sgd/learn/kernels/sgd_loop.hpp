@@ -163,8 +163,8 @@ class SgdLoop {
     }
   }
 
-  /// Clears the gradients of the rows on which λ will be chosen. The model must not learn these
-  /// rows.
+  /// Clears the gradients of the rows on which λ will be chosen.
+  /// The model must not learn these rows.
   void exclude_validation_rows(RowRange group, Terms& terms) const {
     if (params_.validation == nullptr) return;
 
@@ -173,7 +173,9 @@ class SgdLoop {
     }
   }
 
-  /// Adds the group to the sums of the window. The intercept follows from the sum of −g.
+  /// Adds the `terms` of a group of rows to the worker's running sums. That also moves the
+  /// intercept, because later scores derive its change from stats_.bias, the sum of the negative
+  /// gradients. `updates` counts rows, and index 0 is the model's only output.
   void update_intercept_and_statistics(RowRange group, const Schedule& schedule,
                                        const Terms& terms) {
     float loss = 0.0F;
@@ -200,7 +202,7 @@ class SgdLoop {
   void update_weights(RowRange group, const Terms& terms) {
     float steps[kGroupRows];
     for (std::uint32_t r = 0; r < group.count; ++r) steps[r] = -lookahead_ * terms.gradient[r];
-    groups_.template update_one<kGroupRows>(group, steps);
+    groups_.template update_single_output<kGroupRows>(group, steps);
   }
 
   const TrainingRows& rows_;
@@ -215,10 +217,9 @@ class SgdLoop {
   const float lookahead_ = static_cast<float>(params_.lookahead);
   const double growth_per_update_ = params_.lambda * params_.lookahead;
   /// The dot products with or without soft-thresholding. The pointer keeps them from being inlined.
-  void (Groups::*const compute_dots_)(RowRange, float,
-                                      float*) const = params_.l1 > 0.0
-                                                          ? &Groups::template dot_one<true>
-                                                          : &Groups::template dot_one<false>;
+  void (Groups::*const compute_dots_)(RowRange, float, float*) const =
+      params_.l1 > 0.0 ? &Groups::template dot_single_output<true>
+                       : &Groups::template dot_single_output<false>;
 };
 
 /// Implements Kernels::train_window for a model with one output.

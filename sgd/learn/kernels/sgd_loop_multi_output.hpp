@@ -1,8 +1,8 @@
 #pragma once
 
 // The loop of sgd_loop.hpp for a model with several outputs: one for each class, or for each label
-// of multilabel data. It has the same steps and symbols, but is vectorized over the outputs of a
-// row.
+// of multilabel data. It has the same steps and symbols,
+// but is vectorized over the outputs of a row.
 //
 // Include this header only through kernel_table.hpp, which explains how it is compiled.
 
@@ -41,7 +41,8 @@ template <class LossType>
                                      .curvatures = stats.scratch.data()});
   stats.loss[label] += static_cast<double>(sample_weight * (class_weight * loss));
 
-  // One loop without branches weights the gradients and ranks the true class. Ties go to the first.
+  // One loop without branches weights the gradients, and counts the classes that beat the true
+  // class. Of two equal scores, the lower class wins.
   const float true_score = scores[label];
   std::uint32_t better_classes = 0;
   for (std::uint32_t c = 0; c < classes; ++c) {
@@ -77,8 +78,11 @@ template <class LossType>
   }
 }
 
-/// Turns the dot products Σ x_j·u_j of `row`, in `scores`, into its scores. Then writes the step
-/// −s·g of each output to `steps`, and adds the row to `stats`.
+/// Computes the SGD step of one `row` for each output, and adds the row to `stats`.
+///
+/// The weights are stored as u = d·w, so that a growing denominator d applies the L2 penalty.
+/// `scores` arrives with Σ x_j·u_j, and leaves with the real scores. `steps` receives −s·gradient,
+/// where the look-ahead s makes the row count s times, to stand in for the other workers' rows.
 template <class LossType, class Groups>
 inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, std::uint64_t row,
                               const WindowParams& params, float* __restrict scores,
@@ -88,12 +92,13 @@ inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, st
   const bool is_multiclass = !rows.labels().is_multilabel();
   const std::uint32_t true_class = is_multiclass ? rows.positives(row)[0] : 0;
 
-  // The denominator d = δ + λ·t has grown by λ·s for each earlier row of the window.
+  // `params` has d as of the worker's last merge. Each row since then has added λ·s·decay.
   const double growth = params.lambda * params.lookahead;
   const auto inverse_denominator =
       static_cast<float>(1.0 / (params.denominator + growth * stats.decayed_updates));
 
-  // All gradients of the row get the factor decay · sample weight, or 0 in a validation row.
+  // All gradients of the row get the factor decay · sample weight, where the decay falls from 1
+  // near the end of the run. A validation row must not be learned, and gets the factor 0.
   const double decay = params.decay_after(stats.updates);
   const float sample_weight =
       rows.weights().empty() ? 1.0F : rows.weights()[row] * params.inverse_mean_weight;
@@ -139,8 +144,8 @@ template <class Groups, class LossType>
                                          WindowStats& stats) {
   const Groups groups(rows.matrix(), model, stats);
   const std::size_t outputs = params.bias.size();
-  const auto dot_many =
-      params.l1 > 0.0 ? &Groups::template dot_many<true> : &Groups::template dot_many<false>;
+  const auto compute_dots = params.l1 > 0.0 ? &Groups::template dot_multi_output<true>
+                                            : &Groups::template dot_multi_output<false>;
 
   // The first `outputs` floats of the scratch serve the losses. Two [rows, outputs] arrays follow.
   const std::uint32_t group_size = groups.group_size();
@@ -149,7 +154,7 @@ template <class Groups, class LossType>
 
   for (std::uint32_t done = 0; done < range.count; done += group_size) {
     const RowRange group{range.first + done, std::min(group_size, range.count - done)};
-    (groups.*dot_many)(group, compute_l1_threshold(params, stats), dots);
+    (groups.*compute_dots)(group, compute_l1_threshold(params, stats), dots);
 
     for (std::uint32_t r = 0; r < group.count; ++r) {
       compute_row_steps<LossType>(rows, groups, group.first + r, params, dots + r * outputs,
@@ -157,7 +162,7 @@ template <class Groups, class LossType>
     }
 
     stats.nonzeros += groups.count_entries(group);
-    groups.update_many(group, steps);
+    groups.update_multi_output(group, steps);
   }
 }
 

@@ -31,8 +31,14 @@ inline float round_to_merge(float units) {
   return (clamped + kRoundingConstant) - kRoundingConstant;
 }
 
-/// Moves the worker's new gradients P into the node's unsent sums W, and rebuilds the local model
-/// as u = (q·(S + s_cluster·W) + s·P)·im, where S are the shared sums and q is their unit.
+/// Hands over what a worker has learned for kTileSize weights, and rebuilds its private copy of
+/// them as u = (kUnit·(S + cluster_lookahead·W) + lookahead·P)·inverse_scale.
+///
+///   S   `shared`: the gradient sums that all nodes have published, as multiples of kUnit
+///   W   `unsent`: the sums that this node has yet to publish, also as multiples of kUnit
+///   P   the worker's new gradients, which move into W here; `start` is u without them
+///
+/// The two look-aheads scale W and P up, to stand in for the unseen work of others.
 ///
 /// The arrays of `tile` are passed again as restricted pointers, and no branch depends on the data,
 /// so that the compiler can vectorize the loop.
@@ -51,7 +57,8 @@ inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
   std::int32_t is_any_clamped = 0;
   std::uint32_t overflow_bits = 0;
   for (std::uint32_t i = 0; i < kTileSize; ++i) {
-    // Training has added s·P·im to u. Recover P, and round it to whole units.
+    // Training has added (old look-ahead)·P·inverse_scale to u. Recover P, and round it to at most
+    // ±kMaxMergeUnits whole units.
     const float gradient = (u[i] - start[i]) / inverse_scale[i] * inverse_old_lookahead;
     const float units = round_to_merge(gradient * kInverseUnit);
     const auto merged = static_cast<std::int32_t>(units);
@@ -68,7 +75,7 @@ inline TileResult exchange_arrays(const TileExchange& tile, float* __restrict u,
     const std::uint32_t sum = new_unsent + static_cast<std::uint32_t>(shared[i]);
     overflow_bits |= sum ^ (sum << 1U);
 
-    // Rebuild u with the new step size im = 1/(1 + ρ·sv). The rounding remainder stays in P.
+    // Rebuild u with the weight's new step size. The rounding remainder stays in P.
     const float cluster_sum =
         kUnit * (static_cast<float>(shared[i]) + cluster_lookahead * static_cast<float>(unsent[i]));
     const float new_inverse_scale = 1.0F / (1.0F + rho[i] * preconditioner[i]);

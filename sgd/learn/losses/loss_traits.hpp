@@ -56,8 +56,8 @@ struct LossTraits {
   bool has_linear_gradient = false;
   /// True if a target is a count per unit of its sample weight, which is then called its exposure.
   bool has_exposures = false;
-  /// δ, the divisor of the weights before the first update. The first steps of SGD have the length
-  /// 1/δ.
+  /// δ, the divisor of the weights before the first update.
+  /// The first steps of SGD have the length 1/δ.
   double initial_denominator = 1.0;
   /// The L2 strength that regularizes this classification loss as much as the strength 1
   /// regularizes the logistic loss. A hinge has no likelihood, so the exact finish of a small model

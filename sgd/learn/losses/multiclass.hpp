@@ -82,6 +82,7 @@ void evaluate_softmax(const ClassBlock<T>& block) {
     }
     if (block.added != nullptr) {  // The caller wants the whole Hessian.
       for (std::size_t c = first; c < first + classes; ++c) {
+        // Off its diagonal, the Hessian is added·addedᵀ − subtracted·subtractedᵀ.
         block.added[c] = 0;
         block.subtracted[c] = odds[c];
       }
@@ -131,6 +132,8 @@ T find_best_rival(const T* __restrict scores, std::size_t classes, std::uint32_t
 template <class MarginLoss, class T>
 void evaluate_rivals(const MarginLoss& loss, const ClassBlock<T>& block) {
   const std::size_t classes = block.classes;
+
+  // A hinge whose corner is rounded over some width gets a soft maximum too, so that it is smooth.
   const auto temperature = static_cast<T>(loss.width / 4);
   const T one_vs_rest = block.one_vs_rest;
   for (std::size_t row = 0, first = 0; row < block.rows; ++row, first += classes) {

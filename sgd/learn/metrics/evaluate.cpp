@@ -70,8 +70,8 @@ class ChunkEvaluator {
     if (options_.is_detailed) sums_.add_to_sample(target, row_scores_[0], sample_weight);
   }
 
-  /// Stores the true labels of `row` in `row_`, divided into those that the model knows and the
-  /// rest.
+  /// Stores the true labels of `row` in `row_`,
+  /// divided into those that the model knows and the rest.
   void load_true_labels(std::uint64_t row) {
     const auto positives = positive_outputs(rows_, row);
     const std::size_t outputs = row_scores_.size();
@@ -144,8 +144,7 @@ MetricSums sum_metrics(const Weights& weights, const TrainingRows& rows, RowSpan
   // Chunks are smaller if rows have many outputs, so that the threads stay balanced.
   const std::uint64_t chunk_rows = std::max<std::uint64_t>(480, 4096 / rows.output_count());
 
-  // Chunks are evaluated in parallel but added in order, so the total does not depend on the
-  // threads.
+  // Evaluate chunks in parallel, but add them in order, so that the rounding is reproducible.
   MetricSums total;
   const auto add = [&](std::size_t first, std::size_t last, OrderedTicket& turn) {
     const MetricSums chunk =

@@ -50,8 +50,8 @@ struct MetricOptions {
   std::span<const ClassWeight> class_weight{};
   DecisionRule decision{};
   bool is_detailed = false;  ///< If true, also calls MetricSums::add_scores() or add_to_sample().
-  /// If set, may change the scores of some rows, of the shape [rows, outputs]. Threads call it
-  /// concurrently.
+  /// If set, may change the scores of some rows, of the shape [rows, outputs].
+  /// Threads call it concurrently.
   std::function<void(const TrainingRows&, RowSpan, std::span<double> scores)> adjust_scores{};
 };
 

@@ -68,8 +68,7 @@ double pop_tied_scores(std::vector<WeightedValue>& ascending, double score) {
   return sample_weight;
 }
 
-/// Sets two metrics from the `scores` of the rows of each class. Rows count by their sample
-/// weights.
+/// Sets two metrics from the `scores` of each class's rows, which count by their sample weights.
 ///
 ///     ROC AUC            the share of (positive, negative) pairs in the right order; ties count ½
 ///     average precision  the mean over the positive rows of the precision at that row's score
@@ -195,6 +194,8 @@ void MetricSums::add_labels(const ClassifiedRow& row) {
     labels[c] += {.actual = row.weight, .true_positives = is_hit ? row.weight : 0.0};
     if (!confusion.empty()) confusion[c * labels.size() + row.predicted[0]] += row.weight;
   }
+
+  // True labels that the model does not know are counted by (label, predicted class).
   for (const float label : row.unseen) {
     unseen[{label, is_multilabel ? 0 : row.predicted[0]}] += row.weight;
   }
@@ -205,6 +206,8 @@ void MetricSums::add_labels(const ClassifiedRow& row) {
   }
 }
 
+// Adds `row` to the metrics that need the model's scores, such as the log loss. `outputs` has one
+// score per label, or a single score for two classes, and may be overwritten.
 void MetricSums::add_scores(const ClassifiedRow& row, std::span<double> outputs,
                             bool has_probabilities) {
   const bool is_unseen_class = !is_multilabel && row.actual.empty();

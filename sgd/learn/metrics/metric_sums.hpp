@@ -15,8 +15,8 @@
 namespace hogwild::sgd {
 
 /// The true and the predicted labels of one row. Indices refer to the model's sorted labels, and
-/// ascend. Unless the data are multilabel, a row has one predicted label and at most one true
-/// label.
+/// ascend. Unless the data are multilabel, a row has one predicted label
+/// and at most one true label.
 struct ClassifiedRow {
   std::vector<std::uint32_t> actual{};
   std::vector<float> unseen{};  ///< The values of the true labels that the model does not know.

@@ -99,8 +99,8 @@ struct Metrics {
   /// as class j. It is empty for multilabel data and for more than kMaxConfusionClasses classes.
   std::vector<double> confusion{};
   /// The area under the ROC curve: the probability that a positive row scores higher than a
-  /// negative row, with ties counted as ½. It is NaN unless there are two classes and both have
-  /// rows.
+  /// negative row, with ties counted as ½. It is NaN unless there are two classes
+  /// and both have rows.
   double roc_auc = std::numeric_limits<double>::quiet_NaN();
   /// The mean, over the rows of the `positive` class, of the precision among the rows that rank at
   /// least as high. It is NaN unless there are two classes and the positive one has rows.

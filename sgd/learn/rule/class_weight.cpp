@@ -130,6 +130,9 @@ std::expected<void, std::string> validate_class_weights(const ClassWeightSetting
   return {};
 }
 
+// Returns the factors of the loss for the positive and the negative rows of each output (score) of
+// the model, or nothing if the user has set none. positive_shares[c] is the fraction of the rows
+// that are positive for output c.
 std::vector<ClassWeight> compute_class_weights(const ClassWeightSetting& setting,
                                                const LabelEncoding& labels,
                                                std::span<const double> positive_shares,

@@ -44,6 +44,9 @@ SharedSums::SharedSums(SumsLayout layout) : layout_(layout), scalars_(layout.sca
   published_.store(gradients_);
 }
 
+// Adds `deltas` to the integers (cells) that all nodes replicate. The first cells are scalars such
+// as counters and intercepts, and the others are the gradient sums of the weights. Only one thread
+// writes, while the workers read.
 void SharedSums::add(std::span<const CellDelta> deltas) {
   // Copy the members to locals, which the compiler need not load again after each atomic store.
   const std::uint32_t scalar_count = layout_.scalar_count();
@@ -51,8 +54,8 @@ void SharedSums::add(std::span<const CellDelta> deltas) {
   std::uint32_t* const versions = gradients_->versions_.data();
   const std::span copied(partial_copy_);
 
-  // Update the digest. Also prefetch the cells, which are far apart in a wide model, so that their
-  // cache misses overlap.
+  // Update the digest, a checksum that is linear in the cells. Also prefetch the cells, which are
+  // far apart in a large model, so that their cache misses overlap.
   std::uint64_t digest = digest_;
   for (const auto [cell, value] : deltas) {
     if (cell >= scalar_count) __builtin_prefetch(&sums[cell - scalar_count], 1);

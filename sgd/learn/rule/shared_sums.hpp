@@ -65,8 +65,8 @@ class GradientSums {
 ///
 /// Thread safety: only the network thread may modify the sums or read the digest. Any thread may
 /// call scalar(), updates() and gradient_sums(). The result may be stale, which has the same
-/// effect as a delayed message. Source: dual averaging for sparse data (Duchi, Jordan and McMahan
-/// 2013).
+/// effect as a delayed message. Source: dual averaging for sparse data (Duchi, Jordan
+/// and McMahan 2013).
 class SharedSums {
  public:
   /// The maximum magnitude of a gradient sum. A run stops beyond it, well before the sum wraps.

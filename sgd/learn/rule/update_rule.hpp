@@ -1,8 +1,8 @@
 #pragma once
 
 // sgd/learn/rule/ holds the mathematics of the learner: the replicated state, and the rule that
-// turns this state into weights. See docs/internals/algorithm.md for the derivation and the
-// sources.
+// turns this state into weights. See docs/internals/algorithm.md for the derivation
+// and the sources.
 //
 // Nodes share sums of gradients instead of weights (dual averaging). The sums are integers, so
 // nodes that apply the same deltas in any order compute the same weights. The numerator and the

@@ -41,6 +41,10 @@ inline std::uint32_t ValidationRows::hash_value(std::size_t index, float value) 
   return (frequencies_[index] * logarithm) & (is_zero ? 0U : ~0U);
 }
 
+// Prepares the next feature's term of the hash that selects validation rows. A row's hash is
+// Σ frequency_j·log(factor_j·input_j) modulo 2³², where input = offset + scale·value undoes the
+// standardization. Unlike an ordinary hash, it hardly changes with rounding errors. A frequency is
+// a random multiplier, which must be large enough to spread different rows over all hashes.
 void ValidationRows::add_feature(const InputFeature& feature) {
   // Choose the size of the feature's frequency. The logarithm of a column far from 0 hardly varies,
   // so such a column needs more bits. They grow in coarse steps, so that slightly different

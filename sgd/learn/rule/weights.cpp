@@ -10,7 +10,9 @@
 
 namespace hogwild::sgd {
 
-// Applies the formula of UpdateRule to the gradient sums S, after t updates:
+// Computes the model from the replicated integers, by dual averaging. S_j is the sum of weight j's
+// negative gradients, t counts the trained rows ("updates") by their decay factors, 1/δ is the
+// first step size, and G is the norm of all gradients so far, as in AdaGrad:
 //
 //     w_j = soft(S_j, λ₁·t) / (δ + λ·t + preconditioner_j·G),  soft(z, τ) = sign(z)·max(0, |z| − τ)
 Weights compute_weights(const SumsSnapshot& snapshot, const UpdateRule& rule) {

@@ -80,9 +80,14 @@ void LocalModel::initialize() {
   }
 }
 
+// Moves this worker's new gradients into the node's `pending` sums, and rebuilds its private
+// weights from `pending` and `shared`. It works by stripes, which are separately locked ranges of
+// weights, and covers all frequent features, but only `slice` of the rare ones. Returns the number
+// of stripes that it skipped because they were locked.
 std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shared,
                                    const ExchangeFactors& factors, RareSlice slice,
                                    std::uint32_t first_stripe, WhenBusy when_busy) {
+  // Each output's ρ, which damps its steps, is positive once any factors have been adopted.
   const bool is_first_exchange = tracker_.factors.rho.front() == 0.0F;
   if (is_first_exchange) {
     initialize();
@@ -90,6 +95,8 @@ std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shar
   }
 
   tracker_.advance(factors);
+
+  // Repeat the outputs' ρ, so that they line up with the weights (features, outputs).
   for (std::size_t i = 0; i < repeated_rho_.size(); ++i) {
     repeated_rho_[i] = factors.rho[i % layout_.outputs()];
   }
@@ -113,7 +120,8 @@ std::uint32_t LocalModel::exchange(PendingDelta& pending, const SharedSums& shar
     }
   }
 
-  // A new look-ahead applies to all stripes, including those outside the slice.
+  // Unmerged gradients are stored multiplied by factors.lookahead. If that has changed, they must
+  // be rescaled even in the stripes outside the slice.
   if (tracker_.must_rebuild) {
     for (std::uint32_t i = order.covered_count(); i < pending.stripe_count(); ++i) {
       rescale_stripe(order[i], pending);
@@ -148,7 +156,9 @@ bool LocalModel::FactorTracker::is_stale(const TileState& state) const {
   return must_rebuild || (drift - state.drift) * std::min(1.0F, sensitivity) > kMaxScaleError;
 }
 
-// Merges and rebuilds the tiles of `stripe` whose inputs have changed. The caller holds its lock.
+// Moves this worker's gradients for one `stripe` of the weights into the node's `pending` sums, and
+// rebuilds these weights. A stripe consists of tiles of kTileSize weights, and a tile is skipped if
+// its sums are unchanged and its step sizes are not stale. The caller holds the stripe's lock.
 void LocalModel::exchange_stripe(std::uint32_t stripe, PendingDelta& pending,
                                  const GradientSums& shared) {
   const std::span<std::uint32_t> pending_versions = pending.versions(stripe);
@@ -160,7 +170,7 @@ void LocalModel::exchange_stripe(std::uint32_t stripe, PendingDelta& pending,
     std::uint32_t& pending_version = pending_versions[tile - first];
     const std::uint32_t shared_version = shared.version(tile);
 
-    // Changes to the pending delta affect the model only if s_cluster is not 0.
+    // The pending sums enter the model times cluster_lookahead, which is 0 in synchronous mode.
     const bool has_own_gradients = is_dirty_[tile] != 0;
     const bool has_new_pending =
         tracker_.factors.cluster_lookahead != 0.0F && state.pending_version != pending_version;
@@ -172,7 +182,8 @@ void LocalModel::exchange_stripe(std::uint32_t stripe, PendingDelta& pending,
     const TileResult result = rebuild(tile, pending, stripe, shared);
     if (result.has_changed) ++pending_version;
 
-    // Training flags the tiles only of a wide model, so the tiles of other models stay dirty.
+    // A tile stays dirty if a gradient was too large to merge at once (has_more). Training sets the
+    // flags only in a wide model, so the tiles of a small model must always stay dirty.
     is_dirty_[tile] = result.has_more || !is_wide_ ? 1 : 0;
     has_unmerged_ = has_unmerged_ || result.has_more;
     has_overflowed_ = has_overflowed_ || result.has_overflowed;

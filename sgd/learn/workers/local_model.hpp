@@ -14,11 +14,10 @@ namespace hogwild::sgd {
 /// The factors with which LocalModel::exchange() rebuilds a worker's private model for the rows
 /// that it trains on next (docs/internals/algorithm.md, "The worker").
 struct ExchangeFactors {
-  /// The look-ahead, which multiplies this worker's unmerged gradients to stand in for the other
-  /// workers.
+  /// The worker's look-ahead s (see worker.hpp), which multiplies its unmerged gradients.
   float lookahead = 1.0F;
-  /// The factor of the node's unpublished gradients, which stands in for those of the other nodes.
-  /// It is 0 in synchronous rounds.
+  /// The node's look-ahead s_cluster, which multiplies the node's unpublished gradients to stand in
+  /// for the rest of the cluster. It is 0 in synchronous rounds.
   float cluster_lookahead = 1.0F;
   /// For each output, √(squared-gradient sum + 1)/UpdateRule::denominator(). Larger values shorten
   /// the steps of frequent features.
@@ -76,8 +75,8 @@ class LocalModel {
   /// Returns true if the model has rare weights.
   [[nodiscard]] bool is_wide() const { return is_wide_; }
   /// Returns true if the last exchange() may have left gradients in this copy, because it covered
-  /// only some rare weights, skipped a locked range, or met a value that was too large to merge at
-  /// once.
+  /// only some rare weights, skipped a locked range,
+  /// or met a value that was too large to merge at once.
   [[nodiscard]] bool has_unmerged() const { return has_unmerged_; }
   /// Returns true if an exchange has found a sum outside ±SharedSums::kMaxSum. Training must stop.
   [[nodiscard]] bool has_overflowed() const { return has_overflowed_; }

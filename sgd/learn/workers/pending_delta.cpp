@@ -47,12 +47,15 @@ void PendingDelta::publish_to(SharedSums& shared) {
   drain([&](std::span<const CellDelta> deltas) { shared.add(deltas); });
 }
 
-// Passes the pending values to `consume`, and clears them. After `max_sums` gradient sums it
-// pauses, and the next call continues at that stripe.
+// Passes the values that the node's workers have merged to `consume`, and clears them: first the
+// scalars, and then the gradient sums by stripes, which are separately locked ranges. After
+// `max_sums` sums it pauses, and the next call continues there. A stripe that stays locked keeps
+// its values for a later call.
 template <class Consumer>
 void PendingDelta::drain(const Consumer& consume, std::size_t max_sums) {
   const std::uint32_t first_stripe = std::exchange(next_stripe_, 0);
-  if (first_stripe == 0) drain_scalars(consume);
+  const bool is_resuming = first_stripe != 0;
+  if (!is_resuming) drain_scalars(consume);
 
   // A worker visits the stripes in the same order. If this thread waited for each busy one, it
   // would follow the worker through its whole exchange. The limit is a judgement.

@@ -122,8 +122,8 @@ class PendingDelta {
   std::vector<std::uint32_t> version_;  ///< One per tile.
   std::unique_ptr<std::timed_mutex[]> mutexes_;
   /// One flag per stripe, written under its lock. A drain reads it without the lock. Relaxed order
-  /// suffices, because the next drain sees a missed flag, and the last drain follows the workers'
-  /// end.
+  /// suffices, because the next drain sees a missed flag,
+  /// and the last drain follows the workers' end.
   std::vector<std::atomic<bool>> may_have_changed_;
   // Written and read by any thread, relaxed.
   std::unique_ptr<std::atomic<std::int64_t>[]> merged_scalars_;

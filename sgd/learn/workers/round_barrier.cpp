@@ -19,6 +19,7 @@ RoundBarrier::RoundBarrier(std::uint32_t workers, std::function<void()> on_finis
   assert(workers > 0);
 }
 
+// Starts a synchronous round: divides `rows` among the worker threads, and wakes them.
 void RoundBarrier::open(std::span<const RowRange> rows) {
   assert(!is_running());
   std::uint64_t total = 0;

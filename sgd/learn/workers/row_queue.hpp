@@ -10,8 +10,8 @@
 
 namespace hogwild::sgd {
 
-/// A bounded lock-free FIFO queue of row ranges, from which worker threads take their training
-/// rows.
+/// A bounded lock-free FIFO queue of row ranges,
+/// from which worker threads take their training rows.
 ///
 /// The single producer decides which rows are trained, in which order and how fast. Consumers block
 /// in wait() while the queue is empty, so a throttled or finished run uses no CPU.

@@ -45,6 +45,8 @@ double compute_design_effect(const RowLabels& labels) {
   return std::min(kMaxDesignEffect, labels.mean_squared_weight() / (mean * mean));
 }
 
+// Each worker starts merging at a different place in the weights (`first_stripe_` and `slice_`), so
+// that the workers seldom want the same lock.
 Worker::Worker(const WorkerContext& context, std::uint32_t index)
     : context_(context),
       index_(index),
@@ -60,8 +62,7 @@ Worker::Worker(const WorkerContext& context, std::uint32_t index)
   assert(context.pending.layout() == context.shared.layout());
   assert(context.pending.layout().outputs() == context.rows.output_count());
 
-  // Training divides the objective by loss_scale. For a classifier, the class weights carry that
-  // factor.
+  // Training divides the objective by loss_scale. A classifier does so through its class weights.
   const UpdateRule& rule = context.rule;
   const auto scale = static_cast<float>(rule.loss_scale);
   for (std::size_t c = 0; c < params_.class_weight.size(); ++c) {
@@ -69,7 +70,7 @@ Worker::Worker(const WorkerContext& context, std::uint32_t index)
     params_.class_weight[c] = {given.positive / scale, given.negative / scale};
   }
 
-  // These parameters are the same in all windows. open_window() sets the others.
+  // These parameters never change. open_window() sets the others after each merge.
   params_.centre = static_cast<float>(rule.target.centre);
   params_.inverse_unit = static_cast<float>(1.0 / rule.target.unit);
   params_.inverse_loss_scale = 1.0 / rule.loss_scale;
@@ -197,9 +198,9 @@ double Worker::count_new_cluster_updates() const {
   return static_cast<double>(updates - std::min(updates, updates_at_slice_));
 }
 
-// Returns the fraction of the rare weights that the next exchange should cover. One sweep over them
-// costs about as much as training on one nonzero per feature, so a worker can afford one sweep for
-// every feature_count() nonzeros.
+// Returns the fraction of the rare features' weights that this worker should merge and rebuild
+// next. A sweep, which covers all of them once, costs about as much as training on one nonzero per
+// feature. `stats_` counts the nonzeros and the rows ("updates") since the last merge.
 double Worker::choose_slice_size() const {
   const TrainingRows& rows = context_.rows;
   const bool has_rare_features =
@@ -209,18 +210,21 @@ double Worker::choose_slice_size() const {
 
   const double affordable_sweeps = static_cast<double>(stats_.nonzeros) / rows.feature_count();
 
-  // With peers, sweep as often as is affordable, and at least in step with the cluster's progress.
+  // With peers, sweep as often as is affordable, but at least kMinSweepsPerEpoch times per
+  // epoch. The node's look-ahead is the cluster's training rate divided by its own, and so 1 if
+  // it is alone.
   const bool has_peers = context_.control.lookahead.load(std::memory_order_relaxed) > 1.0F;
   if (has_peers) {
     const double epochs = count_new_cluster_updates() / context_.rule.epoch_updates;
     return std::max(affordable_sweeps, kMinSweepsPerEpoch * epochs);
   }
 
-  // No other node waits for the gradients, so sweeps may be rarer than is affordable.
+  // No other node waits for the gradients, so one sweep per kMinLoneSweepRows rows is enough, as
+  // long as each epoch still gets kMinLoneSweepsPerEpoch sweeps.
   const auto own_rows = static_cast<double>(stats_.updates);
   const double epochs = own_rows * context_.workers / context_.rule.epoch_updates;
-  return std::max(std::min(affordable_sweeps, own_rows / kMinLoneSweepRows),
-                  kMinLoneSweepsPerEpoch * epochs);
+  const double useful_sweeps = std::min(affordable_sweeps, own_rows / kMinLoneSweepRows);
+  return std::max(useful_sweeps, kMinLoneSweepsPerEpoch * epochs);
 }
 
 // ── Training ──
@@ -243,6 +247,8 @@ void Worker::train(std::uint32_t count) {
       rows_ = {};
       return;
     }
+
+    // Holding the lease keeps the segment in memory for the next call.
     lease_ = std::move(*lease);
 
     const TrainingRows& rows = *lease_.rows;
@@ -267,8 +273,8 @@ void Worker::exchange_next_slice(double size) {
   exchange();
 }
 
-// Hands the results of the window to the node's PendingDelta, and prepares the next window: first
-// the counters and intercepts, and then the weights.
+// Hands what this worker has learned in its window (the rows since the last exchange) to the node's
+// PendingDelta, and prepares the next window: first the counters and intercepts, then the weights.
 void Worker::exchange() {
   const auto is_finite = [](double value) { return std::isfinite(value); };
   if (!std::all_of(stats_.loss.begin(), stats_.loss.end(), is_finite) ||
@@ -282,8 +288,9 @@ void Worker::exchange() {
   update_lookahead();
   open_window();
 
-  // A locked stripe is skipped for at most one window. The lock holder may have been descheduled,
-  // and meanwhile the local model drifts away, because it counts its own gradients s times.
+  // A stripe (range of weights) that another thread has locked may be skipped if another exchange
+  // will follow, but not twice in a row. The lock holder may have been descheduled, and meanwhile
+  // the local model drifts away, because it scales up its own gradients to stand in for others.
   const bool has_more_rows = rows_.count > 0 || context_.queue.popped() != context_.queue.pushed();
   const bool may_skip = !is_synchronous() && !has_skipped_stripe_ && has_more_rows;
   const std::uint32_t skipped =
@@ -316,12 +323,16 @@ void Worker::merge_scalars() {
   clear_stats();
 }
 
-// Merges the window's change of the gradient norm G = √(Σ g² + 1) and of the intercept b.
+// Hands the node this worker's change of the gradient norm G = √(Σ g² + 1) and of the intercept b,
+// from its window (the rows since its last merge).
 //
-// The replicated state holds G and G·b, which are not sums over rows. So this worker computes the
-// change that `copies` concurrent windows like its own would cause, and adds one share of it.
+// The nodes add up changes of G and G·b, but these are not sums over rows. So this worker computes
+// the change that `copies` concurrent windows like its own would cause, and adds 1/copies of it.
+// merge_scalar() takes whole units out of a remainder, and leaves the rest for the next window.
 void Worker::merge_norm_and_bias(std::uint32_t output, double squared_gradients) {
-  // In asynchronous mode, the pending delta shows the node's other workers, so only nodes count.
+  // `lookahead` is about the number of workers in the cluster, and `cluster_lookahead` that
+  // of nodes. In asynchronous mode, the estimate below includes this node's other workers, so
+  // only nodes count.
   const auto copies =
       static_cast<double>(is_synchronous() ? factors_.lookahead : factors_.cluster_lookahead);
   const auto [norm, bias] = estimate_output(output);
@@ -415,16 +426,19 @@ void Worker::update_lookahead() {
   }
 }
 
-// Computes the parameters of the next window from this worker's estimate of the cluster's state.
+// Computes the parameters of the next window (the rows until the next merge) from this worker's
+// estimate of the cluster's state.
 void Worker::open_window() {
-  // The node stands in for all nodes, and this worker also for the node's other workers. A
-  // synchronous round must not depend on unpublished work, so that work gets the factor 0.
+  // Local gradients are scaled up to stand in for unseen concurrent work. With 3 equal nodes of 4
+  // workers, the node's unpublished gradients count 3 times (cluster_lookahead), and this worker's
+  // own count s = 12 times (lookahead). A synchronous round must not depend on unpublished work.
   const float cluster_lookahead = is_synchronous() ? 0.0F : node_lookahead_;
   factors_.cluster_lookahead = cluster_lookahead;
   factors_.lookahead = node_lookahead_ * static_cast<float>(context_.workers);
   params_.lookahead = static_cast<double>(factors_.lookahead);
 
-  // The number t of trained rows gives the L1 threshold λ₁·t and the denominator d = δ + λ·t.
+  // The number t of trained rows ("updates"), less a discount for the decay near the end of the
+  // run, gives the L1 threshold λ₁·t and the common denominator d = δ + λ·t of all weights.
   const double updates =
       std::max(0.0, estimate_scalar(SumsLayout::kUpdatesCell, cluster_lookahead));
   const double weighted_updates =

@@ -18,9 +18,20 @@
 // ones. The slice is in proportion to the rows since the last exchange, so the cost of an epoch
 // grows with rows plus weights, and not with their product.
 //
-// A worker cannot see the concurrent work of others, so it multiplies its own gradients by the
-// look-ahead to estimate that work. WorkerControl carries the look-ahead to the workers, and their
-// requests for rows back. WorkerContext bundles the references to all shared objects.
+// A worker cannot see the concurrent work of others, so it estimates that work by multiplying the
+// gradients that it can see by a look-ahead. There are two, shown for 3 equal nodes of 4 workers:
+//
+//   The node's look-ahead, s_cluster = 3, is the cluster's training rate divided by the node's,
+//   plus an allowance for latency. It multiplies the node's PendingDelta. The network thread
+//   writes it to WorkerControl::lookahead. A worker copies it to `node_lookahead_`, and passes it
+//   on as `cluster_lookahead`, except that synchronous rounds pass 0 to ignore the PendingDelta.
+//
+//   The worker's look-ahead, s = 12, is the node's times the number of its workers. It multiplies
+//   the worker's unmerged gradients. It is the `lookahead` of WindowParams, ExchangeFactors and
+//   TileExchange, and `built_lookahead` is its value in the previous window.
+//
+// WorkerControl also carries the workers' requests for rows. WorkerContext bundles the references
+// to all shared objects.
 //
 // The loop over the rows is in sgd/learn/kernels/sgd_loop.hpp. See sgd/learn/kernels/kernels.hpp
 // for the symbols, and docs/internals/algorithm.md, "The worker".
@@ -48,8 +59,8 @@ namespace hogwild::sgd {
 /// heavy rows do need shorter steps.
 [[nodiscard]] double compute_design_effect(const RowLabels& labels);
 
-/// References to the objects that all workers of a node share. The objects must outlive the
-/// workers.
+/// References to the objects that all workers of a node share.
+/// The objects must outlive the workers.
 struct WorkerContext {
   const TrainingRows& rows;
   const UpdateRule& rule;
@@ -85,8 +96,7 @@ class Worker {
   /// gradients before it returns, except after an overflow. It may be called again.
   void run();
 
-  // The simulator calls these steps of run() directly, because it supplies the rows and never
-  // blocks.
+  // The simulator, which supplies the rows and never blocks, calls these steps of run() directly.
   /// Trains this worker's private model on `rows`, without sharing the gradients yet.
   /// REQUIRES: end_window() or begin_round() has been called.
   void train_rows(RowRange rows) {

@@ -13,17 +13,16 @@ namespace hogwild::sgd {
 /// Thread safety: the comment of each field names its writer. All accesses are relaxed, because a
 /// stale value only delays a change slightly.
 struct WorkerControl {
-  /// The look-ahead, by which this node scales its gradients to stand in for the other nodes: the
-  /// training rate of the whole cluster divided by that of this node, or 1 for a single node. The
-  /// network thread writes it.
+  /// The node's look-ahead s_cluster (see worker.hpp): the training rate of the whole cluster
+  /// divided by that of this node, or 1 for a single node. The network thread writes it.
   std::atomic<float> lookahead{1.0F};
   /// The largest look-ahead with which a worker estimates how near the run is to its end. The
   /// network thread writes it.
   std::atomic<float> max_progress_lookahead{std::numeric_limits<float>::infinity()};
   /// The number of the cluster's updates that repeated other updates, for example during a network
   /// partition. They do not advance the decay at the end of the run. The network thread writes it
-  /// as soon as it has applied deltas, because a value that is too low gives rows too little
-  /// weight.
+  /// as soon as it has applied deltas, because a value
+  /// that is too low gives rows too little weight.
   std::atomic<std::uint64_t> repeated_updates{0};
   /// True once a worker has computed a value that is not finite or too large for its cell. All
   /// workers then stop. Workers set it, and the network thread reads it.
@@ -52,15 +51,13 @@ struct WorkerControl {
   }
 };
 
-/// Returns the look-ahead (the multiplier of a node's own gradients), increased for network
-/// latency.
+/// Returns the node's look-ahead, increased for network latency.
 ///
 /// Deltas in flight are as invisible as unpublished ones. So the share of the other nodes,
 /// lookahead − 1, is multiplied by 1 + latency_s/(3·interval_s), at most by 4. `interval_s` is the
 /// time between two flushes. Returns `lookahead` unchanged unless both times are positive.
 ///
-/// This is an estimate. An exact correction would need a second array with this node's recent
-/// deltas.
+/// This is an estimate. An exact correction would need a second array of the node's recent deltas.
 [[nodiscard]] inline double lookahead_with_latency(double lookahead, double latency_s,
                                                    double interval_s) {
   if (!(latency_s > 0) || !(interval_s > 0)) return lookahead;
