@@ -89,8 +89,9 @@ Connection::Operation Connection::read_some(std::size_t max_bytes) {
   co_return error;
 }
 
-// Beast's async_read_some() would pass through the event loop even if the buffer has enough bytes.
-// It would also instantiate all of TLS and the timeouts again for each kind of parser.
+// Reads until `parser` has taken the header, or the next piece of the body. This replaces Beast's
+// async_read_some(), which passes through the event loop even if the buffer has enough bytes, and
+// instantiates all of TLS and the timeouts again for each kind of parser.
 template <bool kIsRequest>
 Connection::Operation Connection::read_some(beast::http::basic_parser<kIsRequest>& parser) {
   constexpr std::size_t kMaxReadBytes = 64 * 1024;
@@ -99,6 +100,7 @@ Connection::Operation Connection::read_some(beast::http::basic_parser<kIsRequest
   // Offer the buffered bytes to the parser, and read more for as long as the parser needs more.
   Error error;
   while (!error) {
+    // Hold back an incomplete last chunk, on which Beast 1.81 can fail an assertion.
     const bool can_parse =
         buffer.size() > 0 && !(is_chunked && may_be_incomplete_last_chunk(buffer));
     if (can_parse) {

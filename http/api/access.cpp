@@ -50,6 +50,7 @@ std::optional<Response> check_host(const Request& request, std::optional<std::st
       421, "the host name " + to_printable(*host) + " is not allowed; add it with --http-host");
 }
 
+// Returns an error response, or nullopt if the request has the token and comes from no other site.
 std::optional<Response> check_authorization(const Request& request, std::string_view host,
                                             const AccessPolicy& access) {
   // A browser sets Origin to the site whose page made the request. Other clients omit the header.

@@ -108,8 +108,8 @@ class Backend : public PredictionBackend {
   [[nodiscard]] virtual MemberList members() const = 0;
   /// Returns all evaluations of the run, oldest first, for `GET /v1/training/history`.
   [[nodiscard]] virtual History history() const = 0;
-  /// Returns the throughput of each node and the events of the run, for `GET
-  /// /v1/training/timeline`.
+  /// Returns the throughput of each node and the events of the run, for
+  /// `GET /v1/training/timeline`.
   [[nodiscard]] virtual Timeline timeline() const = 0;
   /// Returns the log lines that match `query`, oldest first, for `GET /v1/logs`.
   [[nodiscard]] virtual Logs logs(const LogQuery& query) const = 0;

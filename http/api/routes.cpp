@@ -100,8 +100,8 @@ HandlerResult get_model_summary(const ApiCall& call) {
 /// Responds with the checks in the Health member `kChecks`, in the format that Kubernetes uses.
 template <auto kChecks>
 HandlerResult get_health(const ApiCall& call) {
-  const auto is_verbose = call.get_flag("verbose");
-  if (!is_verbose) return make_parameter_error("verbose", "given without a value");
+  const std::optional<bool> is_verbose = call.get_flag("verbose");  // Empty for an invalid value.
+  if (!is_verbose.has_value()) return make_parameter_error("verbose", "given without a value");
 
   const Health health = call.backend.health();
   std::string text;
@@ -306,8 +306,8 @@ HandlerResult get_asset(const ApiCall& call) { return serve_asset(call.request, 
 
 // ── Mutating handlers ──
 
-/// Responds with `status` and `body` if the action succeeded, and otherwise with the action's
-/// error.
+/// Responds with `status` and `body` if the action succeeded,
+/// and otherwise with the action's error.
 HandlerResult make_action_response(const ApiResult<void>& outcome, unsigned status,
                                    const json::value& body) {
   if (!outcome) return to_response(outcome.error());
@@ -504,7 +504,7 @@ std::optional<Response> merge_body_parameters(const Route& route, ApiCall& call)
 /// Rejects compressed bodies, and unknown or repeated parameters. For a mutating route, it also
 /// copies the parameters from the JSON body into `call.target.query`. Returns an error response, or
 /// std::nullopt if the request passes.
-std::optional<Response> check_parameters(const Route& route, ApiCall& call) {
+std::optional<Response> check_and_merge_parameters(const Route& route, ApiCall& call) {
   const std::string& body = call.request.body();
   const std::string_view encoding = call.request["Content-Encoding"];
   const bool is_compressed = !encoding.empty() && !ascii_iequal(encoding, "identity");
@@ -574,6 +574,7 @@ bool offers_token_for_model(const ApiCall& call) {
 
 }  // namespace
 
+// Checks `request` and calls its handler. The result includes the route's pattern, for the metrics.
 RouteResult route_request(const Request& request, const AccessPolicy& access,
                           PredictionBackend& backend) {
   const auto target = parse_target(request.target());
@@ -598,13 +599,17 @@ RouteResult route_request(const Request& request, const AccessPolicy& access,
                .target = *target,
                .argument = *match_pattern(route->pattern, target->path),
                .backend = backend};
+  // A change needs the token. For a download of the model, the token is optional, and adds the
+  // training state to the file.
   if (route->is_mutating() || offers_token_for_model(call)) {
     if (auto error = check_authorization(request, host.value_or(""), access)) {
       return {route->pattern, std::move(*error)};
     }
     call.has_token = true;
   }
-  if (auto error = check_parameters(*route, call)) return {route->pattern, std::move(*error)};
+  if (auto error = check_and_merge_parameters(*route, call)) {
+    return {route->pattern, std::move(*error)};
+  }
 
   return {route->pattern, route->handle(call)};
 }

@@ -236,8 +236,8 @@ struct RoundsInfo {
   double round_seconds = 0;        ///< The time for which members train in each round.
   /// The number of elections of a coordinator, the member that runs the rounds.
   std::uint64_t elections_total = 0;
-  /// The number of times that a member's work arrived too late for its round, while this node was
-  /// coordinator.
+  /// The number of times that a member's work arrived too late for its round,
+  /// while this node was coordinator.
   std::uint64_t stragglers_total = 0;
   std::optional<std::string> waiting;  ///< The reason why rounds are paused, if they are.
 };
@@ -419,8 +419,8 @@ struct LogQuery {
   std::uint64_t since = 0;  ///< Selects lines with a greater sequence number.
 };
 
-/// The result of one check of /livez, /readyz or /startupz. Both members must refer to string
-/// literals.
+/// The result of one check of /livez, /readyz or /startupz. Both members must refer
+/// to string literals.
 struct HealthCheck {
   std::string_view name;
   std::string_view failure;  ///< The reason for the failure, or empty if the check passed.

@@ -87,7 +87,7 @@ class Uploader::UploadTask {
                                  std::vector<Upload> files) {
     if (options_.url.is_tls) {
       const auto tls = make_client_tls(options_.ca_file);
-      if (!tls) abort_reason_ = tls.error();
+      if (!tls) abort_reason_ = tls.error();  // Each file then fails with this reason.
       tls_ = tls.value_or(nullptr);
     }
 
@@ -95,7 +95,8 @@ class Uploader::UploadTask {
     for (Upload& file : files) {
       if (is_cancelled()) break;
 
-      // A generated file, such as the report, exists to link to the earlier files.
+      // A file with make_content(), such as the report, is generated now, because it links to the
+      // files before it. Without any link, it is not worth sending.
       if (file.make_content) {
         const bool have_all_failed = outcome_.links.empty() && !outcome_.errors.empty();
         if (have_all_failed) continue;
@@ -124,11 +125,12 @@ class Uploader::UploadTask {
 
  private:
   [[nodiscard]] bool is_cancelled() const { return completion_ == nullptr; }
+  [[nodiscard]] bool is_aborted() const { return !abort_reason_.empty(); }
   /// Returns the time at which the upload is aborted unless it makes progress.
   [[nodiscard]] Clock::time_point deadline() const {
     return std::min(stall_deadline_, unreachable_deadline_);
   }
-  void record_progress() { stall_deadline_ = Clock::now() + options_.stall_timeout; }
+  void restart_stall_timeout() { stall_deadline_ = Clock::now() + options_.stall_timeout; }
 
   /// Adds the link or the error of the file `name` to the outcome.
   void record_result(const std::string& name, const AttemptResult& result) {
@@ -147,15 +149,15 @@ class Uploader::UploadTask {
     return backoff / 2 + UploadOptions::Time(jitter(random_));
   }
 
-  /// Sends one file, with exponential backoff, until the file is stored or rejected. A fatal error
-  /// or the deadline sets `abort_reason_`, which also makes the remaining files fail.
+  /// Sends one file, with exponential backoff, until the file is stored or rejected. A fatal error,
+  /// or too long a time without progress, aborts the upload, so that the remaining files fail too.
   asio::awaitable<AttemptResult> send_with_retries(const Upload& upload) {
     max_bytes_sent_ = 0;
-    record_progress();
+    restart_stall_timeout();
 
     std::string reason;
     auto backoff = options_.min_backoff;
-    while (abort_reason_.empty() && !is_cancelled()) {
+    while (!is_aborted() && !is_cancelled()) {
       ++outcome_.attempts;
       const AttemptResult last = co_await try_upload(upload);
       connection_.close();
@@ -164,14 +166,18 @@ class Uploader::UploadTask {
       if (is_final || is_cancelled()) co_return last;
 
       // An attempt that the deadline cut short reports only a timeout, so prefer an earlier error.
-      auto give_up_at = deadline();
-      if (reason.empty() || Clock::now() < give_up_at) reason = last.text;
-      if (last.kind == AttemptResult::kFatal) give_up_at = Clock::now();
+      const bool was_cut_short = Clock::now() >= deadline();
+      if (reason.empty() || !was_cut_short) reason = last.text;
+      if (last.kind == AttemptResult::kFatal) {
+        abort_reason_ = reason;
+        break;
+      }
 
+      // Pause before the next attempt, and give up if the deadline comes first.
       const auto delay = draw_retry_delay(backoff);
-      backoff_timer_.expires_at(std::min(give_up_at, Clock::now() + delay));
+      backoff_timer_.expires_at(std::min(deadline(), Clock::now() + delay));
       co_await backoff_timer_.async_wait(kAwait);
-      if (Clock::now() >= give_up_at) abort_reason_ = reason;
+      if (Clock::now() >= deadline()) abort_reason_ = reason;
       backoff = std::min(backoff * 2, options_.max_backoff);
     }
     co_return AttemptResult{AttemptResult::kFatal, abort_reason_};
@@ -217,7 +223,7 @@ class Uploader::UploadTask {
       // Only getting further than all earlier attempts counts as progress.
       if (body->offset() > max_bytes_sent_) {
         max_bytes_sent_ = body->offset();
-        record_progress();
+        restart_stall_timeout();
       }
     }
 
@@ -291,8 +297,8 @@ class Uploader::UploadTask {
     co_return AttemptResult{AttemptResult::kFatal, failed.text};
   }
 
-  /// Reads and classifies the response to the upload of the file `name`. Skips interim (1xx)
-  /// responses.
+  /// Reads and classifies the response to the upload of the file `name`.
+  /// Skips interim (1xx) responses.
   asio::awaitable<AttemptResult> read_response(const std::string& name) {
     connection_.set_timeout(options_.response_timeout);
     for (;;) {
@@ -323,6 +329,7 @@ class Uploader::UploadTask {
     }
 
     if (is_success) {
+      // Some servers respond with a download link. Otherwise the file is where it was put.
       const bool has_link = parser.is_done() && is_link(body);
       return {AttemptResult::kStored, has_link ? std::string(body) : options_.url.link(name)};
     }

@@ -121,6 +121,8 @@ class Server::Session {
 
     const std::size_t count = server->limiter.slots().size();
     const std::size_t max_connections = server->options.max_connections;
+    // A rejected client holds a connection until it has got its 503, so those clients are
+    // limited too.
     const bool can_respond = count < max_connections + kMaxRejectedConnections;
     bool is_admitted = count < max_connections;
     if (!is_admitted && can_respond) {
@@ -200,7 +202,7 @@ class Server::Session {
       const Request& request = incoming->request;
       const auto begin = Clock::now();
 
-      // Compute the result. Both branches replace the initial EventStream.
+      // Compute the result, a Response or an EventStream. The initial value is only a placeholder.
       RouteResult routed{kUnmatchedRoute, EventStream{}};
       if (incoming->rejection) {
         routed.result = std::move(*incoming->rejection);
@@ -211,8 +213,9 @@ class Server::Session {
       count_request(request, routed);
       mark_active();
 
-      // The response replaces the request in the memory budget. An event stream holds no body, and
-      // occupies the connection until the connection closes.
+      // The server limits the bytes that all clients buffer. Charge this client for the response
+      // now, in place of its request. An event stream buffers no body, and lasts until the
+      // connection closes.
       auto* const response = std::get_if<Response>(&routed.result);
       const bool is_event_stream = response == nullptr;
       const bool is_reserved =
@@ -258,7 +261,8 @@ class Server::Session {
     co_return !error && !server_->is_draining;
   }
 
-  /// Reads one request. Returns std::nullopt if the client disconnects or times out.
+  /// Reads one request. Returns std::nullopt if the client disconnects or times out. For an invalid
+  /// request, the result has a `rejection`, the error response to send.
   asio::awaitable<std::optional<IncomingRequest>> read_request() {
     // Read the header.
     beast::http::request_parser<beast::http::string_body> parser;
@@ -323,8 +327,8 @@ class Server::Session {
     }
   }
 
-  /// Starts the work of `deferred` and waits for its response. Returns 503 after the response
-  /// timeout.
+  /// Starts the work of `deferred` and waits for its response.
+  /// Returns 503 after the response timeout.
   asio::awaitable<Response> wait_for(DeferredResponse deferred) {
     struct PendingResponse {
       asio::steady_timer timer;
