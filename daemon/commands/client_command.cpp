@@ -160,6 +160,8 @@ std::optional<http::NodeStatus> probe_node_status(const HostPort& server) {
 
 }  // namespace
 
+// Probes the default ports of this machine for the node that the user most likely means. A node
+// with an active run wins at once. Other nodes compare by their rank, and then by the latest run.
 HostPort find_local_node() {
   constexpr int kMaxProbedNodes = 100;
   HostPort best{"127.0.0.1", kDefaultHttpPort};
@@ -173,10 +175,11 @@ HostPort find_local_node() {
     if (!status) continue;
 
     const NodePriority priority = compute_priority(*status);
-    if (priority.first == NodeRank::kRunIsActive) return server;
+    const NodeRank rank = priority.first;
+    if (rank == NodeRank::kRunIsActive) return server;
 
     // The start times on nodes of one run differ by milliseconds, so keep the run's first node.
-    const bool is_equivalent = priority.first == best_priority.first && status->run.id == best_run;
+    const bool is_equivalent = rank == best_priority.first && status->run.id == best_run;
     if (priority > best_priority && !is_equivalent) {
       best = server;
       best_priority = priority;
@@ -186,6 +189,7 @@ HostPort find_local_node() {
   return best;
 }
 
+// Runs `hogwild status`, `members`, `stop` or `leave`: asks one node, and prints its response.
 int run_client(Options options) {
   if (options.nodes.empty()) options.nodes = {find_local_node()};
 
@@ -206,12 +210,14 @@ int run_client(Options options) {
 
   const NodeClient node{options, std::move(token)};
   const auto width = terminal_width(STDOUT_FILENO);
-  auto text = is_mutation ? request_stop_or_leave(node) : fetch_view(node, width.has_value());
+  const bool writes_to_terminal = width.has_value();
+  auto text = is_mutation ? request_stop_or_leave(node) : fetch_view(node, writes_to_terminal);
   if (!text) {
     return report_error(command_name(options.command), text.error().text, text.error().exit_code);
   }
 
-  if (width && !is_mutation && options.format == OutputFormat::kText) {
+  // Cut long lines, but keep all lines: a text cannot have more lines than bytes.
+  if (writes_to_terminal && !is_mutation && options.format == OutputFormat::kText) {
     text = http::clip_to_screen(*text, *width, /*height=*/text->size());
   }
   print_to(stdout, "{}{}", *text, text->ends_with('\n') ? "" : "\n");

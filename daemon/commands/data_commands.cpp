@@ -121,13 +121,17 @@ int print_info(const std::string& name, const RowFacts& facts, bool as_json) {
   // In sparse form, there are rows + 1 offsets of 8 bytes, and an index and a value of 4 bytes each
   // per nonzero.
   const std::uint64_t sparse_bytes = 8 * (rows + 1 + nonzeros);
+  // `labels` maps each label to its number of rows. Of two labels, the larger is the positive one.
+  const auto positive_rows =
+      labels.size() == 2 ? boost::json::value(labels.rbegin()->second) : nullptr;
+
   boost::json::object info = {
       {"name", name},
       {"rows", rows},
       {"nonzeros", nonzeros},
       {"features", facts.schema.feature_count},
       {"labels", labels.size()},
-      {"positive", labels.size() == 2 ? boost::json::value(labels.rbegin()->second) : nullptr},
+      {"positive", positive_rows},
       {"nonzeros_per_row", static_cast<double>(nonzeros) / static_cast<double>(rows)},
       {"nonzeros_max", facts.max_row_nonzeros},
       {"empty_rows", facts.empty},
@@ -195,8 +199,10 @@ void print_findings(const sgd::SourceFindings& findings) {
   }
 }
 
-/// Writes `batches` to `output`, and their recipe to `recipe_output` unless that is null. Both
-/// files are committed last, so that a failure leaves the old files in place.
+/// Writes `batches` to `output`, as a binary row file (.hwd) or as svmlight text. Unless
+/// `recipe_output` is null, also writes the recipe that has converted the columns to features,
+/// and prints its classes. The files are committed last, so a failed write leaves the old files
+/// in place.
 sgd::WriteResult write_rows(const sgd::Batches& batches, const sgd::SourceFindings& findings,
                             const Options& options, OutputFile& output, OutputFile* recipe_output) {
   if (recipe_output != nullptr) {
@@ -228,6 +234,8 @@ int fail_data_command(const sgd::DataError& error) {
 
 }  // namespace
 
+// Runs `hogwild data info`, which describes a data set, or `data convert` or `data synth`, which
+// write a data set as svmlight text or as a binary row file (.hwd).
 int run_data(const Options& options) {
   const unsigned threads = options.learn.threads;
   const bool writes_row_file = options.output.extension() == ".hwd";
@@ -238,7 +246,8 @@ int run_data(const Options& options) {
       find_storage_limits(writes_row_file ? std::filesystem::absolute(options.output).parent_path()
                                           : temporary_directory());
 
-  // Tables and text are converted by the recipe of --recipe, or else by a newly fitted recipe.
+  // A recipe converts tables and text to features. It comes from --recipe, or is newly fitted.
+  // kTrainShare checks the rows as strictly as for training, but leaves a given recipe unchanged.
   sgd::SourceOptions reading{.fitting = sgd::resolve_recipe_options(options.learn.job.table),
                              .use = sgd::TableUse::kTrainShare,
                              .finds_names = writes_row_file,

@@ -167,6 +167,7 @@ int flush_command_output(Command command, int exit_code) {
 /// Parses the arguments of main() and the environment, runs the command, and returns its exit code.
 int run_command_line(int count, char** arguments) {
   const std::vector<std::string> args(arguments + 1, arguments + count);
+  // An error in the options must already respect --log-format json, so look for that flag first.
   use_json_errors = has_json_log_format(args);
   std::vector<std::string> environment;
   for (char** entry = environ; *entry != nullptr; ++entry) environment.emplace_back(*entry);

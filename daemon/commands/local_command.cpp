@@ -99,15 +99,15 @@ class LocalCluster {
     }
 
     const int start_code = start_nodes();
-    if (start_code == kDone && signal_ == 0) {
+    if (start_code == kDone && !has_termination_signal()) {
       print_nodes();
       if (options_.log.level > 0) print_suggestions();
       start_watcher();
-      while (signal_ == 0 && is_any_running()) wait(seconds(1));
+      while (!has_termination_signal() && is_any_running()) wait(seconds(1));
     }
 
-    const int signal = stop_nodes();
-    return start_code == kDone ? finalize(signal) : start_code;
+    const int received_signal = stop_nodes();  // 0 if no termination signal has arrived.
+    return start_code == kDone ? finalize(received_signal) : start_code;
   }
 
  private:
@@ -214,12 +214,14 @@ class LocalCluster {
     data->reading_s =
         std::chrono::duration<double>(std::chrono::steady_clock::now() - start).count();
 
-    // Print the notes once here, and clear them so that the nodes do not repeat them.
+    // Print the notes on the data, or at log level 0 only the warnings among them. Then clear both
+    // lists, so that the nodes do not repeat them.
     for (const SensitiveText& note : options_.log.level > 0 ? data->notes : data->warnings) {
       print_prose(stdout, note.text);
     }
     data->notes = data->warnings = {};
 
+    // start_nodes() hands the --init model and the rows to every node.
     inputs_ = {.initial = inputs->initial, .loaded = data};
     ::malloc_trim(0);  // Each node would otherwise inherit the loader's free buffers.
     return validate_cluster_memory(*data);
@@ -254,7 +256,7 @@ class LocalCluster {
     ::sigprocmask(SIG_BLOCK, &signals_, &previous_mask);
 
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
-      if (signal_ != 0) break;
+      if (has_termination_signal()) break;
       nodes_[i].pid = start_child([&] {
         ::sigprocmask(SIG_SETMASK, &previous_mask, nullptr);
         return run_node(make_node_options(i), &inputs_);
@@ -263,10 +265,11 @@ class LocalCluster {
         return report_error("local", "cannot start another process; use fewer nodes", kFailed);
       }
 
-      // The other nodes need the port of the first node. They can then start in parallel.
+      // Wait for the first node, because the others need its port. Those then start in parallel,
+      // with one wait for all of them after the last fork.
       const bool is_first_or_last = i == 0 || i + 1 == nodes_.size();
       if (is_first_or_last) {
-        if (const auto exit_code = wait_until_started(i + 1)) return *exit_code;
+        if (const auto early_exit_code = wait_until_started(i + 1)) return *early_exit_code;
       }
     }
     return kDone;
@@ -276,7 +279,7 @@ class LocalCluster {
   /// instead, returns its exit code; that node has already printed the reason.
   std::optional<int> wait_until_started(std::size_t count) {
     for (const NodeProcess& node : std::span(nodes_).first(count)) {
-      while (node.facts->gossip_port == 0 && signal_ == 0) {
+      while (node.facts->gossip_port == 0 && !has_termination_signal()) {
         if (node.exit_code) return node.exit_code;
         wait(std::chrono::milliseconds(1));
       }
@@ -291,6 +294,8 @@ class LocalCluster {
     node.out = options_.out / node.name;
     if (!options_.state.empty()) node.state = options_.state / node.name;
     node.learn.threads = thread_count(index);
+
+    // This process prints the progress and the result, so the nodes leave those out.
     node.log.is_watched = node.log.has_viewer = true;
     node.log.prefix = node.name + " | ";
 
@@ -299,7 +304,8 @@ class LocalCluster {
     node.gossip.port = static_cast<std::uint16_t>(first == 0 ? 0 : first + 2 * index);
     node.http.port = static_cast<std::uint16_t>(first == 0 ? 0 : first + 2 * index + 1);
     if (index > 0) node.join = {{"127.0.0.1", nodes_[0].facts->gossip_port.load()}};
-    // The first node is already listening, but it competes for the CPUs with all starting nodes.
+    // Be slow to warn of a failed join: the first node competes for the CPUs with all
+    // starting nodes.
     node.join_warning_delay = seconds(30);
 
     // The node communicates with this process through shared memory.
@@ -397,6 +403,8 @@ class LocalCluster {
 
   // ── Shutdown ──
 
+  [[nodiscard]] bool has_termination_signal() const { return signal_ != 0; }
+
   [[nodiscard]] bool is_any_running() const {
     return std::ranges::any_of(nodes_, &NodeProcess::is_running);
   }
@@ -457,17 +465,18 @@ class LocalCluster {
 
     const auto deadline = std::chrono::steady_clock::now() + kShutdownTimeout;
     while (is_any_running()) {
-      const bool is_interrupted = signal_ != 0;
+      const bool is_interrupted = has_termination_signal();
       signal_ = 0;
       if (is_interrupted || std::chrono::steady_clock::now() >= deadline) return;
       wait(seconds(1));
     }
   }
 
-  /// Prints a result that the watcher has missed. Returns the exit code of the most successful
-  /// node, or 128 + `signal`. As for a single node, SIGTERM after the end of the run is not a
-  /// failure.
+  /// Prints the result of the run, unless the watcher thread has done so. Returns the exit code of
+  /// the most successful node, or 128 + `signal` if a signal has stopped the cluster. As for a
+  /// single node, SIGTERM after the end of the run is not a failure.
   int finalize(int signal) {
+    // The watcher returns an exit code only if it has seen and printed the result.
     const std::optional<int> watched_code = watcher_.valid() ? watcher_.get() : std::nullopt;
 
     // The most successful node has a result, and among those nodes the lowest exit code.

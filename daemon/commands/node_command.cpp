@@ -38,16 +38,18 @@ DataResult<JobInputs> load_node_inputs(Options& options) {
 }
 
 /// Loads the checkpoint from the --state directory, or returns nullopt if there is none. Fails if
-/// it is unreadable or belongs to another cluster. A node that would adopt the cluster name of a
-/// seed takes that of the checkpoint instead, so that its run cannot reach another cluster.
+/// it is unreadable or belongs to another cluster. May set the cluster name in `options`.
 std::expected<std::optional<sgd::Snapshot>, DataFailure> load_checkpoint(NodeOptions& options) {
   if (options.state.empty()) return std::nullopt;
   const auto path = checkpoint_path(options.state);
+  // If the read hangs, the watchdog ends a node that other nodes may be waiting for.
   const StartupWatchdog watchdog(/*may_wait=*/starts_alone(options));
   auto file = read_with_retries([&] { return read_checkpoint(path); });
   if (!file) return bad_data(file.error());
   if (!*file) return std::nullopt;
 
+  // This node would take its cluster name from the node that it joins. Take the name from the
+  // checkpoint instead, so that the saved run cannot reach another cluster.
   if (options.adopts_cluster_name) {
     options.cluster = (*file)->cluster;
     options.adopts_cluster_name = false;
@@ -190,10 +192,12 @@ int run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
 
 }  // namespace
 
+// Sets up the process of one cluster member, and runs that member. `loaded` is null, unless
+// `hogwild local` has loaded the inputs before it forked this process.
 int run_node(Options options, const JobInputs* loaded) {
   // Faulting in new pages costs more than the work done on them, so keep freed memory for reuse.
-  // With one arena, the workers reuse the memory of the loader's threads, and each reduction reuses
-  // that of the previous one. Amounts above the thresholds go back to the system.
+  // With one arena, each thread can reuse what other threads have freed. Only blocks of at least 32
+  // MiB, and more than 64 MiB of free heap, go back to the system.
   mallopt(M_ARENA_MAX, 1);
   mallopt(M_MMAP_THRESHOLD, 32 << 20);
   mallopt(M_TRIM_THRESHOLD, 64 << 20);

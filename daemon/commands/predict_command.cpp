@@ -38,6 +38,7 @@ NodeReport make_prediction_report(const Options& options, const sgd::Predictor& 
                                   const std::vector<std::string>& classes) {
   const sgd::LinearModel& model = predictor.model();
   NodeReport report;
+  // The report has the format of a training run, so that the same code can print and render it.
   report.node.state = "finished";
   report.version = version();
   report.task = sgd::name_task(model.loss, model.is_multilabel);
@@ -50,6 +51,7 @@ NodeReport make_prediction_report(const Options& options, const sgd::Predictor& 
   report.result.test_accuracy = if_finite(metrics.accuracy());
   report.result.test_rmse = report.result.measures->rmse;
 
+  // Add the most important features. Only a web page also shows charts of their effects.
   report.data = explain_model(model, {}, metrics);
   if (is_html_path(options.report)) explain_terms(model, {}, *report.data);
   report.data->classes = classes;
@@ -124,8 +126,9 @@ sgd::PredictionFormat select_prediction_format(const Options& options) {
   return options.scores ? sgd::PredictionFormat::kScores : sgd::PredictionFormat::kLabels;
 }
 
-/// Predicts the rows of `located`, and prints the warnings. If the input has exactly one class
-/// that `recipe` lacks, appends its name to `classes`.
+/// Predicts the rows of `located`, passes the output to `write`, and prints the warnings. If
+/// `table` is set, the output is the input table in that format, with the predictions as further
+/// columns. May append a name to `classes`, which name the labels in the metrics.
 sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const LocatedInput& located,
                                                 const sgd::Predictor& predictor,
                                                 const sgd::SharedRecipe& recipe,
@@ -134,11 +137,13 @@ sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const Lo
                                                 std::vector<std::string>& classes) {
   const sgd::DataSource& input = located.source;
   const sgd::LinearModel& model = predictor.model();
+  // With --recipe, the user states that numeric rows come from `hogwild data convert`.
   const bool is_converted = !options.learn.recipe.empty();
 
   // A file of unknown type is read as svmlight. Check first that the model accepts svmlight,
   // because text in another format would otherwise be reported as malformed.
-  if (const auto valid = sgd::validate_input(model.input(), {}, is_converted);
+  const sgd::InputSchema svmlight_schema{};
+  if (const auto valid = sgd::validate_input(model.input(), svmlight_schema, is_converted);
       !valid && input.kind == sgd::DataSource::Kind::kSvmlight) {
     return sgd::file_error(input.name(), valid.error());
   }
@@ -170,6 +175,7 @@ sgd::Result<sgd::PredictionStats> predict_input(const Options& options, const Lo
 
   const sgd::SourceFindings& findings = (*source)->findings();
   for (const std::string& warning : findings.warnings) report_data_warning(warning);
+  // If the input has just one class that the model does not know, the metrics can show its name.
   if (findings.unknown_classes.size() == 1) classes.push_back(findings.unknown_classes.front());
   return stats;
 }
@@ -308,7 +314,7 @@ int predict_and_report(const Options& options, const sgd::LinearModel& model,
                        const sgd::SharedRecipe& recipe, const LocatedInput& located,
                        OutputFile* report) {
   const sgd::DataSource& source = located.source;
-  const bool uses_recipe = source.format.has_value();
+  const bool uses_recipe = source.format.has_value();  // Only tables and text have a format.
   std::vector<std::string> classes = uses_recipe ? recipe->classes : model.class_names;
   const sgd::Predictor predictor(model, classes);
 
@@ -358,7 +364,8 @@ int run_predict(const Options& options) {
   const auto report = OutputFile::open_optional(options.report);
   if (!report) return report_error("predict", report.error(), kFailed);
 
-  // This checks only tables and text. predict_source() checks numeric rows as they are read.
+  // Check that a table or a text has the format of the training data. `is_converted` lets numeric
+  // rows pass for now: predict_source() checks those as they are read.
   const auto accepted = sgd::validate_input(model->input(), {source.format}, /*is_converted=*/true);
   if (!accepted) return report_error("predict", source.path + ": " + accepted.error(), kBadData);
 

@@ -43,8 +43,8 @@ namespace {
 
 using StageResult = DataResult<void>;
 
-/// How long `train` waits for room on a full disk. Unlike a node, it cannot serve its model
-/// meanwhile.
+/// How long `train` waits for room on a full disk. Unlike a node,
+/// it cannot serve its model meanwhile.
 constexpr std::chrono::seconds kMaxFullDiskWait{10};
 
 /// Ends training early, with the model so far, after a signal or a failure. Before training there
@@ -347,7 +347,8 @@ StageResult prepare_run(TrainJob& job) {
 /// left no model.
 DataResult<sgd::TrainedModel> train_job(const TrainJob& job) {
   const LearnOptions& learn = job.learn;
-  if (!job.fold) Interruption::begin_training();  // The model of a fold is not worth saving.
+  // From here on, Ctrl-C saves the model so far, unless that is only the model of a --cv fold.
+  if (!job.fold) Interruption::begin_training();
 
   const unsigned workers =
       sgd::choose_worker_count(*job.data.train, job.spec, /*nodes=*/1, learn.threads);
@@ -372,19 +373,19 @@ DataResult<sgd::TrainedModel> train_job(const TrainJob& job) {
 
 /// Runs the whole `job` again with `fold` as its test rows, and returns the final metrics.
 DataResult<sgd::EvaluationReport> evaluate_fold(const TrainJob& job, sgd::Fold fold) {
-  TrainJob part(job.options);
-  part.progress_format = ProgressFormat::kNone;
-  part.fold = fold;
+  TrainJob fold_job(job.options);
+  fold_job.progress_format = ProgressFormat::kNone;
+  fold_job.fold = fold;
 
   // Keep the loss and the positive class of the whole job. From fewer rows, the fold might infer
   // other ones.
-  part.learn.job.loss = job.spec.settings.loss;
+  fold_job.learn.job.loss = job.spec.settings.loss;
   if (job.spec.constants.labels.is_binary()) {
-    part.learn.job.positive = name_positive_class_of_job(job);
+    fold_job.learn.job.positive = name_positive_class_of_job(job);
   }
 
-  if (const StageResult done = prepare_run(part); !done) return std::unexpected(done.error());
-  auto trained = train_job(part);
+  if (const StageResult done = prepare_run(fold_job); !done) return std::unexpected(done.error());
+  auto trained = train_job(fold_job);
   if (!trained) return std::unexpected(trained.error());
   if (Interruption::is_requested()) return data_failure(Interruption::cause(), "training failed");
   if (trained->evaluation.has_diverged) {
@@ -404,25 +405,27 @@ std::vector<std::uint32_t> list_groups(const TrainingData& data) {
   return {groups.begin(), groups.end()};
 }
 
-/// Evaluates each fold of --cv, if that is given.
+/// With --cv, trains and evaluates one model per fold, and keeps their summary in `job` for
+/// the report.
 StageResult cross_validate(TrainJob& job) {
-  const unsigned count = job.options.folds;
-  if (count == 0) return {};
+  const unsigned fold_count = job.options.folds;
+  if (fold_count == 0) return {};
 
-  // The folds divide the groups if the rows have any, and otherwise the single rows.
+  // If the rows belong to groups, such as the rows of one customer, each group stays in one fold.
   const std::vector<std::uint32_t> groups = list_groups(job.data);
-  const std::uint64_t units = groups.empty() ? job.spec.constants.rows : groups.size();
-  if (units < count) {
+  const std::uint64_t rows_or_groups = groups.empty() ? job.spec.constants.rows : groups.size();
+  if (rows_or_groups < fold_count) {
     return data_failure(
         kBadData, fmt::format("{0}: {1} {2} for --cv {3}; expected at least as many {2} as folds",
-                              job.learn.train, units, groups.empty() ? "rows" : "groups", count));
+                              job.learn.train, rows_or_groups, groups.empty() ? "rows" : "groups",
+                              fold_count));
   }
 
   std::vector<sgd::EvaluationReport> results;
-  for (unsigned index = 0; index < count; ++index) {
-    const std::string name = fmt::format("fold {} of {}", index + 1, count);
+  for (unsigned index = 0; index < fold_count; ++index) {
+    const std::string name = fmt::format("fold {} of {}", index + 1, fold_count);
     show_status(job, "training  " + name);
-    auto result = evaluate_fold(job, sgd::Fold::create(index, count, groups));
+    auto result = evaluate_fold(job, sgd::Fold::create(index, fold_count, groups));
     show_status(job, "");
     if (!result) {
       return data_failure(result.error().exit_code, name + ": " + result.error().message.text);
@@ -527,7 +530,7 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
   // Write the files, after moving those of an earlier run out of the way.
   if (!job.options.out.empty()) {
     if (const auto moved = archive_earlier_files(job.options.out); !moved) {
-      report_error("train", moved.error(), kDone);
+      report_error("train", moved.error(), kDone);  // Not fatal: the model must still be saved.
     }
   }
   writer.write_model(sgd::to_linear_model(trained.state, job.spec, trained.rule,
@@ -539,7 +542,8 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
   writer.write_reports(report);
   report_unsaved_files(result);
 
-  // Print the summary. The advice for a refused update is left out, as it follows as an error.
+  // Print the summary. If the new rows contradict the --init model (kUpdateRefused), leave out the
+  // advice, because report_train_shortfall() explains that in an error below.
   NodeReport printed = report;
   if (outcome.shortfall == sgd::Shortfall::kUpdateRefused) printed.result.advice.reset();
   bool is_written = result.errors.empty();
@@ -550,11 +554,13 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
   if (is_written) is_written = upload_if_requested(job, report);
 
   // Choose the exit code, and explain it.
-  const int cause = outcome.is_incomplete() ? Interruption::cause() : kDone;
-  const int code = choose_exit_code(outcome, is_written ? cause : kFailed);
-  if (report.result.diverged && !job.prints_text(0)) {
+  const int interruption_code = outcome.is_incomplete() ? Interruption::cause() : kDone;
+  const int code = choose_exit_code(outcome, is_written ? interruption_code : kFailed);
+  const bool has_printed_summary = job.prints_text(/*level=*/0);
+  if (report.result.diverged && !has_printed_summary) {
     report_error("train", sgd::kDivergedWarning, code);
   }
+  // A rescued model could only be written to a temporary directory, which was reported above.
   if (!result.is_rescued) report_train_shortfall(job, outcome, result.paths.model, code);
   return code;
 }
@@ -562,8 +568,8 @@ int save(const TrainJob& job, const sgd::TrainedModel& trained, ResultWriter& wr
 }  // namespace
 
 int run_train(const Options& options) {
-  // Keep freed memory for reuse: faulting in new pages costs more than the work done on them. A
-  // node is long-lived, so it returns memory to the system instead.
+  // Never return freed memory to the system: faulting in new pages costs more than the work done on
+  // them, and this process is short-lived.
   constexpr int kNever = std::numeric_limits<int>::max();
   mallopt(M_MMAP_THRESHOLD, kNever);
   mallopt(M_TRIM_THRESHOLD, kNever);

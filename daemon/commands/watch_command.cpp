@@ -107,9 +107,9 @@ class RunWatcher {
       std::string reason;
       for (std::size_t i = 0; i < nodes_.size(); ++i) {
         if (stop_.stop_requested()) break;
-        has_responded_ = false;
+        has_responded_ = false;  // follow() sets it when the first event arrives.
         const http::FetchError failure = follow(HostPort(nodes_[i]));
-        if (run_end_) {
+        if (has_run_ended()) {
           follow_upload();
           return print_result(nodes_[i]);
         }
@@ -121,7 +121,9 @@ class RunWatcher {
 
       // No node has reported a result. Give up, or try again after a pause.
       const bool is_lost = !is_any_node_up || Clock::now() - last_response > kUnreachableTimeout;
-      if (!live_line_.empty() && is_lost) redraw_line(stdout);
+      if (!live_line_.empty() && is_lost) redraw_line(stdout);  // Erases the progress line.
+      // An address from the user must work at once. Nodes that this program has started get
+      // more time.
       const bool has_never_connected = members_.empty();
       if (has_never_connected && !owns_nodes()) {
         return std::unexpected(reason + (is_any_node_up ? "" : kNoNodeHint));
@@ -136,6 +138,9 @@ class RunWatcher {
 
   /// Returns true if this program has started the nodes. It then follows no others.
   [[nodiscard]] bool owns_nodes() const { return options_.command != kWatchCommand; }
+
+  /// Returns true once any node has reported the result, which is then in run_end_.
+  [[nodiscard]] bool has_run_ended() const { return run_end_.has_value(); }
 
   /// Returns true if `node` passes the health check at `target`, such as /livez.
   [[nodiscard]] bool passes_check(const HostPort& node, const char* target) const {
@@ -187,22 +192,25 @@ class RunWatcher {
     return {.message = node.text() + " has ended", .is_node_down = true};
   }
 
-  /// Handles one event from the stream of `node`. On a terminal, it erases the live line first,
-  /// and draws that line again below any new output.
+  /// Handles one event from the stream of `node`. A terminal shows the progress in its last line,
+  /// the live line, which is erased first and drawn again below any new output.
   void on_stream_event(const HostPort& node, std::string_view type, const json::value& event) {
     // A request to stop ends the stream only if the node still runs. The remaining events of a
     // node that has exited are read, because they may contain the result.
-    if (!run_end_ && stop_.stop_requested() && passes_check(node, "/livez")) is_stream_done_ = true;
+    if (!has_run_ended() && stop_.stop_requested() && passes_check(node, "/livez")) {
+      is_stream_done_ = true;
+    }
     if (event.is_null() || is_stream_done_) return;
 
-    const auto width = find_live_terminal();
+    const auto width = find_live_terminal();  // Empty if the output has no live line.
     if (width) redraw_line(stdout);
 
+    // With the first event of a stream, fetch what has happened before the stream was opened.
     if (!has_responded_) {
       has_responded_ = true;
       catch_up(node);
     }
-    if (width && type == "status" && !run_end_) {
+    if (width && type == "status" && !has_run_ended()) {
       update_live_line(from_json<http::NodeStatus>(event));
     }
     if (type == "evaluation" && is_waiting_) {  // The wait that the live line shows is over.
@@ -237,20 +245,21 @@ class RunWatcher {
         uploader.name.empty() ? "the node that uploads" : uploader.name);
   }
 
-  /// Prints the summary, and above it the evaluations if their upload failed. Returns the exit
-  /// code.
+  /// Prints the summary of the run, and returns the exit code. If the upload has failed, the user
+  /// has no link to the evaluations, so their table is printed too.
   int print_result(const HostPort& node) {
-    const bool is_live = find_live_terminal().has_value();
-    if (is_live) redraw_line(stdout);
+    const bool has_live_line = find_live_terminal().has_value();
+    if (has_live_line) redraw_line(stdout);
     http::Summary& summary = run_end_->status.summary;
     if (upload_error_) summary.push_back({"upload", *upload_error_});
 
-    // Only log level 1 in a pipe has already printed the table of evaluations in one piece.
-    const bool has_printed_table = !is_live && options_.log.level == 1;
+    // During the run, level 0 and a live line print no table, and from level 2 on, log lines break
+    // it up.
+    const bool has_printed_table = !has_live_line && options_.log.level == 1;
     if (upload_error_ && !has_printed_table) {
       EvaluationTable table(http::is_regression_task(run_end_->status.run.task));
       print_to(stdout, "{}",
-               table.format(is_live ? thin_history(history_, kMaxRowsOnScreen) : history_));
+               table.format(has_live_line ? thin_history(history_, kMaxRowsOnScreen) : history_));
     }
     if (options_.log.level >= 2) {
       print_prose(stdout, fmt::to_string(fmt::join(run_end_->report.details, "\n")));
@@ -315,8 +324,9 @@ class RunWatcher {
 
   /// Prints what is new in the `status` that `node` sends every second.
   void handle_status(const HostPort& node, const http::NodeStatus& status) {
-    // After the run, only the uploader is of interest. Another process may have taken its address.
-    if (run_end_ && status.node.id != awaited_uploader_) {
+    // After the run, only the node that uploads the results still has news. Compare ids, because
+    // another process may have taken the address of that node.
+    if (has_run_ended() && status.node.id != awaited_uploader_) {
       is_stream_done_ = true;
       return;
     }
@@ -334,7 +344,8 @@ class RunWatcher {
         !status.result->digest && status.node.state == http::NodeState::kFinishing;
     if (is_writing_model) return;
     const auto report = get<http::ReportStatus>(node, "/v1/report");
-    if (report.complete || report.upload) handle_finished(node, {status, report});
+    const bool is_uploading_or_done = report.complete || report.upload;
+    if (is_uploading_or_done) handle_finished(node, {status, report});
   }
 
   /// Prints once what the node waits for, if two consecutive statuses report the same wait.
@@ -387,7 +398,7 @@ class RunWatcher {
     known->second = member;
 
     // Nodes are expected to leave after the run.
-    if (run_end_ || member.change == "finished") return;
+    if (has_run_ended() || member.change == "finished") return;
     if (is_live && !has_run_) return;  // Do not announce the initial members.
     if (should_announce && has_changed && options_.log.level != 0) announce_member(member, is_new);
   }
@@ -417,7 +428,7 @@ class RunWatcher {
 
   /// Announces a new coordinator of a synchronous run. In other runs, the coordinator has no term.
   void handle_coordinator(const std::optional<http::CoordinatorInfo>& coordinator) {
-    if (!coordinator || !coordinator->term || run_end_ || options_.log.level == 0) return;
+    if (!coordinator || !coordinator->term || has_run_ended() || options_.log.level == 0) return;
     const std::string previous = std::exchange(coordinator_id_, coordinator->id);
     if (previous == coordinator->id) return;
     print_to(stdout, "{} {} the coordinator\n", coordinator->name,
@@ -425,13 +436,15 @@ class RunWatcher {
     if (on_coordinator_) on_coordinator_(coordinator->name);
   }
 
-  /// Keeps the first result, and adds the outcome of the upload as soon as that is known.
+  /// Records the end of the run for print_result(). The end may be reported several times: the
+  /// first report gives the result, and a report that is `complete` adds the outcome of the upload.
   void handle_finished(const HostPort& node, const http::FinishedEvent& end) {
     handle_coordinator(end.status.cluster.coordinator);
-    if (!run_end_) {
+    if (!has_run_ended()) {
       run_end_ = end;
       awaited_uploader_ = end.report.uploader;
       announce_resumption(end.status);
+      // If the output files are on another machine, say where.
       if (!node.is_loopback() && end.report.directory) {
         run_end_->status.summary.push_back({"files", "on " + end.status.node.name});
       }

@@ -45,8 +45,8 @@ std::optional<Secret> decode_key(std::string_view text) {
   return secret;
 }
 
-/// Derives the root key, HMAC(salt, secret), and the public id, which is the start of HMAC(root,
-/// label).
+/// Derives the root key, HMAC(salt, secret), and the public id, which is the start of
+/// HMAC(root, label).
 ClusterKey derive_cluster_key(const Secret& secret) {
   constexpr std::string_view kSalt = "hogwild cluster key";
   constexpr std::string_view kIdLabel = "hogwild key id";
@@ -183,6 +183,8 @@ KeyText generate_key_file() {
   return text;
 }
 
+// The first key of a file encrypts, and all keys decrypt. A rotation therefore appends a new key
+// (kAdd), moves that key to the front (kPromote), and drops the older keys (kRetire).
 std::expected<std::string, std::string> rotate_key_file(const std::filesystem::path& path,
                                                         RotationStep step) {
   const auto fail = [&](std::string_view reason) {

@@ -48,8 +48,8 @@ struct ClusterKey {
   friend bool operator==(const ClusterKey&, const ClusterKey&) = default;
 };
 
-/// The cluster keys of a node. The first key encrypts, and all keys decrypt. An empty ring disables
-/// encryption.
+/// The cluster keys of a node. The first key encrypts, and all keys decrypt.
+/// An empty ring disables encryption.
 using KeyRing = std::vector<ClusterKey>;
 
 /// Maximum number of keys in a key file. The ids of all keys must fit into a member's metadata.

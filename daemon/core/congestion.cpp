@@ -117,8 +117,11 @@ std::size_t CongestionControl::repair_budget(Instant now) {
   return static_cast<std::size_t>(std::max(repairs_.bytes, 0.0));
 }
 
+// Adjusts the limit `rate_` to `sample`, the counts of datagrams that were sent and that arrived
+// since the last adjustment. Loss lowers the limit (a backoff). Loss that backoffs do not cure is
+// not congestion, and is tolerated from then on as `background_loss_`.
 CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt sample) {
-  if (!is_sample_ready(sample, now)) return Change::kNone;
+  if (!is_sample_ready(sample, now)) return Change::kTooEarly;
 
   // End the measurement period, and begin the next.
   const double loss = compute_lost_fraction(sample);
@@ -128,20 +131,22 @@ CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt 
   was_throttled_ = false;
   adapted_at_ = now;
 
-  // An unused rate has not been tested on the path, so keep the limit within four times the demand.
+  // A limit far above the used rate has not been tested on the path. Lower it to four times the
+  // used rate, but not below the initial limit.
   if (!has_demand && used_rate < rate_ / 4) {
-    rate_ = std::max(4 * used_rate, std::min(rate_, kInitialBytesPerSecond));
-    return Change::kFaster;
+    const double lowest_rate = std::min(rate_, kInitialBytesPerSecond);
+    rate_ = std::max(4 * used_rate, lowest_rate);
+    return Change::kNoBackoff;
   }
 
   // If the last backoff did not reduce the loss, try once more, and then give up.
   if (has_backoff_failed(sample)) {
     if (backoff_->count == kMaxBackoffs) {
       undo_backoffs(loss);
-      return Change::kFaster;
+      return Change::kNoBackoff;
     }
     back_off(loss, used_rate);
-    return Change::kSlower;
+    return Change::kBackoff;
   }
 
   // Too much loss begins a new series of backoffs. The margin for noise, 1 / √n, is at least two
@@ -149,16 +154,17 @@ CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt 
   const double noise_margin = 1 / std::sqrt(sample.sent);
   const double excess_loss = loss - background_loss_ - kToleratedDatagramLoss - noise_margin;
   if (excess_loss > 0) {
+    // Save the current state for undo_backoffs().
     backoff_ = {.rate = rate_, .capacity = capacity_, .loss = loss, .count = 0};
     back_off(loss, used_rate);
-    return Change::kSlower;
+    return Change::kBackoff;
   }
 
   // The path is not congested.
   backoff_.reset();
   background_loss_ *= kBackgroundLossDecay;
   if (has_demand) speed_up(used_rate, now);
-  return Change::kFaster;
+  return Change::kNoBackoff;
 }
 
 /// Returns true if `sample` covers enough datagrams and enough time to adapt the rate to it.
@@ -194,8 +200,8 @@ void CongestionControl::back_off(double loss, double used_rate) {
                      max_rate_);
 }
 
-/// Restores the rate from before the series of backoffs, and accepts `loss` as unrelated to
-/// congestion.
+/// Restores the rate from before the series of backoffs, and accepts `loss` as
+/// unrelated to congestion.
 void CongestionControl::undo_backoffs(double loss) {
   rate_ = backoff_->rate;
   capacity_ = backoff_->capacity;
@@ -203,8 +209,8 @@ void CongestionControl::undo_backoffs(double loss) {
   backoff_.reset();
 }
 
-/// Raises the rate: quickly while it is far below the last known capacity, and otherwise
-/// cautiously.
+/// Raises the rate: quickly while it is far below the last known capacity,
+/// and otherwise cautiously.
 void CongestionControl::speed_up(double used_rate, Instant now) {
   double growth = 1.1;
   if (is_slow_start(now)) {

@@ -53,8 +53,8 @@ class CongestionControl {
   /// REQUIRES: max_bytes_per_second > 0.
   CongestionControl(double max_bytes_per_second, Instant now);
 
-  /// Charges `bytes` of sent model updates (deltas), whether new or retransmitted, against the rate
-  /// limit.
+  /// Charges `bytes` of sent model updates (deltas), whether new or retransmitted,
+  /// against the rate limit.
   void on_deltas_sent(std::size_t bytes);
   /// Charges control messages, such as heartbeats and gossip, against the rate limit, but for at
   /// most half of it. They are never throttled, so on a slow link they could otherwise starve the
@@ -71,14 +71,16 @@ class CongestionControl {
   /// Charges a retransmission against repair_budget(). Call on_deltas_sent() for it as well.
   void on_repair_sent(std::size_t bytes) { repairs_.bytes -= static_cast<double>(bytes); }
 
-  /// The result of adapt(). kNone means that the sample is still too small or too recent. kSlower
-  /// means a backoff because of loss. kFaster covers all other cases, even if the rate did not
-  /// rise.
-  enum class Change : std::uint8_t { kNone, kFaster, kSlower };
+  /// The result of adapt().
+  enum class Change : std::uint8_t {
+    kTooEarly,   ///< The sample is still too small or too recent.
+    kNoBackoff,  ///< The sample was used, and has caused no backoff.
+    kBackoff,    ///< The rate was lowered because of loss.
+  };
   /// Raises or lowers the rate limit according to `sample`, the numbers of datagrams sent to and
-  /// received by all peers since the last adaptation. Unless the result is kNone, the caller must
-  /// start a new sample. After kSlower, that sample must include only datagrams that are sent from
-  /// now on.
+  /// received by all peers since the last adaptation. Unless the result is kTooEarly, the caller
+  /// must start a new sample. After kBackoff, that sample must include only datagrams that are sent
+  /// from now on.
   [[nodiscard]] Change adapt(Instant now, DeliveryReceipt sample);
 
   /// Returns the current limit of the send rate.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <utility>
 
 namespace hogwild::daemon {
 namespace {
@@ -52,21 +53,27 @@ EnvelopeBytes encode(const Envelope& envelope, std::uint32_t cluster) {
                                                    envelope.sender, envelope.recipient});
 }
 
+// Decodes and checks the header of a message from another node. `cluster` is the hash of this
+// cluster's name, and `self` is the id of this process.
 std::expected<Envelope, RefusalReason> decode_envelope(std::span<const std::byte> message,
                                                        std::uint32_t cluster, std::uint64_t self) {
   const WireEnvelope header = read_wire_envelope(message);
   const int channel = header.channel & ~Envelope::kEncryptedBit;
 
   // Check the version before the full length, because another version may have a shorter envelope.
+  // The shortest message of any version is a hint, which says why a request was refused.
   if (message.size() < sizeof(HintBytes)) return std::unexpected(RefusalReason::kTruncated);
   if (header.magic != kMagic) return std::unexpected(RefusalReason::kWrongProtocol);
   if (header.version != protocol_version()) return std::unexpected(RefusalReason::kOtherVersion);
 
   if (message.size() < Envelope::kBytes) return std::unexpected(RefusalReason::kTruncated);
-  if (channel < 1 || channel >= kHintChannel) return std::unexpected(RefusalReason::kBadChannel);
+  const bool is_known_channel = channel == std::to_underlying(Channel::kMembership) ||
+                                channel == std::to_underlying(Channel::kReplication);
+  if (!is_known_channel) return std::unexpected(RefusalReason::kBadChannel);
   if (header.cluster != cluster) return std::unexpected(RefusalReason::kOtherCluster);
   if (header.sender == 0) return std::unexpected(RefusalReason::kWrongProtocol);
-  if (header.recipient != 0 && header.recipient != self) {
+  const bool is_for_any_process = header.recipient == 0;
+  if (!is_for_any_process && header.recipient != self) {
     return std::unexpected(RefusalReason::kOtherProcess);
   }
 

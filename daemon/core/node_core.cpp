@@ -108,7 +108,7 @@ void NodeCore::on_datagram(Endpoint from, std::span<const std::byte> datagram, I
   const std::uint64_t sender = decrypted->envelope.sender;
   traffic_.received_bytes_total += datagram.size();
   if (sender == self_) return;
-  fix_cluster_name(now);
+  freeze_cluster_name(now);
 
   if (decrypted->envelope.channel == Channel::kMembership) {
     trace(Direction::kReceived, sender, Channel::kMembership, Carrier::kDatagram,
@@ -134,10 +134,10 @@ void NodeCore::on_run_datagram(Endpoint from, const DecryptedMessage& message,
   ++traffic_.delta_datagrams_received_total;
   traffic_.delta_bytes_received_total += datagram_bytes;
 
-  // A datagram for this node alone ends with delivery counters, which are not part of the run's
-  // message.
+  // A datagram for this node alone ends with counters for congestion control. Strip them off.
   auto payload = message.payload;
-  if (message.envelope.recipient != 0) {
+  const bool is_unicast = message.envelope.recipient != 0;
+  if (is_unicast) {
     UnicastTrailer trailer;
     if (payload.size() < sizeof trailer) {
       record_refusal(RefusalReason::kTruncated, from, now);
@@ -145,6 +145,9 @@ void NodeCore::on_run_datagram(Endpoint from, const DecryptedMessage& message,
     }
     std::memcpy(&trailer, payload.last(sizeof trailer).data(), sizeof trailer);
     payload = payload.first(payload.size() - sizeof trailer);
+
+    // A receipt says how many datagrams were sent and how many arrived. Prepare the receipt that
+    // goes back to the peer, and record the peer's receipt for the datagrams of this node.
     peer.receipt = {.sent = trailer.sent,
                     .arrived = static_cast<std::uint32_t>(peer.datagrams_received_total)};
     peer.delivery.on_receipt(trailer.receipt);
@@ -166,6 +169,9 @@ std::expected<Envelope, RefusalReason> NodeCore::check_head(std::string_view clu
   return envelope;
 }
 
+// Passes a request from another node to the training run or to the membership protocol, and returns
+// the response. A message is a head (envelope and payload) and an optional streamed body. A refused
+// request gets at most a hint, which names the reason.
 sgd::RpcMessage NodeCore::on_tcp_request(Endpoint from, std::span<const std::byte> request,
                                          bool has_key, Instant now) {
   // A node that wants to learn the cluster's name sends its request under the empty name.
@@ -180,7 +186,8 @@ sgd::RpcMessage NodeCore::on_tcp_request(Endpoint from, std::span<const std::byt
   const Channel channel = envelope->channel;
   const std::uint64_t sender = envelope->sender;
   if (asks_for_name) return {encode_head("", channel, sender, std::as_bytes(std::span(cluster)))};
-  if (sender != self_) fix_cluster_name(now);
+  // Once another node talks to this node under its cluster name, that name must not change.
+  if (sender != self_) freeze_cluster_name(now);
 
   // The run responds through a stream, and the membership protocol within the head.
   const auto payload = request.subspan(Envelope::kBytes);
@@ -198,6 +205,7 @@ sgd::RpcMessage NodeCore::on_tcp_request(Endpoint from, std::span<const std::byt
   return {encode_head(cluster, channel, sender, response.head), response.rpc_stream};
 }
 
+// Checks the envelope of the `response` to a TCP request of this node, and returns its payload.
 std::expected<std::span<const std::byte>, membership::TcpFailure> NodeCore::open_response(
     const InFlightRequest& request, std::span<const std::byte> response, Instant now) {
   const auto failure = std::unexpected(membership::TcpFailure::kClosed);
@@ -208,6 +216,8 @@ std::expected<std::span<const std::byte>, membership::TcpFailure> NodeCore::open
     return failure;
   }
 
+  // The question for the name of a cluster is asked and answered under the empty name. If the
+  // cluster has a key, the response has come through TLS, which proves that the peer has that key.
   const auto envelope =
       check_head(request.asks_for_name ? "" : channel_.cluster(), response, /*has_key=*/true);
   if (!envelope) {
@@ -218,8 +228,10 @@ std::expected<std::span<const std::byte>, membership::TcpFailure> NodeCore::open
 
   const auto payload = response.subspan(Envelope::kBytes);
   trace(Direction::kReceived, envelope->sender, request.channel, Carrier::kTcpResponse, payload);
+
+  // The peer accepts this node, so an earlier refusal is outdated, and the cluster name is right.
   forget_refusal(request.to);
-  if (envelope->sender != self_ && !request.asks_for_name) fix_cluster_name(now);
+  if (envelope->sender != self_ && !request.asks_for_name) freeze_cluster_name(now);
   return payload;
 }
 
@@ -279,7 +291,7 @@ void NodeCore::forget_refusal(Endpoint at) {
 void NodeCore::on_tick(Instant now) {
   std::erase_if(refused_by_,
                 [&](const RefusalEvent& entry) { return now - entry.time > kRefusedByLifetime; });
-  if (run_.spec() != nullptr) fix_cluster_name(now);
+  if (run_.spec() != nullptr) freeze_cluster_name(now);
 
   if (now >= swim_.next_deadline()) {
     call_swim(now, &Swim::on_tick);
@@ -388,7 +400,7 @@ void NodeCore::route(sgd::RunOutbox& actions, Instant now) {
   for (sgd::RunJob& job : actions.jobs) outbox_.jobs.push_back(std::move(job));
 }
 
-/// Sends all `deltas` to each of the `recipients`.
+/// Sends all `deltas`, the datagrams with changes to the model, to each of the `recipients`.
 void NodeCore::send_broadcasts(const sgd::DatagramBatch& deltas,
                                std::span<sgd::PeerId> recipients) {
   if (recipients.empty()) return;
@@ -414,8 +426,8 @@ void NodeCore::send_broadcasts(const sgd::DatagramBatch& deltas,
   }
 }
 
-/// Sends the run's datagrams for single peers. Control messages always go out, but nacks and
-/// retransmissions only within the repair budget.
+/// Sends the run's datagrams for single peers. Control messages, such as heartbeats, always go out.
+/// Repairs, which are requests for lost datagrams (nacks) and retransmissions, have a budget.
 void NodeCore::send_unicasts(std::span<sgd::PeerDatagram> datagrams, Instant now) {
   // Use only half of the budget, because another peer may also request retransmissions.
   std::size_t repair_budget = congestion_.repair_budget(now) / 2;
@@ -438,6 +450,8 @@ void NodeCore::send_unicasts(std::span<sgd::PeerDatagram> datagrams, Instant now
         encode_datagram(Channel::kReplication, datagram.to.bits, datagram.bytes);
     send_to_peer(datagram.to, encoded);
 
+    // Every datagram also counts against the overall send rate, where repairs count as
+    // model deltas.
     if (is_repair(datagram)) {
       congestion_.on_deltas_sent(encoded.size);
     } else {
@@ -508,8 +522,8 @@ void NodeCore::send(Endpoint to, OutgoingDatagrams datagrams) {
   traffic_.sent_bytes_total += datagrams.size;
 }
 
-/// Addresses encoded datagrams of the run to `peer`, and counts them. Drops them if the peer is
-/// unknown.
+/// Addresses encoded datagrams of the run to `peer`, and counts them.
+/// Drops them if the peer is unknown.
 void NodeCore::send_to_peer(sgd::PeerId peer, OutgoingDatagrams datagrams) {
   const membership::Member* receiver = swim_.members().find(peer.bits);
   if (datagrams.size == 0 || receiver == nullptr) return;
@@ -523,6 +537,7 @@ void NodeCore::send_to_peer(sgd::PeerId peer, OutgoingDatagrams datagrams) {
   }
 
   PeerTraffic& traffic = peers_[peer.bits];
+  // Each datagram has `segment_bytes`, except that the last may be shorter.
   const std::size_t count =
       (datagrams.size + datagrams.segment_bytes - 1) / datagrams.segment_bytes;
   traffic.datagrams_sent_total += count;
@@ -568,12 +583,11 @@ void NodeCore::adapt_rate(Instant now) {
   }
 
   const CongestionControl::Change change = congestion_.adapt(now, all);
-  if (change == CongestionControl::Change::kNone) return;
+  if (change == CongestionControl::Change::kTooEarly) return;
 
-  // Start the next sample. After a backoff, it must exclude the datagrams that were sent at the old
-  // rate.
+  // Begin to count anew. After a backoff, exclude the datagrams that were sent at the old rate.
   for (auto& [id, peer] : peers_) {
-    if (change == CongestionControl::Change::kFaster) {
+    if (change == CongestionControl::Change::kNoBackoff) {
       peer.delivery.restart();
     } else {
       peer.delivery.restart_after(static_cast<std::uint32_t>(peer.datagrams_sent_total));

@@ -312,7 +312,7 @@ class NodeCore {
   // The adoption of a cluster name (node_core_join.cpp).
   void on_name_response(Endpoint seed, std::span<const std::byte> payload, Instant now);
   /// Makes the current cluster name final. Does nothing if it is final already.
-  void fix_cluster_name(Instant now);
+  void freeze_cluster_name(Instant now);
 
   // Fixed after construction.
   std::uint64_t self_;

@@ -41,7 +41,7 @@ void NodeCore::on_name_response(Endpoint seed, std::span<const std::byte> payloa
     return;
   }
 
-  if (run_.spec() != nullptr || is_leaving_) fix_cluster_name(now);
+  if (run_.spec() != nullptr || is_leaving_) freeze_cluster_name(now);
   if (is_name_open_ && name != channel_.cluster()) {
     channel_.set_cluster(name);
     outbox_.adoptions.push_back({std::move(name), seed});
@@ -49,7 +49,7 @@ void NodeCore::on_name_response(Endpoint seed, std::span<const std::byte> payloa
   join(seed, now);
 }
 
-void NodeCore::fix_cluster_name(Instant now) {
+void NodeCore::freeze_cluster_name(Instant now) {
   is_name_open_ = false;
   // From now on the membership protocol retries these seeds, including those that are down.
   const std::vector<Endpoint> seeds = std::exchange(open_seeds_, {});

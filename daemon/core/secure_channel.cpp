@@ -148,6 +148,8 @@ void SecureChannel::encrypt_payload(Lane lane, ByteView payload, std::span<std::
   assert(is_done);  // Encryption does not depend on input from the network.
 }
 
+// Checks and decrypts a datagram from another node. The returned payload points into `plaintext_`,
+// or into `message` if the cluster has no key.
 std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt_datagram(ByteView message) {
   const auto envelope = decode_envelope(message, cluster_hash_, self_);
   if (!envelope) return std::unexpected(envelope.error());
@@ -158,8 +160,7 @@ std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt_datagram(B
   if (!is_encrypted()) return DecryptedMessage{*envelope, message.subspan(Envelope::kBytes)};
   if (message.size() < overhead()) return std::unexpected(RefusalReason::kTruncated);
 
-  // The word after the envelope has the key id in its low 16 bits, and the message number above
-  // them.
+  // The word after the envelope holds the key id (low 16 bits) and the message number (the rest).
   std::uint64_t number_and_key_id = 0;
   std::memcpy(&number_and_key_id, &message[Envelope::kBytes], sizeof number_and_key_id);
   const std::uint64_t number = number_and_key_id >> 16U;
@@ -167,13 +168,15 @@ std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt_datagram(B
       std::ranges::find(keys_, static_cast<std::uint16_t>(number_and_key_id), &ClusterKey::id);
   if (key == keys_.end()) return std::unexpected(RefusalReason::kUnknownKey);
 
-  // Reject a replay before spending any time on cryptography.
+  // Reject a replay before spending any time on cryptography. A sender numbers its messages
+  // separately for each of its two sockets (lanes). `state` is null for a new sender.
   const Lane lane = datagram_lane(envelope->channel);
   const auto known = senders_.find(envelope->sender);
   const ReceiveLane* const state = known == senders_.end() ? nullptr : &known->second.lanes[lane];
   if (state && !state->window.is_new(number)) return std::unexpected(RefusalReason::kReplayed);
 
-  // Derive the sender's AES key, unless its previous message used the same key.
+  // Derive the sender's AES key from the cluster key, unless the previous message used the same AES
+  // key. A new generation of that key begins every 2^24 messages.
   const bool is_key_cached = state && state->key && state->key->cluster_key_id == key->id &&
                              state->key->generation == key_generation(number);
   const DerivedKey derived_key =
@@ -191,8 +194,8 @@ std::expected<DecryptedMessage, RefusalReason> SecureChannel::decrypt_datagram(B
   return DecryptedMessage{*envelope, plaintext_};
 }
 
-/// Decrypts the payload of `message` into plaintext_. Returns false if the message is not
-/// authentic.
+/// Decrypts the payload of `message` into plaintext_. Returns false if the message
+/// is not authentic.
 bool SecureChannel::decrypt_payload(const DerivedKey& key, std::uint64_t number, ByteView message) {
   EVP_CIPHER_CTX* const context = decrypt_context_.get();
   const ByteView header = message.first(kEncryptedHeaderBytes);

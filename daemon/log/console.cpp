@@ -38,7 +38,8 @@ std::size_t count_columns(std::string_view text) {
       std::ranges::count_if(text, [](char c) { return (c & 0xc0) != 0x80; }));
 }
 
-/// Appends one `line` to `wrapped`, broken as wrap_text() describes, without the final newline.
+/// Appends `line` to `wrapped`, broken between words to fit into `columns`. Continuation lines
+/// begin with `indent` spaces. Adds no final newline.
 void append_wrapped_line(std::string_view line, std::size_t columns, std::size_t indent,
                          std::string& wrapped) {
   std::size_t column = 0;

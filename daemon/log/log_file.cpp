@@ -73,9 +73,11 @@ void LogFile::flush() {
   if (!rest.empty()) {
     has_failed_ = true;
     const std::string_view written(pending_.data(), pending_.size() - rest.size());
-    const std::size_t partial_line_bytes = written.size() - (written.rfind('\n') + 1);
+    const std::size_t whole_line_bytes = written.rfind('\n') + 1;  // npos + 1 is 0.
+    const std::size_t partial_line_bytes = written.size() - whole_line_bytes;
     const off_t end = ::lseek(descriptor_, 0, SEEK_END);
     if (partial_line_bytes > 0) {
+      // The `!` silences glibc's warn_unused_result.
       static_cast<void>(!::ftruncate(descriptor_, end - static_cast<off_t>(partial_line_bytes)));
     }
   }

@@ -78,7 +78,8 @@ class Logging::Sink final : public spdlog::sinks::sink {
   std::uint64_t last_sequence = 0;
   std::array<std::deque<http::LogLine>, kLogLevelCount> recent;
 
-  /// Writes one line, on the writer thread.
+  /// Writes one line to all its destinations, on the writer thread. A line is sensitive if it may
+  /// quote the user's data.
   void log(const spdlog::details::log_msg& message) override {
     const std::scoped_lock lock(mutex);
     const std::string_view text(message.payload.data(), message.payload.size());
@@ -86,13 +87,16 @@ class Logging::Sink final : public spdlog::sinks::sink {
     const bool is_warning = message.level == kWarning;
     const bool is_sensitive = message.logger_name == kConsoleOnlyLogger;
 
-    // A separate screen repeats the warnings, and takes the sensitive lines from the console.
+    // `console` is standard error or --log-file. `screen` exists only if the log goes to a file
+    // while the user watches standard error. It repeats the warnings, and alone gets the
+    // sensitive lines.
     if (is_enabled(line_level)) {
       if (screen && (is_warning || is_sensitive)) screen->print(text, line_level, is_warning);
       if (!screen || !is_sensitive) console.print(text, line_level, is_warning);
     }
 
-    // The files may be uploaded, and the ring buffers are served without a token.
+    // Keep sensitive lines out of filtered_logs.txt and all_logs.txt, which may be uploaded, and
+    // out of the remembered lines, which /v1/logs serves without a token.
     if (!is_sensitive) {
       if (is_enabled(line_level)) filtered.append(line_level, text);
       all.append(line_level, text);

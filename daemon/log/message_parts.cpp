@@ -17,7 +17,9 @@ std::string_view read_word_at(std::string_view text, std::size_t start) {
   return text.substr(0, text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-"));
 }
 
-/// Returns the part for the `--name` that `text` starts with, including its value if one follows.
+/// Parses the mention of an option at the start of `text`, a piece of an error message.
+/// For example, "--loss hinge needs…" gives {"text": "--loss hinge", "option": "loss",
+/// "value": "hinge"}.
 boost::json::object read_option_part(std::string_view text) {
   const std::string_view name = read_word_at(text, 2);
   const std::size_t end = 2 + name.size();
@@ -25,15 +27,16 @@ boost::json::object read_option_part(std::string_view text) {
 
   // Any option may have a value in single quotes. In --columns 'NAME=KIND', the name may contain
   // apostrophes, so the search for the closing quote starts at the equals sign.
-  const std::size_t close = rest.find('\'', name == "columns" ? rest.find('=') : 2);
+  constexpr std::size_t kValueStart = 2;  // After the space and the opening quote.
+  const std::size_t close = rest.find('\'', name == "columns" ? rest.find('=') : kValueStart);
   if (rest.starts_with(" '") && close != rest.npos) {
     return {{"text", text.substr(0, end + close + 1)},
             {"option", name},
-            {"value", rest.substr(2, close - 2)}};
+            {"value", rest.substr(kValueStart, close - kValueStart)}};
   }
 
-  // An unquoted word is a value only if it is valid for one of these options. Otherwise it is
-  // prose.
+  // An unquoted word is a value only if it is valid for one of these options.
+  // Otherwise it is prose.
   const std::string_view value = rest.empty() ? "" : read_word_at(rest, 1);
   if ((name == "loss" && sgd::parse_loss(value)) ||
       (name == "min-count" && sgd::parse_number<std::uint64_t>(value))) {
@@ -64,6 +67,9 @@ boost::json::object read_reference(std::string_view text) {
 
 }  // namespace
 
+// Splits an error message into prose and references, such as "--label", "/data/a.csv" or "line 7",
+// so that a calling program can substitute its own names. Returns the parts as a JSON array, or
+// nullopt if there is no reference.
 std::optional<std::string> format_message_parts(std::string_view message) {
   boost::json::array parts;
   std::size_t prose_start = 0;

@@ -41,6 +41,7 @@ std::optional<IpAddress> local_address_toward(const IpAddress& peer, bool is_v6)
   return local.is_unspecified() ? std::nullopt : std::optional(local);
 }
 
+// Guesses the address at which other machines reach this one. `is_v6` allows IPv6 besides IPv4.
 IpAddress guess_local_address(bool is_v6) {
   // These addresses are reserved for documentation, so they select the default route.
   for (const char* remote : {"192.0.2.1", "2001:db8::1"}) {

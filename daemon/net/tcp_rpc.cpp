@@ -152,8 +152,8 @@ struct TcpRpc::SharedState {
     const auto now = steady_clock::now();
     if (!bytes_per_second) return now;
 
-    // Charge other traffic too, but at most as much as the chunk, so that bodies keep half of the
-    // rate.
+    // Charge other traffic too, but at most as much as the chunk,
+    // so that bodies keep half of the rate.
     const std::size_t charged = bytes + std::min(bytes, other_bytes);
     other_bytes = 0;
 
@@ -181,9 +181,11 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
       : shared_(std::move(shared)), connection_(std::move(socket)), peer_(std::move(peer)) {}
   ~Link() { shared_->links.erase(entry_); }
 
-  /// Responds to requests until the connection fails, or a request has no RpcStream. `self` keeps
-  /// this link alive. After an error, reads and writes do nothing.
+  /// Serves an inbound connection. Each request and response begins with one frame, its head. If
+  /// the handler returns an RpcStream, both also have a body, and the connection stays open for
+  /// more requests. `self` keeps this link alive. After an error, reads and writes do nothing.
   asio::awaitable<void> serve([[maybe_unused]] std::shared_ptr<Link> self) {
+    // Each role has its own limit of connections, so new clients cannot displace running transfers.
     admit_as(Role::kStranger);
     configure_socket();
     connection_.set_timeout(kRequestReadTimeout);
@@ -203,7 +205,7 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
     while (!error_) {
       const bool has_key = tls_ != nullptr;
       const sgd::RpcMessage response = shared_->handler(to_endpoint(peer_), head, has_key);
-      if (response.head.empty()) co_return;
+      if (response.head.empty()) co_return;  // The handler has refused to respond.
       const bool has_bodies = attach(response.rpc_stream);
       connection_.set_timeout(kServerIdleTimeout);
       co_await write_frame(response.head);
@@ -220,14 +222,16 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
     }
   }
 
-  /// Sends one request and receives its response, as TcpRpc::request() describes. `self` keeps this
-  /// link alive. After an error, reads and writes do nothing.
+  /// Sends one request and receives its response. Each begins with one frame, its head. If the
+  /// request has an RpcStream, that stream supplies the body of the request and takes the body
+  /// of the response. `self` keeps this link alive. After an error or close(), reads and writes
+  /// do nothing.
   asio::awaitable<void> call(std::shared_ptr<Link> self, sgd::RpcMessage request,
                              std::chrono::milliseconds timeout, ResponseCallback callback) {
     const bool has_bodies = attach(request.rpc_stream);
 
-    // Connect, unless this link is being reused. If the server refuses the key, its hint takes the
-    // place of the response's head.
+    // Connect, unless this link is being reused. If the server refuses this node's key, connect()
+    // sets `error_` and returns the server's reason, which the callback gets as the response.
     sgd::Bytes head;
     connection_.set_timeout(timeout);
     if (!error_ && !connection_.socket().is_open()) head = co_await connect(request.head, timeout);
@@ -419,8 +423,8 @@ class TcpRpc::Link : public std::enable_shared_from_this<Link> {
     co_await write_frame({});
   }
 
-  /// Passes incoming chunks to the RpcStream until the body is complete. Pauses while the stream is
-  /// full.
+  /// Passes incoming chunks to the RpcStream until the body is complete.
+  /// Pauses while the stream is full.
   asio::awaitable<void> receive_body() {
     connection_.clear_timeout();
     while (!error_ && !rpc_stream_.lock()->has_arrived()) {
@@ -494,8 +498,8 @@ void TcpRpc::request(const membership::Endpoint& to, sgd::RpcMessage message,
   const tcp::endpoint peer(to_address(to), to.port);
   const auto executor = shared_->acceptor.get_executor();
 
-  // Only a request with bodies may reuse a connection. A probe must test that a new connection is
-  // accepted.
+  // Only a request with bodies may reuse a connection. A probe must test that a new
+  // connection is accepted.
   std::shared_ptr<Link> link;
   for (Link* open : shared_->links) {
     if (!message.rpc_stream.expired() && open->try_reuse(peer)) {

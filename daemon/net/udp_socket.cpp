@@ -77,8 +77,8 @@ bool send_once(int socket, const ip::udp::endpoint& to, std::span<const std::byt
   MessageSlot slot{to, {const_cast<std::byte*>(bytes.data()), bytes.size()}};
   msghdr message = slot.header();
 
-  // A control message tells the kernel where to split the bytes. It is left out for a single
-  // datagram.
+  // A control message tells the kernel where to split the bytes.
+  // It is left out for a single datagram.
   const auto size = static_cast<std::uint16_t>(segment_bytes);
   cmsghdr* const control = CMSG_FIRSTHDR(&message);
   control->cmsg_level = SOL_UDP;
@@ -167,8 +167,8 @@ UdpSocket::UdpSocket(boost::asio::io_context& context, const ip::udp::endpoint& 
   // Test whether the kernel supports UDP_SEGMENT. The value 0 does not change any send.
   has_segmentation_ = set_socket_option(socket_, SOL_UDP, UDP_SEGMENT, 0);
 
-  // With generic receive offload (GRO), one buffer takes many datagrams, so use fewer, larger
-  // buffers.
+  // With generic receive offload (GRO), one buffer takes many datagrams, so use fewer,
+  // larger buffers.
   const bool is_coalesced = set_socket_option(socket_, SOL_UDP, UDP_GRO, 1);
   batch_ = is_coalesced ? std::make_unique<ReceiveBatch>(kCoalescedBatchSize, kCoalescedBytes)
                         : std::make_unique<ReceiveBatch>(kReceiveBatchSize, kSlotBytes);
@@ -176,10 +176,12 @@ UdpSocket::UdpSocket(boost::asio::io_context& context, const ip::udp::endpoint& 
 
 UdpSocket::~UdpSocket() = default;
 
+// Two sockets share one port, and this socket is the first. Makes the kernel deliver the training
+// traffic to the second socket, so that membership probes do not queue behind that traffic.
 bool UdpSocket::divert_to_second_socket() {
-  // The receiving kernel coalesces datagrams with equal headers (GRO) before it chooses a socket.
-  // This socket therefore sends with another hop limit than the usual 64, which keeps its datagrams
-  // out of the batches from the second socket.
+  // The receiving kernel merges datagrams with equal headers (GRO) before it chooses a socket, so a
+  // probe could be delivered as part of a batch of training traffic. To make the headers differ,
+  // this socket sends with another hop limit than the usual 64.
   const int hops = 128;
   set_socket_option(socket_, IPPROTO_IP, IP_TTL, hops);
   set_socket_option(socket_, IPPROTO_IPV6, IPV6_UNICAST_HOPS, hops);
@@ -232,6 +234,8 @@ void UdpSocket::receive_some() {
   }
 }
 
+// Passes the datagrams in one buffer that recvmmsg() has filled to the handler. Returns
+// their number.
 std::size_t UdpSocket::deliver_buffer(std::size_t index) {
   const MessageSlot& slot = batch_->slots[index];
   auto& [header, size] = batch_->messages[index];
@@ -299,6 +303,8 @@ void UdpSocket::flush_backlog() {
   });
 }
 
+// Sends `datagrams`, which lie back to back with `segment_bytes` each, until the kernel's buffer is
+// full. Returns the unsent rest. With segmentation (UDP_SEGMENT), one system call sends many.
 std::span<const std::byte> UdpSocket::send_some(const membership::Endpoint& to,
                                                 std::span<const std::byte> datagrams,
                                                 std::size_t segment_bytes) {
@@ -340,8 +346,8 @@ bool UdpSocket::receive_errors() {
     msghdr message = slot.header();
     if (::recvmsg(socket_.native_handle(), &message, MSG_ERRQUEUE | MSG_DONTWAIT) < 0) break;
 
-    // An ICMP "port unreachable" appears as ECONNREFUSED, with the destination of the failed
-    // datagram.
+    // An ICMP "port unreachable" appears as ECONNREFUSED, with the destination of
+    // the failed datagram.
     const auto error = is_v6_ ? control_value<sock_extended_err>(message, SOL_IPV6, IPV6_RECVERR)
                               : control_value<sock_extended_err>(message, SOL_IP, IP_RECVERR);
     const bool is_closed =

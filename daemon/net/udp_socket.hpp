@@ -66,8 +66,8 @@ class UdpSocket {
   [[nodiscard]] bool divert_to_second_socket();
 
   /// Starts to receive. Calls `receive` for each datagram, after injecting the drops, duplicates
-  /// and reordering that `fault` specifies. Calls `unreachable` for each ICMP "port unreachable"
-  /// error.
+  /// and reordering that `fault` specifies. Calls `unreachable` for each ICMP
+  /// "port unreachable" error.
   void start(const FaultSpec& fault, ReceiveHandler receive, UnreachableHandler unreachable);
   /// Splits `datagrams` into datagrams of `segment_bytes` each, and sends them to `to`. The last
   /// datagram may be shorter. Never blocks; failures are only counted.
@@ -97,8 +97,8 @@ class UdpSocket {
   void flush_backlog();
   /// Receives a bounded number of batches.
   void receive_some();
-  /// Passes the datagrams in buffer `index` of the received batch to the handler, and returns their
-  /// number.
+  /// Passes the datagrams in buffer `index` of the received batch to the handler,
+  /// and returns their number.
   std::size_t deliver_buffer(std::size_t index);
   /// Counts `bytes` of datagrams as not sent.
   void count_send_failures(std::size_t bytes, std::size_t segment_bytes);

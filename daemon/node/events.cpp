@@ -62,7 +62,8 @@ class EventHandler {
     backend_.publish_member(event, has_finished ? "finished" : to_string(event.type));
     services_.seeds.save_members();
 
-    // If no member with data remains, the last departure may explain why; see DataMissing.
+    // Remember whether the latest member to go has found its data invalid. If no member with data
+    // remains, the handler of DataMissing reports that as the cause.
     if (has_left || event.type == Type::kFailed) {
       const bool had_bad_data = failure && failure->exit_code == kBadData;
       last_data_failure_ = had_bad_data ? failure : std::nullopt;
@@ -120,8 +121,10 @@ class EventHandler {
       const std::string reason(to_string(refusal.reason));
       const std::string meaning = describe_refusal(refusal.reason, refusal.version);
       const LogField fields[] = {{"peer", from}, {"reason", reason}, {"means", meaning}};
-      const bool is_joining = !context_.options.join.empty() && context_.run().joined() == nullptr;
-      if (is_joining && context_.options.log.has_viewer) {  // The viewer says why the join fails.
+      const bool is_joining = !context_.options.join.empty() && !context_.has_joined_run();
+      // The progress display on this terminal already says why the join fails, so do not
+      // warn twice.
+      if (is_joining && context_.options.log.has_viewer) {
         context_.log.event(LogLevel::kMinimal, "refused_by_peer", fields);
       } else {
         context_.log.warning("refused_by_peer", fields);
@@ -169,8 +172,10 @@ class EventHandler {
             .pool = context_.run().joined()->pass_vectors()};
   }
 
-  /// Starts an evaluation in the background. An evaluation during training gets one thread of low
-  /// priority, so that it does not slow down the workers.
+  /// Starts an evaluation of the model in the background. During training, it only computes
+  /// metrics, on one thread of low priority so that it does not slow down the workers. The
+  /// final evaluation also finishes the training, and calls `sum` for each sum over the rows of
+  /// all nodes.
   void handle(const sgd::command::Evaluate& command) {
     const sgd::RunContext& run = *context_.run().joined();
     sgd::PassResources resources = finish_resources();
@@ -187,6 +192,8 @@ class EventHandler {
           {.resources = resources, .sum = sum, .resume = command.resume.get()});
     };
 
+    // StepwiseEvaluation suspends `evaluate` at each call of `sum`, and advance_evaluation()
+    // resumes it with the total from the cluster. The first step needs no total.
     evaluation_ = {.steps = std::make_shared<sgd::StepwiseEvaluation>(evaluate),
                    .number = command.request.number,
                    .started_at = Clock::now()};
@@ -271,7 +278,7 @@ class EventHandler {
 
   void handle(const sgd::command::LeaveTimedOut& command) {
     context_.log.warning("nodes_missing", {{"reason", command.reason}});
-    context_.leave(context_.run().joined() != nullptr ? kIncomplete : kRefused, command.reason);
+    context_.leave(context_.has_joined_run() ? kIncomplete : kRefused, command.reason);
   }
 
   // ── Notices ──
@@ -336,7 +343,7 @@ class EventHandler {
   void handle(const sgd::notice::DataMissing& notice) {
     const sgd::Run& run = context_.run();
 
-    // The node of a shard is gone, and the run waits for its return.
+    // A node with rows of its own (--shard) is gone, and the run waits for its return.
     if (context_.run_status().rows_missing && run.wait()) {
       context_.log.warning("data_missing",
                            {{"reason", "the run is paused, and waits for " + run.wait()->text},

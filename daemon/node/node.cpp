@@ -89,6 +89,8 @@ void Node::open_ports() {
 
   for (int attempt = 1; attempt <= kMaxPortAttempts; ++attempt) {
     try {
+      // Treat the ports as taken if --join names them on this machine: the node to join may start a
+      // moment later. The error names an option that the user has not set, so the loop goes on.
       if (would_displace_seed(options)) {
         throw PortInUse(options.sources.contains("gossip") ? "http" : "gossip", "no port is free");
       }
@@ -160,10 +162,11 @@ void Node::create_core(KeyRing keys) {
   }
   core.random_seed = random_uint64();
 
-  // A joiner with its own files delays loading until it knows the job, which says how to read them.
+  // A node that has --train but only joins takes its settings (the job) from the cluster. They also
+  // say how to parse the files, so that node reads its rows only once it knows the job.
   core.run = make_run_options(context_.options);
-  core.run.reads_by_job =
-      core.run.brings_rows() && !core.run.states_job() && !services_.loader.inputs().loaded;
+  const bool joins_with_own_rows = core.run.brings_rows() && !core.run.states_job();
+  core.run.reads_by_job = joins_with_own_rows && !services_.loader.inputs().loaded;
 
   context_.core = std::make_unique<NodeCore>(std::move(core), context_.started_at);
 }
@@ -174,14 +177,16 @@ int Node::run() {
   services_.seeds.start();
   services_.wait_monitor.start();
   services_.loader.start();
-  wait_for_signal();
+  wait_for_signal();  // Asynchronous: it only installs the handler.
+
+  // Load the data now, unless this node must first learn from the cluster how to parse them.
   if (!context_.run().options().reads_by_job) services_.loader.load();
 
   notify_systemd("READY=1\nSTATUS=" + context_.options.http_url());
   feed_watchdog(context_.io);
   services_.checkpointer.start();
 
-  // A turn follows every handler, so handlers never have to drain the outbox themselves.
+  // The event loop. Handlers only queue messages and events, which the next run_turn() delivers.
   do {
     run_turn();
   } while (context_.io.run_one() > 0);
@@ -234,10 +239,15 @@ void Node::log_start() {
 
 // ── Event loop ──
 
+// Runs after every handler of the event loop: advances the timers and the training, delivers the
+// queued messages and events, and schedules the next wake-up.
 void Node::run_turn() {
   if (context_.is_closed) return;
+
+  // `hogwild local` stops all its nodes at the same moment, through should_leave().
   if (!context_.is_leaving && context_.options.should_leave && context_.options.should_leave()) {
-    // The last handler may have queued a heartbeat that offers to take over from a leaving peer.
+    // Drop any queued heartbeat. It would tell a leaving peer that this node carries on the run,
+    // and that peer would then not save the model.
     context_.core->outbox().datagrams.clear();
     context_.leave(context_.leave_code(), "signal");
   }
@@ -253,7 +263,7 @@ void Node::run_turn() {
   // React to the new state of the run.
   services_.checkpointer.save_if_run_changed();
   if (context_.run().has_left() || context_.run().phase() == sgd::Phase::kDone) {
-    context_.cancels_finish = true;
+    context_.cancels_finish = true;  // Ends any final passes over the rows on other threads.
   }
   end_.resume();  // Continues run_to_end().
   if (is_tick_due) {
@@ -363,6 +373,7 @@ Coroutine Node::run_to_end() {
     // soon as one has succeeded.
     if (services_.results.start_upload()) {
       backend_->publish_result();
+      // A `hogwild watch` that follows another node needs time to come here for the links.
       if (context_.members().all().size() > 1) earliest_exit = Clock::now() + kWatcherHandoverTime;
       while (services_.results.stage() == Stage::kUploading && context_.exit_code != kInterrupted) {
         co_await kNextTurn;
@@ -379,8 +390,8 @@ Coroutine Node::run_to_end() {
     services_.results.write_report();
   }
 
-  // Wait until the node has left and saved its last checkpoint. Then give HTTP clients a moment to
-  // fetch the result.
+  // Wait until the node has left and saved its last checkpoint; flush_before_exit() returns true
+  // while it writes. Then give HTTP clients a moment to fetch the result.
   while (!has_left() || services_.checkpointer.flush_before_exit()) co_await kNextTurn;
   while (Clock::now() < earliest_exit || backend_->is_page_awaiting_result(Clock::now())) {
     co_await kNextTurn;

@@ -22,6 +22,7 @@ std::string escape_list_item(std::string_view item) {
 
 }  // namespace
 
+// Returns the command-line options that reproduce the features of `recipe`, without the defaults.
 std::vector<std::string> list_feature_options(const sgd::Recipe& recipe) {
   std::vector<std::string> options;
   if (recipe.has_splines) options.emplace_back("--splines");

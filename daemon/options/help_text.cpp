@@ -162,6 +162,8 @@ std::string format_command_help(const CommandSpec& command, HelpLength length) {
   return text + fmt::format("\n`hogwild {} --help` shows all options.\n", command.name);
 }
 
+// Returns the manual of all commands and options. `markup` has a format string for each kind of
+// element, such as ".SH {}" for a section in roff, and a function that escapes text.
 std::string format_manual(const Markup& markup) {
   std::string page;
   const auto add = [&](std::string_view element, std::string_view text) {

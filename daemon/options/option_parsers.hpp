@@ -240,8 +240,8 @@ template <typename T>
 T unwrap_optional(std::optional<T>);
 
 /// Returns the binding for an option that /v1/config omits. It parses the text with the function
-/// kParse, and stores the value in the member of Options that the chain of member pointers kPath
-/// selects.
+/// kParse, and stores the value in the member of Options that the chain of member
+/// pointers kPath selects.
 template <auto kParse, auto... kPath>
 constexpr OptionTarget hidden_target() {
   using Value = std::remove_cvref_t<decltype(*kParse({}, {}))>;
@@ -376,7 +376,7 @@ inline ParseResult<void> set_labels(const OptionSpec&, std::string_view text, Op
     return std::unexpected("expected two or more different classes such as -1,1 or no,yes");
   }
 
-  labels.emplace(names.size());
+  labels = std::vector<float>(names.size());
   std::iota(labels->begin(), labels->end(), 1.0F);
   values.learn.job.table.classes = std::move(names);
   return {};
@@ -454,7 +454,8 @@ inline std::string format_column_kind_choices() {
   return kinds;
 }
 
-/// Parses `NAME=KIND` or `NAME=date[:ORDER[:YEAR]][@ZONE]` for --columns. NAME may contain `=`.
+/// Parses `NAME=KIND` or `NAME=date[:ORDER[:YEAR]][@ZONE]` for --columns. NAME may contain `=`. An
+/// example is `born=date:dmy:1930`, where two-digit years count from 1930.
 inline ParseResult<sgd::DeclaredColumn> parse_column_kind(const OptionSpec& option,
                                                           std::string_view text) {
   // Split off the name and the time zone, which leaves KIND[:ORDER[:YEAR]].
@@ -487,8 +488,8 @@ inline ParseResult<sgd::DeclaredColumn> parse_column_kind(const OptionSpec& opti
   return column;
 }
 
-/// Returns the target of --columns. A name may contain commas: only a comma after `=KIND` ends a
-/// value.
+/// Returns the target of --columns. A name may contain commas: only a comma after `=KIND`
+/// ends a value.
 constexpr OptionTarget columns_target() {
   OptionTarget target =
       parsed_job_target<parse_column_kind, &sgd::JobOptions::table, &sgd::TableOptions::columns>();

@@ -265,9 +265,10 @@ struct OptionCollector {
 
   /// Reads the HOGWILD_* variables among the `KEY=VALUE` entries of `environment`.
   void read_environment(std::span<const std::string> environment) {
+    // A variable cannot change an option that the command line has set.
     auto overridden = overriding_options();
     // HOGWILD_CONFIG is meant for the node. It must not affect `hogwild status` or `report` when
-    // they run in the node's environment.
+    // they run in the node's environment. So only the commands that have --model read it.
     const bool trains_or_predicts = find_option("model")->belongs_to(command.command);
     if (!trains_or_predicts) overridden.insert("config");
 
@@ -329,12 +330,14 @@ struct OptionCollector {
     }
   }
 
-  /// Returns the options sorted by name, then the positionals. Reports missing or extra ones. An
-  /// argument goes to the first open positional whose form it has, so `local 4` skips MODE.
+  /// Returns the unparsed options, sorted by name, and then the positional arguments. Reports
+  /// missing and surplus arguments.
   std::vector<RawOption> finish() {
     std::vector<RawOption> raw_options;
     for (const auto& [name, each] : options) raw_options.push_back(each);
 
+    // Give each argument to the first unfilled parameter that it looks like. In `hogwild local 4`,
+    // the 4 is not a MODE, so it becomes the number of nodes.
     std::vector<const OptionSpec*> expected;
     for (const OptionSpec& each : command.positionals) expected.push_back(&each);
     std::vector<std::string> surplus;
@@ -361,6 +364,7 @@ struct OptionCollector {
 
 }  // namespace
 
+// Returns the one of `names` that the user probably meant by the unknown `word`, if there is one.
 std::optional<std::string_view> find_intended_name(std::string_view word,
                                                    std::span<const std::string_view> names) {
   for (const auto& [synonym, name] : kSynonyms) {

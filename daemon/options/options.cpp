@@ -73,6 +73,7 @@ bool has_refused_url(const RawOption& given) {
 /// may hold credentials or a query, or that would need escaping, is replaced by a placeholder.
 std::string describe_refused_url(std::string_view data, const OptionSpec& option,
                                  const CommandSpec& command) {
+  // Buckets such as s3:// are supported, so this URL was refused for its credentials or its query.
   if (sgd::is_bucket_url(data)) {
     return "expected only a bucket and a path in the URL; set AWS_ACCESS_KEY_ID, "
            "AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL instead";
@@ -82,15 +83,16 @@ std::string describe_refused_url(std::string_view data, const OptionSpec& option
   const std::string path(data.substr(0, data.find_first_of("?#")));
   if (sgd::is_parquet(path)) return "cannot read from web servers; download the file first";
 
-  const bool is_shown =
+  const bool is_safe_to_show =
       data.find_first_of("@?#'") == std::string_view::npos && sanitize_for_message(data) == data;
   const auto file = sgd::parse_data_source(path);
-  const std::string reader =
-      fmt::format("hogwild {} {}-{} ...", command.name,
-                  option.name.empty() ? "" : fmt::format("--{} ", option.name),
-                  file && file->format ? " --from csv" : "");
-  return fmt::format("cannot read URLs; use a pipe: curl -fsSL '{}' | {}", is_shown ? data : "URL",
-                     reader);
+  const bool is_table = file && file->format;  // A pipe has no file name that would tell.
+  // For example: hogwild train --train - --from csv ...
+  const std::string reader = fmt::format(
+      "hogwild {} {}-{} ...", command.name,
+      option.name.empty() ? "" : fmt::format("--{} ", option.name), is_table ? " --from csv" : "");
+  return fmt::format("cannot read URLs; use a pipe: curl -fsSL '{}' | {}",
+                     is_safe_to_show ? data : "URL", reader);
 }
 
 /// Formats a value for an error message. Redacts a URL's credentials and query.
@@ -200,8 +202,10 @@ std::string find_format_ending(const FileArgument& file, bool can_compress) {
   return is_case_sensitive ? ending : lower;
 }
 
-/// Checks that the ending of the output `file` promises no other format than the file will have.
+/// Rejects an output `file` whose extension names a format that is not written, as in --model
+/// m.json. Also rejects a terminal as the destination of a model.
 void validate_ending(const FileArgument& file, const Options& options, UsageErrors& errors) {
+  // The list begins with the usual ending, and ends with ".gz" if the output can be compressed.
   const std::vector<std::string_view> endings = list_output_endings(file.option, options);
   const bool is_model = endings.front() == ".model";
   errors.add_if(is_model && is_terminal(file.path),
@@ -286,7 +290,8 @@ bool is_table_or_text(const std::string& data, const LearnOptions& learn) {
   return source && source->format;
 }
 
-/// Rejects options for fitting a recipe if no recipe will be fitted to `data`.
+/// Rejects options that shape the recipe, the conversion of columns and text to features, if they
+/// would have no effect: if `data` is numeric already, or if --recipe supplies a finished recipe.
 void validate_recipe(const Options& options, const std::string& data, UsageErrors& errors) {
   const LearnOptions& learn = options.learn;
   const auto names = {"model", "hash",    "ngrams",      "label",        "columns",
@@ -300,7 +305,9 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
   // Inspect the data only if necessary. If a read hung here, before the node has joined, the other
   // nodes would never learn of this node, and would keep waiting for it.
   if (std::ranges::none_of(names, is_given)) return;
-  if (data.empty() || (is_table_or_text(data, learn) && learn.recipe.empty())) return;
+  if (data.empty()) return;
+  const bool will_fit_recipe = is_table_or_text(data, learn) && learn.recipe.empty();
+  if (will_fit_recipe) return;
 
   // No recipe will be fitted, so the options are a mistake. Choose the most helpful message.
   if (const auto arrays = sgd::parse_npy_paths(data);
@@ -315,7 +322,7 @@ void validate_recipe(const Options& options, const std::string& data, UsageError
   if (!sgd::describe_unsupported_format(prefix).empty()) return;
 
   for (const auto* name : names) {
-    // A variable may be meant for an earlier command, such as the one that converted this data.
+    // Tolerate environment variables, which may be meant for the command that converted this data.
     const std::string source = options.option_source(name);
     errors.add_if(is_given(name) && source != environment_variable_name(name), "{}: {}", source,
                   learn.recipe.empty()
@@ -370,9 +377,10 @@ void validate_learning(const Options& options, UsageErrors& errors) {
   errors.add_if(options.command == kTrainCommand && !options.upload.empty() && options.out.empty(),
                 "{}: it sends the files of an output directory; add --out DIR",
                 options.option_source("upload"));
-  // A joiner gets the test rows from its run.
-  const bool states_job = !learn.train.empty() && (options.join.empty() || learn.job.expect);
-  errors.add_if(learn.job.min_loss > 0.0 && states_job && learn.test.empty(),
+  // A node with --join and without --expect never creates a run, and gets test rows from
+  // the cluster.
+  const bool may_create_run = !learn.train.empty() && (options.join.empty() || learn.job.expect);
+  errors.add_if(learn.job.min_loss > 0.0 && may_create_run && learn.test.empty(),
                 "--min-loss: it needs a test loss; add --test DATA or --test 10%");
 }
 
@@ -469,7 +477,7 @@ void apply_address_defaults(Options& options) {
     options.http.port = options.command == kServeCommand ? kDefaultServePort : kDefaultHttpPort;
   }
 
-  // Gossip listens on all interfaces, unless that would let anyone join.
+  // Gossip listens on all interfaces, unless is_exposed() finds that anyone could then join.
   if (options.gossip.host.empty()) {
     options.gossip.host = "0.0.0.0";
     if (is_exposed(options)) {

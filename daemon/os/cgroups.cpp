@@ -7,6 +7,8 @@
 
 namespace hogwild::daemon {
 
+// Lists the cgroup directories that may limit this process for `controller`, such as "memory".
+// `root` is "/" except in tests.
 std::vector<std::filesystem::path> cgroup_directories(const std::filesystem::path& root,
                                                       std::string_view controller) {
   const auto mounts = root / "sys/fs/cgroup";
@@ -31,6 +33,7 @@ std::vector<std::filesystem::path> cgroup_directories(const std::filesystem::pat
     }
   }
 
+  // Always include the root of cgroup v2, even if the file is missing or does not list it.
   if (!has_unified) groups.push_back(mounts);
   return groups;
 }

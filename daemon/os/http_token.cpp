@@ -103,6 +103,8 @@ std::optional<std::string> read_token(const std::filesystem::path& file) {
   return std::string(http::trim_ascii(token));
 }
 
+// Writes a new bearer token to a private file in `state_directory`, or else in the user's runtime
+// directory. Returns the path of the file.
 std::optional<std::filesystem::path> create_token_file(const std::filesystem::path& state_directory,
                                                        std::uint16_t http_port) {
   const std::string text = new_token(http_port) + '\n';
@@ -120,7 +122,8 @@ std::optional<std::filesystem::path> create_token_file(const std::filesystem::pa
   const auto directory = runtime_directory();
   if (!directory) return std::nullopt;
 
-  // Lock the directory: another process's new file is briefly unlocked, and would look stale.
+  // Each process locks its token file, so an unlocked file counts as stale. Lock the whole
+  // directory, so that no process removes a file that another has just created and not yet locked.
   const int directory_lock = ::open(directory->c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   ::flock(directory_lock, LOCK_EX);
   remove_stale_tokens(*directory);

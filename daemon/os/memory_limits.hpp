@@ -17,12 +17,12 @@ namespace hogwild::daemon {
 /// `root` is the directory that contains proc/ and sys/.
 [[nodiscard]] std::uint64_t available_memory_bytes(const std::filesystem::path& root = "/");
 
-/// Returns the directory for large temporary files: TMPDIR, or else /var/tmp, since /tmp may be a
-/// tmpfs.
+/// Returns the directory for large temporary files: TMPDIR, or else /var/tmp,
+/// since /tmp may be a tmpfs.
 [[nodiscard]] std::filesystem::path temporary_directory();
 
-/// Returns limits that let rows use about two thirds of the available memory, and put the rest into
-/// `directory`.
+/// Returns limits that let rows use about two thirds of the available memory,
+/// and put the rest into `directory`.
 [[nodiscard]] sgd::StorageLimits find_storage_limits(
     const std::filesystem::path& directory = temporary_directory());
 

@@ -129,11 +129,11 @@ std::expected<void, std::string> OutputFile::open_descriptor(mode_t mode) {
 
   // Pipes, devices and inherited descriptors such as /dev/fd/3 are written directly.
   target_ = resolve_trusted_links(path_);
-  const bool is_inherited = target_.empty();
+  const bool is_inherited = target_.empty();  // The links have led into /proc.
   const auto existing = try_lstat(target_);
   if (is_inherited || (existing && is_written_in_place(*existing))) {
     const int append_flag = is_inherited ? O_APPEND : 0;
-    target_.clear();
+    target_.clear();  // Makes is_stream() true, so that commit() replaces no file.
     descriptor_ = ::open(path_.c_str(), O_WRONLY | O_CLOEXEC | append_flag);
     if (descriptor_ < 0) return write_error();
     return {};
@@ -144,6 +144,8 @@ std::expected<void, std::string> OutputFile::open_descriptor(mode_t mode) {
     descriptor_ = open_anonymous_file(parent_directory(target_), mode);
     if (descriptor_ >= 0) return {};
   }
+
+  // A mount point, or a file in an unwritable directory, cannot be replaced by renaming.
   return open_for_overwrite();
 }
 
@@ -179,7 +181,7 @@ OutputFile::~OutputFile() {
 std::expected<void, std::string> OutputFile::write(std::string_view content) {
   // The content may quote data, whose control characters a terminal would execute.
   std::string printable;
-  if (target_.empty() && ::isatty(descriptor_) != 0) {
+  if (is_stream() && ::isatty(descriptor_) != 0) {
     printable = http::to_printable_lines(content);
     content = printable;
   }
@@ -208,7 +210,7 @@ std::expected<void, std::string> OutputFile::write(std::string_view content) {
 std::expected<void, std::string> OutputFile::commit(std::string_view rest) {
   if (auto written = write(rest); !written) return written;
   if (gzip_ != nullptr && ::gzclose(std::exchange(gzip_, nullptr)) != Z_OK) return write_error();
-  if (target_.empty()) return {};
+  if (is_stream()) return {};
   if (::fsync(descriptor_) != 0) return write_error();
 
   // Prefer the atomic replacement. Fall back to overwriting the target, unless the disk is full.
@@ -227,8 +229,7 @@ bool OutputFile::replace_target() const {
   const auto old = try_lstat(target_);
   if (old && S_ISREG(old->st_mode)) copy_permissions(descriptor_, *old);
 
-  // linkat() cannot replace a file, so link or copy the content to a temporary name, and rename
-  // that.
+  // linkat() cannot replace a file, so link or copy the content to a temporary name first.
   const fs::path name = make_sibling_name(target_);
   const std::string anonymous = fmt::format("/proc/self/fd/{}", descriptor_);
   const bool is_staged =
@@ -245,15 +246,17 @@ bool OutputFile::replace_target() const {
   return false;
 }
 
-/// Copies the content to `path`. Allocates the space first, so that a full disk leaves the old
-/// content intact. Returns false, with errno set, on failure.
+/// Copies the anonymous file to `path`, which is a new temporary name, or else a target that cannot
+/// be replaced by renaming. Allocates the space first, so that a full disk leaves the old content
+/// intact. Returns false, with errno set, on failure.
 bool OutputFile::copy_to(const fs::path& path) const {
   struct stat content {};
   ::fstat(descriptor_, &content);
   const int to = ::open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
   if (to < 0) return false;
   const off_t old_size = ::lseek(to, 0, SEEK_END);
-  if (old_size == 0 && can_replace_) copy_permissions(to, content);
+  const bool is_new_temporary_file = old_size == 0 && can_replace_;
+  if (is_new_temporary_file) copy_permissions(to, content);
 
   // posix_fallocate() returns its error instead of setting errno.
   errno = content.st_size > old_size ? ::posix_fallocate(to, 0, content.st_size) : 0;

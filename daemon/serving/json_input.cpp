@@ -110,6 +110,7 @@ class JsonTable final : public sgd::BatchReader {
       if (const auto added = add_row(rows[i], i); !added) return row_error(i, added.error());
     }
 
+    // Unknown keys give a warning, or an error if no key at all is known.
     auto warnings = audit_.finish("the keys " + format_keys(keys_));
     if (!warnings) return std::unexpected(std::move(warnings.error()));
     warn_of_absent_columns(*warnings);
@@ -147,8 +148,8 @@ class JsonTable final : public sgd::BatchReader {
     return rows > 0;
   }
 
-  // The client knows rows, and not lines. So "row N" takes the place of the file's name in
-  // messages.
+  // The client knows rows, and not lines. So "row N" takes the place of the file's
+  // name in messages.
   sgd::Occurrences locate(std::size_t row, std::size_t /*field*/) const override {
     return {.file = fmt::format("row {}", batch_begin_ + row + 1),
             .position = {batch_begin_ + row + 1}};
@@ -159,12 +160,15 @@ class JsonTable final : public sgd::BatchReader {
   /// Stores the values of `row` at position `index` of their columns. Fails if the row or one of
   /// its values has the wrong JSON type.
   std::expected<void, std::string> add_row(const JsonRow& row, std::size_t index) {
+    // A model for text also accepts a plain string in place of an object.
     const bool is_bare_text = is_text() && row.shape == JsonShape::kScalar;
     if (row.shape != JsonShape::kObject && !is_bare_text) {
       return std::unexpected("expected an object with the keys " + format_keys(keys_));
     }
 
     for (const JsonField& field : row.fields) {
+      // Skip unknown keys, of which `audit_` warns later, and columns without features, such as
+      // the label.
       const auto known = field_of_key_.find(is_bare_text ? kTextKey : field.key);
       audit_.add(field.key, known != field_of_key_.end());
       if (known == field_of_key_.end() || known->second == sgd::kNoField) continue;
@@ -174,13 +178,14 @@ class JsonTable final : public sgd::BatchReader {
             sgd::quote_value(field.key)));
       }
 
-      is_present_[known->second] = true;
-      std::string_view& value = values_[known->second * row_count_ + index];
+      const std::size_t column = known->second;
+      is_present_[column] = true;
+      std::string_view& value = values_[column * row_count_ + index];
       value = sgd::trim(field.text);
 
       // JSON has a decimal point, but the converter expects the separator of the training data.
       if (field.type == JsonType::kNumber && file_.decimal_separator != '.') {
-        std::string& number = rewritten_.emplace_back(value);
+        std::string& number = rewritten_.emplace_back(value);  // Keeps the text alive for the view.
         std::ranges::replace(number, '.', file_.decimal_separator);
         value = number;
       }
@@ -236,7 +241,8 @@ std::uint32_t count_array_columns(const JsonRow& row) {
   return row.shape == JsonShape::kArray ? static_cast<std::uint32_t>(row.fields.size()) : 0;
 }
 
-/// Appends `row` to `lines` as a line of svmlight text.
+/// Appends `row` to `lines` as svmlight text: both [0.5, 2] and {"1": 0.5, "2": 2} give "0 1:0.5
+/// 2:2". Records the keys in `keys`, which later warns of those that are not feature ids.
 std::expected<void, std::string> append_svmlight_row(const JsonRow& row,
                                                      const sgd::InputSchema& trained,
                                                      KeyAudit& keys, std::string& lines) {
@@ -274,6 +280,7 @@ std::expected<JsonInput, std::string> convert_json_records(std::span<const JsonR
   return JsonTable(converter).convert(rows, keeps_terms);
 }
 
+// Converts JSON rows for a model with numbered features. `trained` describes its training data.
 std::expected<JsonInput, std::string> convert_json_features(std::span<const JsonRow> rows,
                                                             const sgd::InputSchema& trained) {
   // Write the rows as svmlight text, so that they are parsed exactly like those of a file.
@@ -286,6 +293,7 @@ std::expected<JsonInput, std::string> convert_json_features(std::span<const Json
     if (!added) return row_error(i, added.error());
   }
 
+  // Keys that are not ids give a warning. If no key is an id, the error says what was expected.
   auto warnings = keys.finish(
       R"(feature ids as keys, such as [{"1": 0.5}], because the model has no column names)");
   if (!warnings) return std::unexpected(std::move(warnings.error()));

@@ -56,8 +56,8 @@ class JsonRowCollector {
     return true;
   }
 
-  /// Enters an array or an object. At the depth of rows it begins a row, and below it a nested
-  /// value.
+  /// Enters an array or an object. At the depth of rows it begins a row,
+  /// and below it a nested value.
   bool open(Shape shape) {
     // An object at the top level is a single row, without an array around it.
     if (depth_ == 0 && shape == Shape::kObject) row_depth_ = 0;

@@ -91,11 +91,13 @@ http::ModelSummary describe_interface(const sgd::LinearModel& model) {
   for (const float label : model.ascending_labels()) {
     summary.classes.push_back(sgd::format_label(label, names));
   }
-  if (!model.is_regression() && model.output_count() == 1) {
+  const bool is_binary_classifier = !model.is_regression() && model.output_count() == 1;
+  if (is_binary_classifier) {
     summary.positive_class = sgd::format_label(model.labels.front(), names);
   }
   summary.threshold = model.threshold;
 
+  // Only a model for CSV or text has a recipe, which converts that input to features.
   summary.input_format = "svmlight";
   if (recipe == nullptr) return summary;
   summary.input_format = sgd::enum_name(sgd::kInputFormatNames, recipe->format);
@@ -216,6 +218,7 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
     return std::unexpected(valid.error());
   }
 
+  // By default, a table gets a column with the predicted label. Other output also has the scores.
   using enum sgd::PredictionFormat;
   const sgd::PredictionFormat default_format = sgd::can_predict_table(model_) ? kLabels : kScores;
   auto lines = sgd::predict_batch(input->rows, predictor_,

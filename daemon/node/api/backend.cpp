@@ -77,10 +77,12 @@ void NodeBackend::close() {
   server_.drain(std::chrono::seconds(1), [this] { context_.io.stop(); });
 }
 
+// Gives the HTTP server the bearer token for requests that change state, and the names that it
+// accepts in the Host header.
 void NodeBackend::configure_access() {
   NodeOptions& options = context_.options;
 
-  // If no token file can be created either, the node runs without a token, and refuses changes.
+  // Without --http-token-file, generate a token. If that fails, the node refuses all changes.
   if (options.http_token_file.empty()) {
     if (auto token_file = create_token_file(options.state, options.http.port)) {
       options.http_token_file = *token_file;
@@ -188,7 +190,8 @@ void NodeBackend::start_next_export() {
   with_model([this](ModelSource source) { run_export_job(std::move(source)); });
 }
 
-// Formats the model on the serving thread, in the format of the oldest waiting request.
+// Answers waiting HTTP requests for a download of the model. The serving thread builds the model by
+// calling `source`, and converts it to the format that the oldest request asks for.
 void NodeBackend::run_export_job(ModelSource source) {
   // Take the requests for that format. The other requests keep waiting.
   const http::ModelFormat format = waiting_exports_.front().format;
@@ -307,7 +310,8 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
     return api_error(ApiError::kConflict, "this node is leaving; ask another node");
   }
 
-  // If the node waits for an unreadable file, the final reductions would wait for that file again.
+  // A run normally ends with more passes over the training rows. If a training file is unreadable,
+  // those passes would hang, so let the run end without them.
   if (services_.loader.read_monitor().unreadable_file()) {
     context_.cancels_finish = true;
     context_.run().give_up_on_rows();

@@ -20,8 +20,8 @@ namespace {
 using sgd::hex;
 using std::chrono::duration;
 
-/// The summary omits the norm of larger models, because computing it would block the network
-/// thread.
+/// The summary omits the norm of larger models, because computing it would block
+/// the network thread.
 constexpr std::size_t kMaxSummaryWeights = 1U << 20U;
 
 /// Returns the nonzeros in `rows` average training rows, or std::nullopt without training data.
@@ -65,7 +65,7 @@ void fill_latest_quality(const sgd::Run& run, http::TrainingInfo& training) {
         std::min(training.best_test_loss.value_or(point.test_loss), point.test_loss);
   }
 
-  // After the run, report the metrics of the exported model.
+  // Once this node has confirmed the run's result, report the metrics of the final model instead.
   if (run.phase() >= sgd::Phase::kConfirmed) {
     const sgd::EvaluationReport& result = run.final_record()->result;
     training.test_loss = if_finite(result.test_loss);
@@ -156,21 +156,23 @@ std::optional<double> NodeBackend::majority_accuracy() const {
   return cached_accuracy;
 }
 
-// Returns the progress and the speed of the run, the quality of its model, and how it ends.
+// Returns the progress and the speed of the run, the quality of its model, and how it ends. An
+// update is one processed training row.
 http::TrainingInfo NodeBackend::training() const {
   const sgd::Run& run = context_.run();
   http::TrainingInfo training;
   training.node_updates_total = services_.trainer.updates();
-  if (run.spec() == nullptr) return training;
+  if (!context_.has_joined_run()) return training;
 
-  if (run.rounds() != nullptr) training.round = run.rounds()->last_commit().round;
+  const bool is_synchronous = run.rounds() != nullptr;
+  if (is_synchronous) training.round = run.rounds()->last_commit().round;
   const std::uint64_t updates = run.replica()->sums().updates();
   const sgd::RunStatus figures = context_.run_status();
   training.updates_total = updates;
   training.epoch = run.spec()->to_epochs(updates);
   training.updates_per_second = figures.cluster_rate;
   training.nonzeros_per_second = estimate_nonzeros(*training.updates_per_second, services_.loader);
-  if (run.is_training() && run.rounds() == nullptr) {
+  if (run.is_training() && !is_synchronous) {
     training.waiting_ratio = services_.trainer.waiting_ratio();
   }
   training.sampling = to_sampling_info(*run.replica());
@@ -239,14 +241,14 @@ http::RunOverview NodeBackend::run_overview() const {
   overview.loss = sgd::to_string(spec.settings.loss);
   overview.link = sgd::to_string(sgd::traits(spec.settings.loss).link);
   overview.lambda = spec.final_lambda(run.solution());
-  overview.features = spec.constants.preconditioner.size();
+  overview.features = spec.constants.preconditioner.size();  // It has one entry per feature.
   overview.rows = spec.constants.rows;
   overview.has_test_data = spec.has_test_rows();
   overview.seed = std::to_string(spec.settings.seed);
   overview.rows_missing = context_.run_status().rows_missing;
 
   if (const auto& resumed = run.joined()->resumed()) {
-    overview.resumed_from = overview.id;
+    overview.resumed_from = overview.id;  // A run keeps its id when it resumes from a checkpoint.
     overview.resumed_updates = resumed->updates;
   }
 
@@ -294,9 +296,8 @@ http::NodeStatus NodeBackend::status() const {
       std::reduce(rejected.begin(), rejected.end()) +
       std::reduce(traffic.refused_total.begin(), traffic.refused_total.end());
   status.checkpoint = services_.checkpointer.info();
-  if (run.spec() == nullptr) return status;
+  if (!context_.has_joined_run()) return status;
 
-  // The node has joined a run.
   status.run = run_overview();
   status.replica = {.state_digest = hex(run.replica()->digest()),
                     .pending_updates = services_.trainer.pending_updates(),
@@ -406,21 +407,24 @@ double NodeBackend::max_staleness_s() const {
 
 http::ModelSummary NodeBackend::model_summary() const {
   const sgd::Run& run = context_.run();
-  if (run.spec() == nullptr) return {};
+  if (!context_.has_joined_run()) return {};
 
   http::ModelSummary summary = describe_model_interface();
   const sgd::Replica& replica = *run.replica();
   summary.state_digest = hex(replica.digest());
   summary.updates = replica.sums().updates();
-  summary.features = run.spec()->constants.preconditioner.size();
+  summary.features = run.spec()->constants.preconditioner.size();  // One entry per feature.
+
+  // The rest visits every weight, which for a large model would block the network thread.
   if (run.spec()->layout().sum_count() > kMaxSummaryWeights) return summary;
 
-  // Each attempt copies one slice. This model is small enough to take all slices without a pause.
+  // try_copy_model() copies one slice per call, and returns the model with the last slice.
   std::optional<sgd::ModelState> model;
   while (!model) model = context_.run().try_copy_model();
   const sgd::Weights weights = model->weights(*run.spec(), *run.joined()->rule());
 
-  // Count the weights and compute their L2 norm, in the units of the input.
+  // Count the nonzero weights and compute their L2 norm. `weights.w` has the shape [features,
+  // outputs]. Training scales the features, and total_scale() gives the weight for unscaled input.
   const sgd::RunConstants& constants = run.spec()->constants;
   double squared_norm = 0;
   std::uint64_t nonzero = 0;

@@ -74,6 +74,8 @@ struct NodeContext {
 
   /// Returns the core's state machine for training runs. It exists before any run is joined.
   [[nodiscard]] sgd::Run& run() const { return core->run(); }
+  /// Returns true once this node has created or joined a run, even if that run has ended since.
+  [[nodiscard]] bool has_joined_run() const { return run().joined() != nullptr; }
   /// Returns this node's view of the cluster's members, including itself.
   [[nodiscard]] const membership::MemberTable& members() const { return core->swim().members(); }
   /// Returns true if this node knows no other alive or suspect member.

@@ -139,36 +139,50 @@ void SeedJoiner::schedule_retry(milliseconds delay) {
   });
 }
 
-// Records the result of a lookup of `seed`, and joins the nodes at the addresses that were `found`.
+// Handles the result of a DNS lookup of `seed`, an address through which this node tries to join.
 void SeedJoiner::on_resolved(Seed& seed, const http::ResolveResult& found) {
   seed.is_resolving = false;
   error_ = found ? "" : found.error();
-
-  // Track whether the seed leads only to this node, for is_first_node().
-  const auto is_local = [this](const auto& endpoint) {
-    return to_endpoint(endpoint) == context_.members().self().profile.gossip;
-  };
-  const bool is_self =
-      is_local_name(seed.address) || (found && std::ranges::all_of(*found, is_local));
-  seed.self_resolutions = is_self ? seed.self_resolutions + 1 : 0;
-  seed.may_resolve_to_others = found && !is_self;
+  record_whether_seed_is_self(seed, found);
   if (!found) return;
 
-  const NodeOptions& options = context_.options;
-  const bool listens_only_locally =
-      options.key_file.empty() && !options.insecure && !options.advertise;
   seed.endpoints.clear();
   for (const auto& endpoint : *found) {
     seed.endpoints.push_back(to_endpoint(endpoint));
-    if (listens_only_locally && is_on_other_machine(endpoint.address())) {
-      // Even if the seed accepted this node, it could never connect to this node.
-      error_ =
-          "it is on another machine, and this node has no key; give all nodes the same --key-file "
-          "(see hogwild keygen -h), or --insecure if you trust the network";
-    } else if (!context_.core->swim().is_joined_via(to_endpoint(endpoint))) {
-      transport_.join(to_endpoint(endpoint), /*may_adopt_name=*/is_from_join(seed.address));
-    }
+    join_through(seed, to_endpoint(endpoint));
   }
+}
+
+// All nodes may be started with the same --join, so a seed may be this node itself. From the facts
+// recorded here, is_first_node() decides whether this node may start the cluster alone.
+void SeedJoiner::record_whether_seed_is_self(Seed& seed, const http::ResolveResult& found) const {
+  const auto is_own_address = [this](const auto& endpoint) {
+    return to_endpoint(endpoint) == context_.members().self().profile.gossip;
+  };
+  const bool is_self =
+      is_local_name(seed.address) || (found && std::ranges::all_of(*found, is_own_address));
+  seed.self_resolutions = is_self ? seed.self_resolutions + 1 : 0;
+  seed.may_resolve_to_others = found && !is_self;
+}
+
+// Sends a join request to `endpoint`, an address of `seed`, unless this node has already joined
+// through it. If the join cannot work, stores the reason for error().
+void SeedJoiner::join_through(const Seed& seed, const Endpoint& endpoint) {
+  // Without any of these options, this node listens only on the loopback interface. Even if a seed
+  // on another machine accepted this node, that seed could never connect back.
+  const NodeOptions& options = context_.options;
+  const bool listens_only_locally =
+      options.key_file.empty() && !options.insecure && !options.advertise;
+  if (listens_only_locally && is_on_other_machine(to_address(endpoint))) {
+    error_ =
+        "it is on another machine, and this node has no key; give all nodes the same --key-file "
+        "(see hogwild keygen -h), or --insecure if you trust the network";
+    return;
+  }
+
+  if (context_.core->swim().is_joined_via(endpoint)) return;
+  // Only a seed from --join may give this node its cluster name.
+  transport_.join(endpoint, /*may_adopt_name=*/is_from_join(seed.address));
 }
 
 bool SeedJoiner::is_from_join(const HostPort& address) const {
@@ -209,7 +223,8 @@ bool SeedJoiner::is_first_node() const {
          std::ranges::none_of(seeds_, &Seed::may_resolve_to_others);
 }
 
-// Dead members are saved too, because they may only be unreachable. Members that left are not.
+// Writes the members' addresses to --state, so that this node can rejoin after a restart. Dead
+// members are saved too, because they may only be unreachable. Members that left are not.
 void SeedJoiner::save_members() {
   if (context_.options.state.empty() || context_.is_closed) return;
 

@@ -60,6 +60,8 @@ class SeedJoiner {
   void contact(const HostPort& address);
   void schedule_retry(std::chrono::milliseconds delay);
   void on_resolved(Seed& seed, const http::ResolveResult& found);
+  void record_whether_seed_is_self(Seed& seed, const http::ResolveResult& found) const;
+  void join_through(const Seed& seed, const Endpoint& endpoint);
   /// Returns true if `address` comes from --join, directly or through an HTTP port.
   [[nodiscard]] bool is_from_join(const HostPort& address) const;
   /// Asks `server` over HTTP for its gossip address, if this node still tries to join through it.

@@ -99,6 +99,7 @@ Bytes Transport::member_meta(const KeyRing& keys) const {
 }
 
 void Transport::start() {
+  // Both UDP sockets share one port. Steer the training traffic away from the membership probes.
   if (!gossip_socket_->divert_to_second_socket()) {
     context_.log.event(LogLevel::kMembership, "notice",
                        {{"text", "this kernel cannot give probes a receive queue of their own"}});
@@ -113,6 +114,7 @@ void Transport::start() {
   const auto unreachable = [this](const Endpoint& to) {
     context_.core->call_swim(Clock::now(), &membership::Swim::on_port_unreachable, to);
   };
+  // `fault` simulates a lossy network, for tests.
   gossip_socket_->start(context_.options.fault, receive, unreachable);
   FaultSpec data_fault = context_.options.fault;
   data_fault.seed ^= 0x9e3779b9U;  // Gives this socket its own random sequence.
@@ -126,6 +128,8 @@ void Transport::start() {
   if (!context_.options.key_file.empty()) watch_key_file();
 }
 
+// Asks the node at `seed` to admit this node. With `may_adopt_name`, this node may first take over
+// the cluster name of that node.
 void Transport::join(const Endpoint& seed, bool may_adopt_name) {
   if (context_.is_leaving) return;
   const Instant now = Clock::now();
@@ -163,10 +167,13 @@ void Transport::send(NodeOutbox& outbox) {
   }
 
   for (OutgoingRequest& request : outbox.tcp_requests) {
-    // Membership requests, which have no stream, are watched for a port with another protocol.
-    const bool is_watched = on_broken_request_ && request.message.rpc_stream.expired();
-    const auto on_response = [this, is_watched, token = request.token, to = request.to](auto head) {
-      if (is_watched && !head && head.error() == membership::TcpFailure::kClosed) {
+    // If the peer just closes the connection of a membership request, the user may have given its
+    // HTTP port to --join. SeedJoiner checks that in on_broken_request_.
+    const bool is_membership_request = request.message.rpc_stream.expired();  // It has no body.
+    const bool reports_close = on_broken_request_ && is_membership_request;
+    const auto on_response = [this, reports_close, token = request.token,
+                              to = request.to](auto head) {
+      if (reports_close && !head && head.error() == membership::TcpFailure::kClosed) {
         on_broken_request_(to);
       }
       return context_.core->on_tcp_response(token, head, Clock::now());

@@ -26,8 +26,8 @@ struct PortInUse : std::runtime_error {
 /// protocol core. It also finds the address to advertise, and reloads the cluster keys.
 ///
 /// All traffic uses the --gossip port, so a firewall needs one rule for TCP and one for UDP. Two
-/// UDP sockets share the port, so that a flood of deltas fills other buffers than those of the
-/// probes.
+/// UDP sockets share the port, so that a flood of deltas fills other buffers than those
+/// of the probes.
 ///
 /// Thread safety: network thread only.
 class Transport {

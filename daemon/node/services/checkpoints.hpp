@@ -51,8 +51,8 @@ class Checkpointer {
   using StateKey = std::tuple<Milestone, std::uint64_t, std::uint64_t>;
 
   [[nodiscard]] Milestone milestone() const;
-  /// Starts to write a checkpoint. Returns false if it is disabled, busy, or the state is
-  /// unchanged.
+  /// Starts to write a checkpoint. Returns false if it is disabled, busy,
+  /// or the state is unchanged.
   bool save();
   void write(sgd::SharedSnapshot snapshot);
   void on_write_ended(const StateKey& key, std::uint64_t updates,

@@ -44,6 +44,8 @@ sgd::Body make_row_file_body(std::shared_ptr<const sgd::RowFileImage> image) {
 
 }  // namespace
 
+// Starts to load this node's files on the loader thread; on_loaded() receives the result. On a node
+// that joins, `job` has the cluster's settings, which say how to parse the files.
 void DataLoader::load(const sgd::JobOptions& job) {
   assert(!is_loading());
   data_.reset();
@@ -60,8 +62,8 @@ void DataLoader::load(const sgd::JobOptions& job) {
     return {};
   };
 
-  // Without training files, there is nothing to load yet. Any test data are loaded later, once the
-  // run's recipe is known.
+  // Without training files, there is nothing to load yet, and nothing blocks. Any test data are
+  // loaded later, once the run has decided how columns become features.
   if (context_.options.learn.train.empty() || context_.options.mode == NodeMode::kIdle) {
     if (const auto created = create_loader()) {
       context_.call_run(&sgd::Run::on_data_loaded, sgd::LocalData{});
@@ -133,6 +135,7 @@ void DataLoader::log_notes(const TrainingData& data) {
   }
 
   for (const SensitiveText& note : data.notes) {
+    // A user who watches the progress display gets plain sentences in place of log lines.
     if (!context_.options.log.is_watched) {
       context_.log.log_sensitive(LogLevel::kEvaluations, "raw_data", "note", note);
     } else if (context_.options.log.level > 0) {
@@ -186,7 +189,7 @@ void DataLoader::on_loaded(DataResult<TrainingData> loaded) {
     }
   }
 
-  context_.reading_s += loaded->reading_s;
+  context_.reading_s += loaded->reading_s;  // Nonzero if `hogwild local` has read the rows.
   log_notes(*loaded);
   const bool had_training_rows = data_ && data_->train;
   if (loaded->train && !had_training_rows) log_training_rows(*loaded, load_s);
@@ -195,7 +198,7 @@ void DataLoader::on_loaded(DataResult<TrainingData> loaded) {
   data_ = std::make_shared<const TrainingData>(std::move(*loaded));
   description.memory_bytes = available_memory_bytes();
   context_.call_run(&sgd::Run::on_data_loaded, std::move(description));
-  exchange_rows();
+  exchange_rows();  // Offers the rows to other nodes, and fetches missing test rows.
 }
 
 void DataLoader::run_statistics_pass(const sgd::command::ComputeStatistics& command) {
@@ -249,8 +252,9 @@ void DataLoader::obtain_rows() {
 }
 
 bool DataLoader::is_fetching() const {
-  return !data_ && std::ranges::any_of(
-                       downloads_, [](const auto& split) { return split && split->path.empty(); });
+  return !data_ && std::ranges::any_of(downloads_, [](const auto& split) {
+    return split && !split->is_complete();
+  });
 }
 
 // Starts or resumes the download of the run's training or test rows, unless --state has them.
@@ -264,7 +268,7 @@ void DataLoader::start_download(sgd::DataSplit split) {
   if (!context_.options.state.empty()) {
     name = fmt::format("{}-{:016x}.hwd", split_name(split), id);
     if (std::filesystem::exists(context_.options.state / name)) {
-      download.path = (context_.options.state / name).string();
+      download.path = (context_.options.state / name).string();  // Marks the download as complete.
       return;
     }
   }
@@ -313,23 +317,25 @@ void DataLoader::complete_download(sgd::DataSplit split) {
 }
 
 // Loads the complete downloads that are not loaded yet. The test rows wait for the training rows.
-// The training rows do not wait for the test rows, whose only donor may be gone.
+// The training rows do not wait for the test rows, because the only node with those may be gone.
 void DataLoader::load_downloads() {
   std::vector<std::pair<sgd::DataSplit, std::string>> files;
   for (const sgd::DataSplit split : kSplits) {
     auto& download = downloads_[static_cast<std::size_t>(split)];
     if (!download) continue;
-    if (download->path.empty()) break;  // This split is still incomplete.
+    if (!download->is_complete()) break;  // kTrain comes first, so this also holds back kTest.
     if (!download->is_loaded) files.emplace_back(split, download->path);
     download->is_loaded = true;
   }
   if (files.empty()) return;
+
+  // The download counts as reading time only if the node had no rows to work on meanwhile.
   if (!data_) context_.reading_s += sgd::seconds_between(downloads_began_at_, Clock::now());
 
   // A path may refer to a file descriptor, so `open_files` keeps the files open during the step.
   start_loading([files, open_files = downloads_,
                  spec = context_.run().joined()->shared_spec()](RowLoader& rows) {
-    DataResult<void> done = rows.encode(*spec);
+    DataResult<void> done = rows.encode(*spec);  // add_download() needs the encoding of the run.
     for (const auto& [split, path] : files) {
       if (done) done = rows.add_download(path, split, *spec);
     }
@@ -337,7 +343,8 @@ void DataLoader::load_downloads() {
   });
 }
 
-// A file in --state may be corrupt, and a peer may have sent invalid data.
+// If `failure` is about a downloaded file, downloads the data again and returns true. That file has
+// either just come from a peer, or an earlier process has left it in --state.
 bool DataLoader::retry_download(const DataFailure& failure) {
   const auto invalid = std::ranges::find_if(downloads_, [&](const auto& download) {
     return download && failure.cause && failure.cause->file == download->path;
@@ -366,7 +373,7 @@ bool DataLoader::retry_download(const DataFailure& failure) {
       std::filesystem::remove(download->path, ignored);
     }
   }
-  downloads_run_ = 0;
+  downloads_run_ = 0;  // Otherwise obtain_rows() would do nothing a second time for this run.
   obtain_rows();
   return true;
 }

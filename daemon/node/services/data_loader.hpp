@@ -32,7 +32,7 @@ class DataLoader {
   /// the run's `job`, whose options say how to read them. If the data are invalid, the node leaves.
   /// REQUIRES: !is_loading().
   void load(const sgd::JobOptions& job = {});
-  /// Starts the statistics pass, which counts the rows and features of this node's share.
+  /// Starts the statistics pass, which counts the rows and features of this node's data.
   void run_statistics_pass(const sgd::command::ComputeStatistics& command);
   /// Starts to parse `segments` ahead of the statistics.
   void read(const std::vector<std::uint32_t>& segments);
@@ -87,6 +87,8 @@ class DataLoader {
     std::shared_ptr<DownloadFile> file;  ///< Null if a complete file was found in --state.
     std::string path;                    ///< Empty until the download is complete.
     bool is_loaded = false;              ///< True once the loader thread has been given the file.
+
+    [[nodiscard]] bool is_complete() const { return !path.empty(); }
   };
 
   NodeContext& context_;

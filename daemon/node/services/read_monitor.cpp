@@ -9,8 +9,8 @@
 
 namespace hogwild::daemon {
 
-// Other threads may call the handlers after this object is destroyed, so the handlers use it only
-// in functions that they post to the event loop, which has ended by then.
+// Returns the callbacks by which reading threads report trouble. They may outlive this object, so
+// they use `this` only in tasks for the event loop, which stops before this object is destroyed.
 ReadHandlers ReadMonitor::make_handlers() {
   boost::asio::io_context& io = context_.io;
   ReadHandlers handlers;
@@ -35,15 +35,16 @@ ReadHandlers ReadMonitor::make_handlers() {
   return handlers;
 }
 
+// Checks once per second whether a read of a data file hangs (a stall), as on a dead network mount.
 void ReadMonitor::poll() {
   constexpr std::chrono::seconds kMinReportedStall{10};
   context_.schedule(std::chrono::seconds(1), [this] { poll(); });
 
   // A node that has always been alone keeps no other node waiting, so its reads have no time limit.
-  is_member_ |= !context_.is_alone() || context_.run().joined() != nullptr;
+  is_member_ |= !context_.is_alone() || context_.has_joined_run();
   if (!is_member_) return;
 
-  // A leaving node does not wait for a file.
+  // A leaving node does not wait for a file. The reading threads poll `has_given_up_`.
   const auto stall = stalls_.poll();
   if (context_.is_leaving && (stall || unreadable_file_)) *has_given_up_ = true;
 

@@ -68,10 +68,11 @@ struct FinalModelJob {
   Logging& log;
   const std::atomic<bool>& is_leaving;
 
-  /// Writes the model and the statistics. On a full disk, it retries until the node leaves.
+  /// Writes the model and the table of evaluations. On a full disk, it retries until the
+  /// node leaves.
   SavedResult operator()() {
-    // Writing takes the most memory of the run, and its arrays may not fit into the gaps that the
-    // buffers of SGD and the passes have left. So return those buffers to the system first.
+    // Writing needs more memory than any other step, and its arrays may not fit into the gaps in
+    // the heap. So first return the buffers of the training to the system.
     pass_vectors.release();
     ::malloc_trim(0);
     const sgd::LinearModel model =
@@ -80,6 +81,7 @@ struct FinalModelJob {
     ResultWriter writer(
         options, {.on_first_wait = [this](const std::string& reason) { warn_of_full_disk(reason); },
                   .should_wait = [this] { return !is_leaving; }});
+    // The writer does not replace a user's file that is newer than this run.
     writer.write_model(
         model, *spec, evaluation, outcome,
         [this](const std::filesystem::path& path) { return is_newer_than_run(path); });
@@ -119,7 +121,9 @@ NodeReport RunResults::build_short_report() const {
 NodeReport RunResults::build_report() const {
   NodeReport report = build_short_report();
   report.node = {context_.options.name, is_failure(context_.exit_code) ? "failed" : "left"};
-  if (saved_.digest && !context_.run().lifecycle().is_interrupted()) report.node.state = "finished";
+  if (has_final_model() && !context_.run().lifecycle().is_interrupted()) {
+    report.node.state = "finished";
+  }
   if (const sgd::RunSpec* spec = context_.run().spec()) {
     report.history = make_history_rows(*spec, context_.run().history());
   }
@@ -137,7 +141,7 @@ NodeReport RunResults::build_report() const {
   report.members = member_changes_;
   report.timeline = timeline_.timeline();
 
-  if (saved_.digest) report.links = upload_.links;
+  if (has_final_model()) report.links = upload_.links;
   if (is_uploader()) report.upload = {context_.options.upload, list_upload_errors(upload_)};
   return report;
 }
@@ -152,7 +156,7 @@ std::expected<void, std::string> RunResults::lock_directory() {
 }
 
 void RunResults::open() {
-  if (out_) return;
+  if (has_opened_directory()) return;
   out_ = context_.options.out;
 
   // If this process only restarts a finished run, it keeps the logs and reports of the process that
@@ -187,6 +191,9 @@ void RunResults::record_member_change(MemberChange change) {
   if (member_changes_.size() < kMaxMemberChanges) member_changes_.push_back(std::move(change));
 }
 
+// Begins the output of a run that has ended: sets the exit code, chooses the node that uploads,
+// and starts to write the model. `order` is the index of the run's features, or null if it is
+// not built yet.
 void RunResults::export_model(std::shared_ptr<const sgd::FeatureIndex> order) {
   const sgd::Run& run = context_.run();
   context_.log.event(LogLevel::kMembership, "run_finished",
@@ -195,12 +202,13 @@ void RunResults::export_model(std::shared_ptr<const sgd::FeatureIndex> order) {
   context_.exit_code = choose_exit_code(*run.outcome(), context_.exit_code);
   choose_uploader();
 
-  // An idle member writes no files, unless no member that trains is left to write them.
+  // A node with --mode idle has not opened --out. It does so now only if no member that trains is
+  // left to write the model.
   const auto writes_model = [](const sgd::Peer& peer) {
     const sgd::Heartbeat& heartbeat = peer.heartbeat;
     return heartbeat.has_train() && (!heartbeat.is_leaving || heartbeat.phase == sgd::Phase::kDone);
   };
-  if (!out_ && !run.peers().any_in_run(writes_model)) {
+  if (!has_opened_directory() && !run.peers().any_in_run(writes_model)) {
     if (const auto locked = lock_directory()) {
       open();
     } else {
@@ -212,6 +220,8 @@ void RunResults::export_model(std::shared_ptr<const sgd::FeatureIndex> order) {
       [this, order](sgd::ModelState state) { write_model(std::move(state), order); });
 }
 
+// Builds and writes the final model on the background thread, which must not access the run. So the
+// job gets its own copy of what it needs.
 void RunResults::write_model(sgd::ModelState state,
                              std::shared_ptr<const sgd::FeatureIndex> order) {
   const sgd::Run& run = context_.run();
@@ -228,7 +238,7 @@ void RunResults::write_model(sgd::ModelState state,
                     .log = context_.log,
                     .is_leaving = context_.is_leaving};
   // An idle node that has not opened --out builds the model, but writes no files.
-  if (!out_) job.options.out.clear();
+  if (!has_opened_directory()) job.options.out.clear();
 
   const auto on_done = [this](SavedResult saved) { on_model_written(std::move(saved)); };
   const auto on_error = [this] {
@@ -253,9 +263,11 @@ void RunResults::fail_export(const std::string& reason) {
 // ── Upload ──
 
 // Chooses the member that uploads, among the run's members with --upload: the coordinator that
-// wrote the final record, or else the oldest. Each member applies this rule by itself.
+// announced the result, or else the oldest. Each member applies this rule by itself.
 void RunResults::choose_uploader() {
   const sgd::Run& run = context_.run();
+  // Upload neither an interrupted run, nor a result that existed before this process entered
+  // the run.
   if (run.lifecycle().is_interrupted() || is_result_old_) return;
 
   const auto is_candidate = [&](const membership::Member& member) {
@@ -298,8 +310,8 @@ std::optional<http::UploadStatus> RunResults::upload_status() const {
   return status;
 }
 
-// Files are uploaded from --out. The logs keep growing, so their uploaded copies end at this
-// moment.
+// Files are uploaded from --out. The logs keep growing, so their uploaded copies end
+// at this moment.
 bool RunResults::start_upload() {
   if (!is_uploader()) return false;
   stage_ = Stage::kUploading;
@@ -321,7 +333,8 @@ bool RunResults::start_upload() {
 // Records the outcome of the upload. After a failure, the evaluations are printed instead.
 void RunResults::on_upload_finished(http::UploadOutcome outcome) {
   if (!outcome.first_error.empty()) {
-    // A viewer on the same terminal prints the failure and the evaluations itself.
+    // A viewer, the progress display on the same terminal, prints the failure and the evaluations
+    // itself. Without a viewer, the most important lines (kMinimal) become warnings.
     const bool has_viewer = context_.options.log.has_viewer;
     log_upload_failure(context_.options, outcome, [&](LogLevel level, auto event, auto fields) {
       if (level == LogLevel::kMinimal && !has_viewer) {
@@ -345,9 +358,10 @@ void RunResults::on_upload_finished(http::UploadOutcome outcome) {
 // ── Reports ──
 
 void RunResults::write_report() {
-  if (!out_) return;
+  if (!has_opened_directory()) return;
 
-  // A restart of a finished run does not replace the reports of the process that trained.
+  // If this process has only restarted a finished run, it keeps the reports of the process that
+  // trained. The writer skips each output whose path is empty.
   NodeOptions options = context_.options;
   if (keeps_records_) {
     options.out.clear();
@@ -357,14 +371,13 @@ void RunResults::write_report() {
 
   const NodeReport report = build_report();
   ResultWriter writer(options);
-  // The statistics are written together with the model, if there is one.
-  const bool has_model = saved_.digest.has_value();
-  if (!has_model) writer.write_statistics(report.history);
+  // If there is a model, the table of evaluations has already been written with it.
+  if (!has_final_model()) writer.write_statistics(report.history);
   writer.write_reports(report);
 
   for (const std::string& error : writer.result().errors) {
     context_.log.warning("report_failed", {{"reason", error}});
-    if (context_.exit_code == kDone && has_model) context_.set_failure(kFailed, error);
+    if (context_.exit_code == kDone && has_final_model()) context_.set_failure(kFailed, error);
   }
 }
 
@@ -388,7 +401,7 @@ void RunResults::log_outcome() {
     log.event(LogLevel::kMinimal, "advice", {{"hint", *result.advice}});
   }
 
-  // A viewer on the same terminal prints these warnings in its summary.
+  // A progress display on the same terminal prints the following warnings in its summary.
   if (context_.options.log.has_viewer) return;
   if (result.outcome_reason) {
     const std::string outcome = http::format_outcome(result.outcome, result.outcome_reason);
@@ -400,6 +413,7 @@ void RunResults::log_outcome() {
   }
 }
 
+// Ends the output of the run: cancels an upload that is still under way, and logs the links.
 void RunResults::complete() {
   if (stage_ == Stage::kUploading) upload_.first_error = "it was interrupted";
   uploader_.reset();
@@ -409,7 +423,7 @@ void RunResults::complete() {
   // would upload its own files.
   if (is_uploader()) {
     write_report();
-  } else if (out_ && !context_.options.upload.empty()) {
+  } else if (has_opened_directory() && !context_.options.upload.empty()) {
     const std::string command = format_upload_command(context_.options);
     if (uploader_id_) {
       const std::string name = context_.members().name(uploader_id_->short_id());

@@ -87,6 +87,9 @@ class RunResults {
   void choose_uploader();
   void on_upload_finished(http::UploadOutcome outcome);
   [[nodiscard]] NodeReport build_report() const;
+  /// Returns true after open(). An idle node calls that only if it has to write the model.
+  [[nodiscard]] bool has_opened_directory() const { return out_.has_value(); }
+  [[nodiscard]] bool has_final_model() const { return saved_.digest.has_value(); }
   [[nodiscard]] bool is_uploader() const { return out_ && uploader_id_ == context_.id; }
 
   NodeContext& context_;

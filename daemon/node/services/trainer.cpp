@@ -39,7 +39,8 @@ Trainer::Trainer(NodeContext& context, const Transport& transport)
   });
 }
 
-// The run is not replaced while it has workers, so its rule and its sums outlive the session.
+// Creates a Session, the worker threads with their state, which then trains on `data`. The session
+// may keep references into the run, because a run is not replaced while it has workers.
 void Trainer::start(std::shared_ptr<const TrainingData> data) {
   assert(context_.run().joined());
   data_ = std::move(data);
@@ -75,7 +76,7 @@ void Trainer::start_session(std::unique_ptr<Session> session, unsigned workers) 
   session_ = std::move(session);
   stepped_at_ = Clock::now();
   waiting_ratio_ = 0;
-  step(stepped_at_);  // Queues the first rows.
+  step(stepped_at_);  // Queues the first rows for the workers.
   session_->pool.start();
 
   const LearnOptions& learn = context_.options.learn;

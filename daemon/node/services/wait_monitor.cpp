@@ -63,8 +63,9 @@ std::string WaitMonitor::describe_join_failure() const {
          "has no --key-file";
 }
 
-// The run knows which members it waits for. This adds what only the node knows: the state of its
-// files and of its attempts to join.
+// Returns what this node is waiting for, if anything. The text continues "waits for …". The run
+// knows which members it waits for. This adds what only the node knows: the state of its files and
+// of its attempts to join.
 std::optional<WaitStatus> WaitMonitor::status() const {
   using Reason = http::WaitReason;
   const sgd::Run& run = context_.run();
@@ -143,7 +144,7 @@ void WaitMonitor::log_wait_if_due(Instant now) {
   const auto wait = status();
   if (!wait || wait->text.empty()) return;
 
-  // A seed gets some time to respond, but a refusal is logged at once.
+  // The node named by --join gets some time to respond, but its refusal is logged at once.
   const bool is_in_grace_period = is_joining() && context_.core->refused_by().empty() &&
                                   now - context_.started_at < context_.options.join_warning_delay;
   if (is_in_grace_period) return;

@@ -75,12 +75,12 @@ class Sender {
       receipts_.pop_front();
     }
     switch (rate.adapt(now_, delivery_.sample())) {
-      case CongestionControl::Change::kNone:
+      case CongestionControl::Change::kTooEarly:
         break;
-      case CongestionControl::Change::kFaster:
+      case CongestionControl::Change::kNoBackoff:
         delivery_.restart();
         break;
-      case CongestionControl::Change::kSlower:
+      case CongestionControl::Change::kBackoff:
         delivery_.restart_after(total_sent_);
         break;
     }
