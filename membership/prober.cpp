@@ -15,6 +15,7 @@ bool is_late(const Probe& probe, Instant now) {
 
 }  // namespace
 
+// Picks the live peer that has gone longest without being heard or probed, or 0 if there is none.
 std::uint64_t next_to_probe(const MemberTable& table, RandomEngine& random) {
   std::uint64_t chosen = 0;
   Instant oldest = kNever;
@@ -94,11 +95,14 @@ std::optional<Probe> Prober::finish(std::uint64_t target) {
   return remove(*probe);
 }
 
+// Advances one probe whose timer has expired. A probe without an ack passes through three stages: a
+// ping, a second ping, and then pings through other members, during which direct pings go on.
 std::optional<Prober::Step> Prober::advance(Instant now) {
   const auto due = std::ranges::find_if(
       probes_, [&](const Probe& p) { return std::min(p.deadline, p.next_ping) <= now; });
   if (due == probes_.end()) return std::nullopt;
 
+  // If this node itself was stalled, the missing ack says nothing about the target.
   if (is_late(*due, now)) return Step{StepType::kLate, remove(*due)};
 
   // If the stage has not ended, only the next direct ping of the indirect stage is due.

@@ -65,8 +65,8 @@ class Prober {
   /// Maximum number of probes in progress at once.
   static constexpr std::size_t kMaxProbes = 8;
   /// Minimum time between direct pings while other members also ping the target. At 25% packet
-  /// loss, a single ping or its ack is lost with probability 0.44, but all of seven pings only with
-  /// 0.003.
+  /// loss, a single ping or its ack is lost with probability 0.44,
+  /// but all of seven pings only with 0.003.
   static constexpr Duration kMinPingInterval = std::chrono::milliseconds(90);
 
   /// The action that the caller must take for a probe whose timer has expired.

@@ -34,8 +34,8 @@
 //       swim.leave(now());                                             // shutdown
 //     }
 //
-// daemon/core/node_core.cpp is the production caller. docs/internals/membership.md describes the
-// protocol.
+// daemon/core/node_core.cpp is the production caller.
+// docs/internals/membership.md describes the protocol.
 
 #include <cstdint>
 #include <expected>
@@ -122,8 +122,8 @@ class Swim {
   [[nodiscard]] Instant next_deadline() const;
 
   /// Starts to join the cluster by exchanging member lists with the node at `seed`. Appends the
-  /// first TCP request to the outbox. It is safe to call this repeatedly, and with this node's own
-  /// address.
+  /// first TCP request to the outbox. It is safe to call this repeatedly,
+  /// and with this node's own address.
   void join(Endpoint seed, Instant now);
   /// Exchanges member lists again with the first seed that is a live peer, which knows the nodes
   /// that joined through it. Use it when this node is known to have missed some gossip.

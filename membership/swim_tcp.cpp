@@ -66,8 +66,8 @@ bool Swim::has_joined() const {
   return has_live_peers() && (is_own_seed_ || std::ranges::any_of(seeds_, is_reached));
 }
 
-/// Appends `request` to the outbox, and stores `pending` under the returned token until the request
-/// ends.
+/// Appends `request` to the outbox, and stores `pending` under the returned token
+/// until the request ends.
 TcpToken Swim::send_tcp_request(const PendingTcpRequest& pending, const TcpMessage& request,
                                 Duration timeout) {
   const TcpToken token = ++last_token_;
@@ -91,6 +91,9 @@ bool Swim::has_pending_request(TcpPurpose purpose, Endpoint to) const {
 
 /// Starts a push-pull with the process at `to`, unless one is in progress. If `to_id` is 0, sends a
 /// probe first to learn the id, because a push-pull request must name its recipient.
+///
+/// In a push-pull, two nodes compare their whole member lists over TCP. The request has a summary
+/// (id, state and incarnation) of each member.
 void Swim::start_push_pull(Endpoint to, std::uint64_t to_id) {
   if (has_pending_request(TcpPurpose::kPushPull, to)) return;
 
@@ -112,12 +115,12 @@ void Swim::start_push_pull(Endpoint to, std::uint64_t to_id) {
     if (!member.leave_reason.empty()) request.updates.push_back(view_.make_update(member));
   }
 
-  pending.was_alone = !has_live_peers();
+  pending.was_alone = !has_live_peers();  // For on_push_pull_response().
   send_tcp_request(pending, request, kPushPullTimeout);
 }
 
-/// Continues a push-pull after a probe or a lookup has revealed the id of the process at the
-/// address.
+/// Continues a push-pull after a probe or a lookup has revealed the id of the
+/// process at the address.
 void Swim::on_peer_identified(const PendingTcpRequest& pending, std::uint64_t responder) {
   for (Seed& seed : seeds_) {
     if (seed.endpoint == pending.to) seed.responder_id = responder;
@@ -164,6 +167,8 @@ std::vector<std::byte> Swim::on_tcp_request(Endpoint from, std::uint64_t sender,
   return bytes;
 }
 
+// Continues the work for which this node sent the TCP request `token`. A push-pull is an exchange
+// of member lists, and a lookup asks an unknown process which cluster it belongs to.
 void Swim::on_tcp_response(TcpToken token,
                            std::expected<std::span<const std::byte>, TcpFailure> response,
                            Instant now) {
@@ -277,8 +282,10 @@ void Swim::send_updates(const std::vector<MemberUpdate>& updates, Endpoint to,
   if (!packet.updates.empty()) send(packet, to, to_id);
 }
 
-/// Starts a push-pull if the digests keep differing while no rumors are queued. If the sender is
-/// dead in this view, a partition has healed, and the push-pull starts without waiting.
+/// Compares `digest`, the hash of the sender's member list, with this node's hash. Starts a
+/// push-pull (an exchange of the full lists) if they keep differing although there is nothing left
+/// to gossip. If the sender is dead in this view, a network partition has healed, and the push-pull
+/// starts without that wait.
 void Swim::compare_digest(std::uint64_t digest, std::uint64_t sender, Endpoint from, Instant now) {
   if (view_.has_left()) return;
 

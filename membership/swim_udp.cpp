@@ -10,8 +10,8 @@ namespace hogwild::membership {
 namespace {
 
 /// The passes in which the updates of one message are applied. Deaths and leaves come first,
-/// because they free names and addresses. Suspicions come last, because their subject must be
-/// known.
+/// because they free names and addresses. Suspicions come last,
+/// because their subject must be known.
 enum class UpdatePass { kDepartures, kAlive, kSuspicions };
 
 UpdatePass select_update_pass(const MemberUpdate& update) {
@@ -79,8 +79,8 @@ void Swim::append_refutation(Packet& response) const {
   }
 }
 
-/// Responds with an ack. The ack also announces this node's leave, or refutes an accusation in the
-/// ping.
+/// Responds with an ack. The ack also announces this node's leave,
+/// or refutes an accusation in the ping.
 void Swim::on_ping(const Packet& packet, Endpoint from, std::uint64_t sender, Instant now) {
   const Member& self = members().self();
   Packet ack{
@@ -128,8 +128,9 @@ void Swim::on_ping_request(const Packet& packet, Endpoint from, std::uint64_t se
     return;
   }
 
-  // The nack follows two ping timeouts, and must reach the requester before its probe ends. Each
-  // ping therefore gets 2/5 of that time, which leaves 1/5 for the request and the nack.
+  // This node pings twice before it sends a nack, which must arrive within the requester's
+  // kIndirectProbeTimeout. Each ping therefore gets at most 2/5 of that time, which leaves 1/5 for
+  // the request and the nack to travel.
   const Duration limit = std::min(kMaxProbeTimeout, kIndirectProbeTimeout * 2 / 5);
   const Duration timeout = view_.ack_timeout(*target, limit);
   relays_.push_back({.sequence = prober_.next_sequence(),
@@ -186,10 +187,14 @@ bool Swim::is_name_successor(const std::vector<MemberUpdate>& updates, std::uint
 /// node does not believe. With `should_gossip`, updates that change the view are passed on.
 void Swim::apply_updates(const std::vector<MemberUpdate>& updates, Endpoint from,
                          std::uint64_t sender, bool should_gossip, Instant now) {
+  // Departures come first, because they free names and addresses. Suspicions come last, because
+  // their subject must be known.
   for (const auto pass : {UpdatePass::kDepartures, UpdatePass::kAlive, UpdatePass::kSuspicions}) {
     for (const MemberUpdate& update : updates) {
       if (select_update_pass(update) != pass) continue;
 
+      // A node that receives nothing accuses everyone, so not every sender may accuse. A sender
+      // that has taken over the name of the accused member may.
       const bool is_untrusted = is_accusation(update) &&
                                 !view_.can_accuse(sender, update.subject, now) &&
                                 !is_name_successor(updates, sender, update.subject);

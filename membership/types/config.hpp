@@ -26,8 +26,8 @@ inline constexpr std::uint32_t kIndirectProbeHelpers = 3;
 /// Maximum number of pings that a helper has in progress. Further requests get a nack at once.
 inline constexpr std::size_t kMaxRelays = 64;
 /// Time to wait, after direct pings have failed, for pings through other members and for a TCP
-/// probe. A longer timeout causes fewer false suspicions under packet loss, but detects failures
-/// later.
+/// probe. A longer timeout causes fewer false suspicions under packet loss,
+/// but detects failures later.
 inline constexpr Duration kIndirectProbeTimeout = std::chrono::milliseconds(500);
 /// Expected number of members that probe a new suspect at once, to confirm or clear the suspicion.
 inline constexpr std::uint32_t kSuspicionVerifiers = 5;

@@ -35,8 +35,8 @@ struct NodeId {
   std::uint64_t low = 0;
   std::uint64_t high = 0;
 
-  /// Builds an id from two random words. A low word of 0 becomes 1, because short id 0 means "no
-  /// member".
+  /// Builds an id from two random words. A low word of 0 becomes 1,
+  /// because short id 0 means "no member".
   [[nodiscard]] static NodeId from_words(std::uint64_t high, std::uint64_t low) {
     return {std::max<std::uint64_t>(low, 1), high};
   }
@@ -166,8 +166,8 @@ inline constexpr std::uint32_t kMaxIncarnation = 0x7fff'ffff;
 struct MemberUpdate {
   MemberState state = MemberState::kAlive;
   std::uint64_t subject = 0;  ///< Short id of the member that the update is about.
-  /// The version of the subject's state that the statement applies to. Only the subject increments
-  /// it.
+  /// The version of the subject's state that the statement applies to.
+  /// Only the subject increments it.
   std::uint32_t incarnation = 0;
   std::optional<Profile> profile{};       ///< Set only if the state is alive.
   std::vector<Accusation> accusations{};  ///< Nonempty only if the state is suspect.

@@ -107,8 +107,8 @@ enum class TcpMessageType : std::uint8_t {
   kLookupResponse = 6,
 };
 
-/// A decoded TCP request or response of the membership protocol. The type decides which fields are
-/// used.
+/// A decoded TCP request or response of the membership protocol.
+/// The type decides which fields are used.
 struct TcpMessage {
   TcpMessageType type = TcpMessageType::kProbe;
   /// Short id of the target in a request, or of the sender in a response.

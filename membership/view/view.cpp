@@ -9,8 +9,9 @@ namespace hogwild::membership {
 
 namespace {
 
-/// Adds the new accusations in `incoming`, and returns true if anything changed. If the list is
-/// full, a report of a closed port replaces a report of a timeout.
+/// Adds the new accusations in `incoming`, and returns true if anything changed. An accusation with
+/// `refused` reports a closed port, which is stronger evidence than a timeout. It replaces a
+/// timeout from the same accuser, or from any accuser if the list is full.
 bool merge_accusations(std::vector<Accusation>& accusations,
                        const std::vector<Accusation>& incoming) {
   bool changed = false;
@@ -39,6 +40,8 @@ bool merge_accusations(std::vector<Accusation>& accusations,
 View::View(const SwimConfig& config, Profile self, Instant now, std::vector<MemberEvent>& events)
     : config_(config), events_(&events), table_(std::move(self), now), last_change_(now) {}
 
+// Applies one gossiped statement about a member, such as "X is suspect in incarnation 3", unless
+// this view already has newer information.
 View::ApplyResult View::apply(const MemberUpdate& update, const ApplyContext& context) {
   assert(update.profile.has_value() == (update.state == MemberState::kAlive));
 

@@ -3,10 +3,9 @@
 // membership/view/ holds one node's knowledge of the cluster, and the rules by which gossiped
 // updates change it. It sends nothing; Swim (membership/swim.hpp) does that.
 //
-// * View (this file) owns all of the following, and is the only class that changes a member's
-//   state.
-// * MemberTable stores the members and a digest of their states. TombstoneSet remembers reaped
-//   members.
+// * View (this file) owns all of the following. No other class changes a member's state.
+// * MemberTable stores the members and a digest of their states.
+// * TombstoneSet remembers reaped members.
 // * BroadcastQueue holds the updates that still have to be gossiped ("rumors").
 // * Suspicion is the timer of one suspect. LocalHealth lengthens timeouts if this node is slow.
 //
@@ -90,8 +89,8 @@ class View {
   /// suspect itself. Accusations against this node always count, so that it refutes them. All
   /// accusations count during this node's first kMinAccuserAge.
   [[nodiscard]] bool can_accuse(std::uint64_t accuser, std::uint64_t subject, Instant now) const;
-  /// Ensures that no current suspect is declared dead by timeout within the next two probe
-  /// intervals.
+  /// Ensures that no current suspect is declared dead by timeout within the
+  /// next two probe intervals.
   void postpone_suspicions(Instant now);
   /// Records that a message from the member arrived at `now`. Ignores an unknown id.
   void record_contact(std::uint64_t short_id, Instant now);

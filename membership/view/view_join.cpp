@@ -11,15 +11,17 @@ namespace hogwild::membership {
 View::ApplyResult View::admit(const MemberUpdate& update, const ApplyContext& context) {
   const Profile& profile = *update.profile;
 
-  // A reaped member can return only if it was dead, and only with a higher incarnation.
+  // A tombstone remembers a member that was removed from the table. Such a member can return only
+  // if it was declared dead, and has refuted that with a higher incarnation.
   const Tombstone* tombstone = tombstones_.find(update.subject);
   if (tombstone != nullptr &&
       (tombstone->state == MemberState::kLeft || update.incarnation <= tombstone->incarnation)) {
     return ApplyResult::kIgnored;
   }
 
-  // A newcomer that has refuted a death for an address conflict needs no second address check. Read
-  // the flag first, because an eviction adds a tombstone, which may displace `*tombstone`.
+  // If the newcomer was declared dead because its address seemed taken, its refutation proves that
+  // it is alive, so the address is not checked again. Read that flag first, because evict_if_full()
+  // adds a tombstone, which may displace `*tombstone`.
   const bool had_address_conflict = tombstone != nullptr && tombstone->had_address_conflict;
   if (!evict_if_full(context.now)) return ApplyResult::kIgnored;
   if (!had_address_conflict) {
@@ -33,6 +35,7 @@ View::ApplyResult View::admit(const MemberUpdate& update, const ApplyContext& co
   newcomer.profile = profile;
   newcomer.incarnation = update.incarnation;
   newcomer.since = context.now;
+  // A pseudo-random age makes the nodes probe their new members in different orders.
   newcomer.last_probed = context.now - probe_order_offset(update.subject);
   const Member& member = table_.add(std::move(newcomer));
   last_change_ = context.now;

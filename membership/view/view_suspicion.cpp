@@ -89,8 +89,8 @@ void View::on_tick(Instant now) {
   if (next_reap_ <= now) reap(now);
 }
 
-/// Declares each suspect dead whose timer has expired, unless its refutation may still be on the
-/// way.
+/// Declares each suspect dead whose timer has expired,
+/// unless its refutation may still be on the way.
 void View::expire_suspicions(Instant now) {
   // Collect the ids first, because declare_dead() erases from suspicions_.
   std::vector<std::uint64_t> due;
