@@ -45,6 +45,9 @@ std::span<const CellDelta> first_group(std::span<const CellDelta> entries) {
 /// Appends the entries of one group, either as single cells or with a bitmap, whichever is shorter.
 /// DeltaHeader describes both encodings. `next` is the cell after the previous item, and its new
 /// value is returned.
+///
+/// A cell is one integer of the replicated state, and a group is 16 consecutive cells. An item is
+/// one encoded cell or group.
 std::uint64_t write_group(std::span<const CellDelta> entries, std::uint64_t next,
                           ByteWriter& writer) {
   // An item's prefix is 2·distance for a cell, and 2·distance + 1 for a group. The distance is one
@@ -125,6 +128,8 @@ bool is_value_in_range(const SumsLayout& layout, CellDelta entry) {
 
 }  // namespace
 
+// Appends one datagram with as many `entries` as fit, and returns their number. An entry is an
+// addition to one integer (cell) of the replicated state, and a group spans 16 consecutive cells.
 std::size_t encode_delta(const DeltaHeader& header, std::span<const CellDelta> entries,
                          Bytes& out) {
   assert(!entries.empty());
@@ -160,6 +165,8 @@ std::expected<DeltaHeader, Rejection> decode_delta_header(std::span<const std::b
   return read_header(reader);
 }
 
+// Decodes a datagram into `entries`, each an addition to one integer (cell) of the
+// replicated state.
 std::expected<DeltaHeader, Rejection> decode_delta(std::span<const std::byte> datagram,
                                                    const SumsLayout& layout,
                                                    std::vector<CellDelta>& entries) {
@@ -189,8 +196,8 @@ std::expected<DeltaHeader, Rejection> decode_delta(std::span<const std::byte> da
       return std::unexpected(Rejection::kCellOutOfRange);
     }
 
-    // Locate the item. Its values lie in the cells [begin, end), which must follow the previous
-    // item.
+    // Locate the item. Its values lie in the cells [begin, end),
+    // which must follow the previous item.
     const std::uint64_t first =
         is_group ? (next / kGroupCells + distance - 1) * kGroupCells : next + distance - 1;
     const std::uint64_t begin = first + static_cast<unsigned>(std::countr_zero(present));
@@ -198,7 +205,8 @@ std::expected<DeltaHeader, Rejection> decode_delta(std::span<const std::byte> da
     if (begin < next || end > kCellSpace) return std::unexpected(Rejection::kCellOutOfRange);
     next = is_group ? first + kGroupCells : first + 1;
 
-    // Read the values, on the fast path if possible.
+    // Read the values. The fast path takes a group of one-byte values that are all gradient sums,
+    // whose cells follow the scalars (such as counters). Other values need a range check each.
     const bool has_only_sums = first >= layout.scalar_count() && end <= layout.cell_count();
     if (is_group && has_only_sums && append_one_byte_group(reader, first, present, entries)) {
       continue;

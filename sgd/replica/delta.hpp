@@ -24,9 +24,9 @@ namespace hogwild::sgd {
 ///     varint   seq
 ///     items    in ascending order of cell. `next` is the cell after the previous item, initially
 ///              0. An item has one of two encodings:
-///              single cell: varint 2·(cell − next + 1), then the value as a zigzag varint
-///              group of cells 16g to 16g + 15: varint 2·(g − ⌊next / 16⌋ + 1) + 1, a u16 bitmap
-///              of the cells that have a value, then these values as zigzag varints
+///              * single cell: varint 2·(cell − next + 1), then the value as a zigzag varint
+///              * group of cells 16g to 16g + 15: varint 2·(g − ⌊next / 16⌋ + 1) + 1, a u16 bitmap
+///                of the cells that have a value, then these values as zigzag varints
 ///     padding  zero bytes. Full datagrams are padded to kMaxPayloadBytes, because the kernel can
 ///              send many datagrams of equal size in one system call
 ///
@@ -71,8 +71,8 @@ inline constexpr std::int64_t kMaxBlockDelta = 255;
 
 /// Encodes the longest prefix of `entries` that fits in kMaxPayloadBytes as one datagram, and
 /// appends it to `out`. Never splits a group of 16 cells. Returns the number of entries encoded.
-/// REQUIRES: `entries` is not empty and is sorted by cell. Values are nonzero and within
-/// max_delta_magnitude().
+/// REQUIRES: `entries` is not empty and is sorted by cell.
+/// Values are nonzero and within max_delta_magnitude().
 std::size_t encode_delta(const DeltaHeader& header, std::span<const CellDelta> entries, Bytes& out);
 
 /// Decodes and validates only the header of a delta.

@@ -63,6 +63,7 @@ void NackTimer::start_reorder_timer(const RepairDelays& delays, Instant now) {
   reorder_deadline_ = now + kReorderDelay + delays.queueing / 2;  // the delta may still be queued
 }
 
+// Returns the retransmission requests (NACKs) to send now. `window` has the received numbers.
 std::vector<NackTimer::DueNack> NackTimer::take_due(const SeqWindow& window,
                                                     const RepairDelays& delays, Instant now) {
   std::vector<DueNack> due;
@@ -74,7 +75,7 @@ std::vector<NackTimer::DueNack> NackTimer::take_due(const SeqWindow& window,
     if (nack->retry_at <= now) {
       std::vector<SeqRange> missing = select_ranges_to_retry(*nack, window, previous_last_seq);
       if (missing.empty()) {
-        last_progress_ = {nack->last_seq, now};
+        last_progress_ = {nack->last_seq, now};  // For schedule_retry() of the later NACKs.
         nack = pending_.erase(nack);
         continue;
       }
@@ -96,8 +97,8 @@ std::vector<NackTimer::DueNack> NackTimer::take_due(const SeqWindow& window,
 }
 
 /// Returns the missing ranges in (after, nack.last_seq] for the next retry. If they do not fit into
-/// one NACK, successive retries rotate through them, because the first ranges may be lost on every
-/// member.
+/// one NACK, successive retries rotate through them, because the first ranges may be
+/// lost on every member.
 std::vector<SeqRange> NackTimer::select_ranges_to_retry(PendingNack& nack, const SeqWindow& window,
                                                         std::uint64_t after) {
   auto missing =
@@ -119,7 +120,7 @@ void NackTimer::schedule_retry(PendingNack& nack, std::uint64_t missing_count,
                                       now - last_progress_.at <= kProgressTimeout + delays.queueing;
   const bool has_shrunk = missing_count < nack.missing_count;
   if (has_shrunk) {
-    nack.retries = 1;
+    nack.retries = 1;  // Start counting anew. 0 would mean a first request.
     last_progress_ = {nack.last_seq, now};
   } else if (!is_older_gap_shrinking) {
     ++nack.retries;
@@ -132,6 +133,8 @@ void NackTimer::schedule_retry(PendingNack& nack, std::uint64_t missing_count,
   nack.retry_at = now + nack.interval;
 }
 
+// Creates the first retransmission request (NACK) for the gaps in (last_requested_seq_,
+// last_reorder_seq_]. They have been open for too long to be explained by reordered packets.
 NackTimer::DueNack NackTimer::request_new_gaps(const SeqWindow& window, const RepairDelays& delays,
                                                Instant now) {
   DueNack first{.retries = 0,

@@ -19,8 +19,8 @@ struct SeqRange {
 /// TCP, it consists of a cumulative ack (all numbers up to it were received) and of selective acks
 /// for numbers past the first gap.
 ///
-/// Invariant: the set contains neither cumulative_ack() + 1 nor any number above cumulative_ack() +
-/// kSize.
+/// Invariant: the set contains neither cumulative_ack() + 1 nor any number
+/// above cumulative_ack() + kSize.
 class SeqWindow {
  public:
   /// How far past the cumulative ack a number may be. This many full datagrams are 4.8 MB.

@@ -81,6 +81,9 @@ std::uint64_t BlockCounts::block_index(std::uint64_t epoch, std::uint64_t positi
   return epoch % epochs_per_index_cycle(blocks_per_epoch) * blocks_per_epoch + position;
 }
 
+// Records that a block of rows was trained on (visited), and returns the epoch of that visit if it
+// is stored. index = wrapped epoch × blocks_ + block. Like a block's counter, `increment` packs two
+// counts, the visits by the block's owner and by other members, which total_count() adds up.
 std::optional<std::uint64_t> BlockCounts::add(std::uint64_t index, std::uint64_t increment) {
   if (blocks_ == 0) return std::nullopt;
   const std::uint64_t visits = total_count(increment);
@@ -92,7 +95,7 @@ std::optional<std::uint64_t> BlockCounts::add(std::uint64_t index, std::uint64_t
   const std::uint64_t ahead = (wrapped_epoch + cycle - first_ % cycle) % cycle;
   if (ahead > cycle / 2) {
     const std::uint64_t behind = cycle - ahead;
-    const bool is_evicted = behind <= first_;
+    const bool is_evicted = behind <= first_;  // Otherwise it would lie before epoch 0.
     if (is_evicted) evicted_visits_ += visits;
     return std::nullopt;
   }
@@ -166,6 +169,8 @@ BlockCounts::Visits BlockCounts::visits() const {
   return {.first = first, .extra = all - first};
 }
 
+// Encodes or decodes how often each block of rows was trained on in each epoch from `first_` on. Of
+// earlier (evicted) epochs, only totals remain. The epochs before `closed_` are over.
 void code(Codec& codec, BlockCounts& counts) {
   codec.bounded(counts.blocks_, BlockCounts::kMaxBlocksPerEpoch);
   codec.counter(counts.closed_, counts.first_, counts.evicted_missed_, counts.evicted_repeated_,

@@ -32,8 +32,8 @@ class BlockCounts {
   /// 31 bits and wrap around, so epochs that are far apart share indices.
   [[nodiscard]] static std::uint64_t block_index(std::uint64_t epoch, std::uint64_t position,
                                                  std::uint64_t blocks_per_epoch);
-  /// The increment for a block of rows that a member trained on as part of its own share of an
-  /// epoch.
+  /// The increment for a block of rows that a member trained on as part of its own
+  /// share of an epoch.
   static constexpr std::uint8_t kAssigned = 1;
   /// The increment for a block that a member trained on in place of the member it was assigned to.
   static constexpr std::uint8_t kLeftover = 16;
@@ -60,8 +60,8 @@ class BlockCounts {
     std::uint64_t blocks = 0;  ///< the number of trained blocks in `epoch`
     friend bool operator==(const Progress&, const Progress&) = default;
   };
-  /// Returns the progress in the newest epoch, or the start of the next epoch if the newest one is
-  /// complete.
+  /// Returns the progress in the newest epoch, or the start of the next epoch if the
+  /// newest one is complete.
   [[nodiscard]] Progress progress() const;
   /// Closes all epochs before `epoch`, which means that no more training on them is expected, and
   /// drops the counts of all but the last 8 closed epochs.
@@ -78,8 +78,8 @@ class BlockCounts {
   [[nodiscard]] std::uint64_t closed_epochs() const { return closed_; }
   /// Returns the number of blocks of rows that no member trained on, in the epochs that are over.
   [[nodiscard]] std::uint64_t missed_blocks() const;
-  /// Returns the number of blocks of rows that were trained on more than once in an epoch that is
-  /// over.
+  /// Returns the number of blocks of rows that were trained on more than once in an
+  /// epoch that is over.
   [[nodiscard]] std::uint64_t repeated_blocks() const;
 
   /// Counts the visits to blocks, in closed and in open epochs.
@@ -88,8 +88,8 @@ class BlockCounts {
     std::uint64_t extra = 0;  ///< all other visits, which repeated work
   };
   /// Returns the numbers of first and extra visits. For evicted epochs only the total is known, so
-  /// their visits count as extra once there are more visits than blocks. Takes O(stored epochs)
-  /// time.
+  /// their visits count as extra once there are more visits than blocks.
+  /// Takes O(stored epochs) time.
   [[nodiscard]] Visits visits() const;
 
   /// Encodes or decodes `counts`, depending on the direction of `codec`.

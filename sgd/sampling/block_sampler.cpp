@@ -78,6 +78,7 @@ void BlockSampler::begin_epoch(std::uint64_t epoch) {
   };
   partition_ = {boundary(rank), boundary(rank + 1)};
   partition_position_ = 0;
+  // This seeds the order of the blocks. A lone member's order does not depend on its identity.
   order_key_ = members == 1 ? 1 : self_key_;
 }
 

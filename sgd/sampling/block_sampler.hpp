@@ -86,8 +86,8 @@ class BlockSampler {
   };
   /// Queues this member's share of the leftover blocks (blocks of rows that their assigned member
   /// skipped) of each epoch that all members have passed. `compute_share(epoch)` returns this
-  /// member's share of the blocks trained in that epoch, and the leftovers are divided in the same
-  /// proportion.
+  /// member's share of the blocks trained in that epoch,
+  /// and the leftovers are divided in the same proportion.
   /// REQUIRES: `counts` has all blocks that the members trained in these epochs. If it lacks some
   /// of this member's blocks, `first_uncounted_epoch` is the earliest epoch that may be affected.
   void claim_leftovers(const BlockCounts& counts,

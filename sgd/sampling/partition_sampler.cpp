@@ -123,6 +123,8 @@ bool PartitionSampler::has_due_block() const {
          static_cast<double>(progress_->blocks) + *max_lead_blocks_;
 }
 
+// Returns the key of the member that owns each partition of the rows. A member's `load` is the size
+// of its partitions so far, and its fair load is its fraction `share` of the total size.
 std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
                                          const MemberKeys& members) {
   assert(!members.empty() || partitions.empty());
@@ -166,6 +168,8 @@ std::vector<std::uint64_t> assign_owners(std::span<const Partition> partitions,
   return owners;
 }
 
+// Plans anew which blocks of rows this member trains on, if an epoch has begun, training has
+// stalled or the `readers` (the members with these rows) have changed. Returns true if it did.
 bool PartitionSampler::update(MemberKeys readers, const BlockCounts& counts, Instant now) {
   const auto before = std::exchange(progress_, counts.progress());
   const bool is_new_epoch = !before || before->epoch != progress_->epoch;
@@ -209,8 +213,8 @@ void PartitionSampler::schedule_blocks(const MemberKeys& members) {
   queue_blocks(owned, epoch_seed);
 }
 
-/// Replaces queued_ by the blocks of the `owned` partitions, which are keyed by their order in this
-/// epoch.
+/// Replaces queued_ by the blocks of the `owned` partitions,
+/// which are keyed by their order in this epoch.
 ///
 /// The partitions are dealt into groups. The groups are visited one after another, and the blocks
 /// within a group are interleaved, which mixes the rows of text that may be sorted. Shuffled rows

@@ -40,8 +40,8 @@ using MemberKeys = std::set<std::uint64_t>;
 /// next epoch begins when all blocks are trained. A failure or a join therefore needs no messages.
 ///
 /// Shards may differ in size and content. If each went at its own pace, every epoch would end on
-/// the largest or slowest shard alone, and the model would lean towards it. limit_lead() prevents
-/// that.
+/// the largest or slowest shard alone, and the model would lean towards it.
+/// limit_lead() prevents that.
 ///
 /// Not thread-safe.
 class PartitionSampler {
