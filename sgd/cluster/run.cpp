@@ -92,10 +92,11 @@ RunStatus Run::status(Instant now) const {
                                reduce_server_.is_computing() || (run_ && run_->is_evaluating());
   if (!run_) return status;
 
+  const bool is_sync = rounds() != nullptr;
   status.lacks_coordinator =
-      rounds() && phase() <= Phase::kStopped && rounds()->lacks_coordinator(now);
+      is_sync && phase() <= Phase::kStopped && rounds()->lacks_coordinator(now);
   if (!status.lacks_coordinator) {
-    status.coordinator = rounds() ? rounds()->coordinator() : coordinator();
+    status.coordinator = is_sync ? rounds()->coordinator() : coordinator();
   }
 
   status.rate_limit = run_->feeder.rate_limit();
@@ -154,8 +155,9 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
   auto copy = try_copy_run(now);
   if (!copy) return std::nullopt;
 
-  // A checkpoint with the final record is never trained further. So leave the record out if a
-  // restart can make up for the shortfall: an interruption, missing rows or a skipped step.
+  // A checkpoint with the final record (the run's result) is never trained further. So add the
+  // record only if the run was complete, or failed in a way that resuming cannot repair. Resuming
+  // can make up for an interruption, missing rows or a skipped step.
   if (phase() >= Phase::kConfirmed) {
     const std::optional<Shortfall> shortfall = judge_record().shortfall;
     if (!shortfall || shortfall == Shortfall::kDiverged || shortfall == Shortfall::kOverflowed) {
@@ -169,6 +171,7 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
     copy->state.stop.reset();
   }
 
+  // The progress of the solver that follows SGD matters only between the stop and the result.
   const bool will_resume_finish = copy->state.stop && !copy->state.final_record;
   if (!will_resume_finish) copy->state.finish.reset();
   return copy;
@@ -176,6 +179,7 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
 
 // ── Members ──
 
+// Takes a new member list from SWIM, and reacts to the members that have departed or joined.
 void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOutbox& out) {
   if (has_left()) return;
 
@@ -186,8 +190,8 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
     warn_if_shard_lost(id, peer, out);
   }
 
-  // A member with --join may start once it has met any peer. But a member that states a job must
-  // meet a seed itself, because its job may have to yield to the seed's job.
+  // A member with --join may start once it has met any peer. But if its command line defines a job,
+  // it must meet a node that --join names, because that node's job may take precedence.
   const bool may_yield = options().states_job() && !bootstrap_.will_resume();
   if (!peers().empty() && !may_yield) bootstrap_.allow_start(now);
 
@@ -282,8 +286,8 @@ void Run::on_datagram(PeerId from, std::span<const std::byte> payload, Instant n
 }
 
 /// Passes `payload` to the handler that its first byte selects. Returns false if it has no known
-/// type, or does not decode. The handlers of deltas and round messages decode and reject by
-/// themselves.
+/// type, or does not decode. The handlers of deltas and round messages decode
+/// and reject by themselves.
 bool Run::dispatch_datagram(PeerId from, std::span<const std::byte> payload, Instant now,
                             RunOutbox& out) {
   if (payload.empty()) return false;

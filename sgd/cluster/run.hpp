@@ -69,8 +69,8 @@ struct SnapshotCounters {
 struct RunStatus {
   Instant waiting_since{};           ///< The time since which Run::wait() has had its reason.
   bool has_background_work = false;  ///< True while other threads train, evaluate or decode.
-  /// The member that commits the rounds, or in an asynchronous run the coordinator; 0 if there is
-  /// none.
+  /// The member that commits the rounds, or in an asynchronous run the coordinator; 0
+  /// if there is none.
   PeerId coordinator = 0;
   bool lacks_coordinator = false;  ///< True if the rounds stall because no member commits them.
   bool is_progressing = false;     ///< True during SGD, unless it lacks a coordinator.
@@ -109,8 +109,8 @@ struct SharedSnapshot {
 class Run {
  public:
   /// Creates member `self`, which is in no run yet. `start_time` is the start of its process as
-  /// Unix time in milliseconds. `seed` initializes all random choices, and must differ between
-  /// members.
+  /// Unix time in milliseconds. `seed` initializes all random choices,
+  /// and must differ between members.
   Run(RunOptions options, PeerId self, std::uint64_t start_time, std::uint64_t seed, Instant now);
 
   // ── Inputs ──

@@ -116,10 +116,10 @@ std::chrono::nanoseconds Run::heartbeat_period_without_run(Instant now) const {
   return is_dormant ? kDormantSlowdown * idle_period : idle_period;
 }
 
-/// Returns the time between two regular sweeps of heartbeats, in this member's current state.
+/// Returns the time between two regular heartbeats to the same peer, in the current state.
 std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
-  // A coordinator must send several heartbeats per coordinator timeout, because some of them may be
-  // lost.
+  // A coordinator must send several heartbeats per coordinator timeout, because some may be lost.
+  // Six per shortest timeout are enough, so the period is never shorter than that.
   const auto coordinator_period = std::max<std::chrono::nanoseconds>(
       kMinCoordinatorTimeout / 6, timeouts().coordinator_heartbeat_interval());
   if (!run_) {
@@ -136,8 +136,8 @@ std::chrono::nanoseconds Run::heartbeat_period(Instant now) const {
   }
   if (period <= coordinator_period) return period;
 
-  // Overload has stretched the period. The first members in the ranking must still be heard often
-  // enough that the members behind them do not take over.
+  // Overload has stretched the period. A member takes over after one timeout per member ahead of it
+  // in the order of succession, so the k-th member must be heard every k coordinator periods.
   return std::min(period, (run_->ranking().members_ahead() + 1) * coordinator_period);
 }
 
@@ -238,8 +238,9 @@ Heartbeat Run::build_heartbeat(Instant now) const {
   return heartbeat;
 }
 
-/// Sends a heartbeat to each of the live members `to`, with its own echo and its own part of the
-/// version vector.
+/// Sends a heartbeat to each of the live members `to`. Each receiver gets an echo of its last
+/// timestamp, to measure the round trip. In a run, it also gets a rotating part of the version
+/// vector, which lists the deltas that this member has.
 void Run::send_heartbeat_to(std::span<const PeerId> to, Instant now, RunOutbox& out) {
   ++heartbeats_.number;
   if (to.empty()) return;
@@ -271,10 +272,11 @@ void Run::on_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant now, Run
   // Compare the heartbeat with the sender's previous heartbeat, before that is overwritten.
   const bool is_first = !peer->has_heartbeat;
   const bool begins_leave = heartbeat.is_leaving && !peer->heartbeat.is_leaving;
+  // An origin is the id under which a member publishes its deltas.
   const bool is_another_origin = peer->heartbeat.origin() != heartbeat.origin();
   const bool has_news = is_first || heartbeat.job_key != peer->heartbeat.job_key ||
                         heartbeat.phase != peer->heartbeat.phase;
-  // Most heartbeats only repeat the previous one, so many of them share a tick.
+  // Schedule a tick: at once for news, and otherwise later, so that many heartbeats share it.
   on_input(has_news ? now : now + kIdleTickInterval);
   note_progress_of(*peer, heartbeat, now);
 

@@ -207,7 +207,8 @@ void Run::on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, R
   const RunId id = run.spec->id;
   if (id != lifecycle().target_run()) return;  // This member has left, or its own run has ended.
 
-  if (source == SnapshotSource::kDonor) {
+  const bool is_from_other_member = source == SnapshotSource::kDonor;
+  if (is_from_other_member) {
     auto valid = bootstrap_.validate_run(*run.spec, run.state);
     if (valid) valid = validate_downloaded_rows(local_, run.encoding_key);
     if (!valid) {  // A member without a run is refused once it has tried all runs.
@@ -227,8 +228,8 @@ void Run::on_run_prepared(PreparedRun run, SnapshotSource source, Instant now, R
   if (lifecycle().state() == Lifecycle::State::kTraining) local_.lifecycle().stop_workers(now, out);
 }
 
-/// Makes `run` the run of this member, in place of any earlier run. REQUIRES: no workers are
-/// running.
+/// Makes `run` the run of this member, in place of any earlier run.
+/// REQUIRES: no workers are running.
 void Run::enter_run(PreparedRun run, SnapshotSource source, Instant now, RunOutbox& out) {
   StateSnapshot& state = run.state;
   local_.peers().enter_run(run.spec->id, run.spec->initial_members);

@@ -17,7 +17,7 @@ Instant Run::next_deadline() const {
 void Run::on_tick(Instant now, RunOutbox& out) {
   notice_stall(now);
   local_.ticks().clear_deadline();
-  is_paused_ = false;
+  is_paused_ = false;  // find_training_wait() sets it again if rows are still missing.
 
   complete_leave_if_due(now, out);
   if (lifecycle().presence() == Lifecycle::Presence::kGone) {
@@ -166,17 +166,19 @@ Instant Run::find_next_timer(Instant now) const {
 
 // ── Waits ──
 
-/// Restarts --join-timeout if the new `heartbeat` of `peer` shows progress over its previous
-/// heartbeat.
+/// Restarts --join-timeout if the new `heartbeat` of `peer` shows progress
+/// over its previous heartbeat.
 void Run::note_progress_of(const Peer& peer, const Heartbeat& heartbeat, Instant now) {
-  // A node that is refused and restarted again and again must not prolong a pause for ever.
+  // While training is paused for missing rows, ignore peers that joined over a timeout after the
+  // pause began. A node that is refused and restarted again and again would prolong it for ever.
   const auto timeout = options().join_timeout;
   if (is_paused_ && timeout && peer.joined_at > local_.waits().since() + *timeout) return;
 
   const bool is_foreign = run_ && heartbeat.run != 0 && heartbeat.run != run_->spec().id;
   if (is_foreign) return;
 
-  // The exact finish may take any time without a takeover, as long as its passes go on.
+  // Each new pass of the solver that follows SGD shows that the coordinator works, so it also
+  // restarts the timer after which this member would take over.
   const bool has_new_pass = heartbeat.ending && peer.heartbeat.ending &&
                             heartbeat.ending->finish_pass > peer.heartbeat.ending->finish_pass;
   if (run_ && has_new_pass) {
@@ -184,7 +186,8 @@ void Run::note_progress_of(const Peer& peer, const Heartbeat& heartbeat, Instant
     local_.waits().note_progress(now);
   }
 
-  // While this member waits for a transfer, its donors go on training, which does not help it.
+  // Other progress counts too, unless this member waits for a download. The peers go on training
+  // meanwhile, which brings that download no closer.
   const bool has_progressed = peer.has_heartbeat && heartbeat.progress > peer.heartbeat.progress;
   if (has_progressed && !local_.waits().is_waiting_for(Wait::Reason::kTransfer)) {
     local_.waits().note_progress(now);
@@ -193,7 +196,10 @@ void Run::note_progress_of(const Peer& peer, const Heartbeat& heartbeat, Instant
 
 /// Returns what holds up the training, if anything: a partition without a reader, the download of
 /// the rows, the election of a coordinator, or the other trainers.
+///
+/// Also sets `is_paused_` if some rows have no reader, for enforce_join_timeout().
 std::optional<Wait> Run::find_training_wait(Instant now) {
+  // Note when the count of trained rows last changed, so that find_wait_for_updates() sees a stall.
   if (last_updates_ != run_->updates()) {
     last_updates_ = run_->updates();
     last_update_at_ = now;

@@ -63,8 +63,11 @@ void Run::report_corrupt_data(DataSplit split, Instant now) {
 // ── Fetching the state ──
 
 /// Returns the most urgent object to fetch. Apart from data sets, only one is fetched at a time.
+///
+/// The donors of an object are the members from which it can be downloaded.
 std::optional<FetchTarget> Run::find_fetch_target() const {
-  if (input_jobs_ > 0 || next_run_) return std::nullopt;
+  const bool is_busy_with_previous_object = input_jobs_ > 0 || next_run_;
+  if (is_busy_with_previous_object) return std::nullopt;
 
   // A joining member needs the snapshot of its target run.
   if (const RunId target = lifecycle().target_run(); target != 0) {
@@ -89,8 +92,9 @@ std::optional<FetchTarget> Run::find_fetch_target() const {
   return find_report_to_fetch();
 }
 
-/// Returns the run report to fetch, if another member has a final record, history rows or a saved
-/// pass that this member lacks.
+/// Returns the run report to download, and the members that can send it (the donors). A report is
+/// needed if it has something that this member lacks: the run's result (the final record),
+/// evaluations for the history, or a later pass of the solver that follows SGD.
 std::optional<FetchTarget> Run::find_report_to_fetch() const {
   const RunId run = run_->spec().id;
   if (run_->needs_report && phase() != Phase::kDone) {
@@ -113,14 +117,15 @@ std::optional<FetchTarget> Run::find_report_to_fetch() const {
   return std::nullopt;
 }
 
-/// Advances the download of the most urgent object, and handles the object once its request has
-/// ended.
+/// Advances the download of the most urgent object,
+/// and handles the object once its request has ended.
 void Run::fetch_missing_state(Instant now, RunOutbox& out) {
   const auto target = find_fetch_target();
   if (!target || has_left()) {
     fetcher_.cancel();
     return;
   }
+  // Only the snapshot of a run to join can be wanted although no member offers it.
   if (target->donors.empty()) {
     local_.lifecycle().drop_target(now);  // No live member holds the run to join any more.
     return;
@@ -252,6 +257,8 @@ void Run::offer_data(DataSplit split, Body file) {
   run_->row_files[to_transfer_kind(split)] = std::move(file);
 }
 
+// Accepts a TCP request for a download or for a sum over rows. Returns the stream for the response,
+// which the ReduceServer or a Donor owns, or an empty pointer to refuse the request.
 std::weak_ptr<RpcStream> Run::on_request(PeerId from, std::span<const std::byte> head,
                                          Instant now) {
   const auto request = decode<TransferRequest>(head);
@@ -334,9 +341,12 @@ void Run::encode_report_for_readers(TransferKind kind, Instant now, RunOutbox& o
   start_encoding(kind, has_model, std::move(encoder), now, out);
 }
 
+// Runs `encoder`, and gives the bytes to `donors_[kind]`, which sends them to the members that have
+// asked for them. An object that contains a large model is encoded on another thread.
 void Run::start_encoding(TransferKind kind, bool has_model, std::function<Bytes()> encoder,
                          Instant now, RunOutbox& out) {
   const auto send = [this, kind, run = run_->spec().id](Bytes bytes, Instant at, RunOutbox& later) {
+    // An encoder returns no bytes for an object that the receiver would reject.
     if (bytes.empty()) later.events.push_back(notice::InvalidObject{local_.id(), "transfer"});
     if (kind == TransferKind::kSnapshot) {
       ++snapshots_.sent_total;

@@ -4,6 +4,8 @@
 
 namespace hogwild::sgd {
 
+// Decides whether this leaving member may go. If no member stays to keep the model, this member is
+// the "last one out", and must save the model itself.
 DepartureOutcome decide_departure(const RunContext& run, Instant now) {
   assert(run.lifecycle().presence() == Lifecycle::Presence::kLeaving &&
          !run.lifecycle().has_workers());
@@ -11,7 +13,8 @@ DepartureOutcome decide_departure(const RunContext& run, Instant now) {
   const bool has_timed_out =
       now - run.lifecycle().leaving_since() > run.timeouts().extended(kLeaveTimeout);
 
-  // If a member with an up-to-date model stays, go as soon as the last deltas are handed over.
+  // If a member with an up-to-date model stays, go as soon as the last deltas are handed over. That
+  // member must already know of this leave, or two leaving members could rely on each other.
   const bool has_successor = peers.any_in_run([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
     return heartbeat.running && heartbeat.knows_receiver_leaves && !heartbeat.is_leaving &&

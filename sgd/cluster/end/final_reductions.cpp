@@ -28,11 +28,14 @@ void FinalReductions::cancel(Instant now) {
   stop_waiting();
 }
 
+// Advances the sum over all members' rows (the reduction) that the final evaluation has requested.
+// Returns a Wait only if it is stuck on rows that no working member can read.
 std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
   if (!reduction_) return std::nullopt;
 
   if (should_yield_finish()) {
-    // Without an evaluation, Termination decides anew who continues from the saved pass.
+    // Another member should lead the exact finish. Once the evaluation here is cancelled,
+    // Termination elects a leader anew, who continues from the solver's last saved pass.
     rival_passes_.clear();
     run_.evaluator().cancel();
     abandon(out);
@@ -57,7 +60,7 @@ std::optional<Wait> FinalReductions::on_tick(Instant now, RunOutbox& out) {
     abandon(out);
     return std::nullopt;
   }
-  wait->ends_by_itself = true;
+  wait->ends_by_itself = true;  // should_give_up() limits this wait.
   return wait;
 }
 

@@ -7,8 +7,8 @@
 
 namespace hogwild::sgd {
 
-/// Runs the reductions of this member's final evaluation, and decides when one ends without a
-/// total:
+/// Runs the reductions of this member's final evaluation,
+/// and decides when one ends without a total:
 ///
 /// * --max-time ends a pass of the exact finish. Other reductions still measure the model so far.
 /// * A signal does so too, but gives the other reductions only kInterruptedReduceTimeout.
@@ -24,8 +24,8 @@ class FinalReductions {
   /// Starts a reduction, which ends with a ContinueEvaluation command.
   /// REQUIRES: no reduction is under way.
   void start(ReduceRequest request, Instant now);
-  /// Advances the current reduction, if any. Returns a wait if some partition has no working
-  /// reader.
+  /// Advances the current reduction, if any. Returns a wait if some partition
+  /// has no working reader.
   [[nodiscard]] std::optional<Wait> on_tick(Instant now, RunOutbox& out);
   /// Ends the current reduction, if any, without a total.
   void abandon(RunOutbox& out);

@@ -122,6 +122,9 @@ Wait Termination::wait_for_result() const {
 
 /// Decides who creates the final record. Returns nothing if this member must, as the coordinator or
 /// by taking over. Otherwise returns what it waits for.
+///
+/// The final record announces the run's result to all members. A Wait with `ends_by_itself` is
+/// exempt from --join-timeout, after which this member would otherwise leave.
 std::optional<Wait> Termination::await_coordinator(Instant now, RunOutbox& out) {
   // If no member has training rows, wait for some. Once that is given up, any member ends the run.
   if (auto wait = run_.find_wait_for_rows()) return reductions_.may_wait() ? wait : std::nullopt;
@@ -129,8 +132,10 @@ std::optional<Wait> Termination::await_coordinator(Instant now, RunOutbox& out) 
   auto wait_for_reader = run_.find_wait_for_partitions();
   const bool may_lead = can_lead_finish();
   if (may_lead) {
-    if (run_.try_take_task(now, out)) return std::nullopt;
-    // A missing reader is not the coordinator's fault, and a successor would only wait again.
+    const bool is_own_turn = run_.try_take_task(now, out);
+    if (is_own_turn) return std::nullopt;
+    // Replace an overdue coordinator, unless it is held up by rows that no member can read. A
+    // successor would only wait for the same rows.
     if (!wait_for_reader && is_coordinator_overdue(now)) return std::nullopt;
   }
 
@@ -145,12 +150,15 @@ std::optional<Wait> Termination::await_coordinator(Instant now, RunOutbox& out) 
   return wait;
 }
 
+// Runs after training has stopped, until there is a final record, which announces the run's result.
+// Starts or continues the evaluation for that record, or returns what this member waits for.
 std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
   assert(run_.phase() == Phase::kStopped && !run_.final_record());
   if (run_.stop_order()->reason == StopReason::kDataMissing) reductions_.stop_waiting();
   if (run_.is_evaluating()) return reductions_.on_tick(now, out);
 
-  // Wait for all members to stop, and then for this member's turn. The last one out skips both.
+  // Wait for all members to stop (the barrier), and then for this member's turn to coordinate. A
+  // member that has left, and ends the run alone to save the model, skips both.
   if (!run_.lifecycle().has_left()) {
     if (auto wait = find_wait_for_barrier(now)) {
       // The time at the barrier does not count against the coordinator.
@@ -160,7 +168,8 @@ std::optional<Wait> Termination::await_record(Instant now, RunOutbox& out) {
     if (auto wait = await_coordinator(now, out)) return wait;
   }
 
-  // Fix the final state, and evaluate it. If an exact finish follows, first record where SGD ended.
+  // Freeze the state, and evaluate it. If the exact finish (a second-order solver) will refine the
+  // model, the history first gets a point that shows where SGD ended.
   run_.replica().freeze();
   const bool needs_sgd_point =
       run_.spec().settings.finish != Finish::kNone && !has_point_of_final_state();
@@ -274,6 +283,8 @@ bool Termination::needs_report_from(const Heartbeat& heartbeat) const {
           prefers_record(heartbeat.running->updates, heartbeat.final_record_id()));
 }
 
+// The coordinator's final record names the state with which the run ends. This member confirms the
+// record once its own state is equal, and until then waits for a member that can send that state.
 std::optional<Wait> Termination::await_final_state(bool is_fetching, Instant now, RunOutbox& out) {
   assert(run_.phase() == Phase::kStopped && run_.final_record());
   confirm_if_equal(now, out);
@@ -295,7 +306,7 @@ std::optional<Wait> Termination::await_final_state(bool is_fetching, Instant now
   }
 
   Wait wait = run_.peers().wait_for_transfer("the final state", donors);
-  wait.ends_by_itself = donors.empty();
+  wait.ends_by_itself = donors.empty();  // The timer above limits this wait.
   return wait;
 }
 
@@ -328,13 +339,16 @@ std::vector<PeerId> Termination::list_unconfirmed_members(Instant now) const {
   });
 }
 
+// This member has confirmed that it has the run's final state. It waits a limited time for the
+// other members to confirm too, and then finishes.
 std::optional<Wait> Termination::await_confirmations(Instant now, RunOutbox& out) {
   assert(run_.phase() == Phase::kConfirmed);
   const Peers& peers = run_.peers();
   const std::uint64_t record = run_.final_record()->id();
   const std::vector<PeerId> late = list_unconfirmed_members(now);
 
-  // Another member's word is enough, so that a broken link between two members causes no delay.
+  // Note for tally_confirmations() whether all live members have confirmed. The word of a finished
+  // member is enough, because the link from a late member to this member may be broken.
   has_reached_all_ = late.empty() || peers.any_in_run([&](const Peer& peer) {
     const Heartbeat& heartbeat = peer.heartbeat;
     return heartbeat.phase == Phase::kDone && heartbeat.has_confirmed(record) &&

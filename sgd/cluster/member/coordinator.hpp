@@ -25,7 +25,10 @@
 //   Timeouts::coordinator_timeout(), the third after twice that time, and so on. TakeoverTimer
 //   does this for single tasks, and Rounds::tick_as_follower() for the synchronous rounds.
 //
-// A coordinator of rounds that is slow or leaving can also hand over, by naming its successor.
+// In synchronous rounds, a successor must also have heard from another follower, if any is alive:
+// Rounds::can_reach_others(). A coordinator of rounds can also hand over, by naming its successor.
+// It does so if it is slow, if it leaves, or if the members' reports reach it but their deltas have
+// not for a coordinator timeout.
 //
 // Members whose views differ, as in a network partition, may elect different coordinators. No
 // quorum has to prevent that, because doing a task twice is safe: of two runs or two final records,
@@ -94,8 +97,8 @@ class CoordinatorRanking {
   Instant last_active_at_{};
 };
 
-/// Decides when this member takes over a coordinator task that the members ahead of it leave
-/// undone.
+/// Decides when this member takes over a coordinator task that the members ahead
+/// of it leave undone.
 class TakeoverTimer {
  public:
   /// Returns true if this member should now do a task that one member does for all, such as an

@@ -29,8 +29,8 @@ void Evaluator::schedule_after(std::uint64_t updates, Instant now) {
     next_milestone_ = std::min(next_milestone_, std::floor(epoch) + 1);
   }
 
-  // --loss-interval is either a time or a number of updates. is_due() reads only the matching
-  // field.
+  // --loss-interval is either a time or a number of updates.
+  // is_due() reads only the matching field.
   const Interval& interval = spec_.settings.loss_interval;
   next_at_ = now + std::chrono::milliseconds(interval.in_updates ? 0 : interval.amount);
   next_updates_ = updates + std::min(interval.amount, ByteReader::kMaxCounter);
@@ -46,15 +46,18 @@ EvaluationRequest Evaluator::begin(EvaluationKind kind, std::shared_ptr<const Su
       .number = last_number_, .is_final = kind == EvaluationKind::kFinal, .sums = std::move(sums)};
 }
 
+// Turns the `report` of the pending evaluation into a point for the history (the learning curve).
+// The point is superseded if the history has changed its length since the evaluation began.
 std::optional<Evaluator::Outcome> Evaluator::complete(const EvaluationReport& report) {
   if (!pending_ || report.number != pending_->number) return std::nullopt;
   PendingEvaluation done = std::move(*pending_);
   pending_.reset();
 
   HistoryPoint point = make_history_point(report, done.at_s, done.sums->updates());
-  if (!report.solution) {
-    // The training metrics of SGD cover the updates since the last row. If there were no updates,
-    // the values of that row remain.
+  const bool is_sgd_model = !report.solution;
+  if (is_sgd_model) {
+    // The training metrics of SGD cover the rows trained since the previous point, at which the
+    // counters were `scalars_`. If there were no such rows, the values of that point remain.
     if (!history_.empty()) {
       point.train_loss = history_.back().train_loss;
       point.train_accuracy = history_.back().train_accuracy;

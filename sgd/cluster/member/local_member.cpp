@@ -58,6 +58,8 @@ void LocalMember::note_progress(Instant now) {
   }
 }
 
+// Adopts `job`, whose defining node is gone, as if this member's command line had its options, so
+// that this member can create the run. Returns false if it lacks an input that the job needs.
 bool LocalMember::try_inherit_job(const Job& job) {
   if (!rows_ || !options_.brings_rows() || job.options.init != options_.job.init) return false;
 
@@ -67,6 +69,7 @@ bool LocalMember::try_inherit_job(const Job& job) {
       job.options.or_else(read_job_ ? read_job_->options.reading_options() : JobOptions())
           .or_else(options_.job);
 
+  // Describe the job that these options give with the local rows. It must agree with `job`.
   Job own = state_job(options, rows_);
   own.reading_key = reading_key().value_or(own.reading_key);
   // Test rows only measure the model, and their node may return. So keep them in the job even if

@@ -8,8 +8,8 @@ namespace hogwild::sgd {
 namespace {
 
 /// Moves the `entries` of a heartbeat, which cover only some origins, into the version vector of
-/// `peer`. A full vector takes no new origins, which limits the memory that a faulty peer can
-/// claim.
+/// `peer`. A full vector takes no new origins, which limits the memory that a
+/// faulty peer can claim.
 void merge_into_version_vector(std::vector<VersionVectorEntry>& entries, Peer& peer) {
   for (VersionVectorEntry& entry : entries) {
     const OriginId origin = entry.origin;
@@ -67,6 +67,7 @@ Peers::Changes Peers::set_members(const std::vector<MemberView>& members, Instan
     }
   }
 
+  // Forget under which origins the departed peers have published their deltas.
   std::erase_if(owners_, [this](const auto& entry) { return !contains(entry.second); });
   timeouts_.set_member_count(live_.size() + 1);
   return change;
@@ -138,7 +139,8 @@ bool Peers::record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant no
   if (heartbeat.run != 0 && !peer.first_seen_in_run_at) peer.first_seen_in_run_at = now;
   if (heartbeat.has_coordinator_task) peer.last_active_at = now;
 
-  // Store the heartbeat without its lists.
+  // Store the heartbeat without its two lists. Its version vector may be partial, and moves into
+  // the peer's accumulated vector. Its recent rows of the evaluation history are not kept.
   peer.has_heartbeat = true;
   peer.heartbeat = heartbeat;
   if (auto& running = peer.heartbeat.running) {
@@ -146,6 +148,7 @@ bool Peers::record_heartbeat(PeerId from, const Heartbeat& heartbeat, Instant no
     running->recent_rows.clear();
   }
 
+  // Remember who holds the shard, so that a message can name that node if the shard goes missing.
   if (heartbeat.shard && shard_holders_.size() < kMaxRunMembers) {
     shard_holders_[*heartbeat.shard] = peer.name;
   }

@@ -24,8 +24,8 @@ struct MemberView {
   PeerId id = 0;
   /// The start of the member's process, as Unix time in milliseconds.
   std::uint64_t start_time = 0;
-  /// A hash of the member's name. It selects the member's rows in synchronous runs and with
-  /// --split.
+  /// A hash of the member's name. It selects the member's rows in synchronous
+  /// runs and with --split.
   std::uint64_t name_key = 0;
   /// True if the member was declared dead only for its silence, so it may just be partitioned.
   bool is_lost = false;
@@ -73,8 +73,8 @@ struct Peer {
 
 /// The maximum number of witnesses. A member's witnesses are the few peers whose acknowledgements
 /// it uses for flow control and congestion control, so that the cost is independent of cluster
-/// size. The number is a judgement: more witnesses represent the cluster better, but send more
-/// acks.
+/// size. The number is a judgement: more witnesses represent the cluster better,
+/// but send more acks.
 inline constexpr std::size_t kMaxWitnesses = 8;
 
 /// The table of the other live members, with their newest heartbeats. It also remembers members
@@ -180,8 +180,8 @@ class Peers {
                                        const std::vector<PeerId>& donors) const;
 
   /// Chooses a random member of `candidates` to send a request to, or returns 0 if the list is
-  /// empty. It prefers peers whose last request did not fail, and among them peers with a recent
-  /// heartbeat.
+  /// empty. It prefers peers whose last request did not fail,
+  /// and among them peers with a recent heartbeat.
   [[nodiscard]] PeerId choose_source(std::vector<PeerId> candidates, std::mt19937_64& random) const;
   /// Records the success or failure of a TCP request to `from`. After a failure, attempts to join
   /// that peer's run back off by a quarter of the time for which its requests have been failing.

@@ -130,6 +130,8 @@ std::optional<std::uint64_t> RunContext::rows_missing() const {
   return rows;
 }
 
+// Returns a Wait that explains why some training rows cannot be read by any member now, or nothing
+// if all can. A shard is the private rows of one node with --shard.
 std::optional<Wait> RunContext::find_wait_for_partitions() const {
   std::vector<ShardKey> missing = find_missing_shards();
   if (missing.empty()) return find_wait_for_rows();
@@ -175,7 +177,9 @@ std::vector<ShardResult> RunContext::list_shards(bool has_given_up) const {
 
 // ── The coordinator's tasks ──
 
+// Elects the coordinator, by ranking this member and the peers heard from since `seen_since`.
 CoordinatorRanking RunContext::ranking(Instant seen_since) const {
+  // Find the most rows that any member's model was trained on, to tell which members are behind.
   std::uint64_t highest_updates = updates();
   for (const auto& [id, peer] : peers().in_run()) {
     if (const auto& running = peer.heartbeat.running) {

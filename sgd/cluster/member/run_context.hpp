@@ -101,8 +101,8 @@ class RunContext {
   // ── Partitions ──
   /// Returns the fixed list of the run's partitions. Messages name a partition by its index here.
   [[nodiscard]] const std::vector<Partition>& partitions() const { return partitions_; }
-  /// Returns the live members that can read partitions of the run now, including this member if it
-  /// can.
+  /// Returns the live members that can read partitions of the run now,
+  /// including this member if it can.
   [[nodiscard]] std::vector<PeerId> find_readers() const;
   /// Returns the shards of the run that have no reader.
   [[nodiscard]] std::vector<ShardKey> find_missing_shards() const;
@@ -237,8 +237,8 @@ class RunContext {
 
   /// Returns true if every member of the run is known to have all of this member's deltas.
   [[nodiscard]] bool is_acknowledged_by_all() const;
-  /// Returns the number of deltas that this member is missing and could still get from a live
-  /// member.
+  /// Returns the number of deltas that this member is missing and could still get
+  /// from a live member.
   [[nodiscard]] std::uint64_t divergence() const;
   /// Returns how many of this member's deltas a typical peer is not known to have. The value is the
   /// median over the next kMaxWitnesses members in the ring of ids.

@@ -20,8 +20,8 @@ namespace hogwild::sgd {
 inline constexpr std::chrono::milliseconds kMinHeartbeatInterval{100};
 /// The interval grows by this much per member, so that a member sends at most 100 per second.
 inline constexpr std::chrono::milliseconds kHeartbeatIntervalPerMember{10};
-/// The interval before there is a run. Changes are sent early, so regular heartbeats only repeat
-/// them.
+/// The interval before there is a run. Changes are sent early,
+/// so regular heartbeats only repeat them.
 inline constexpr std::chrono::seconds kIdleHeartbeatInterval{1};
 /// The interval during kWarmUpTime. Heartbeats acknowledge deltas, and so raise the send rate.
 inline constexpr std::chrono::milliseconds kWarmUpHeartbeatInterval{10};
@@ -47,8 +47,8 @@ inline constexpr std::chrono::seconds kMaxRoundTrip{10};
 
 // ── The coordinator ──
 
-/// The wait for an inactive coordinator before a takeover. It outlasts a busy host's scheduling
-/// pauses.
+/// The wait for an inactive coordinator before a takeover.
+/// It outlasts a busy host's scheduling pauses.
 inline constexpr std::chrono::milliseconds kMinCoordinatorTimeout{1500};
 /// The longest wait for another member's task that this member can do without, or do itself, such
 /// as an evaluation. It keeps a faulty member from blocking the run forever.
@@ -189,8 +189,8 @@ class Timeouts {
   /// Returns the time between two heartbeats to the same member.
   [[nodiscard]] Duration heartbeat_interval() const;
   /// Returns heartbeat_interval() without the effect of delays. Coordinators use it, because the
-  /// others would replace a coordinator that alone measures long delays and therefore sends less
-  /// often.
+  /// others would replace a coordinator that alone measures long delays and
+  /// therefore sends less often.
   [[nodiscard]] Duration coordinator_heartbeat_interval() const;
   /// Returns the time between two heartbeats at the start and the end of a run, when members wait
   /// for each other's state. `minimum` applies to small, healthy clusters.
@@ -206,8 +206,8 @@ class Timeouts {
   /// undone. The wait is multiplied by the number of members before it in the order of succession.
   [[nodiscard]] Duration coordinator_timeout() const;
   /// Returns `timeout`, lengthened for a large or overloaded cluster by the amount by which
-  /// coordinator_timeout() exceeds its minimum. Use it for every wait that takes several
-  /// heartbeats.
+  /// coordinator_timeout() exceeds its minimum.
+  /// Use it for every wait that takes several heartbeats.
   [[nodiscard]] Duration extended(Duration timeout) const {
     return timeout + (coordinator_timeout() - kMinCoordinatorTimeout);
   }

@@ -60,8 +60,8 @@ class TrainingMode {
   // ── Queries ──
   /// Returns the other members that can train.
   [[nodiscard]] virtual std::vector<PeerId> other_trainers(Instant now) const = 0;
-  /// Returns the member that coordinates the rounds, 0 if they have none, or nullopt without
-  /// rounds.
+  /// Returns the member that coordinates the rounds, 0 if they have none,
+  /// or nullopt without rounds.
   [[nodiscard]] virtual std::optional<PeerId> coordinator() const = 0;
   /// Returns a member that probably has the newest deltas before its heartbeats say so, or 0.
   [[nodiscard]] virtual PeerId newest_source() const = 0;

@@ -79,7 +79,8 @@ void Donor::set_copy(Bytes bytes, Instant now) {
 
 // ── Fetcher ──
 
-/// Returns the donors of `target` that may be asked now, or none if this member should wait.
+/// Returns the donors (the members that have the object `target`) that may be asked for it now, or
+/// none if this member should wait.
 ///
 /// An object that all members want at once spreads along a tree, so that no donor has to serve them
 /// all. The tree is ordered by age, so its root is usually the coordinator. A member may ask its
@@ -102,6 +103,7 @@ std::vector<PeerId> Fetcher::select_donors(const FetchTarget& target, Instant no
     return std::ranges::count(target.donors, id) == 0 || peers.find(id)->failing_since;
   });
 
+  // Note when the object last reached a further member.
   if (target.donors.size() > known_donors_) {
     known_donors_ = target.donors.size();
     spread_at_ = now;
@@ -131,6 +133,8 @@ void Fetcher::start(const FetchTarget& target, Instant now, RunOutbox& out) {
   rpc_stream_->send(make_body({}));
 }
 
+// Starts or continues the download of `target` from another member, the donor. Returns the chunks
+// of a row file as they arrive, and those of any other object once the request has ended.
 std::optional<FetchResult> Fetcher::fetch(const FetchTarget& target, Instant now, RunOutbox& out) {
   // Start a request, unless a live donor is already sending this object.
   const bool is_same_object =
@@ -151,8 +155,9 @@ std::optional<FetchResult> Fetcher::fetch(const FetchTarget& target, Instant now
     local_.waits().note_progress(now);
   }
 
-  // Give up on a silent donor. The end of a run waits for the report, so its donor is replaced
-  // sooner if there is another. Each replacement gets twice the time, in case the link is slow.
+  // Give up on a silent donor. A run cannot end without the run report, which carries its result,
+  // so that donor is replaced sooner if there is another. Each replacement gets twice the time, in
+  // case the link is slow.
   const bool is_urgent = is_report(request_.kind) && target.donors.size() > 1;
   const Instant stalls_at = rpc_stream_->active_at() + (is_urgent ? report_patience_ : kStallDelay);
   if (is_urgent && now >= stalls_at) {

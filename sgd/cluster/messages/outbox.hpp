@@ -67,8 +67,8 @@ struct RunOutbox {
   DatagramBatch broadcasts;
   std::vector<PeerId> broadcast_to;
   std::vector<PeerRequest> requests;
-  /// Fetched chunks of the run's data sets, which the caller must store, and then report to
-  /// Run::on_chunk_stored().
+  /// Fetched chunks of the run's data sets, which the caller must store,
+  /// and then report to Run::on_chunk_stored().
   std::vector<FetchedRows> chunks;
   std::vector<RunEvent> events;
   std::vector<RunJob> jobs;

@@ -75,6 +75,8 @@ Bytes encode_round_report(RunId run, const RoundReport& report) {
   return encode(RoundMessage{.run = run, .report = report});
 }
 
+// Reassembles a commit whose member list (roster) is split over several datagrams. Only one commit
+// is buffered at a time. Returns it once all of its fragments are here.
 std::optional<RoundCommit> CommitAssembler::add(PeerId from, const RoundMessage& message) {
   assert(message.fragment_index < message.fragment_count);
   if (message.fragment_count == 1) return message.commit;

@@ -30,7 +30,9 @@ struct RosterEntry {
 struct RoundCommit {
   /// Increases with each broadcast, including the coordinator's keep-alives.
   std::uint64_t number = 0;
-  std::uint64_t term = 0;      ///< Increases when the coordinator changes.
+  /// Counts the changes of coordinator, for display. Unlike a term in Raft, it confers no
+  /// authority: is_newer_than() ignores it, and two coordinators may have the same term.
+  std::uint64_t term = 0;
   std::uint64_t round = 0;     ///< The number of the round that this commit ends.
   std::uint64_t round_us = 0;  ///< The training time of the next round, in microseconds.
   bool has_started = false;    ///< False while the first round still waits for the initial members.
@@ -43,8 +45,8 @@ struct RoundCommit {
   [[nodiscard]] bool is_newer_than(const RoundCommit& other) const {
     return std::pair(number, coordinator()) > std::pair(other.number, other.coordinator());
   }
-  /// Returns the entry of the member that publishes its deltas as `origin`, or null if there is
-  /// none.
+  /// Returns the entry of the member that publishes its deltas as `origin`,
+  /// or null if there is none.
   [[nodiscard]] const RosterEntry* find(OriginId origin) const;
   friend bool operator==(const RoundCommit&, const RoundCommit&) = default;
 };
@@ -77,8 +79,7 @@ struct RoundMessage {
 /// Reassembles a RoundCommit from its datagrams. It buffers the fragments of one commit at a time.
 class CommitAssembler {
  public:
-  /// Stores one fragment from member `from`. Returns the whole commit if no fragment is missing any
-  /// more.
+  /// Stores one fragment from member `from`. Returns the whole commit once it is complete.
   /// REQUIRES: `message` is a decoded fragment of a commit, not a report.
   [[nodiscard]] std::optional<RoundCommit> add(PeerId from, const RoundMessage& message);
 

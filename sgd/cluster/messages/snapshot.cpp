@@ -144,13 +144,16 @@ static void code(Codec& codec, ColumnShare& column) {
 }
 
 /// Returns true if all numbers in `terms` are finite, and its sizes and indices fit the run `spec`.
+///
+/// A term is a column of a table, or a cross of columns. `shares` rates the importance of the
+/// terms, `unseen` lists the features that training never saw, and `moments` is optional.
 static bool is_valid(const TermStatistics& terms, const RunSpec& spec) {
   const TermLayout layout(*spec.recipe);
   const std::size_t features = spec.constants.feature_ids.size();
   const auto fits = [](const auto& numbers, std::size_t count) {
     return numbers.size() == count && are_finite(numbers);
   };
-  const auto is_share = [&](const ColumnShare& share) {
+  const auto is_valid_share = [&](const ColumnShare& share) {
     return share.is_valid(spec.recipe->term_count());
   };
 
@@ -162,7 +165,7 @@ static bool is_valid(const TermStatistics& terms, const RunSpec& spec) {
       fits(means, layout.slot_count() * spec.constants.labels.output_count());
   const bool has_valid_unseen =
       is_sorted_and_unique(unseen) && (unseen.empty() || unseen.back() < features);
-  return has_valid_means && has_valid_unseen && std::ranges::all_of(shares, is_share) &&
+  return has_valid_means && has_valid_unseen && std::ranges::all_of(shares, is_valid_share) &&
          has_valid_moments;
 }
 
@@ -229,6 +232,7 @@ static void code(Codec& codec, Weights& weights, const RunSpec& spec) {
   std::optional<std::vector<float>> floats;
   if (!codec.is_reading()) floats = try_narrow(weights.w, factor);
 
+  // One bit tells whether the optional has a value, and so which of the two forms follows.
   codec.flags(floats);
   if (floats) {
     codec.fixed(factor);
@@ -284,8 +288,8 @@ void code(Codec& codec, EvaluationReport& result, const RunSpec& spec,
   codec.fixed(result.test_loss, result.test_accuracy, result.objective, result.test_rmse,
               result.test_r2, result.train_loss, result.train_accuracy, result.train_rmse);
 
-  // The model is absent, or is `known` to both ends, or is sent in full. Decoding overwrites the
-  // flags.
+  // The model is absent, or is `known` to both ends, or is sent in full.
+  // Decoding overwrites the flags.
   bool has_known_model = known && result.solution == known;
   bool has_other_model = result.solution && !has_known_model;
   codec.flags(result.has_diverged, result.is_checked, result.lacks_memory, has_known_model,
@@ -376,14 +380,15 @@ static void code(Codec& codec, StateSnapshot& state, const RunSpec& spec) {
   codec.list(state.members, kMaxRunMembers);
   if (state.stop) code(codec, *state.stop);
 
-  // Unlike a task, a snapshot also carries the L-BFGS pairs of the saved pass.
+  // `finish` is the solver's last accepted request, from which the exact finish can resume.
+  // Resuming also takes the L-BFGS correction pairs, which code_finish() leaves out.
   code_finish(codec, state.finish, spec);
   if (state.finish && state.finish->pass) {  // A writing Codec only reads the pairs.
     codec.list(const_cast<CorrectionPairs&>(state.finish->pass->pairs), kMaxCorrectionPairs,
                measure_problem(spec).parameters());
   }
 
-  // If the record has the same model as the saved request, that model is sent only once.
+  // If the final record has the same model as `finish`, that model is sent only once.
   if (state.final_record) {
     code(codec, *state.final_record, spec, state.finish ? state.finish->model : nullptr);
   }
@@ -426,6 +431,8 @@ void code(Codec& codec, Subtree& shares) {
   codec.check([&] { return !shares.empty(); });
 }
 
+// Encodes or decodes a request to sum something over a member's rows. `format.spec` is null while
+// there is no run yet.
 void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
   codec.bounded(request.kind, ReduceKind::kMetrics);
 
@@ -447,6 +454,7 @@ void code(Codec& codec, ReduceRequest& request, const ReduceFormat& format) {
              is_valid(*request.pass, make_problem(spec, *format.rule));
     });
   } else if (request.kind == ReduceKind::kUpdateTest) {
+    // This kind measures the --init model on the training rows, and has no fields.
     codec.check([&] { return spec.initial && spec.is_read_in_parts(); });
   } else if (request.kind == ReduceKind::kMoments) {
     codec.check([&] { return spec.recipe != nullptr; });
@@ -461,6 +469,7 @@ void code(Codec& codec, ReduceTask& task, const ReduceFormat& format) {
   code(codec, task.request, format);
 }
 
+// Encodes or decodes a member's sums. The kind of the `request` decides which fields they have.
 void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
           const ReduceFormat& format) {
   switch (request.kind) {
@@ -475,7 +484,7 @@ void code(Codec& codec, ReduceAnswer& answer, const ReduceRequest& request,
     case ReduceKind::kMoments:
       codec.raw(answer.moments, MomentSummer::count_sums(*format.spec));
       break;
-    case ReduceKind::kUpdateTest:
+    case ReduceKind::kUpdateTest:  // The metrics of the --init model.
     case ReduceKind::kMetrics:
       TrainingSums& sums = answer.training;
       code(codec, sums.metrics, format.spec->constants.labels);

@@ -144,8 +144,8 @@ struct RunReport {
 };
 
 /// Serializes a run's fixed description `spec` and its changing `state` as one Snapshot, without
-/// copying them. `sums` replaces the sums of `state`. Returns no bytes if decoding would reject the
-/// snapshot.
+/// copying them. `sums` replaces the sums of `state`.
+/// Returns no bytes if decoding would reject the snapshot.
 [[nodiscard]] Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state,
                                     const SumsSnapshot& sums);
 /// Encodes or decodes a message, depending on the direction of `codec`. Decoding fails if the sizes

@@ -48,6 +48,9 @@ struct AnswerValidator {
   }
 
   /// Returns true if the summaries in `answer` describe exactly the partitions of `shares`.
+  ///
+  /// A share lists the partitions that one member was asked for. A partition is either a node's
+  /// private rows (a shard) or a piece of a file (a segment).
   [[nodiscard]] bool is_summary_of(const Subtree& shares, const ReduceAnswer& answer) const {
     // A shard is identified by its key, and a segment by its index.
     using PartitionIds = std::multiset<std::variant<ShardKey, std::uint32_t>>;
@@ -64,6 +67,7 @@ struct AnswerValidator {
 
     PartitionIds found;
     for (const auto& summary : answer.summaries) {
+      // A summary without segments describes a shard.
       if (summary->segments.empty()) found.emplace(ShardKey{summary->fingerprint, summary->rows()});
       for (const SegmentSummary& segment : summary->segments) found.emplace(segment.index);
     }
@@ -125,6 +129,8 @@ void ReduceCollector::cancel() {
   server_.drop(local_.id());
 }
 
+// Advances a sum over all partitions of the rows, at the root of its tree. `readers` are the live
+// members with rows. A branch is a request to one member, which may pass parts of it on to others.
 std::optional<ReduceAnswer> ReduceCollector::on_tick(const std::vector<PeerId>& readers,
                                                      Instant now, RunOutbox& out) {
   assert(reduction_);
@@ -133,7 +139,8 @@ std::optional<ReduceAnswer> ReduceCollector::on_tick(const std::vector<PeerId>& 
 
   // Find the members that are stuck or slow, and take their partitions back.
   for (const Branch& branch : sum.branches()) watch_progress(branch, now);
-  const bool adapts_to_speed = format_.spec && !is_reproducible();
+  const bool is_in_run = format_.spec != nullptr;
+  const bool adapts_to_speed = is_in_run && !is_reproducible();
   if (adapts_to_speed) {
     relieve_slow_predecessors(readers);
     bypass_stragglers(now);
@@ -155,12 +162,13 @@ std::optional<ReduceAnswer> ReduceCollector::on_tick(const std::vector<PeerId>& 
   // Ask for the partitions that nobody is working on.
   assign_partitions(readers, now, out);
   for (const Branch& branch : sum.branches()) sum.send_task(branch, out);
+  // A trial tests whether a stuck member works again. Its answer is not added to the total.
   for (const auto& [member, trial] : trials_) sum.send_task(trial, out);
   return std::nullopt;
 }
 
-/// Returns true if totals must depend neither on the speed of the members, nor on which member
-/// leads.
+/// Returns true if totals must depend neither on the speed of the members,
+/// nor on which member leads.
 bool ReduceCollector::is_reproducible() const {
   return (format_.spec ? format_.spec->settings : local_.settings()).is_reproducible();
 }
@@ -202,14 +210,21 @@ std::chrono::nanoseconds ReduceCollector::failing_time() const {
 
 /// Gives the unassigned partitions to their owners, as far as these are idle, and starts the
 /// branches that ask for them.
+///
+/// A Share is the partitions that one member must sum. A branch is a request to one member, which
+/// relays the other shares of its subtree.
 void ReduceCollector::assign_partitions(const std::vector<PeerId>& readers, Instant now,
                                         RunOutbox& out) {
   if (reduction_->unassigned.empty() || now < reduction_->next_assignment_at) return;
   reduction_->assigned_at = now;
-  if (reduction_->started_branches == 0) start_trials(now, out);
+
+  // Once per reduction, test whether the members that were stuck work again.
+  const bool is_first_assignment = reduction_->started_branches == 0;
+  if (is_first_assignment) start_trials(now, out);
 
   TreeSum& sum = reduction_->sum;
   const std::set<PeerId> idle = find_idle_readers(readers);
+  // Parsing is handed out in small batches. Otherwise a member gets all of its partitions at once.
   const bool is_reading = sum.request()->kind == ReduceKind::kReading;
   std::vector<Share> shares = is_reading ? take_batches(idle, readers.size()) : take_shares(idle);
 
@@ -288,14 +303,15 @@ std::vector<Share> ReduceCollector::take_batches(const std::set<PeerId>& idle,
                                                  std::size_t readers) {
   constexpr std::size_t kMaxSlowdown = 4;  // A member this slow still ends its batch in time.
   // Each batch costs the other members a round trip, so tiny ones would favour this member.
-  constexpr std::size_t kMaxBatchesPerShare = 16;
+  constexpr std::size_t kMaxBatchesPerReader = 16;
 
   std::set<std::uint32_t>& unassigned = reduction_->unassigned;
   std::vector<Share> batches;
   for (const PeerId member : idle) {
-    const std::size_t size =
-        std::max({local_.data()->parallel_segments, unassigned.size() / (kMaxSlowdown * readers),
-                  partitions().size() / (kMaxBatchesPerShare * readers)});
+    const std::size_t part_of_rest = unassigned.size() / (kMaxSlowdown * readers);
+    const std::size_t min_size = std::max(local_.data()->parallel_segments,
+                                          partitions().size() / (kMaxBatchesPerReader * readers));
+    const std::size_t size = std::max(min_size, part_of_rest);
 
     // A member reads its own segments first, and then segments that their owners have not begun.
     const auto is_own = [&](std::uint32_t index) { return owners_.owner(index) == member; };
@@ -312,8 +328,8 @@ std::vector<Share> ReduceCollector::take_batches(const std::set<PeerId>& idle,
   return batches;
 }
 
-/// Starts the work on `shares`: by a request to their first member, or locally if that is this
-/// member.
+/// Starts the work on `shares`: by a request to their first member,
+/// or locally if that is this member.
 Branch ReduceCollector::start_branch(Subtree shares, Instant now, RunOutbox& out) {
   TreeSum& sum = reduction_->sum;
   if (shares.front().member != local_.id()) return sum.connect(std::move(shares), now, out);
@@ -339,6 +355,9 @@ std::set<PeerId> ReduceCollector::find_working_members(const Branch& branch) con
 
 /// Makes a member of `branch` a suspect if it has shown no activity for kStallDelay. A member may
 /// compute for any time, as long as the progress counter in its heartbeats rises.
+///
+/// A branch is a subtree of members that sum their rows. A suspect loses its rows to other members
+/// that can read them.
 void ReduceCollector::watch_progress(const Branch& branch, Instant now) {
   if (branch.is_answered() || branch.has_failed(local_.peers(), now)) return;
 
@@ -380,7 +399,8 @@ void ReduceCollector::bypass_stragglers(Instant now) {
     if (!branch.is_computed()) computing.push_back(&branch);
   }
 
-  // The usual time is known once half of the branches have been computed.
+  // Wait until half of the branches are done. The age of the oldest unfinished branch at that
+  // moment is about the median time of a branch, and is kept as the usual time.
   if (computing.empty() || 2 * computing.size() > reduction_->started_branches) return;
   if (!reduction_->usual_time) reduction_->usual_time = now - computing.front()->started_at;
   const auto limit = std::max(local_.timeouts().extended(kMinReduceStragglerWait),
@@ -480,7 +500,8 @@ void ReduceCollector::withdraw_suspect_branches() {
   }
 }
 
-/// Credits the members whose shares a branch has added, and has its missing shares assigned again.
+/// Handles the end of the request to one subtree of members. The members whose sums were added are
+/// known to work. The partitions of the missing members are assigned again.
 void ReduceCollector::on_branch_ended(const BranchResult& result, Instant now) {
   for (const auto& [member, share] : result.added) {
     reduction_->asked.extract(member);
@@ -493,8 +514,9 @@ void ReduceCollector::on_branch_ended(const BranchResult& result, Instant now) {
   reduction_->unassign(result.missing);
   reduction_->next_assignment_at = reduction_->assigned_at + kMinFetchInterval;
 
-  // Blame only the first missing member, because the others may be below it in the tree. If the
-  // branch has delivered other shares, the link from its parent may be broken.
+  // Blame only the first missing member, because the others may be below it in the tree. If other
+  // sums of the subtree have arrived, the link from its parent may be broken, so
+  // must_ask_directly() bypasses the parent from now on.
   const PeerId member = result.missing.front().member;
   if (!result.added.empty()) unreached_.insert(member);
 

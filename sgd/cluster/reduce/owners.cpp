@@ -12,8 +12,8 @@ namespace {
 /// pass takes at most computing/k + k·sending, which is the time in a tree of one level.
 /// That time is shortest at k = √(computing / sending).
 std::size_t count_useful_members(const ProblemSize& size) {
-  // The costs are in multiplications, each of which takes about a nanosecond. They are rough
-  // estimates.
+  // The costs are in multiplications, each of which takes about a nanosecond.
+  // They are rough estimates.
   constexpr double kCostOfTask = 2e6;
   constexpr double kCostOfParameter = 40;  // 16 bytes to copy, encrypt and send
 
@@ -37,10 +37,12 @@ ReduceOwners::ReduceOwners(const LocalMember& local, const RunSpec& spec)
   max_owners_ = count_useful_members(measure_problem(spec));
 }
 
+// Divides the partitions of the rows anew if `readers`, the live members with rows, have changed.
 void ReduceOwners::set_readers(const std::vector<PeerId>& readers) {
   if (readers == given_readers_) return;
   given_readers_ = readers;
 
+  // Sort the readers in the order in which they would succeed this member as the coordinator.
   readers_ = readers;
   std::ranges::sort(readers_, {}, [&](PeerId id) {
     const Peer* peer = local_->peers().find(id);
@@ -52,7 +54,8 @@ void ReduceOwners::set_readers(const std::vector<PeerId>& readers) {
 
   // On the first call in a run, record what has been parsed so far: the initial members hold the
   // partitions that they would own without the later joiners.
-  if (!loaded_.empty() || initial_members_.empty()) return;
+  const bool is_first_call_in_run = loaded_.empty() && !initial_members_.empty();
+  if (!is_first_call_in_run) return;
   std::set<PeerId> joiners(readers.begin(), readers.end());
   for (const PeerId id : initial_members_) joiners.erase(id);
   const std::vector<PeerId> initial_owners = divide(/*avoided=*/joiners);
@@ -143,13 +146,13 @@ std::vector<PeerId> ReduceOwners::divide(const std::set<PeerId>& avoided) const 
   std::vector<PeerId> owners(partitions_.size());
   if (readers_.empty()) return owners;
 
-  // A lower rank is better: healthy members come first, then relieved members, then avoided
-  // members.
+  // A lower rank is better: healthy members come first, then members that were relieved of their
+  // work for being slow, and then avoided members.
   const auto rank = [&](PeerId id) {
     return std::pair(avoided.contains(id), relieved_.contains(id));
   };
 
-  // A shard goes to the best of the members that hold it.
+  // With --shard, every partition is a node's private rows, and goes to the best of its holders.
   if (partitions_.front().shard) {
     std::map<std::optional<ShardKey>, PeerId> holders;
     for (const PeerId id : readers_) {
@@ -160,8 +163,8 @@ std::vector<PeerId> ReduceOwners::divide(const std::set<PeerId>& avoided) const 
     return owners;
   }
 
-  // Every reader can read the other kinds of partitions, so all readers of the best rank share
-  // them.
+  // Otherwise every reader can read every partition, so all readers of the best rank share them.
+  // assign_owners() knows members by their hash keys, which `members` maps back to ids.
   const auto best = rank(std::ranges::min(readers_, {}, rank));
   std::vector<PeerId> preferred = readers_;
   std::erase_if(preferred, [&](PeerId id) { return rank(id) != best; });

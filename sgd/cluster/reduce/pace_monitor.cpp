@@ -73,6 +73,9 @@ double PaceMonitor::estimate_time_without_slowest_s(const Loads& loads) const {
 
 /// Judges each member's time in the window, and starts a new window. Returns the slow members, each
 /// with the seconds that it has cost.
+///
+/// `window_s_` has the seconds that each member has spent on the recent passes over the rows. A
+/// member is slow if it exceeds its fair time in several windows in a row.
 std::map<PeerId, double> PaceMonitor::close_window(const Loads& loads) {
   // Both values are judgements: lower ones relieve a slow member sooner, but also react to noise.
   constexpr double kMargin = 1.25;  // Partitions cannot be divided evenly.
@@ -81,6 +84,7 @@ std::map<PeerId, double> PaceMonitor::close_window(const Loads& loads) {
   const double possible_s = estimate_time_without_slowest_s(loads);
   std::map<PeerId, double> slow;
   for (const auto& [member, time_s] : window_s_) {
+    // The time that the cluster could achieve, scaled for a member that has more work than others.
     const double fair_s = possible_s * compute_overload(loads, member);
     if (time_s <= kMargin * fair_s) {
       late_.erase(member);

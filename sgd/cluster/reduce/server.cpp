@@ -95,6 +95,8 @@ void ReduceServer::drop_all() {
   while (!computations_.empty()) drop(computations_.begin()->first);
 }
 
+// Advances the tasks, each a request from this member's parent in a tree to sum over some rows. A
+// task is received, decoded, summed (`task->sum` exists only in that stage), and answered.
 void ReduceServer::on_tick(Instant now, RunOutbox& out) {
   for (auto next = tasks_.begin(); next != tasks_.end();) {
     const auto& [parent, task] = *next;
@@ -118,8 +120,8 @@ void ReduceServer::on_tick(Instant now, RunOutbox& out) {
   compute_next(now, out);
 }
 
-/// Decodes the task of `parent` on another thread, and then starts it, or drops it if it is
-/// invalid.
+/// Decodes the task of `parent` on another thread, and then starts it,
+/// or drops it if it is invalid.
 void ReduceServer::decode_task(PeerId parent, RunOutbox& out) {
   const std::shared_ptr<Task>& task = tasks_.at(parent);
   auto read = [chunks = task->rpc_stream->take_chunks(), format = format_]() mutable {
@@ -199,11 +201,14 @@ std::shared_ptr<OwnAnswer> ReduceServer::start_computation(
 
 /// Runs the queued computations one at a time: retires the current computation if it is done, and
 /// starts or continues the next.
+///
+/// A computation is this member's own part of a sum that the member `parent` has requested.
 void ReduceServer::compute_next(Instant now, RunOutbox& out) {
   const bool was_computing = is_computing();
   if (computing_ && computing_->is_done) {
     const auto done = std::exchange(computing_, nullptr);
     if (!done->is_dropped) computations_.erase(done->parent);
+    // Keep another leader's request, so that the exact finish can resume here if that leader dies.
     if (run_ != nullptr && done->parent != local_.id()) run_->finish().note_request(done->request);
   }
   if (!computing_ && !computations_.empty()) computing_ = computations_.begin()->second;
@@ -222,8 +227,8 @@ void ReduceServer::compute_next(Instant now, RunOutbox& out) {
   if (computing_->is_done) local_.ticks().wake_at(now);
 }
 
-/// Asks the caller of Run, once, to compute `work` on another thread. The work ends without an
-/// answer if it names a partition that this member cannot read.
+/// Emits, once, the command to sum the partitions of `work` on another thread. The TreeSum that
+/// shares `work` picks up the answer. There is none if this member cannot read a partition.
 void ReduceServer::compute_reduction(const std::shared_ptr<Computation>& work, RunOutbox& out) {
   if (work->has_started) return;
   work->has_started = true;
@@ -289,7 +294,8 @@ void ReduceServer::compute_statistics(Computation& work, RunOutbox& out) {
     }
   }
 
-  // The shard of a table must answer the current round of the agreement on a recipe.
+  // With CSV or text shards, the members agree in several rounds on how columns become features.
+  // The summary must answer the current round, which `id` identifies.
   const SharedShardStatistics& request = work.request->shard_statistics;
   if (request && data.shares_shard_statistics() &&
       request->id != data.summary->shard_statistics->id) {

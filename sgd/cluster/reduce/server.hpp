@@ -22,8 +22,8 @@ class ReduceServer {
   /// Drops all tasks, and serves the reductions of `run`, which must live until the next call.
   void enter_run(RunContext& run);
 
-  /// Keeps `rpc_stream`, which brings the next task of `parent`, unless this member cannot answer
-  /// it.
+  /// Keeps `rpc_stream`, which brings the next task of `parent`,
+  /// unless this member cannot answer it.
   void accept(PeerId parent, std::shared_ptr<RpcStream> rpc_stream, Instant now);
   /// Queues the sum over this member's `partitions` for `parent`, which may be this member.
   [[nodiscard]] std::shared_ptr<OwnAnswer> start_computation(

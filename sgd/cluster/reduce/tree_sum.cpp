@@ -16,7 +16,9 @@ struct BranchAnswer {
   float elapsed_s;                  ///< See Branch::waited_s.
 };
 
-/// Appends the times of the `added` shares of `answer`, whose content is `sum`, to `times`.
+/// Appends to `times` how long each member in `added` took, so that the root of the tree can find
+/// slow members. `answer` is this member's own, or comes from a direct child in the tree, and then
+/// covers the members below that child too. `sum` is its decoded content.
 void append_times(const BranchAnswer& answer, const PartialSum& sum, const Subtree& added,
                   std::vector<ShareTime>& times) {
   const PeerId child = answer.shares.front().member;
@@ -75,10 +77,14 @@ struct TreeSum::State {
   PartialSum total{};                   ///< Belongs to that job while it runs.
 
   /// Adds `answer` to the total if it is valid, and covers only whole shares of its branch.
+  ///
+  /// A share is the partitions that one member was asked to sum. The answer is either this member's
+  /// `own`, or the encoded sum of a child in the tree and of the members below that child.
   BranchResult add(BranchAnswer answer) {
     auto sum = answer.own ? PartialSum{answer.shares.front().partitions, std::move(*answer.own)}
                           : decode<PartialSum>(std::exchange(answer.chunks, {}), *request, format);
     if (!sum) {
+      // Decoding has failed, and may have left buffers in the pool.
       format.pool.release();  // The pool would keep vectors of a wrong size for good.
       return {.added = {}, .missing = answer.shares};
     }
@@ -88,6 +94,7 @@ struct TreeSum::State {
     std::vector<std::uint32_t> covered;
     for (const Share& share : answer.shares) {
       const std::vector<std::uint32_t>& indices = share.partitions.indices;
+      // One partition stands for its whole share here. The others are checked below.
       const bool is_covered = std::ranges::binary_search(sum->covered.indices, indices.front());
       if (is_covered) {
         result.added.push_back(share);
@@ -99,7 +106,7 @@ struct TreeSum::State {
 
     // The answer must cover exactly the partitions of these shares.
     std::ranges::sort(covered);
-    const bool needs_validation = !answer.own && is_valid;
+    const bool needs_validation = !answer.own && is_valid != nullptr;  // The callback is optional.
     if (covered != sum->covered.indices ||
         (needs_validation && !is_valid(result.added, sum->sums))) {
       return {.added = {}, .missing = answer.shares};
@@ -159,8 +166,10 @@ std::vector<Branch> TreeSum::remove_if(const std::function<bool(const Branch&)>&
   return removed;
 }
 
+// Advances the branches: this member's own sum, and the requests to its children in the tree. For
+// each branch that has ended, returns whose parts (shares) were added, and whose are missing.
 std::vector<BranchResult> TreeSum::on_tick(Instant now, RunOutbox& out) {
-  // Take the results of the job that has added answers. An answer that added nothing was invalid.
+  // Take the results that add_answers() has left. An answer that added nothing was invalid.
   std::vector<BranchResult> results = std::exchange(state_->results, {});
   adding_ -= results.size();
   for (const auto& [added, missing] : results) {
@@ -183,8 +192,8 @@ std::vector<BranchResult> TreeSum::on_tick(Instant now, RunOutbox& out) {
 }
 
 /// Sends the children their tasks, and lets their answers in. To limit the memory, only the answers
-/// that are next to be added are read in full. Statistics are exempt, because they are all kept
-/// anyway.
+/// that are next to be added are read in full. Statistics are exempt,
+/// because they are all kept anyway.
 void TreeSum::advance_children(Instant now, RunOutbox& out) {
   const bool is_statistics = !state_->format.spec;
   std::size_t answers_ahead = adding_;
@@ -201,12 +210,15 @@ void TreeSum::advance_children(Instant now, RunOutbox& out) {
   }
 }
 
-/// Starts a job that adds answers to the total, unless such a job is running. It takes only the
-/// branches before the first unanswered branch, so that the order of additions is fixed.
+/// Starts a background job that adds answers to the total, unless such a job is running. It takes
+/// only the branches before the first unanswered branch, so that the order of the floating-point
+/// additions is fixed.
 void TreeSum::add_answers(RunOutbox& out) {
   const auto end = std::ranges::find_if_not(branches_, &Branch::is_answered);
-  if (end == branches_.begin() || adding_ > 0) return;
+  const bool is_job_running = adding_ > 0;
+  if (end == branches_.begin() || is_job_running) return;
 
+  // This member's own answer is an object. Another member's answer is still encoded in chunks.
   std::vector<BranchAnswer> answers;
   for (Branch& branch : std::span(branches_.begin(), end)) {
     answers.push_back(
@@ -223,6 +235,7 @@ void TreeSum::add_answers(RunOutbox& out) {
     for (BranchAnswer& answer : answers) results.push_back(state->add(std::move(answer)));
     return results;
   };
+  // The next on_tick() returns these results to its caller, and resets `adding_`.
   const auto keep = [state = state_](std::vector<BranchResult> results, Instant, RunOutbox&) {
     state->results = std::move(results);
   };

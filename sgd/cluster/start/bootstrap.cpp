@@ -55,8 +55,8 @@ std::optional<Wait> find_wait_for_heartbeats(const Peers& peers) {
 }
 
 /// Returns true if segments should be handed out in batches, so that fast `readers` parse more of
-/// them. A small share is read so quickly that network delays would decide, and not the readers'
-/// speed.
+/// them. A small share is read so quickly that network delays would decide,
+/// and not the readers' speed.
 bool should_balance_reading(const LocalMember& local, std::size_t readers) {
   // The size from which balancing repays its round trips is a judgement.
   constexpr std::uint64_t kMinShareBytes = 8U << 20U;
@@ -115,14 +115,16 @@ Bootstrap::Step Bootstrap::step_towards_resuming(Instant now, RunOutbox& out) {
 
 /// Returns the next step if there is no run to enter: agree on a job, and then plan its run.
 Bootstrap::Step Bootstrap::step_towards_new_run(Instant now, RunOutbox& out) {
-  // The seed's first heartbeat may bring a job to which the local job yields.
+  // If the command line has both a job and --join, the job of the joined node takes precedence. So
+  // wait for its first heartbeat before accepting any job.
   const RunOptions& options = local_.options();
   const bool may_yield = accepted_job_ == 0 && options.must_meet_peer && options.states_job();
   if (may_yield && local_.data()) {
     if (auto wait = find_wait_for_newcomers(now)) return std::move(*wait);
   }
 
-  // Choose the job. Once this member has its data, it accepts the job in its heartbeats.
+  // Choose the job. Once this member has its data, its heartbeats announce the job's hash as
+  // `accepted_job_`, which is 0 until then.
   JobChoice choice = choose_job(local_);
   const auto* job = std::get_if<Job>(&choice);
   const std::uint64_t job_key = job != nullptr && local_.data() ? hash_job(*job) : 0;
@@ -245,8 +247,9 @@ bool Bootstrap::has_expected_members(const Job& job) const {
   return list_candidates(settings).size() + (counts_self ? 1 : 0) >= settings.expect;
 }
 
-/// Remembers the stated job once its --expect has been met. If all members that state that job are
-/// gone later, this member inherits it, so that the run can still start.
+/// Keeps the job in `met_job_` once as many nodes as its --expect demands are present. If all
+/// members that state the job (define it on their command lines) are gone later, this member
+/// inherits it, so that the run can still start.
 void Bootstrap::track_expected_members(RunOutbox& out) {
   // An inherited job yields to a different job that a live member states.
   const Peers& peers = local_.peers();
@@ -258,7 +261,8 @@ void Bootstrap::track_expected_members(RunOutbox& out) {
   // Find the stated job. There is nothing to track if there is a run to enter.
   const Job* job = local_.options().states_job() ? &local_.job() : nullptr;
   for (const auto& [id, peer] : local_.peers()) {
-    if (is_open(peer.heartbeat)) return;
+    const bool has_run_to_enter = is_open(peer.heartbeat);
+    if (has_run_to_enter) return;
     if (job == nullptr && peer.heartbeat.job.is_stated) job = &peer.heartbeat.job;
   }
 
@@ -329,6 +333,7 @@ struct Bootstrap::Readiness {
 Bootstrap::Readiness Bootstrap::group_by_readiness(const RunSettings& settings,
                                                    std::optional<std::uint64_t> job_key) const {
   Readiness members;
+  // With --shard or --split, this member counts only if it has training rows.
   if (!settings.divides_rows() || local_.options().brings_rows()) {
     members.ready.push_back(local_.id());
   }
@@ -343,6 +348,7 @@ Bootstrap::Readiness Bootstrap::group_by_readiness(const RunSettings& settings,
 
   for (const PeerId id : candidates) {
     const Heartbeat& heartbeat = peers.find(id)->heartbeat;
+    // Unready peers are grouped by a phrase that says what they have yet to do.
     if (const char* pending_step = find_pending_step(heartbeat, job_key)) {
       members.unready[pending_step].push_back(id);
       ++members.unready_count;
@@ -360,16 +366,17 @@ std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
     const RunSettings& settings, std::optional<std::uint64_t> job_key) const {
   const Readiness members = group_by_readiness(settings, job_key);
   const bool are_all_ready = members.unready.empty();
-  if (met_job_ && are_all_ready) return members.ready;  // --expect need only be met once.
+  const bool was_expect_met = met_job_.has_value();  // --expect need only be met once.
+  if (was_expect_met && are_all_ready) return members.ready;
 
   // A run takes no shard later, so it waits for every known shard, even beyond --expect.
   const bool awaits_shard = !members.shards.empty() && !are_all_ready;
   if (members.ready.size() >= settings.expect && !awaits_shard) return members.ready;
 
-  // If enough members are present, name one group of the members that are not ready.
+  // If enough members are present, some must be unready. Name those that lack the same step.
   const Peers& peers = local_.peers();
   const std::size_t present = members.ready.size() + members.unready_count;
-  if (met_job_ || present >= settings.expect) {
+  if (was_expect_met || present >= settings.expect) {
     const auto& [pending_step, ids] = *members.unready.rbegin();
     return std::unexpected(Wait{Wait::Reason::kPeers, peers.format_names(ids) + pending_step});
   }
@@ -381,8 +388,8 @@ std::expected<std::vector<PeerId>, Wait> Bootstrap::count_members(
   return std::unexpected(Wait{Wait::Reason::kMoreNodes, std::move(text)});
 }
 
-/// Returns the plan for a run of the agreed `job` with `members`, still without an id and
-/// statistics.
+/// Returns the plan for a run of the agreed `job` with `members`,
+/// still without an id and statistics.
 RunPlan Bootstrap::draft_plan(const Job& job, const std::vector<PeerId>& members) const {
   RunPlan plan{.settings = local_.settings(),
                .initial_members = {},
@@ -390,7 +397,8 @@ RunPlan Bootstrap::draft_plan(const Job& job, const std::vector<PeerId>& members
                .creator_start_time = local_.start_time(),
                .job = local_.job()};
 
-  // The creator states the job itself, but its statement may lack the random seed or the rows.
+  // This member's own version of the job may lack the random seed or the identity of the rows, so
+  // take both from the agreed job.
   plan.settings.seed = job.options.seed.value_or(plan.settings.seed);
   plan.job.options.seed = job.options.seed;
   plan.job.rows = job.rows;
@@ -423,7 +431,8 @@ Bootstrap::Step Bootstrap::plan_run(const Job& job, Instant now, RunOutbox& out)
   plan.id = RunId(local_.generate_id());
   plan.summaries = statistics_ ? statistics_->summaries : std::vector{data.summary};
   plan.partitions = collector_.partitions();
-  if (data.files_id != 0) {
+  const bool is_split = data.files_id != 0;
+  if (is_split) {
     // The members have read in parallel, so one member alone would need this much time.
     const auto elapsed_ms = (now - reading_since_) / std::chrono::milliseconds(1);
     plan.reading_time_ms = static_cast<std::uint64_t>(elapsed_ms) * plan.initial_members.size();
@@ -441,27 +450,35 @@ std::optional<Wait> Bootstrap::await_creator(const std::vector<PeerId>& readers,
   const bool is_reader = std::erase(others, local_.id()) > 0;
   for (const PeerId id : others) ranking.add(compute_rank(id), peers.find(id)->last_active_at);
 
-  // The statistics may take any time without a takeover, as long as the members make progress.
+  // Collecting the statistics may take any time. Postpone a takeover as long as both hold: a member
+  // ahead is active, and the work makes progress. The earlier of the two times is the last at which
+  // both held.
   takeover_timer_.restart(std::min(ranking.last_active_at(), local_.waits().progress_at()));
+  // Only a member with rows whose own options define the job can create its run.
   const bool may_create = is_reader && local_.options().states_job();
   if (may_create && takeover_timer_.try_take_task(ranking, /*is_capable=*/true,
                                                   local_.timeouts().coordinator_timeout(), now)) {
     return std::nullopt;
   }
 
-  std::vector<PeerId> creator;  // The first of the others in the ranking, if there are any.
+  // Name the best-ranked other reader in the message.
+  std::string creator_name = "another node";
   if (!others.empty()) {
-    creator.push_back(std::ranges::min(others, {}, [this](PeerId id) { return compute_rank(id); }));
+    const PeerId creator =
+        std::ranges::min(others, {}, [this](PeerId id) { return compute_rank(id); });
+    creator_name = peers.find(creator)->name;
   }
-  const Wait wait = local_.awaits_data() ? wait_for_own_data()
-                                         : Wait{Wait::Reason::kPeers,
-                                                peers.format_names(creator) + " to create the run"};
+  const Wait wait = local_.awaits_data()
+                        ? wait_for_own_data()
+                        : Wait{Wait::Reason::kPeers, creator_name + " to create the run"};
+
+  // A member that may take over must wake up to check for its turn.
   return may_create ? with_timer(wait, now) : wait;
 }
 
 /// Returns the partitions whose statistics must be collected: the segments of the input, or the
-/// shards of the `readers`. Returns none if this member has read all rows, and so has their
-/// statistics.
+/// shards of the `readers`. Returns none if this member has read all rows,
+/// and so has their statistics.
 std::vector<Partition> Bootstrap::list_partitions(const std::vector<PeerId>& readers) const {
   std::vector<Partition> partitions;
   for (const std::uint64_t bytes : local_.data()->segment_bytes) {
@@ -479,6 +496,9 @@ std::vector<Partition> Bootstrap::list_partitions(const std::vector<PeerId>& rea
 
 /// Collects the statistics of all partitions from the `readers`, which takes up to three
 /// reductions. Returns nothing once `statistics_` is complete or is not needed.
+///
+/// A reduction is one request to all readers. start_reduction() clears `statistics_`, and the
+/// collector returns a value for it once all answers are in.
 std::optional<Wait> Bootstrap::await_statistics(const std::vector<PeerId>& readers, Instant now,
                                                 RunOutbox& out) {
   std::vector<Partition> partitions = list_partitions(readers);
@@ -495,7 +515,8 @@ std::optional<Wait> Bootstrap::await_statistics(const std::vector<PeerId>& reade
   if (!statistics_) statistics_ = collector_.on_tick(readers, now, out);
 
   // A kReading reduction only parses the segments, so ask for their statistics next.
-  if (statistics_ && statistics_->summaries.empty()) {
+  const bool has_only_parsed = statistics_ && statistics_->summaries.empty();
+  if (has_only_parsed) {
     start_reduction(ReduceKind::kStatistics);
     statistics_ = collector_.on_tick(readers, now, out);
   }
@@ -540,9 +561,9 @@ void Bootstrap::start_reduction(ReduceKind kind, SharedShardStatistics shard_sta
   local_.ticks().note_change();
 }
 
-/// Advances the rounds in which the shards of a table agree on one recipe: merges their answers,
-/// and sends the result back as the next request. Returns nothing once they agree, or need no
-/// recipe.
+/// Advances the rounds in which nodes with CSV or text shards agree on one recipe, the conversion
+/// from columns to features. Merges their answers to the last request, `shard_statistics_`, and
+/// sends the result back as the next request. Returns nothing once they agree, or need no recipe.
 std::optional<Bootstrap::Step> Bootstrap::agree_on_recipe(Instant now) {
   if (!statistics_) return std::nullopt;
 
@@ -582,13 +603,16 @@ bool Bootstrap::is_joinable(const Heartbeat& heartbeat, Instant now) const {
          (heartbeat.phase != Phase::kDone || !has_newcomers(now));
 }
 
+// A node that only joins must parse its rows with the options of the cluster's job. Returns the
+// members from which it can download that job, or none if it needs no job now.
 std::vector<PeerId> Bootstrap::list_job_donors(Instant now) const {
   if (!local_.options().reads_by_job || local_.lifecycle().phase() != Phase::kNoRun ||
       local_.awaits_data() || will_resume()) {
     return {};
   }
 
-  // The job of a run takes precedence, and then the job of a member without --join.
+  // Prefer members in a run. Next come members whose command lines define a job: first those
+  // without --join (which have no seeds), and then the others.
   const Peers& peers = local_.peers();
   const auto list_stating = [&](bool has_seeds) {
     return peers.filter([=](const Peer& peer) {
@@ -599,13 +623,16 @@ std::vector<PeerId> Bootstrap::list_job_donors(Instant now) const {
   if (donors.empty()) donors = list_stating(/*has_seeds=*/false);
   if (donors.empty()) donors = list_stating(/*has_seeds=*/true);
 
-  // No job is needed if the rows have already been read in the way of one of these members.
+  // Equal reading keys mean that the rows have already been parsed with that member's options.
   for (const PeerId id : donors) {
     if (peers.find(id)->heartbeat.reading_key == local_.reading_key()) return {};
   }
   return donors;
 }
 
+// Returns true if the run of `peer` should become the target, the run whose snapshot this member
+// fetches in order to join. `current` is this member's present run, or null. RunPriority decides
+// alike on all members which of two runs wins.
 bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant now) const {
   const Heartbeat& heartbeat = peer.heartbeat;
   const Lifecycle& lifecycle = local_.lifecycle();
@@ -637,25 +664,27 @@ bool Bootstrap::should_join(const Peer& peer, const RunContext* current, Instant
 
 // ── Resuming a checkpoint ──
 
+// Keeps `checkpoint` for resuming, unless it holds a finished run that is of no use to this node.
 void Bootstrap::set_checkpoint(Snapshot checkpoint) {
   const RunOptions& options = local_.options();
   RunSpec& spec = checkpoint.spec;
 
   if (const auto& record = checkpoint.state.final_record) {
-    // A spare node is restarted for the next job. If it resumed a finished run, it would exit at
-    // once.
+    // A spare node is restarted for the next job. If it resumed a finished run,
+    // it would exit at once.
     if (options.waits_for_job && !options.keeps_serving) {
       reject_run(spec.id, "this node has finished that run");
       return;
     }
 
-    // More training does not repair a state that has diverged, so the job starts again.
+    // A checkpoint has an incomplete result only if the run diverged or overflowed. More training
+    // does not repair that, so ignore the checkpoint, and let the job start again.
     const RunEnd end{.stop_reason = record->stop.reason, .missing_rows = record->missing_rows()};
     if (derive_outcome(spec, record->result, end).is_incomplete()) return;
   }
 
-  // --expect is the only setting of a resumed run that may change, because a host may be gone for
-  // good.
+  // --expect is the only setting of a resumed run that may change,
+  // because a host may be gone for good.
   if (options.job.expect && !checkpoint.state.final_record) {
     spec.settings.expect = *options.job.expect;
     spec.job.options.expect = spec.settings.expect;
@@ -663,6 +692,7 @@ void Bootstrap::set_checkpoint(Snapshot checkpoint) {
   checkpoint_ = std::move(checkpoint);
 }
 
+// Checks that this member may enter the run `spec`. A run with a final record has finished.
 std::expected<void, std::string> Bootstrap::validate_run(const RunSpec& spec,
                                                          const StateSnapshot& state) const {
   if (auto valid = validate_compatibility(local_, spec, state); !valid) return valid;
@@ -674,11 +704,11 @@ std::expected<void, std::string> Bootstrap::validate_run(const RunSpec& spec,
                            ", but the cluster trains run " + hex(spec.id));
   }
 
-  // Do not return an old result for changed files. With --split, the job identifies its files only
-  // by a sample, and a finished run reads no rows again, so compare the times.
-  const bool is_new =
+  // Do not return an old result for changed files. With --split, the job hashes only the sizes and
+  // a few pieces of its files, and a finished run reads no rows again, so compare the times.
+  const bool is_starting_own_job =
       local_.options().states_job() && local_.lifecycle().phase() < Phase::kTraining;
-  if (is_new && state.final_record &&
+  if (is_starting_own_job && state.final_record &&
       local_.data()->files_changed_unix_ms > spec.creator_start_time) {
     return std::unexpected("the --train files have changed since the run began");
   }
@@ -734,11 +764,13 @@ bool Bootstrap::will_resume() const {
   return !local_.peers().filter(is_in_saved_run).empty();
 }
 
+// Returns true if the local checkpoint has work that `peer` lacks. This member then resumes the
+// checkpoint instead of downloading the peer's state.
 bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
   if (!checkpoint_ || !peer.heartbeat.running) return false;
 
-  // If the peer has another run of the same job, resume, and let RunPriority choose between the
-  // two.
+  // If the peer has another run of the same job, resume,
+  // and let RunPriority choose between the two.
   if (peer.heartbeat.run != checkpoint_->spec.id) {
     return will_resume() && peer.heartbeat.job_key == compute_job_key(checkpoint_->spec);
   }
@@ -751,8 +783,9 @@ bool Bootstrap::is_checkpoint_ahead_of(const Peer& peer) const {
     return true;
   }
 
-  // It is also ahead if it has a delta that the peer lacks. But a peer that has trained further may
-  // omit an origin only because it has retired that origin.
+  // It is also ahead if it has a delta that the peer lacks. A version vector tells how many deltas
+  // of each publishing process (origin) a state has. But a long vector drops (retires) ended
+  // origins, so an absent origin proves nothing if the peer has trained at least as far.
   const ReplicaSnapshot& saved = checkpoint_->state.replica;
   const bool may_have_retired = peer.version_vector.size() >= local_.options().max_ended_origins &&
                                 peer.heartbeat.running->updates >= saved.sums.updates();
@@ -767,9 +800,10 @@ std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
   if (!local_.data()) return wait_for_own_data();
   const Peers& peers = local_.peers();
   const auto& [spec, state] = *checkpoint_;
+  // A finished run without --shard needs no other member.
   if (state.final_record && spec.constants.shards.empty()) return std::nullopt;
 
-  // Give the seeds a moment, because they may have a newer state or job.
+  // Give the nodes that --join names a moment, because they may have a newer state or job.
   if (needs_seed_ && now < local_.lifecycle().state_since() + kMaxSeedWait) {
     return with_timer(wait_for_cluster(), now);
   }
@@ -796,9 +830,9 @@ std::optional<Wait> Bootstrap::find_wait_to_resume(Instant now) const {
   return with_timer(peers.wait_for_transfer("the state of the run", donors), now);
 }
 
-/// Returns Resume, unless this member is a joiner whose unfinished run would displace a different
-/// job that another member states now. Members with checkpoints are skipped, because they check
-/// their jobs against their own checkpoints.
+/// Returns Resume, unless this member's command line defines no job, and its unfinished run would
+/// displace a different job that another member's command line defines (states). Members with
+/// checkpoints are skipped, because they check their jobs against their own checkpoints.
 Bootstrap::Step Bootstrap::resume_unless_replaced() const {
   const auto& [spec, state] = *checkpoint_;
   if (state.final_record || local_.options().states_job()) return Resume{};

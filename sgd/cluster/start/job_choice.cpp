@@ -38,14 +38,17 @@ std::vector<StatedJob> list_stated_jobs(const LocalMember& local) {
   return stated;
 }
 
-/// Returns a key that is larger the more a statement says: its training rows, its test rows, its
-/// loss.
+/// Returns a key that is larger the more a statement says: its training rows, its test rows,
+/// its loss.
 std::tuple<bool, bool, bool> rank_job_completeness(const StatedJob& stated) {
   const Job& job = *stated.job;
   return {job.rows.has_value(), job.rows && job.rows->test, job.loss().has_value()};
 }
 
 /// Returns the most complete of the `stated` jobs, if all of them and this member agree with it.
+///
+/// A stated job is the settings and rows that one member's command line defines. Its `rows` are
+/// absent while that member is loading them, or if its shard is empty.
 JobChoice find_common_job(const std::vector<StatedJob>& stated, const LocalMember& local) {
   assert(!stated.empty());
   const StatedJob& fullest = *std::ranges::max_element(stated, {}, rank_job_completeness);
@@ -87,6 +90,8 @@ Wait wait_for_statement(const LocalMember& local) {
 
 }  // namespace
 
+// Chooses the cluster's job among those that the members' command lines define (state). Returns a
+// Wait or a Refusal if there is none yet, or if they conflict.
 JobChoice choose_job(const LocalMember& local) {
   std::vector<StatedJob> stated = list_stated_jobs(local);
   if (stated.empty()) return wait_for_statement(local);

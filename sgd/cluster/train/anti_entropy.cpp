@@ -24,6 +24,8 @@ constexpr std::size_t kMaxStaleEntries = 64;
 
 }  // namespace
 
+// Learns from a heartbeat which deltas exist, so that the replica requests those that it lacks.
+// Each publisher (origin) numbers its deltas, and the version vector lists the numbers received.
 void AntiEntropy::on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,
                                RunOutbox& out) {
   Replica& replica = run_.replica();
@@ -44,6 +46,7 @@ void AntiEntropy::on_heartbeat(PeerId from, const RunningSection& heartbeat, Ins
   }
   replica.note_published(heartbeat.origin, heartbeat.last_seq, now);
 
+  // Members that have applied the same set of deltas must have the same sums. Warn once if not.
   const bool is_mismatch =
       heartbeat.applied_hash == replica.applied_hash() && heartbeat.digest != replica.digest();
   if (is_mismatch && !has_mismatch_) {
@@ -75,6 +78,8 @@ void AntiEntropy::on_nack(PeerId from, const Nack& nack, Instant now, RunOutbox&
   }
 }
 
+// An Ack either acknowledges the deltas of the publisher `origin` up to `seq`, or, with
+// `is_request`, asks this member for such an acknowledgement.
 void AntiEntropy::on_ack(PeerId from, const Ack& ack, Instant now, RunOutbox& out) {
   Peer* peer = run_.peers().find(from);
   if (ack.run != run_.spec().id || peer == nullptr || !run_.peers().is_in_run(*peer)) return;
@@ -107,8 +112,8 @@ void AntiEntropy::send_requested_ack(OriginId origin, RunOutbox& out) {
   out.datagrams.push_back({owner, encode(Ack{run_.spec().id, origin, received})});
 }
 
-/// Returns the member to ask for the missing deltas of `request`, or 0 if none is likely to have
-/// them.
+/// Returns the member to ask for the missing deltas of `request`,
+/// or 0 if none is likely to have them.
 PeerId AntiEntropy::choose_repair_source(const RepairRequest& request, Instant now) {
   const Peers& peers = run_.peers();
 
@@ -117,7 +122,8 @@ PeerId AntiEntropy::choose_repair_source(const RepairRequest& request, Instant n
   const bool hears_owner = peers.has_fresh_owner(request.origin, now);
   if (request.retries < kTriesAtOrigin && hears_owner) return owner;
 
-  // In a synchronous run, every other request goes to the sender of the newest commit.
+  // In a synchronous run, every second try goes to the sender of the newest commit, which has the
+  // deltas of that commit. In an asynchronous run, `newest` is no member.
   const PeerId newest = run_.mode().newest_source();
   if (request.retries % 2 == 0 && peers.contains(newest)) return newest;
 
@@ -264,8 +270,8 @@ std::vector<PeerId> AntiEntropy::donors() const {
 }
 
 /// Returns true if this member should install the `state` of `donor` even though it loses deltas.
-/// If neither of two members can merge the other's state in time, the member with fewer updates
-/// yields.
+/// If neither of two members can merge the other's state in time,
+/// the member with fewer updates yields.
 bool AntiEntropy::should_accept_loss(const StateSnapshot& state, PeerId donor, Instant now) const {
   const bool has_timed_out =
       behind_since_ && now - *behind_since_ > run_.timeouts().extended(kLosslessMergeTimeout);
@@ -280,8 +286,8 @@ bool AntiEntropy::try_install(StateSnapshot& state, PeerId donor, Instant now, R
   Replica& replica = run_.replica();
   needs_snapshot_ = false;
 
-  // A final state is always installed, unless Termination is going to reject its record. Any other
-  // state must be an improvement.
+  // The state with which the run has ended is always installed, unless this member has trained
+  // clearly further, and will therefore reject that result. Any other state must be an improvement.
   const bool is_final =
       run_.final_record() ||
       (state.final_record && !is_clearly_ahead(run_.updates(), state.final_record->updates));
@@ -305,7 +311,7 @@ bool AntiEntropy::try_install(StateSnapshot& state, PeerId donor, Instant now, R
   if (run_.final_record()) return true;
 
   // If this member has lost deltas of its own, their sequence has a gap that nobody can fill. The
-  // gap would block all later deltas, so continue under a new origin.
+  // gap would block all later deltas, so start a new sequence under a new publisher id (origin).
   if (const std::uint64_t lost = replica.lost_local_deltas(); lost > 0) {
     out.warn("work_lost", {{"lost", std::to_string(lost) + " deltas that no node can retransmit"},
                            {"reason", "fell behind"}});

@@ -100,6 +100,7 @@ Instant AsyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant 
                          RunOutbox& out) {
   // Relaxed accesses to WorkerControl suffice, because both sides tolerate stale values.
   const bool wants_rows = workers.control.wants_rows.load(std::memory_order_relaxed);
+  // `is_blocked_` means that the last feed() held rows back, usually to wait for other members.
   const bool are_workers_starved = is_blocked_ && wants_rows;
   // The updates of a wide model are published in parts, one part per turn.
   const auto can_publish_next_part = [&] {
@@ -120,6 +121,7 @@ Instant AsyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant 
     feed(workers, now);
   }
 
+  // Record for is_waiting_for_network() whether this member can do nothing more by itself.
   const bool has_published_all =
       count_queued_blocks(workers.queue) == 0 && count_unpublished_rows(workers.pending) == 0;
   is_waiting_ = is_blocked_ && (has_published_all || !link.can_send());
@@ -189,11 +191,13 @@ std::uint64_t AsyncMode::target_queued_rows(const RowQueue& queue, Instant now) 
   return std::max(kMinQueuedRows, static_cast<std::uint64_t>(limit));
 }
 
-/// Returns the size of this member's send window, in rows.
+/// Returns the size of this member's send window: the most rows that it may train on before other
+/// members acknowledge the results. This bounds how stale their models are.
 std::uint64_t AsyncMode::max_rows_in_flight() const {
   if (trainer_count_ <= 1) return std::numeric_limits<std::uint64_t>::max();
 
-  // The limit for the whole cluster grows with the updates so far, up to two epochs.
+  // The limit for the whole cluster grows with the rows trained so far (`updates`), up to
+  // two epochs.
   const auto updates = static_cast<double>(run_.updates());
   const double max_staleness = is_regression(run_.spec().settings.loss)
                                    ? max_regression_staleness(updates)
@@ -261,6 +265,9 @@ void AsyncMode::feed(WorkerChannel& workers, Instant now) {
 }
 
 /// Gives the workers as many rows as flow control, the rate limit and the end of the run allow.
+///
+/// Returns kFull if the queue is full, kBlocked if feeding must wait for other members or the run
+/// has all its rows, and otherwise kPartial.
 AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
   // A blocked member gets here after every message, so this check must not visit all members.
   if (is_blocked_ && count_queued_blocks(queue) == 0 && !has_room_for_batch(now)) {
@@ -283,6 +290,7 @@ AsyncMode::FeedResult AsyncMode::fill_queue(RowQueue& queue, Instant now) {
     return FeedResult::kPartial;
   }
 
+  // Refill the token bucket of --rate. Take queued rows back if they may now be another member's.
   feeder_.refill_tokens(feeder_.block_rows(), now);
   const bool have_owners_changed = feeder_.update_partition(now);
   if (have_owners_changed) drain_queue(queue);
@@ -340,6 +348,8 @@ void AsyncMode::take_back_excess_rows(RowQueue& queue, const FeedLimits& limits)
 }
 
 /// Adds blocks to `queue` until it is full, a limit is reached, or this member has no more blocks.
+///
+/// A block is a range of consecutive rows. Each row costs one token of the --rate limiter.
 AsyncMode::FeedResult AsyncMode::push_blocks(RowQueue& queue, const FeedLimits& limits) {
   bool is_out_of_blocks = false;
   while (!is_at_limit(limits) && count_queued_blocks(queue) < limits.max_queued_blocks &&
@@ -358,8 +368,9 @@ AsyncMode::FeedResult AsyncMode::push_blocks(RowQueue& queue, const FeedLimits& 
   }
   queued_blocks_ = count_queued_blocks(queue);
 
-  // With divided rows, a member without blocks waits for the owners of the other partitions. They
-  // may in turn wait for its unpublished work, and a blocked member publishes without batching.
+  // With --shard or --split, a member that is out of blocks waits for the others to train on their
+  // rows. They may in turn wait for its unpublished work, so report kBlocked, which makes drive()
+  // publish early.
   const bool awaits_owners = is_out_of_blocks && run_.spec().settings.divides_rows();
   if (is_at_limit(limits) || awaits_owners) return FeedResult::kBlocked;
   return queued_blocks_ >= limits.max_queued_blocks ? FeedResult::kFull : FeedResult::kPartial;

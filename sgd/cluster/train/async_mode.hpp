@@ -63,8 +63,8 @@ class AsyncMode final : public TrainingMode {
   enum class FeedResult : std::uint8_t {
     kFull,     ///< It has its target length. Refill it when the workers have drained half.
     kPartial,  ///< The rate limit is reached, or there are no rows. Retry after a short delay.
-    /// This member must wait for others, or the run has all its updates. Retry after the next
-    /// input.
+    /// This member must wait for others, or the run has all its updates.
+    /// Retry after the next input.
     kBlocked,
   };
 

@@ -46,7 +46,7 @@ Rounds::Rounds(PeerId self, RoundOptions options, Replica& replica, const Timeou
       timeouts_(timeouts),
       contribution_{.committed_at = now},
       // A new member waits one extra timeout for the first commit before it may take over.
-      coordinator_{.since = now + timeouts.coordinator_timeout(), .last_commit_at = now},
+      coordinator_{.changed_at = now + timeouts.coordinator_timeout(), .last_commit_at = now},
       next_deadline_(now) {
   assert(replica.mode() == ApplyMode::kOnCommit);
 }
@@ -113,7 +113,9 @@ Duration Rounds::round_time() const {
 }
 
 bool Rounds::lacks_coordinator(Instant now) const {
-  return coordinator_.id == 0 && now - coordinator_.since > kStalledRoundsDelay;
+  if (coordinator_.id != 0) return false;
+  const Instant lost_at = coordinator_.changed_at;
+  return now - lost_at > kStalledRoundsDelay;
 }
 
 /// Returns true if SWIM reports `peer` as alive, unless `peer` is known to have switched from
@@ -152,6 +154,9 @@ bool Rounds::on_datagram(PeerId from, std::span<const std::byte> payload, Instan
 
 /// Handles a `commit` that the member `from` has made or relayed. If it is the newest so far, this
 /// member follows its coordinator, and applies it as soon as all of its deltas are here.
+///
+/// A commit ends a round, and lists the deltas of the next state. `commit_` is the last applied
+/// commit, and `incoming_` holds a newer commit until it can be applied.
 void Rounds::on_commit(PeerId from, RoundCommit commit, Instant now, RunOutbox& out) {
   if (commit_.is_newer_than(commit)) {
     // The sender may be an old coordinator that was cut off or paused. Tell it of its successor.
@@ -162,7 +167,7 @@ void Rounds::on_commit(PeerId from, RoundCommit commit, Instant now, RunOutbox& 
 
   // The new commit replaces any earlier commit that still waits for deltas.
   coordinator_.source = from;
-  if (incoming_ && !options_.waits_for_all) apply_arrived_part_of_incoming(now, out);
+  if (incoming_ && !options_.is_reproducible) apply_arrived_part_of_incoming(now, out);
   incoming_ = std::move(commit);
 
   // Follow the coordinator that the commit names, provided that SWIM reports it as alive.
@@ -180,7 +185,8 @@ void Rounds::on_commit(PeerId from, RoundCommit commit, Instant now, RunOutbox& 
   if (is_coordinator()) {
     // The commit hands the rounds over to this member. If it could not be applied, commit_ still
     // names the predecessor as coordinator, and keep-alives must not repeat that.
-    if (incoming_) take_over(now, out);
+    const bool is_unapplied = incoming_.has_value();
+    if (is_unapplied) take_over(now, out);
   } else if (contribution_.round < commit_.round) {
     // This member has missed a round. The coordinator waits for it again only after a new report.
     send_report(now, out);
@@ -227,6 +233,7 @@ std::vector<OriginCut> Rounds::list_cuts_to_apply(const RoundCommit& commit) con
 /// Adds the deltas of `commit` to the replica in one step, and makes it the last_commit(). Returns
 /// false, and reports FellBehind, if some of these deltas are no longer in the log.
 bool Rounds::apply(RoundCommit commit, Instant now, RunOutbox& out) {
+  // A frozen replica holds the run's final state, and takes no more deltas.
   if (!replica_.is_frozen()) {
     const bool has_all_deltas = replica_.commit(list_cuts_to_apply(commit));
     if (!has_all_deltas) {
@@ -240,7 +247,8 @@ bool Rounds::apply(RoundCommit commit, Instant now, RunOutbox& out) {
   commit.round = std::max(commit.round, commit_.round);
   commit_ = std::move(commit);
 
-  // Once this member's contribution is committed, its reports no longer back off. A contribution
+  // A member repeats its report to the coordinator ever more slowly while its work for a round (its
+  // contribution) is uncommitted. End that backoff if this commit includes the work. A contribution
   // may consist of no deltas, so the round is compared too.
   const bool is_own_work_committed =
       commit_.round >= contribution_.round &&
@@ -335,8 +343,9 @@ Duration Rounds::time_to_next_report(Instant now) const {
   //
   //   backoff = 2 × time waited × min(1, members / kMembersForFullBackoff)
   //
-  // The cap of half a coordinator timeout keeps has_recent_report() true for this member.
-  const Duration waited = now - std::max(contribution_.committed_at, coordinator_.since);
+  // The cap of half a coordinator timeout keeps has_recent_report() true for this member. A change
+  // of coordinator restarts the backoff.
+  const Duration waited = now - std::max(contribution_.committed_at, coordinator_.changed_at);
   const auto members = std::min(std::ssize(live_) + 1, kMembersForFullBackoff);
   const Duration backoff =
       std::min(2 * waited * members / kMembersForFullBackoff, timeouts_.coordinator_timeout() / 2);
@@ -346,6 +355,9 @@ Duration Rounds::time_to_next_report(Instant now) const {
 /// Handles a `report` that the member `from` has made or relayed. Every member stores reports,
 /// because it may have to take over. A follower relays the report, and the coordinator checks
 /// whether it completes the round.
+///
+/// A report tells the last round for which a member has published its deltas, and the newest commit
+/// that it has seen.
 void Rounds::on_report(PeerId from, const RoundReport& report, Instant now, RunOutbox& out) {
   if (report.peer == self_ || !is_alive(report.peer, report.origin)) return;
   if (members_.size() >= kMaxRosterSize && !members_.contains(report.origin)) return;
@@ -410,14 +422,16 @@ void Rounds::tick_as_coordinator(Instant now, RunOutbox& out) {
 
 /// Runs the election if the coordinator is lost, and otherwise repeats this member's report.
 ///
-/// The first member in the ranking takes over at once. Every other member waits one timeout per
-/// member ahead of it, and stays a follower if a commit arrives in that time.
+/// After the loss, a member waits one timeout per member ahead of it in the ranking, and stays a
+/// follower if a commit arrives in that time. Even the first member takes over only once it has a
+/// recent report from another follower, if any is alive: can_reach_others(). Such reports arrive
+/// because followers without commits send copies around the ring of ids: choose_next_relay().
 void Rounds::tick_as_follower(Instant now, RunOutbox& out) {
   detect_lost_coordinator(now, out);
 
-  const Instant turn_at =
-      coordinator_.since + inputs_.members_ahead * timeouts_.coordinator_timeout();
-  const bool is_own_turn = coordinator_.id == 0 && now >= turn_at;
+  const bool is_coordinator_lost = coordinator_.id == 0;
+  const Duration takeover_delay = inputs_.members_ahead * timeouts_.coordinator_timeout();
+  const bool is_own_turn = is_coordinator_lost && now >= coordinator_.changed_at + takeover_delay;
   if (is_own_turn && !inputs_.is_leaving && can_reach_others(now)) {
     take_over(now, out);
   } else if (now >= contribution_.next_report_at) {
@@ -439,7 +453,7 @@ void Rounds::set_coordinator(PeerId peer, std::uint64_t term, std::string reason
   }
 
   coordinator_.id = peer;
-  coordinator_.since = now;
+  coordinator_.changed_at = now;
   coordinator_.reason = std::move(reason);
 
   // A new coordinator times the open round from now.
@@ -450,14 +464,14 @@ void Rounds::set_coordinator(PeerId peer, std::uint64_t term, std::string reason
   }
   timing_.slow_since.reset();
 
-  // A follower reports at once, and starts its search for a relay anew.
+  // A follower reports at once. It forgets the relay, through which it reached the old coordinator.
   contribution_.relay = 0;
   contribution_.next_report_at = now;
   next_deadline_ = now;
 }
 
-/// Gives up on the coordinator if SWIM no longer reports it as alive, or if its commits have
-/// stopped.
+/// Gives up on the coordinator if SWIM no longer reports it as alive,
+/// or if its commits have stopped.
 void Rounds::detect_lost_coordinator(Instant now, RunOutbox& out) {
   if (coordinator_.id == 0) return;
 
@@ -530,8 +544,8 @@ std::optional<OriginId> Rounds::find_faster_successor() const {
 /// kSlowCoordinatorTimeout. A slow coordinator delays every round, whereas a slow follower is only
 /// a straggler.
 void Rounds::hand_over_if_slow(Instant now, RunOutbox& out) {
-  // Rounds that wait for all members would be as slow under any coordinator.
-  const bool can_gain = is_training() && !options_.waits_for_all;
+  // Reproducible rounds wait for all members, and would be as slow under any coordinator.
+  const bool can_gain = is_training() && !options_.is_reproducible;
   const auto successor = can_gain ? find_faster_successor() : std::nullopt;
   if (!successor) {
     timing_.slow_since.reset();
@@ -541,7 +555,8 @@ void Rounds::hand_over_if_slow(Instant now, RunOutbox& out) {
   if (!timing_.slow_since) timing_.slow_since = now;
   if (now - *timing_.slow_since < kSlowCoordinatorTimeout) return;
 
-  // Repeat the last commit in a new term, with the successor first in the roster.
+  // The first member in a commit's roster coordinates, so repeat the last commit with the successor
+  // first. `term` only counts the changes of coordinator.
   RoundCommit next = commit_;
   ++next.term;
   std::ranges::rotate(next.roster,
@@ -588,18 +603,20 @@ bool Rounds::has_half_of_contributions(Instant now) const {
   return 2 * contributions >= trainers;
 }
 
+/// Records for is_round_expired() when half of the open round's contributions have arrived. If most
+/// are late, the cluster is overloaded, and more commits would add to the load. The round then
+/// counts as half done only after a coordinator timeout.
+void Rounds::note_if_half_done(Instant now) {
+  if (!is_training() || options_.is_reproducible || timing_.half_done_at) return;
+
+  const bool has_timed_out = now - timing_.opened_at >= timeouts_.coordinator_timeout();
+  if (has_half_of_contributions(now) || has_timed_out) timing_.half_done_at = now;
+}
+
 /// Returns true if the open round should end without its stragglers. That is a grace period after
 /// its training time is over and half of the contributions have arrived.
-bool Rounds::is_round_expired(Instant now) {
-  if (options_.waits_for_all) return false;
-
-  // If most contributions are late, the cluster is overloaded, and more commits would add to the
-  // load. The round then waits for up to a coordinator timeout.
-  if (!timing_.half_done_at) {
-    const bool has_timed_out = now - timing_.opened_at >= timeouts_.coordinator_timeout();
-    if (!has_half_of_contributions(now) && !has_timed_out) return false;
-    timing_.half_done_at = now;
-  }
+bool Rounds::is_round_expired(Instant now) const {
+  if (options_.is_reproducible || !timing_.half_done_at) return false;
 
   // The grace period grows with the measured delays, so that a usual delay makes no straggler.
   const Duration grace = std::max<Duration>({kMinStragglerGrace, 2 * timing_.message_delay,
@@ -616,12 +633,12 @@ bool Rounds::is_awaited(const RosterEntry& entry) const {
   const MemberReport* member = find_member(entry.origin);
   if (member == nullptr) return true;
   if (member->report.is_leaving) return false;
-  return options_.waits_for_all || !member->is_late;
+  return options_.is_reproducible || !member->is_late;
 }
 
 /// Returns true if the open round is complete or has expired. Before and after training, a round
 /// awaits no contributions, and only lasts for min_commit_interval().
-bool Rounds::can_end_round(Instant now) {
+bool Rounds::can_end_round(Instant now) const {
   if (!is_training()) {
     // A keep-alive must not restart this wait, which on a slow network would then never end.
     const Instant committed_at = std::min(timing_.opened_at, timing_.broadcast_at);
@@ -697,6 +714,7 @@ bool Rounds::is_worth_committing(const RoundCommit& next) const {
 /// this on every tick, and for every report and contribution that arrives.
 void Rounds::commit_round_if_due(Instant now, RunOutbox& out) {
   if (inputs_.is_paused || replica_.is_frozen()) return;
+  note_if_half_done(now);
   if (!can_end_round(now)) return;
 
   RoundCommit next = build_next_commit();
@@ -730,10 +748,10 @@ std::uint64_t Rounds::mark_stragglers() {
 }
 
 /// Measures how long the messages of the ending round took, and returns the training time for the
-/// next round. Members train at least four times as long as they wait for messages, up to
-/// max_round_time().
+/// next round. Members train at least four times as long as they wait for messages,
+/// up to max_round_time().
 Duration Rounds::adapt_round_time(bool has_stragglers, Instant now) {
-  if (!is_training() || options_.waits_for_all) return round_time();
+  if (!is_training() || options_.is_reproducible) return round_time();
 
   // delay = length of the round − training time. The wait for stragglers does not count.
   const Instant done_at = has_stragglers ? timing_.half_done_at.value_or(now) : now;

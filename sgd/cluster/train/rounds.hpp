@@ -16,8 +16,9 @@ namespace hogwild::sgd {
 
 /// The fixed configuration of the synchronous rounds.
 struct RoundOptions {
-  /// True if a round waits for the contribution of every live trainer, however long that takes.
-  bool waits_for_all = false;
+  /// True in a reproducible run (RunSettings::is_reproducible()). A round then waits for every live
+  /// trainer, however long that takes, and a commit is never applied in part.
+  bool is_reproducible = false;
   /// The minimum training time of a round.
   std::chrono::nanoseconds round_time = kDefaultRoundTime;
 };
@@ -50,16 +51,22 @@ struct RoundCounters {
 ///
 /// A round has three steps:
 ///
-/// 1. Every member trains from the same state, broadcasts its deltas (its *contribution*), and
+/// 1. Every member trains from its committed state, broadcasts its deltas (its *contribution*), and
 ///    sends a RoundReport to the coordinator: on_contributed().
 /// 2. When all contributions have arrived, or only stragglers are missing, the coordinator
 ///    broadcasts a RoundCommit, which lists the deltas of the next state: commit_round_if_due().
 /// 3. Every member applies these deltas in one step, and can start the next round: on_commit().
 ///
+/// Members usually start a round from the same state, but not always. If a commit still lacks
+/// deltas when the next one arrives, a member applies the part that it has, unless the run is
+/// reproducible. It also applies the deltas of former members without a commit that lists them. The
+/// states agree again once these deltas have reached everyone.
+///
 /// The coordinator is elected by ranking, without votes (sgd/cluster/member/coordinator.hpp). If
 /// SWIM reports it dead, or it is silent for Timeouts::coordinator_timeout(), the next member in
 /// the ranking takes over: tick_as_follower(). Two simultaneous coordinators are harmless, because
-/// their commits merge. A coordinator that is much slower than most members hands over by itself.
+/// their commits merge. A coordinator hands over by itself if it leaves, is much slower than most
+/// members, or receives their reports but not their deltas.
 ///
 /// Members route around broken links. A member that receives an outdated commit responds with its
 /// newest commit. A member whose contribution stays uncommitted also sends its report to the other
@@ -87,8 +94,8 @@ class Rounds {
   /// members resume too, their commits merge. Adds a new commit for the other members and a
   /// CoordinatorChanged notice to `out`.
   void resume(const RoundCommit& commit, Instant now, RunOutbox& out);
-  /// Adopts `commit` as a follower, after the replica has received the state of that commit from a
-  /// snapshot.
+  /// Adopts `commit` as a follower, after the replica has received the state of that
+  /// commit from a snapshot.
   void follow(const RoundCommit& commit, Instant now);
   /// Sets the other members that SWIM reports as alive, each with its origin, or with 0 if the
   /// origin is unknown.
@@ -104,8 +111,8 @@ class Rounds {
   /// and events to `out`.
   bool on_datagram(PeerId from, std::span<const std::byte> payload, Instant now, RunOutbox& out);
   /// Handles the arrival of a new delta from the publisher `origin`, which may complete a member's
-  /// work for the round or a commit that waits for it. Adds any resulting commit and events to
-  /// `out`.
+  /// work for the round or a commit that waits for it.
+  /// Adds any resulting commit and events to `out`.
   void on_delta(OriginId origin, Instant now, RunOutbox& out);
   /// Runs the timers for round deadlines, keep-alives, repeated reports and coordinator takeover.
   /// Adds the resulting commits, reports and events to `out`.
@@ -118,7 +125,7 @@ class Rounds {
   [[nodiscard]] PeerId coordinator() const { return coordinator_.id; }
   [[nodiscard]] bool is_coordinator() const { return coordinator_.id == self_; }
   /// Returns the time at which the current coordinator took over, or at which the last was lost.
-  [[nodiscard]] Instant coordinator_since() const { return coordinator_.since; }
+  [[nodiscard]] Instant coordinator_since() const { return coordinator_.changed_at; }
   /// Returns a human-readable reason for the last change of coordinator.
   [[nodiscard]] const std::string& coordinator_reason() const { return coordinator_.reason; }
   /// Returns true if the last commit lists this member as a participant of the rounds.
@@ -157,8 +164,8 @@ class Rounds {
   };
   /// This member's view of the coordinator.
   struct CoordinatorState {
-    PeerId id = 0;    ///< 0 if there is no coordinator.
-    Instant since{};  ///< The last change of `id`.
+    PeerId id = 0;         ///< 0 if there is no coordinator.
+    Instant changed_at{};  ///< When `id` last changed, to another member or to 0.
     std::string reason{};
     Instant last_commit_at{};
     PeerId source = 0;  ///< See Rounds::source().
@@ -219,9 +226,10 @@ class Rounds {
   [[nodiscard]] Duration min_commit_interval() const;
   [[nodiscard]] Duration max_round_time() const;
   [[nodiscard]] bool has_half_of_contributions(Instant now) const;
-  [[nodiscard]] bool is_round_expired(Instant now);
+  void note_if_half_done(Instant now);
+  [[nodiscard]] bool is_round_expired(Instant now) const;
   [[nodiscard]] bool is_awaited(const RosterEntry& entry) const;
-  [[nodiscard]] bool can_end_round(Instant now);
+  [[nodiscard]] bool can_end_round(Instant now) const;
   void add_to_roster(RosterEntry entry, RoundCommit& next) const;
   [[nodiscard]] RoundCommit build_next_commit() const;
   [[nodiscard]] bool is_worth_committing(const RoundCommit& next) const;

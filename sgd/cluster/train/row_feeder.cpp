@@ -73,10 +73,14 @@ std::uint64_t RowFeeder::sampling_key(PeerId peer) const {
   return found == nullptr ? 0 : found->name_key;
 }
 
+// Divides the rows, in blocks, among the current trainers. Returns true if blocks that are already
+// queued may now belong to another member, which only the PartitionSampler reports.
 bool RowFeeder::update_partition(Instant now) {
   const BlockCounts& counts = run_.replica().block_counts();
+  // The PartitionSampler exists only with --shard or --split.
   if (partition_sampler_) return partition_sampler_->update(list_readers(now), counts, now);
 
+  // Otherwise every member has all rows, and each epoch is divided anew.
   if (!block_sampler_.has_started()) {
     // An initial or resumed member starts in the current epoch, and a late joiner in the next.
     const std::uint64_t next_epoch = counts.end_epoch();
@@ -87,8 +91,9 @@ bool RowFeeder::update_partition(Instant now) {
   }
   block_sampler_.set_participants(participants(now));
 
-  // Take a share of the blocks that past epochs have left untrained. All members must divide the
-  // same blocks, so an epoch has to wait while the counts lack an uncommitted contribution to it.
+  // Take a share of the blocks that past epochs have left untrained. All members must agree on
+  // these blocks. If this member's last delta is not committed yet, `counts` shows its blocks as
+  // untrained, so that epoch has to wait.
   const Replica& replica = run_.replica();
   std::optional<std::uint64_t> first_uncounted_epoch;
   if (!run_.mode().has_applied(replica.self(), replica.last_seq())) {
@@ -320,7 +325,8 @@ bool RowFeeder::is_waiting_to_meet_members(Instant now) {
   return !has_met_members_;
 }
 
-// look-ahead = update rate of the cluster / update rate of this member.
+// The look-ahead scales this member's gradients, to anticipate the concurrent work of the others.
+// It is the training rate of the cluster divided by the rate of this member, in rows per second.
 double RowFeeder::lookahead(Instant now) const {
   std::vector<double> peer_rates;
   double trainers = 1;
@@ -341,9 +347,10 @@ double RowFeeder::lookahead(Instant now) const {
   const double local_rate = rate();
   if (local_rate <= 0 || peer_rates.empty() || run_.is_reproducible()) return trainers;
 
-  // In a large cluster, most rates from heartbeats are seconds old. While all members speed up,
-  // each would take itself for the fastest, and their steps would overshoot. The rate of the
-  // applied updates is current, but serves only as a lower bound, because they come in bursts.
+  // `total_rate` comes from heartbeats, which in a large cluster are seconds old. While all members
+  // speed up, it is too low, so each would underestimate the others, and their steps would
+  // overshoot. `cluster_rate_` is measured from the arriving deltas. It is current, but serves only
+  // as a lower bound, because deltas come in bursts.
   const double total_rate = estimate_total_update_rate(local_rate, std::move(peer_rates), trainers);
   const double min_lookahead = std::clamp(cluster_rate_.per_second() / local_rate, 1.0, trainers);
   return std::clamp(total_rate / local_rate, min_lookahead, max_lookahead);

@@ -99,8 +99,8 @@ class RowFeeder {
   /// member. It is at least 1, and is computed from the rates in heartbeats.
   [[nodiscard]] double lookahead(Instant now) const;
   /// Sets the look-ahead and the progress in `control`. Deltas take `latency_s` to arrive, and are
-  /// sent every `interval_s`. Pass zeros in a synchronous run, where the workers wait for all
-  /// deltas.
+  /// sent every `interval_s`. Pass zeros in a synchronous run,
+  /// where the workers wait for all deltas.
   void update_control(WorkerControl& control, double latency_s, double interval_s, Instant now);
 
   // ── Accessors ──

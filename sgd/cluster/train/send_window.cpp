@@ -38,11 +38,14 @@ void SendWindow::add_published(std::uint64_t rows) {
   unrequested_rows_ += rows;
 }
 
+// Drops the deltas that a majority has received, and returns the training rows in the remaining
+// deltas. Only this member and a few peers, its witnesses, count towards that majority.
 std::uint64_t SendWindow::update(Instant now) {
   if (unacknowledged_.empty()) return 0;
 
   // List how far this member and each witness have received the deltas. This member has them all.
   std::vector<std::uint64_t> received{std::numeric_limits<std::uint64_t>::max()};
+  // If this member has since switched to a new publisher id, the old deltas need no acks.
   if (origin_ == run_.replica().self()) {
     for (const PeerId id : witnesses(now)) {
       received.push_back(run_.peers().find(id)->cumulative_ack(origin_));
@@ -60,6 +63,8 @@ std::uint64_t SendWindow::update(Instant now) {
   return rows_;
 }
 
+// Asks the witnesses, the few peers whose acks advance this window, for an ack after every
+// `min_rows` published rows. If the workers are blocked, it asks after any new row, and retries.
 void SendWindow::request_acks(std::uint64_t min_rows, bool is_blocked, Instant now,
                               RunOutbox& out) {
   const std::uint64_t unacknowledged_rows = update(now);

@@ -28,8 +28,8 @@ class StopRules {
   /// --min-loss is met. Adds HistoryChanged and any stop events to `out`.
   void on_evaluated(Evaluator::Outcome outcome, Instant now, RunOutbox& out);
   /// Copies new rows of the evaluation history from a heartbeat, and adds HistoryChanged notices to
-  /// `out`. Returns false if earlier rows are missing, in which case the caller must fetch a
-  /// RunReport.
+  /// `out`. Returns false if earlier rows are missing,
+  /// in which case the caller must fetch a RunReport.
   /// REQUIRES: `from` is a live member.
   [[nodiscard]] bool on_heartbeat(PeerId from, const RunningSection& heartbeat, Instant now,
                                   RunOutbox& out);

@@ -19,8 +19,9 @@ double round_quota(double quota, std::uint64_t round) {
   return std::floor(quota * (rounds + 1)) - std::floor(quota * rounds);
 }
 
+/// A synchronous run is reproducible if its --broadcast-interval counts rows instead of time.
 RoundOptions to_round_options(const Interval& interval) {
-  RoundOptions options{.waits_for_all = interval.in_updates};
+  RoundOptions options{.is_reproducible = interval.in_updates};
   if (!interval.in_updates) options.round_time = std::chrono::milliseconds(interval.amount);
   return options;
 }
@@ -94,6 +95,7 @@ bool SyncMode::has_handed_over() const {
 // ── The workers ──
 
 /// Returns the most rows that this member may train on in the next round, however fast it is.
+/// An update is one trained row.
 double SyncMode::max_batch_rows(Instant now) const {
   const std::size_t trainers = std::max<std::size_t>(1, feeder_.trainers(now).size());
   const auto nodes = static_cast<double>(trainers);
@@ -113,14 +115,16 @@ double SyncMode::max_batch_rows(Instant now) const {
   double max_rows = std::min(std::max(1.0, std::floor(stability_limit)), share_of_rest);
 
   const Interval& interval = run_.spec().settings.broadcast_interval;
-  if (interval.in_updates) {
+  if (run_.is_reproducible()) {
+    // The interval is a number of rows, and not a time.
     max_rows = std::min(max_rows, static_cast<double>(interval.amount));
   } else if (trainers > 1) {
     // Timed rounds go on without stragglers, whose work may arrive after the run's limit.
     max_rows = std::min(max_rows, feeder_.max_overshoot(trainers));
   }
 
-  // Shards divide the updates of the round in proportion to their sizes, instead of equally.
+  // With several shards, members divide the round's rows in proportion to their shards' sizes. The
+  // whole round is limited to `lead`, the updates by which one shard may get ahead of the others.
   if (const auto lead = feeder_.max_lead()) {
     const double quota = std::min(max_rows * nodes, *lead) * *feeder_.fixed_share();
     max_rows = round_quota(quota, rounds_.last_commit().round);
@@ -132,7 +136,7 @@ double SyncMode::max_batch_rows(Instant now) const {
 /// nearly train on that many before the round's deadline.
 SyncMode::BatchLimit SyncMode::compute_batch_limit(Instant now) const {
   const double max_rows = max_batch_rows(now);
-  if (run_.spec().settings.broadcast_interval.in_updates) {
+  if (run_.is_reproducible()) {
     return {.rows = static_cast<std::uint64_t>(max_rows), .is_capped = true};
   }
 
@@ -159,7 +163,8 @@ void SyncMode::start_round(RoundBarrier& barrier, Instant now) {
   if (feeder_.is_waiting_to_meet_members(now) || run_.find_wait_for_partitions()) return;
   if (static_cast<double>(run_.updates()) >= run_.max_updates()) return;  // A stop order follows.
 
-  // Size the batch, and shrink it to the rows that --rate allows.
+  // Size the batch, and shrink it to the rows that --rate allows, at one token per row. `is_capped`
+  // marks a batch of the maximum size, which drive() publishes without waiting for the deadline.
   BatchLimit batch = compute_batch_limit(now);
   feeder_.refill_tokens(batch.rows, now);
   const double tokens = feeder_.tokens();
@@ -174,7 +179,7 @@ void SyncMode::start_round(RoundBarrier& barrier, Instant now) {
              .started_at = now,
              .deadline = run_.is_reproducible() ? Instant::max() : now + rounds_.round_time()};
   for (const RowRange& range : rows) active_->rows += range.count;
-  barrier.open(rows);
+  barrier.open(rows);  // This releases the workers.
 }
 
 /// Returns up to `max_rows` rows for a batch: first the rows that earlier rounds have left over,
@@ -230,6 +235,7 @@ void SyncMode::collect_batch(RoundBarrier& barrier, Instant now) {
 // Returns the deadline of the active round, if that lies ahead.
 Instant SyncMode::drive(WorkerChannel& workers, const LinkState& link, Instant now,
                         RunOutbox& out) {
+  // `active_` is set from the start of a round until this member has published its work for it.
   RoundBarrier& barrier = *workers.barrier;
   const auto is_training = [this] {
     return run_.lifecycle().state() == Lifecycle::State::kTraining;
@@ -377,7 +383,8 @@ void SyncMode::on_round_committed(Instant now, RunOutbox& out) {
   summary.updates = run_.updates() - std::min(run_.updates(), updates_);
   updates_ = run_.updates();
 
-  // Skip the first commit that this member applies, because it also covers all earlier rounds.
+  // Skip a commit without work, and this member's first commit, which covers all earlier
+  // rounds too.
   const Instant previous_commit_at = std::exchange(last_at_, now);
   if (summary.contributors == 0 || previous_commit_at == Instant{}) return;
 

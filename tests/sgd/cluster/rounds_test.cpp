@@ -336,7 +336,7 @@ BOOST_AUTO_TEST_CASE(a_broken_link_excludes_no_member) {
 // The sender still receives commits, and they include all of its deltas, so only the round number
 // shows that its report was lost.
 BOOST_AUTO_TEST_CASE(an_empty_contribution_is_relayed_around_a_broken_link) {
-  Cluster cluster(3, {.waits_for_all = true});
+  Cluster cluster(3, {.is_reproducible = true});
   const std::uint64_t round = cluster.committed_round(1);
   cluster.cuts.emplace(3, 1);
   for (const PeerId id : {1, 2, 3}) cluster.contribute(id);
@@ -412,7 +412,7 @@ BOOST_AUTO_TEST_CASE(a_coordinator_with_a_frozen_replica_commits_no_round) {
 // Another member may have trained up to the stop order before this member has reached that state.
 BOOST_AUTO_TEST_CASE(contributions_are_committed_until_the_state_is_final) {
   for (const bool is_final : {false, true}) {
-    Cluster cluster(2, {.waits_for_all = true});
+    Cluster cluster(2, {.is_reproducible = true});
     const std::uint64_t before = cluster.at(1).replica.last_committed_seq(20);
     for (auto& member : cluster.members) {
       member->set_inputs({.is_stopping = true, .is_final = is_final});
