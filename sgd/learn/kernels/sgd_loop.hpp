@@ -56,8 +56,7 @@ class SgdLoop {
       apply_sample_weights(group, schedule, terms);
       exclude_validation_rows(group, terms);
 
-      update_intercept_and_statistics(group, schedule, terms);
-      update_weights(group, terms);
+      update_model(group, schedule, terms);
     }
   }
 
@@ -173,11 +172,10 @@ class SgdLoop {
     }
   }
 
-  /// Adds the `terms` of a group of rows to the worker's running sums. That also moves the
-  /// intercept, because later scores derive its change from stats_.bias, the sum of the negative
-  /// gradients. `updates` counts rows, and index 0 is the model's only output.
-  void update_intercept_and_statistics(RowRange group, const Schedule& schedule,
-                                       const Terms& terms) {
+  /// Applies u_j −= s·g·im_j·x_j for each row, moves the intercept, and adds the group to the
+  /// statistics of the window.
+  void update_model(RowRange group, const Schedule& schedule, const Terms& terms) {
+    float steps[kGroupRows];
     float loss = 0.0F;
     float squared_gradients = 0.0F;
     float gradients = 0.0F;
@@ -187,6 +185,7 @@ class SgdLoop {
       squared_gradients += terms.gradient[r] * terms.gradient[r];
       gradients += terms.gradient[r];
       errors += terms.error[r];
+      steps[r] = -lookahead_ * terms.gradient[r];
     }
 
     stats_.updates += group.count;
@@ -195,13 +194,9 @@ class SgdLoop {
     stats_.errors[0] += static_cast<double>(errors);
     stats_.loss[0] += static_cast<double>(loss);
     stats_.squared_gradients[0] += static_cast<double>(squared_gradients);
-    stats_.bias[0] -= static_cast<double>(gradients);
-  }
 
-  /// Applies u_j −= s·g·im_j·x_j for each row.
-  void update_weights(RowRange group, const Terms& terms) {
-    float steps[kGroupRows];
-    for (std::uint32_t r = 0; r < group.count; ++r) steps[r] = -lookahead_ * terms.gradient[r];
+    // The intercept is not stored. compute_scores() derives it from the window's sum of −g.
+    stats_.bias[0] -= static_cast<double>(gradients);
     groups_.template update_single_output<kGroupRows>(group, steps);
   }
 
