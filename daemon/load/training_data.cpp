@@ -336,8 +336,8 @@ DataResult<void> RowLoader::read_own_rows() {
   return summarize_own_rows(rows);
 }
 
-/// Describes `rows`, the part of `raw_train_` that is not held out,
-/// by a summary and by fingerprints.
+/// Summarizes `rows`, the part of `raw_train_` that is not held out. Also computes the fingerprints
+/// (hashes) by which nodes compare their training data and their test data.
 DataResult<void> RowLoader::summarize_own_rows(const sgd::RowSelection& rows) {
   const bool is_shard = settings_.is_sharded;
   auto summary = sgd::summarize_rows(rows, label_kind(), options_.threads);
@@ -349,16 +349,19 @@ DataResult<void> RowLoader::summarize_own_rows(const sgd::RowSelection& rows) {
     return failure;
   }
 
-  train_fingerprint_ = compute_fingerprint(raw_train_);
-  // Adding the shard's id, if the user gave one, tells apart shards that have equal rows.
-  summary->fingerprint = train_fingerprint_ + options_.shard_id.value_or(0);
+  // Identify the training data. This node keeps the plain hash, to notice if a later reading gives
+  // other rows. Its peers see the hash plus any shard id, which tells apart shards with equal rows.
+  raw_train_hash_ = compute_fingerprint(raw_train_);
+  summary->fingerprint = raw_train_hash_ + options_.shard_id.value_or(0);
 
   // A shard of a table without a given recipe must first agree on one with the other shards.
   if (fits_recipe_with_other_shards()) return publish_shard_statistics(std::move(*summary));
 
   if (is_shard) description_.shard = {summary->fingerprint, summary->rows()};
+
+  // Identify the test data, which are either held-out rows or a file. Held-out rows need no hash of
+  // their own, because they follow from the input and from the number of rows that remain.
   if (find_holdout(settings_) && !is_shard) {
-    // The held-out rows are identified by the input and by the number of rows that remain.
     description_.test_fingerprint = sgd::mix64(summary->fingerprint + summary->rows());
   }
   if (auto done = fingerprint_test_file(description_.recipe, is_shard); !done) return done;
@@ -414,7 +417,7 @@ DataResult<void> RowLoader::read_shard_again(const sgd::SharedRecipe& recipe) {
   auto batches = read(sgd::DataSplit::kTrain, recipe);
   if (!batches) return std::unexpected(batches.error());
   raw_train_ = std::move(*batches);
-  train_fingerprint_ = compute_fingerprint(raw_train_);
+  raw_train_hash_ = compute_fingerprint(raw_train_);
   if (sgd::RowSelection(raw_train_).row_count() + skipped_records_ != shard_records_) {
     return bad_data({.file = options_.train, .reason = kChangedRowsMessage});
   }
@@ -667,7 +670,7 @@ DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec
   if (!reads_segments_on_demand() && raw_train_.empty()) {
     auto batches = read(sgd::DataSplit::kTrain, description_.recipe);
     if (!batches) return std::unexpected(batches.error());
-    if (compute_fingerprint(*batches) != train_fingerprint_) {
+    if (compute_fingerprint(*batches) != raw_train_hash_) {
       return bad_data({.file = options_.train, .reason = kChangedRowsMessage});
     }
     raw_train_ = std::move(*batches);

@@ -177,7 +177,7 @@ class RowLoader {
 
   // The rows before they are encoded.
   sgd::Batches raw_train_;
-  std::uint64_t train_fingerprint_ = 0;
+  std::uint64_t raw_train_hash_ = 0;
   sgd::Batches raw_test_;
   sgd::HashedNames feature_names_;
   std::uint64_t skipped_records_ = 0;

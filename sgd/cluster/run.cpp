@@ -183,6 +183,7 @@ std::optional<SharedSnapshot> Run::try_copy_checkpoint(Instant now) {
 void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOutbox& out) {
   if (has_left()) return;
 
+  // Forget the departed members. A donor serves one kind of download, such as snapshots, to peers.
   const Peers::Changes change = local_.peers().set_members(members, now);
   for (const auto& [id, peer] : change.departed) {
     for (auto& [kind, donor] : donors_) donor.drop(id);
@@ -190,11 +191,13 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
     warn_if_shard_lost(id, peer, out);
   }
 
-  // A member with --join may start once it has met any peer. But if its command line defines a job,
-  // it must meet a node that --join names, because that node's job may take precedence.
-  const bool may_yield = options().states_job() && !bootstrap_.will_resume();
-  if (!peers().empty() && !may_yield) bootstrap_.allow_start(now);
+  // A member with --join must not start a run alone, and meeting any peer normally lifts that ban.
+  // But a new job from its own command line may be overruled by the job of a seed (a node that
+  // --join names). Such a member waits until the caller has met a seed and calls allow_start().
+  const bool must_wait_for_seed = options().states_job() && !bootstrap_.will_resume();
+  if (!peers().empty() && !must_wait_for_seed) bootstrap_.allow_start(now);
 
+  // If this member is in a run, tell its list of participants and its (a)synchronous training mode.
   if (run_) {
     run_->attendance().drop_departed(peers());
     run_->mode().on_members_changed(now);
@@ -205,7 +208,7 @@ void Run::set_members(const std::vector<MemberView>& members, Instant now, RunOu
     send_heartbeat_to(change.joined, now, out);
     heartbeats_.last_change = now;
   }
-  on_input(now);
+  on_input(now);  // Schedules a tick, which acts on these changes.
 }
 
 /// Warns if the departed member `id`, described by `peer`, has left its shard without a reader

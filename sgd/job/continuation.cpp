@@ -293,7 +293,7 @@ DataProfile make_profile(const DataSummary& summary, const LabelEncoding& encodi
   // Store a sketch of each feature's values, from which --init derives the scales. The rare
   // features of text come last, and need no sketch because they are not scaled.
   std::size_t count = columns.entries.size();
-  while (count > kMaxSparseTableColumns && columns.entries[count - 1].share < kRareFraction) {
+  while (count > kMaxSparseTableColumns && columns.entries[count - 1].density < kRareFraction) {
     --count;
   }
   for (std::uint32_t j = 0; j < count; ++j) {

@@ -45,7 +45,7 @@ bool has_valid_features(const ColumnSummary& columns) {
            std::isfinite(size.root_mean_square) && std::isfinite(size.extreme);
   };
   const auto is_valid_entry = [](EntryStats stats) {
-    return stats.share >= 0 && stats.share <= 1 && std::isfinite(stats.mean) &&
+    return stats.density >= 0 && stats.density <= 1 && std::isfinite(stats.mean) &&
            std::isfinite(stats.deviation) && stats.deviation >= 0;
   };
   return std::ranges::all_of(columns.features, is_valid_size) &&

@@ -45,37 +45,41 @@ std::tuple<bool, bool, bool> rank_job_completeness(const StatedJob& stated) {
   return {job.rows.has_value(), job.rows && job.rows->test, job.loss().has_value()};
 }
 
-/// Returns the most complete of the `stated` jobs, if all of them and this member agree with it.
-///
-/// A stated job is the settings and rows that one member's command line defines. Its `rows` are
-/// absent while that member is loading them, or if its shard is empty.
+/// Returns the job for the cluster to run, or else why this member must wait or leave. `stated` has
+/// the jobs (settings and data) that some members' command lines define, and need not include this
+/// member's. A job lacks `rows` while its member is loading them, or if its shard is empty. So the
+/// most complete job is chosen, provided that all others agree with it.
 JobChoice find_common_job(const std::vector<StatedJob>& stated, const LocalMember& local) {
   assert(!stated.empty());
-  const StatedJob& fullest = *std::ranges::max_element(stated, {}, rank_job_completeness);
+  const StatedJob& most_complete = *std::ranges::max_element(stated, {}, rank_job_completeness);
 
-  // If two statements differ, all members wait for the user. find_conflict() is not symmetric.
+  // If two jobs differ, all members wait for the user. Check both ways, because a job without
+  // --seed accepts one with a seed, but not the reverse. A Wait's text completes "waiting for …".
   for (const StatedJob& other : stated) {
-    auto conflict = find_conflict(*fullest.job, *other.job);
-    if (!conflict) conflict = find_conflict(*other.job, *fullest.job);
+    auto conflict = find_conflict(*most_complete.job, *other.job);
+    if (!conflict) conflict = find_conflict(*other.job, *most_complete.job);
     if (conflict) {
-      return Wait{Wait::Reason::kJob, fullest.member + " and " + other.member +
+      return Wait{Wait::Reason::kJob, most_complete.member + " and " + other.member +
                                           " to state the same job; they differ in " +
                                           conflict->option};
     }
   }
 
-  // If only this member differs, it leaves.
-  if (const auto conflict = find_conflict(local.job(), *fullest.job)) {
+  // The stated jobs agree. If this member's own settings contradict them, it alone is wrong, and
+  // leaves.
+  if (const auto conflict = find_conflict(local.job(), *most_complete.job)) {
     const std::string hint =
         local.options().states_job() ? "; a node with --expect must repeat all its settings" : "";
-    return Refusal{conflict->describe("on " + fullest.member + ", which states the job") + hint};
+    return Refusal{conflict->describe("on " + most_complete.member + ", which states the job") +
+                   hint};
   }
 
+  // If no job has rows yet, a member that is still loading may supply them.
   const auto loading = std::ranges::find(stated, false, &StatedJob::is_loaded);
-  if (!fullest.job->rows && loading != stated.end()) {
+  if (!most_complete.job->rows && loading != stated.end()) {
     return Wait{Wait::Reason::kPeers, loading->member + " to load its data"};
   }
-  return *fullest.job;
+  return *most_complete.job;
 }
 
 /// Returns the wait of a cluster in which no member states a job.

@@ -127,10 +127,10 @@ std::vector<std::uint32_t> rank_features(const RowSelection& rows, const Feature
     const std::size_t count = std::min<std::size_t>(ranks[i], sample.size());
     const bool is_frequent = count > 1;
 
-    // first_key / 2^kKeyBits is the fraction of the shuffled rows that precede the feature's first
-    // use. For an absent feature, it is above 1.
+    // min_shuffle_key / 2^kKeyBits is the fraction of the shuffled rows that precede the feature's
+    // first use. For an absent feature, it is above 1.
     const std::uint64_t first_use =
-        sums.totals[i].first_key * rare_rank_count >> FeatureTotal::kKeyBits;
+        sums.totals[i].min_shuffle_key * rare_rank_count >> FeatureTotal::kKeyBits;
     ranks[i] =
         static_cast<std::uint32_t>(is_frequent ? sample.size() - count : sample.size() + first_use);
   }
@@ -198,27 +198,27 @@ std::int32_t choose_scale_exponent(std::span<const SampledRow> sample) {
 /// sample has missed an outlier. If the extreme of all rows is over twice as large as
 /// `sampled_extreme`, it is added with the probability 1/rows.
 void add_missed_outlier(std::uint32_t index, float sampled_extreme, ColumnSummary& summary) {
-  const float value = summary.features[index].extreme;
-  if (std::abs(value) <= 2 * std::abs(sampled_extreme)) return;
-  if (summary.entry_stats(index).share == 0.0F) return;  // The sample lacks the feature entirely.
-  const double sample_weight = 1.0 / static_cast<double>(summary.rows);
+  const float outlier = summary.features[index].extreme;
+  if (std::abs(outlier) <= 2 * std::abs(sampled_extreme)) return;
+  if (summary.entry_stats(index).density == 0.0F) return;  // The sample lacks the feature entirely.
+  const double probability = 1.0 / static_cast<double>(summary.rows);
   EntryStats& stats = summary.entries[index];
 
   // Add the outlier to the feature's sketch, a short list of values and their probabilities. Rare
-  // features need no sketch (stats.share is the fraction of rows that have the feature). A frequent
-  // feature that seemed constant has none yet, and gets one now.
+  // features need no sketch. A frequent feature that seemed constant has none yet, and gets one
+  // now.
   auto sketch = std::ranges::lower_bound(summary.sketches, index, {}, &ColumnSketch::index);
   if (sketch != summary.sketches.end() && sketch->index == index) {
-    sketch->values.push_back({value, sample_weight});
-  } else if (stats.share >= kMinVaryingShare) {
+    sketch->values.push_back({outlier, probability});
+  } else if (stats.density >= kMinVaryingShare) {
     sketch = summary.sketches.insert(sketch, {index, summary.describe(index)});
-    sketch->values.push_back({value, sample_weight});
+    sketch->values.push_back({outlier, probability});
   }
 
   // Add the outlier to the mean and the deviation.
   Moments moments;
-  moments.add_group(stats.mean, stats.deviation, stats.share);
-  moments.add(value, sample_weight);
+  moments.add_group(stats.mean, stats.deviation, stats.density);
+  moments.add(outlier, probability);
   stats = to_entry_stats(moments, /*total_sample_weight=*/1.0);
 }
 
@@ -244,11 +244,9 @@ void sketch_columns(std::span<const SampledRow> pilot, std::span<const SampledRo
                     double total_sample_weight, unsigned threads, ColumnSummary& summary) {
   // Rare and constant columns need no sketch, because their scale follows from their moments.
   std::vector<std::uint32_t> ids;
-
-  // stats.share is the fraction of the rows that have an entry in the column.
   for (std::uint32_t j = 0; j < summary.entries.size(); ++j) {
     const EntryStats stats = summary.entries[j];
-    if (stats.share < kMinVaryingShare || stats.deviation == 0.0F) continue;
+    if (stats.density < kMinVaryingShare || stats.deviation == 0.0F) continue;
     ids.push_back(summary.features[j].id);
     summary.sketches.push_back({.index = j});
   }
@@ -265,7 +263,7 @@ void sketch_columns(std::span<const SampledRow> pilot, std::span<const SampledRo
   for (std::size_t number = 0; number < summary.sketches.size(); ++number) {
     auto& [j, values] = summary.sketches[number];
     values = builders[number].finish();
-    if (summary.entries[j].share < 1.0F) {
+    if (summary.entries[j].density < 1.0F) {
       values.push_back({0.0, total_sample_weight - measure_moments(values).weight()});
     }
     for (WeightedValue& each : values) each.weight /= total_sample_weight;
@@ -332,12 +330,12 @@ std::vector<std::uint32_t> list_distinct(std::vector<std::uint32_t> ids) {
   return ids;
 }
 
-/// Sorts pairs of a feature id and its statistics by descending share, and then by ascending id.
-void sort_by_descending_entry_share(std::vector<std::pair<std::uint32_t, EntryStats>>& features) {
+/// Sorts pairs of a feature id and its statistics by descending density, and then by ascending id.
+void sort_by_descending_density(std::vector<std::pair<std::uint32_t, EntryStats>>& features) {
   // Pack both criteria into one integer, which can be compared without a branch. The bits of a
   // positive float ascend with its value, so their complement descends.
   const auto to_key = [](const auto& each) {
-    return std::uint64_t{~std::bit_cast<std::uint32_t>(each.second.share)} << 32U | each.first;
+    return std::uint64_t{~std::bit_cast<std::uint32_t>(each.second.density)} << 32U | each.first;
   };
   boost::sort::pdqsort_branchless(
       features.begin(), features.end(),
@@ -345,7 +343,7 @@ void sort_by_descending_entry_share(std::vector<std::pair<std::uint32_t, EntrySt
 }
 
 /// Merges all `parts`' EntryStats into all.entries: for each sampled feature, the fraction of rows
-/// that have it (`share`), and the mean and the deviation of its values. Puts the ids of these
+/// that have it (`density`), and the mean and the deviation of its values. Puts the ids of these
 /// features into all.features, the most frequent first. REQUIRES: all.total_weight() is final.
 void combine_entries(std::span<const ColumnSummary* const> parts, ColumnSummary& all) {
   // Each part orders its features differently, so give them common positions. `positions` has one
@@ -361,9 +359,9 @@ void combine_entries(std::span<const ColumnSummary* const> parts, ColumnSummary&
   std::vector<Moments> moments(index.size());
   std::size_t next = 0;
   for (const ColumnSummary* part : parts) {
-    for (const auto [share, mean, deviation] : part->entries) {
+    for (const auto [density, mean, deviation] : part->entries) {
       Moments& total = moments[positions[next++]];
-      if (share > 0.0F) total.add_group(mean, deviation, double{share} * part->total_weight());
+      if (density > 0.0F) total.add_group(mean, deviation, double{density} * part->total_weight());
     }
   }
 
@@ -371,10 +369,10 @@ void combine_entries(std::span<const ColumnSummary* const> parts, ColumnSummary&
   measured.reserve(index.size());
   for (std::uint32_t j = 0; j < index.size(); ++j) {
     const EntryStats stats = to_entry_stats(moments[j], all.total_weight());
-    if (stats.share > 0.0F) measured.emplace_back(index.to_feature(j), stats);
+    if (stats.density > 0.0F) measured.emplace_back(index.to_feature(j), stats);
   }
 
-  sort_by_descending_entry_share(measured);
+  sort_by_descending_density(measured);
   for (const auto& [id, stats] : measured) {
     all.features.push_back({.id = id});
     all.entries.push_back(stats);
@@ -427,15 +425,14 @@ struct PooledDistribution {
   std::uint64_t rows = 0;  ///< The rows of the parts that `values` covers.
 };
 
-/// Returns the pooled distribution of each feature that is frequent in one of the `parts`, by
-/// id. Each part summarizes some of the rows, and a feature's `share` is the fraction of them
-/// that have it.
+/// Returns the pooled distribution of each feature that is frequent in one of the `parts`, by id.
+/// Each part summarizes some of the rows.
 boost::unordered_flat_map<std::uint32_t, PooledDistribution> pool_frequent_features(
     std::span<const ColumnSummary* const> parts, double total_sample_weight) {
   boost::unordered_flat_map<std::uint32_t, PooledDistribution> by_id;
   for (const ColumnSummary* part : parts) {
     for (std::uint32_t j = 0; j < part->entries.size(); ++j) {
-      if (part->entries[j].share >= kMinVaryingShare) by_id.try_emplace(part->features[j].id);
+      if (part->entries[j].density >= kMinVaryingShare) by_id.try_emplace(part->features[j].id);
     }
   }
 
@@ -506,7 +503,7 @@ std::uint64_t choose_survey_row_count(const ColumnSummary& summary, double share
 
 EntryStats to_entry_stats(const Moments& moments, double total_sample_weight) {
   if (moments.weight() == 0.0) return {};
-  return {.share = static_cast<float>(std::min(1.0, moments.weight() / total_sample_weight)),
+  return {.density = static_cast<float>(std::min(1.0, moments.weight() / total_sample_weight)),
           .mean = static_cast<float>(moments.mean()),
           .deviation = static_cast<float>(moments.deviation())};
 }
@@ -514,7 +511,7 @@ EntryStats to_entry_stats(const Moments& moments, double total_sample_weight) {
 double EntryStats::mean_square(double centre) const {
   // Rows with an entry contribute (mean − centre)² + deviation², and the other rows centre².
   const double present = std::pow(double{mean} - centre, 2) + std::pow(double{deviation}, 2);
-  return double{share} * present + (1.0 - double{share}) * centre * centre;
+  return double{density} * present + (1.0 - double{density}) * centre * centre;
 }
 
 ValueSketch ColumnSummary::describe(std::uint32_t index) const {
@@ -522,12 +519,12 @@ ValueSketch ColumnSummary::describe(std::uint32_t index) const {
   if (sketch != sketches.end() && sketch->index == index) return sketch->values;
 
   // The two values mean ± deviation have the same mean and variance as the entries.
-  const auto [share, mean, deviation] = entry_stats(index);
+  const auto [density, mean, deviation] = entry_stats(index);
   ValueSketch values;
-  if (share > 0.0F) {
-    values = {{double{mean} - deviation, share / 2.0}, {double{mean} + deviation, share / 2.0}};
+  if (density > 0.0F) {
+    values = {{double{mean} - deviation, density / 2.0}, {double{mean} + deviation, density / 2.0}};
   }
-  if (share < 1.0F) values.push_back({0.0, 1.0 - share});
+  if (density < 1.0F) values.push_back({0.0, 1.0 - density});
   return values;
 }
 

@@ -38,7 +38,7 @@ struct FeatureSize {
 
 /// The statistics of one feature's entries in the sample. Rows count by their sample weights.
 struct EntryStats {
-  float share = 0.0F;  ///< The fraction of the rows that have an entry.
+  float density = 0.0F;  ///< The fraction of the rows that have an entry.
   float mean = 0.0F;
   float deviation = 0.0F;
 

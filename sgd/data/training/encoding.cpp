@@ -69,12 +69,12 @@ class RowEncoder {
     // their implicit 0 nonzero. Mark the features that the row has, and then write the others.
     // The mark is the row's number, so it never needs clearing. All features beyond `scales_` use
     // its last element, which is not centred.
-    last_row_.resize(scales_.size(), SIZE_MAX);
+    last_row_with_feature_.resize(scales_.size(), SIZE_MAX);
     for (const std::size_t index : std::span(indices, count)) {
-      last_row_[std::min(index, scales_.size() - 1)] = row;
+      last_row_with_feature_[std::min(index, scales_.size() - 1)] = row;
     }
     for (const std::uint32_t index : centred_) {
-      if (last_row_[index] != row) write(index, 0.0F);
+      if (last_row_with_feature_[index] != row) write(index, 0.0F);
     }
     return unknown;
   }
@@ -163,9 +163,10 @@ class RowEncoder {
   const RowMatrix& rows_;
   std::span<const Encoding::Scale> scales_;
   std::span<const std::uint32_t> centred_;
-  Array<std::uint32_t> indices_;       ///< Parallel to rows_.all_features().
-  bool has_same_columns_;              ///< True if `rows_` is dense, and column j has the index j.
-  std::vector<std::size_t> last_row_;  ///< By index: the last row that had the feature.
+  Array<std::uint32_t> indices_;  ///< Parallel to rows_.all_features().
+  bool has_same_columns_;         ///< True if `rows_` is dense, and column j has the index j.
+  std::vector<std::size_t>
+      last_row_with_feature_;  ///< By index: the last row that had the feature.
 };
 
 /// Builds the matrix of a RowSelection, from batches that may come in any order.
@@ -492,8 +493,8 @@ Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding, RowSt
   const RowSelection held_out(batches, options.holdout, DataSplit::kTest, options.first_row);
 
   // Encode the labels first, and then free all parts of the batches but their names and matrices.
-  auto labels = encode_labels(kept, encoding.labels);
-  if (!labels) return std::unexpected(labels.error());
+  auto kept_labels = encode_labels(kept, encoding.labels);
+  if (!kept_labels) return std::unexpected(kept_labels.error());
   auto held_out_labels = encode_labels(held_out, encoding.labels);
   if (!held_out_labels) return std::unexpected(held_out_labels.error());
   for (RowBatch& batch : batches) {
@@ -503,9 +504,9 @@ Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding, RowSt
   // Encode the matrices. Freeing each batch at once avoids holding all rows twice.
   MatrixWriter held_out_writer(held_out, encoding, store,
                                {.split = DataSplit::kTest, .threads = options.threads});
-  MatrixWriter writer(kept, encoding, store, options);
+  MatrixWriter kept_writer(kept, encoding, store, options);
   parallel_for(batches.size(), options.threads, [&](std::size_t i) {
-    writer.add(i);
+    kept_writer.add(i);
     held_out_writer.add(i);
     if (options.progress != nullptr) options.progress->laid_out_rows += batches[i].row_count();
     batches[i].rows = {};
@@ -513,16 +514,16 @@ Result<EncodedRows> encode_rows(Batches batches, const Encoding& encoding, RowSt
 
   // The encoding was derived from the training rows, so it must cover their features and labels.
   const bool is_train = options.split == DataSplit::kTrain;
-  const bool has_new_features = writer.unknown_entries() > 0 && !encoding.drops_features;
-  if (is_train && (has_new_features || !labels->unseen().empty())) {
+  const bool has_new_features = kept_writer.unknown_entries() > 0 && !encoding.drops_features;
+  if (is_train && (has_new_features || !kept_labels->unseen().empty())) {
     return file_error(batches.front().name,
                       "has features or labels that no training row had when the run began");
   }
 
   // Count the entries of test rows whose features the model lacks.
   const std::uint64_t unknown =
-      held_out_writer.unknown_entries() + (is_train ? 0 : writer.unknown_entries());
-  EncodedRows encoded{.rows = std::move(writer).finish(std::move(*labels)),
+      held_out_writer.unknown_entries() + (is_train ? 0 : kept_writer.unknown_entries());
+  EncodedRows encoded{.rows = std::move(kept_writer).finish(std::move(*kept_labels)),
                       .held_out = std::move(held_out_writer).finish(std::move(*held_out_labels)),
                       .unknown_entries = unknown};
   if (options.progress != nullptr) options.progress->laid_out_rows = 0;

@@ -50,7 +50,7 @@ std::vector<std::uint32_t> list_features(const RowSelection& rows, std::uint32_t
 void add_total(const FeatureTotal& part, FeatureTotal& total) {
   total.squares += part.squares;
   keep_extreme(total.extreme, part.extreme);
-  total.first_key = std::min(total.first_key, part.first_key);
+  total.min_shuffle_key = std::min(total.min_shuffle_key, part.min_shuffle_key);
   total.count += part.count;
 }
 
@@ -86,7 +86,7 @@ void add_sparse_batch(const RowSelection& rows, std::size_t index,
       const double square = double{value} * double{value};
       const FeatureTotal entry{.squares = square,
                                .extreme = value,
-                               .first_key = shuffle_key,
+                               .min_shuffle_key = shuffle_key,
                                .count = square > 0.0 ? 1U : 0U};
       add_total(entry, totals[row_slots[i]]);
       squared_norm += square;
@@ -122,8 +122,9 @@ void add_dense_batch(const RowSelection& rows, std::size_t index,
   // Adding a total marks the feature as occurring, so skip the columns that have only zeros.
   for (std::size_t j = 0; j < slots.size(); ++j) {
     if (extremes[j] != 0.0F || ignored_extremes[j] != 0.0F) {
-      add_total({.squares = squares[j], .extreme = extremes[j], .first_key = 0, .count = counts[j]},
-                sums.totals[slots[j]]);
+      add_total(
+          {.squares = squares[j], .extreme = extremes[j], .min_shuffle_key = 0, .count = counts[j]},
+          sums.totals[slots[j]]);
     }
   }
 }
@@ -156,17 +157,17 @@ TotalsTablePlan plan_totals_tables(const RowSelection& rows, unsigned threads) {
   return {.slots = std::move(slots), .is_compact = is_compact, .table_count = table_count};
 }
 
-/// Sums the statistics of each feature over every n-th batch, starting with batch number `table`,
-/// where n is plan.table_count. A feature's slot is its position in the resulting table. The
-/// `threads` look up slots concurrently, but add to the totals in the order of the batches.
+/// Returns one of plan.table_count tables of partial totals per feature. The batches are dealt out
+/// in turn: of 4 tables, number 1 sums the batches 1, 5, 9, … A feature's slot is its position in
+/// the table.
 FeatureTotals fill_totals_table(const RowSelection& rows, const TotalsTablePlan& plan,
-                                std::size_t table, unsigned threads) {
+                                std::size_t table_number, unsigned threads) {
   FeatureTotals sums{.totals = Array<FeatureTotal>(plan.slots.size())};
   std::ranges::fill(sums.totals.span(), FeatureTotal());
 
   const auto add_batch = [&](std::size_t offset, std::size_t /*last*/, OrderedTicket& ticket) {
-    const std::size_t index = table + offset;
-    const RowMatrix& matrix = rows.batches()[index].rows;
+    const std::size_t batch_number = table_number + offset;
+    const RowMatrix& matrix = rows.batches()[batch_number].rows;
 
     // The feature ids serve as slots, unless the table is compact, which means that it
     // omits unused ids.
@@ -177,12 +178,16 @@ FeatureTotals fill_totals_table(const RowSelection& rows, const TotalsTablePlan&
       slots = compact_slots.span();
     }
 
+    // The lookups above run in parallel. The ticket waits for all earlier batches, so `sums` needs
+    // no lock, and its rounding is reproducible.
     const auto add = matrix.is_dense() ? add_dense_batch : add_sparse_batch;
-    if (ticket.wait()) add(rows, index, slots, sums);
+    if (ticket.wait()) add(rows, batch_number, slots, sums);
     return Result<void>();
   };
-  parallel_for_ranges_ordered(rows.batches().size() - table, /*step=*/plan.table_count, threads,
-                              add_batch)
+
+  // This calls add_batch() with the offsets 0, step, 2·step, … No call can fail.
+  parallel_for_ranges_ordered(rows.batches().size() - table_number, /*step=*/plan.table_count,
+                              threads, add_batch)
       .value();
   return sums;
 }

@@ -17,10 +17,10 @@ struct FeatureTotal {
   double squares = 0.0;
   float extreme = 0.0F;  ///< The value of the largest magnitude.
   /// The leading bits of the least row_key() of the sparse rows with this feature; 0 in dense rows.
-  std::uint32_t first_key = kAbsent;
+  std::uint32_t min_shuffle_key = kAbsent;
   std::uint64_t count = 0;  ///< The number of rows in which the value is not 0.
 
-  [[nodiscard]] bool occurs() const { return first_key != kAbsent; }
+  [[nodiscard]] bool occurs() const { return min_shuffle_key != kAbsent; }
 };
 
 /// The result of sum_features().

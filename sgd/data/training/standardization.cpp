@@ -25,7 +25,7 @@ constexpr double kMaxUnitNorm = 1.42;
 
 /// The location and size of one column, over a sample of the rows.
 struct FeatureMoments {
-  double share = 0.0;      ///< the fraction of the rows that have the column
+  double density = 0.0;    ///< the fraction of the rows that have the column
   double mean = 0.0;       ///< mean over all sampled rows if it will be centred, else 0
   double magnitude = 0.0;  ///< root mean square of the entries, after centring
 };
@@ -38,41 +38,42 @@ double nearest_power_of_two(double value) {
 
 /// Returns the share of the rows that a column must exceed to be centred. It is a half if most
 /// entries of a mean row, which has `row_length` entries, are in frequent columns, as in a table.
-double choose_min_centred_share(const ColumnSummary& summary, double row_length) {
+double choose_min_centred_density(const ColumnSummary& summary, double row_length) {
   double dense_length = 0.0;  // a row's entries in columns that more than half of the rows have
   for (const EntryStats& column : summary.entries) {
-    if (column.share > 0.5F) dense_length += column.share;
+    if (column.density > 0.5F) dense_length += column.density;
   }
   return dense_length > row_length / 2.0 ? 0.5 : kMinCentredFraction;
 }
 
 /// Decides which columns to centre, and returns the magnitude of each column after any centring. A
-/// column's `share` is the fraction of rows in which it is nonzero, which centring raises to 1. The
-/// columns come by descending frequency, and the result ends with the last that can be frequent.
+/// column's `density` is the fraction of rows in which it is nonzero, which centring raises to 1.
+/// The columns come by descending frequency, and the result ends with the last that can be
+/// frequent.
 std::vector<FeatureMoments> compute_moments(const ColumnSummary& summary,
                                             const StandardizationOptions& options) {
-  // The shares of all columns add up to the mean row length, which bounds the number of columns
-  // whose share reaches kRareFraction.
+  // The densities of all columns add up to the mean row length, which bounds the number of columns
+  // whose density reaches kRareFraction.
   const double row_length =
       static_cast<double>(summary.nonzeros) / static_cast<double>(summary.rows);
   const auto count = static_cast<std::size_t>(
       std::min(static_cast<double>(summary.entries.size()), row_length / kRareFraction + 1.0));
-  const double min_centred_share = choose_min_centred_share(summary, row_length);
+  const double min_centred_density = choose_min_centred_density(summary, row_length);
 
   std::vector<FeatureMoments> columns;
   for (const EntryStats& column : std::span(summary.entries).first(count)) {
-    const double mean = column.share * column.mean;  // over all rows, with 0 for a missing entry
+    const double mean = column.density * column.mean;  // over all rows, with 0 for a missing entry
     const double variance = column.mean_square(mean);
 
     // Centre a frequent column if its mean exceeds its standard deviation.
-    if (options.has_intercept && column.share > min_centred_share && mean * mean > variance) {
+    if (options.has_intercept && column.density > min_centred_density && mean * mean > variance) {
       // A constant column has only rounding noise left after centring, so it keeps its magnitude.
       const bool is_constant = variance < 1e-12 * mean * mean;
       const double magnitude = is_constant ? std::abs(mean) : std::sqrt(variance);
-      columns.push_back({.share = 1.0, .mean = mean, .magnitude = magnitude});
+      columns.push_back({.density = 1.0, .mean = mean, .magnitude = magnitude});
     } else {
       const double root_mean_square = std::hypot(double{column.mean}, column.deviation);
-      columns.push_back({.share = column.share, .mean = 0.0, .magnitude = root_mean_square});
+      columns.push_back({.density = column.density, .mean = 0.0, .magnitude = root_mean_square});
     }
   }
   return columns;
@@ -95,9 +96,9 @@ TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns) {
   double uncentred_entries = 0.0;
   for (const FeatureMoments& column : columns) {
     if (column.magnitude == 0.0) continue;
-    entries += column.share;
-    if (column.mean == 0.0) uncentred_entries += column.share;
-    if (column.share > 0.5) dense_entries += column.share;
+    entries += column.density;
+    if (column.mean == 0.0) uncentred_entries += column.density;
+    if (column.density > 0.5) dense_entries += column.density;
   }
 
   // In text, words that occur in every row are nearly constant. Their magnitude after centring says
@@ -109,7 +110,7 @@ TypicalScale compute_typical_scale(const std::vector<FeatureMoments>& columns) {
   for (const FeatureMoments& column : columns) {
     if (column.magnitude == 0.0) continue;
     const double size = is_text_like ? std::hypot(column.magnitude, column.mean) : column.magnitude;
-    negated.push_back({-size, column.share});
+    negated.push_back({-size, column.density});
   }
   if (negated.empty()) return {};
   const double magnitude = -find_weighted_median(negated);
@@ -193,7 +194,7 @@ class StandardizationFitter {
   }
 
   [[nodiscard]] bool is_rare(std::uint32_t j) const {
-    return j >= columns_.size() || columns_[j].share < kRareFraction;
+    return j >= columns_.size() || columns_[j].density < kRareFraction;
   }
   [[nodiscard]] bool is_numeric(std::uint32_t j) const {
     return !options_.numeric_ids || summary_.features[j].id < *options_.numeric_ids;
@@ -213,7 +214,7 @@ class StandardizationFitter {
 
   /// Returns the centre and the unit of the feature with the index `j`.
   [[nodiscard]] ColumnScale measure_scale(std::uint32_t j) const {
-    if (summary_.entry_stats(j).share > 0.0F) return measure_column_scale(summary_.describe(j));
+    if (summary_.entry_stats(j).density > 0.0F) return measure_column_scale(summary_.describe(j));
 
     // A column that the sample lacks has only a few values, so its unit is the largest of them. If
     // that is unknown, the norm of the column, root_mean_square · √rows, is an upper bound.
@@ -315,7 +316,7 @@ class StandardizationFitter {
     const bool is_dense =
         is_dense_enough(summary_.nonzeros, summary_.rows, summary_.features.size());
     const bool is_worth_centring = is_dense || has_outliers || means_.contains(j);
-    const bool is_in_most_rows = !is_rare(j) && columns_[j].share > 0.5;
+    const bool is_in_most_rows = !is_rare(j) && columns_[j].density > 0.5;
     if (options_.has_intercept && is_worth_centring && is_in_most_rows) means_[j] = scale.centre;
 
     record_if_suspicious(j, scale, has_outliers);

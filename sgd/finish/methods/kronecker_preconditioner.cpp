@@ -108,10 +108,38 @@ Whitened whiten(const Eigen::MatrixXd& rows, const Eigen::MatrixXd& gram, double
   return {product(transform, rows), eigenvalues.tail(rank)};
 }
 
-/// Returns orthonormal rows that span `rows`, and the squares of its singular values.
-Whitened orthonormalize(const Eigen::MatrixXd& rows) {
+/// A singular value decomposition (SVD), without its left vectors and its negligible values.
+struct PartialSvd {
+  Eigen::MatrixXd right_vectors;  ///< Orthonormal rows that span the rows of the matrix.
+  Eigen::VectorXd squared_values;
+};
+
+PartialSvd compute_partial_svd(const Eigen::MatrixXd& matrix) {
   constexpr double kTolerance = 1e-10;
-  return whiten(rows, product_transposed(rows, rows), kTolerance);
+  Whitened whitened = whiten(matrix, product_transposed(matrix, matrix), kTolerance);
+  return {std::move(whitened.rows), std::move(whitened.eigenvalues)};
+}
+
+/// What one pass over a sample of the rows x reveals of C = mean(x·xᵀ) − mean(x)·mean(x)ᵀ.
+struct CovarianceProbe {
+  Eigen::MatrixXd column_means;  ///< (features, 1); 0 for a model without an intercept
+  Eigen::ArrayXd column_variances;
+  Eigen::MatrixXd product;  ///< directions·C
+};
+
+/// Multiplies `directions` by the covariance of one of two samples of the rows, in one pass.
+CovarianceProbe probe_covariance(MeanLoss& loss, const Problem& problem,
+                                 const Eigen::MatrixXd& directions, bool is_second_sample) {
+  ColumnMoments moments = loss.measure_columns(directions, is_second_sample);
+  CovarianceProbe probe;
+  probe.column_means = std::move(moments.values);
+  if (!problem.has_bias) probe.column_means.setZero();
+
+  const Eigen::MatrixXd& means = probe.column_means;
+  probe.column_variances = moments.squares.array() - means.col(0).array().square();
+  probe.product = std::move(moments.products);
+  probe.product -= product_transposed(product(directions, means), means);
+  return probe;
 }
 
 /// Returns a fixed matrix of pseudo-random numbers between −1 and 1.
@@ -123,19 +151,19 @@ Eigen::MatrixXd make_random_directions(Eigen::Index features) {
   return directions;
 }
 
-/// Sets ColumnCovariance::remaining_variances, given the total `variances` of the columns. With the
-/// directions U and their eigenvalues Λ, column j gets
+/// Sets ColumnCovariance::remaining_variances, given the total `column_variances` of the columns.
+/// With the directions U and their eigenvalues Λ, column j gets
 ///
 ///     (variance_j − Σ_k U_kj²·Λ_k) / (1 − Σ_k U_kj²)
 ///
 /// That is its unexplained variance, divided by the share of its axis that is orthogonal to U.
-void fit_remainder(const Eigen::ArrayXd& variances, ColumnCovariance& covariance) {
+void fit_remainder(const Eigen::ArrayXd& column_variances, ColumnCovariance& covariance) {
   constexpr double kMinShare = 0.05;  // A smaller share would magnify the error of the estimate.
   const Eigen::MatrixXd squares = covariance.directions.array().square();
   const Eigen::ArrayXd explained = product(squares.transpose(), covariance.variances);
   const Eigen::ArrayXd shares = 1.0 - squares.colwise().sum().transpose().array();
   covariance.remaining_variances =
-      (variances - explained).max(1e-6 * variances) / shares.max(kMinShare);
+      (column_variances - explained).max(1e-6 * column_variances) / shares.max(kMinShare);
 
   // The Nyström method underestimates eigenvalues that hardly stand out from the rest, so each
   // direction gets at least the variance that the diagonal has along it.
@@ -148,42 +176,35 @@ void fit_remainder(const Eigen::ArrayXd& variances, ColumnCovariance& covariance
 // Approximates the covariance C of the columns by its leading eigenvectors plus a diagonal. C is
 // too large to form, so each of the two passes only multiplies a few directions by C.
 ColumnCovariance estimate_covariance(MeanLoss& loss, const Problem& problem) {
-  ColumnCovariance covariance;
-  Eigen::ArrayXd variances;
-
-  // Returns directions·C, for C = mean(x·xᵀ) − mean(x)·mean(x)ᵀ on a sample of the rows x. Also
-  // stores the means and the variances of that sample's columns.
-  const auto multiply_by_covariance = [&](const Eigen::MatrixXd& directions,
-                                          bool is_second_sample) {
-    ColumnMoments moments = loss.measure_columns(directions, is_second_sample);
-    covariance.mean = std::move(moments.values);
-    if (!problem.has_bias) covariance.mean.setZero();
-    variances = moments.squares.array() - covariance.mean.col(0).array().square();
-    moments.products -= product_transposed(product(directions, covariance.mean), covariance.mean);
-    return std::move(moments.products);
-  };
-
-  // C turns random directions towards its leading eigenvectors. Q is a basis of the result.
+  // Multiplying by C turns random directions towards its leading eigenvectors. The rows of Q are an
+  // orthonormal basis of the result. There are none if no column varies.
   const auto features = static_cast<Eigen::Index>(problem.size.features);
-  Whitened basis = orthonormalize(
-      multiply_by_covariance(make_random_directions(features), /*is_second_sample=*/false));
+  CovarianceProbe probe =
+      probe_covariance(loss, problem, make_random_directions(features), /*is_second_sample=*/false);
+  const Eigen::MatrixXd q = compute_partial_svd(probe.product).right_vectors;
 
-  // The Nyström approximation is C ≈ Bᵀ·B, for `root` B = (Q·C·Qᵀ)^−½·Q·C and `image` Q·C. Its
-  // eigenvectors are the singular vectors of B. Q has fitted the noise of the first sample, so this
-  // step uses a second sample. Q is empty if no column varies.
-  if (basis.rows.rows() > 0) {
+  ColumnCovariance covariance{.directions = Eigen::MatrixXd(0, features)};
+  if (q.rows() > 0) {
+    // Q has fitted the noise of the first sample of rows, so measure Q·C on a second sample.
+    probe.product.resize(0, 0);  // Frees its memory for the pass.
+    probe = probe_covariance(loss, problem, q, /*is_second_sample=*/true);
+
+    // The Nyström approximation is C ≈ Bᵀ·B, for B = (Q·C·Qᵀ)^−½·Q·C.
     constexpr double kFloatTolerance = 1e-6;
-    const Eigen::MatrixXd image = multiply_by_covariance(basis.rows, /*is_second_sample=*/true);
-    const Whitened root = whiten(image, product_transposed(image, basis.rows), kFloatTolerance);
-    basis = orthonormalize(root.rows);
+    const Eigen::MatrixXd q_c = std::move(probe.product);
+    const Eigen::MatrixXd b = whiten(q_c, product_transposed(q_c, q), kFloatTolerance).rows;
+
+    // The SVD of B gives the eigenvectors (directions) of Bᵀ·B, and the variances along them.
+    PartialSvd svd = compute_partial_svd(b);
+    covariance.directions = std::move(svd.right_vectors);
+    covariance.variances = std::move(svd.squared_values);
   }
-  covariance.directions = std::move(basis.rows);
-  covariance.variances = std::move(basis.eigenvalues);
+  covariance.mean = std::move(probe.column_means);
 
   // Fit the diagonal to the variance that the eigenvectors leave unexplained. The sample may have
   // missed the few nonzeros of a column, so assume at least one typical value in each column.
-  const double min_variance = std::abs(variances.mean()) / kCovarianceRows;
-  fit_remainder(variances.max(min_variance), covariance);
+  const double min_variance = std::abs(probe.column_variances.mean()) / kCovarianceRows;
+  fit_remainder(probe.column_variances.max(min_variance), covariance);
   return covariance;
 }
 

@@ -39,13 +39,15 @@ void LaplacePrior::compute_gradient(std::span<const T> parameters, std::span<T> 
   // z is the change of the parameters for centred columns. So the z of an intercept includes the
   // shift of the mean score, Σ centre_j·change_j, that the weights of its output cause.
   const auto change = [&](std::size_t i) { return parameters[i] - origin.data()[i]; };
-  std::vector<double> shifts(outputs);
+  std::vector<double> mean_score_shifts(outputs);
   for (std::size_t first = outputs; first < parameters.size(); first += outputs) {
     for (std::size_t c = 0; c < outputs; ++c) {
-      shifts[c] += centres.data()[first + c] * change(first + c);
+      mean_score_shifts[c] += centres.data()[first + c] * change(first + c);
     }
   }
-  const auto z = [&](std::size_t i) { return i < outputs ? change(i) + shifts[i] : change(i); };
+  const auto z = [&](std::size_t i) {
+    return i < outputs ? change(i) + mean_score_shifts[i] : change(i);
+  };
 
   // Multiply the dense head of C by z.
   Eigen::VectorXd head_pull = Eigen::VectorXd::Zero(head.rows());
@@ -56,13 +58,13 @@ void LaplacePrior::compute_gradient(std::span<const T> parameters, std::span<T> 
   // Sum the rise of the loss, and write the gradient. By the chain rule, a weight also feels the
   // pull on its intercept, times its centre. The intercepts come first, so their pulls are known.
   std::vector<double> intercept_pulls(outputs);
-  double rise = 0.0;
+  double loss_increase = 0.0;
   for (std::size_t first = 0; first < parameters.size(); first += outputs) {
     for (std::size_t c = 0; c < outputs; ++c) {
       const std::size_t i = first + c;
       const double from_head = head_index[i] != kNotInHead ? head_pull[head_index[i]] : 0.0;
       const double pull = diagonal.data()[i] * z(i) + from_head;
-      rise += z(i) * (slopes.data()[i] + pull / 2.0);
+      loss_increase += z(i) * (slopes.data()[i] + pull / 2.0);
 
       const double slope = slopes.data()[i] + pull + centres.data()[i] * intercept_pulls[c];
       gradient[i] = static_cast<T>((1.0 - new_share) * slope);
@@ -71,9 +73,9 @@ void LaplacePrior::compute_gradient(std::span<const T> parameters, std::span<T> 
   }
 
   // Average the earlier and the new rows. As in least squares, ℓ′² rises twice as much as the loss.
-  point.loss = std::lerp(loss + rise, point.loss, new_share);
-  point.mean_squared_gradient =
-      std::lerp(std::max(0.0, squared_slope + 2.0 * rise), point.mean_squared_gradient, new_share);
+  point.loss = std::lerp(loss + loss_increase, point.loss, new_share);
+  point.mean_squared_gradient = std::lerp(std::max(0.0, squared_slope + 2.0 * loss_increase),
+                                          point.mean_squared_gradient, new_share);
 }
 
 template void LaplacePrior::compute_gradient(std::span<const float>, std::span<float>, double,
@@ -135,21 +137,23 @@ Eigen::VectorXd LaplacePrior::find_minimum(double l2, const Eigen::VectorXd& sca
 // In a run with --init, turns the `hessian` of the new rows into that of all rows, including those
 // that the initial model was trained on: entry = (1 − new_share)·earlier entry + new_share·entry.
 // Both Hessians have a dense matrix, the head, for only some of the parameters.
-void LaplacePrior::mix_into(LossHessian& hessian, const Problem& problem) const {
+void LaplacePrior::mix_into(LossHessian& hessian, std::span<float> intercept_entries,
+                            const Problem& problem) const {
   const auto outputs = static_cast<Eigen::Index>(problem.size.outputs);
 
   // Returns an entry of C, the Hessian of the earlier rows for centred columns.
-  const auto centred = [&](Eigen::Index a, Eigen::Index b) {
+  const auto c_entry = [&](Eigen::Index a, Eigen::Index b) {
     const int row = head_index.data()[a];
     const int column = head_index.data()[b];
     const bool is_in_head = row != kNotInHead && column != kNotInHead;
     return (a == b ? diagonal[a] : 0.0) + (is_in_head ? head(row, column) : 0.0);
   };
 
-  // For the original columns, that Hessian is Jᵀ·C·J. The Jacobian J says that parameter b moves
-  // itself by 1, and its intercept, which is parameter b % outputs, by centres[b].
+  // `hessian` is for uncentred columns, so convert C to Jᵀ·C·J. The Jacobian J says that parameter
+  // b moves itself by 1, and its intercept (parameter b % outputs) by centres[b], which is the mean
+  // of its column in the earlier rows.
   const auto c_times_j = [&](Eigen::Index a, Eigen::Index b) {
-    return centred(a, b) + centres[b] * centred(a, b % outputs);
+    return c_entry(a, b) + centres[b] * c_entry(a, b % outputs);
   };
   const auto mix = [&](Eigen::Index a, Eigen::Index b, double new_entry) {
     const double earlier_entry = c_times_j(a, b) + centres[a] * c_times_j(a % outputs, b);
@@ -162,10 +166,11 @@ void LaplacePrior::mix_into(LossHessian& hessian, const Problem& problem) const 
     }
   }
 
-  // `hessian` is not centred yet, so its `centres` still hold the entries (i, intercept of i).
+  // Outside the head, only two entries are kept for each parameter i: (i, i) in the diagonal, and
+  // (i, the intercept of i) in `intercept_entries`.
   for (Eigen::Index i = 0; i < std::ssize(hessian.diagonal.span()); ++i) {
     float& on_diagonal = hessian.diagonal.data()[i];
-    float& with_intercept = hessian.centres.data()[i];
+    float& with_intercept = intercept_entries.data()[i];
     on_diagonal = static_cast<float>(mix(i, i, on_diagonal));
     with_intercept = static_cast<float>(mix(i, i % outputs, with_intercept));
   }

@@ -44,9 +44,10 @@ struct LaplacePrior {
   [[nodiscard]] Eigen::VectorXd find_minimum(double l2, const Eigen::VectorXd& scales,
                                              const Problem& problem) const;
   /// Turns `hessian`, a mean over the new rows of `problem`, into the mean over all rows.
-  /// REQUIRES: `hessian` is not centred yet, so that its `centres` hold the Hessian's entry for
-  /// each parameter and the intercept of that parameter's output.
-  void mix_into(LossHessian& hessian, const Problem& problem) const;
+  /// REQUIRES: `hessian` is not centred yet.
+  /// `intercept_entries` has the entry (i, intercept of i) for each element i of its diagonal.
+  void mix_into(LossHessian& hessian, std::span<float> intercept_entries,
+                const Problem& problem) const;
 };
 
 }  // namespace hogwild::sgd

@@ -116,7 +116,7 @@ void Lbfgs::adapt_pairs_to_l2() {
       tile.of(change.data()) = tile.of(y(i)) + (tile.has_weights() ? increase : 0) * tile.of(s(i));
     });
     pairs_[i] = {pairs_[i].step, PassVector(std::move(change)), l2_};
-    known_products_ = 0;
+    cached_pair_count_ = 0;
   }
 }
 
@@ -128,7 +128,7 @@ Lbfgs::Coefficients Lbfgs::load_gradient(const LoadGradient& load, const float* 
   // Products over only the free parameters cannot be cached, because the mask changes in each step.
   const bool is_masked = is_free != nullptr;
   const std::size_t count = pairs_.size();
-  const std::size_t cached = is_masked ? 0 : known_products_;
+  const std::size_t cached = is_masked ? 0 : cached_pair_count_;
   Array<float> masked_y = is_masked ? tiles().take_vector<float>() : Array<float>();
 
   // The sums are a matrix (1 + count, count). Row 0 has s_i·g, and row 1 + j has s_i·y_j.
@@ -150,7 +150,7 @@ Lbfgs::Coefficients Lbfgs::load_gradient(const LoadGradient& load, const float* 
       product(i, j) = sums[(1 + j) * count + i];
     }
   }
-  known_products_ = is_masked ? 0 : count;
+  cached_pair_count_ = is_masked ? 0 : count;
   return s_dot_gradient;
 }
 
@@ -245,7 +245,7 @@ ProposedStep Lbfgs::compute_step(const LoadGradient& load, const FinishStep& fin
 
 // Discards the preconditioner every few steps, unless the Hessian is constant. This is not part of
 // propose(), because a stale preconditioner suffices to tell that no further step is needed.
-bool Lbfgs::refresh() {
+bool Lbfgs::discard_stale_curvature() {
   // The interval is a judgement: a fresh preconditioner gives better steps, but costs a pass.
   constexpr std::size_t kStepsPerPreconditioner = 8;
   if (preconditioner_age_ < kStepsPerPreconditioner || traits(loss_.function().loss).is_quadratic) {
@@ -260,7 +260,7 @@ void Lbfgs::drop_oldest_pair() {
   constexpr Eigen::Index kKept = kMaxCorrectionPairs - 1;
   pairs_.erase(pairs_.begin());
   products_.topLeftCorner<kKept, kKept>() = products_.bottomRightCorner<kKept, kKept>().eval();
-  if (known_products_ > 0) --known_products_;
+  if (cached_pair_count_ > 0) --cached_pair_count_;
 }
 
 Array<float> Lbfgs::take_step(const LossPoint& point, double length) {
@@ -315,13 +315,13 @@ void Lbfgs::rescale(const Eigen::VectorXd& factors) {
         .step = PassVector(std::move(step)), .change = PassVector(std::move(change)), .l2 = 0.0};
   }
 
-  known_products_ = 0;
+  cached_pair_count_ = 0;
   preconditioner_->rescale(factors);
 }
 
 void Lbfgs::reset() {
   pairs_.clear();
-  known_products_ = 0;
+  cached_pair_count_ = 0;
   preconditioner_age_ = 0;
   step_ = {};
   preconditioner_->discard();

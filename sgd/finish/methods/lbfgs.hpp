@@ -22,7 +22,7 @@ class Lbfgs : public SearchDirection {
         double l2, CorrectionPairs pairs = {});
 
   [[nodiscard]] ProposedStep propose(const LossPoint& point) override;
-  [[nodiscard]] bool refresh() override;
+  [[nodiscard]] bool discard_stale_curvature() override;
   [[nodiscard]] PassVector advance(const LossPoint& point, double length) override;
   void update(const LossPoint& before, const LossPoint& after, bool was_predicted) override;
   void set_l2(double l2) override { l2_ = l2; }
@@ -88,9 +88,9 @@ class Lbfgs : public SearchDirection {
   // The curvature.
   double l2_;
   CorrectionPairs pairs_;
-  /// s_i·y_j for i ≤ j < known_products_.
+  /// s_i·y_j for i ≤ j < cached_pair_count_.
   Eigen::Matrix<double, kMaxCorrectionPairs, kMaxCorrectionPairs> products_;
-  std::size_t known_products_ = 0;
+  std::size_t cached_pair_count_ = 0;
   std::size_t preconditioner_age_ = 0;  ///< The steps since it was measured.
   Array<float> step_;                   ///< The last proposal.
 };

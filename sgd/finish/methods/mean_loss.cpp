@@ -68,20 +68,22 @@ PassVector apply_factors(const PassVector& vector, const Eigen::VectorXd& factor
   });
 }
 
-/// Converts the tail of `hessian` to centred columns. On entry, `centres` holds the entry H_jb for
+/// Converts the tail of `hessian` to centred columns. `intercept_entries` has the entry H_jb for
 /// each weight j and its intercept b. The result is
 ///
 ///     centre_j = H_jb/H_bb,   diagonal_j = H_jj − H_jb²/H_bb
 ///
 /// The many rare features together move the mean score, as the intercept does. A diagonal would
 /// miss that largest direction of the Hessian, unless the columns are centred.
-void centre_tail(std::size_t outputs, const ParameterTiles& tiles, LossHessian& hessian) {
+void centre_tail(Array<float> intercept_entries, std::size_t outputs, const ParameterTiles& tiles,
+                 LossHessian& hessian) {
   std::vector<float> inverses(tiles.max_size());  // 1/H_bb, for each weight of a tile.
   for (std::size_t i = 0; i < inverses.size(); ++i) {
     const float curvature = hessian.diagonal[i % outputs];
     inverses[i] = std::isnormal(curvature) ? 1.0F / curvature : 0.0F;
   }
 
+  hessian.centres = std::move(intercept_entries);  // Each H_jb becomes centre_j in place.
   std::fill_n(hessian.centres.data(), hessian.tail, 0.0F);
   tiles.for_each([&](ParameterTile tile) {
     const auto inverse = ParameterTile{0, tile.size}.of(inverses.data());
@@ -214,19 +216,21 @@ LossPoint MeanLoss::evaluate(PassVector parameters) {
   using At = GradientLayout;
   const PassSums totals = run_pass(PassKind::kGradient, parameters);
 
-  // Turn the sums into means; `factor` is 0 if there are no training rows. run_pass() has left
-  // parameters·scales_, the model's real weights, in `request_`. The last line converts back.
+  // Turn the sums into means; `inverse_total_weight` is 0 if there are no training rows. The
+  // solver's `parameters` are weight/scale, but the pass works on the model's weights, which
+  // run_pass() has stored in request_.parameters.
   const std::vector<double>& sums = totals.scalars;
-  const double factor = to_mean_factor(sums[At::kWeight]);
+  const double inverse_total_weight = to_mean_factor(sums[At::kWeight]);
   LossPoint point{
       .parameters = request_.parameters,
-      .loss = factor * sums[At::kLoss],
-      .mean_squared_gradient = factor * sums[At::kSquaredGradient],
-      .mean_curvatures = factor * Eigen::VectorXd::Map(&sums[At::kCurvatures],
-                                                       static_cast<Eigen::Index>(size_.outputs)),
+      .loss = inverse_total_weight * sums[At::kLoss],
+      .mean_squared_gradient = inverse_total_weight * sums[At::kSquaredGradient],
+      .mean_curvatures =
+          inverse_total_weight *
+          Eigen::VectorXd::Map(&sums[At::kCurvatures], static_cast<Eigen::Index>(size_.outputs)),
       .validation_loss = to_mean_factor(sums[At::kValidationWeight]) * sums[At::kValidationLoss],
       .is_overconfident = sums[At::kOverconfidence] > 0.0,
-      .validation_rows = factor > 0.0 ? sums[At::kValidationRows] : 0.0};
+      .validation_rows = inverse_total_weight > 0.0 ? sums[At::kValidationRows] : 0.0};
 
   // For a loss of counts, the choice of λ estimates the noise as mean(ℓ′²)/mean(ℓ″). That is too
   // low if the model has fitted the largest counts. The deviance, 2·loss, is another estimate, but
@@ -236,7 +240,10 @@ LossPoint MeanLoss::evaluate(PassVector parameters) {
         std::max(point.mean_squared_gradient, 2.0 * point.loss * point.mean_curvatures[0]);
   }
 
-  totals.vectors.front().visit([&](auto gradient) { set_gradient(gradient, factor, point); });
+  totals.vectors.front().visit(
+      [&](auto gradient) { set_gradient(gradient, inverse_total_weight, point); });
+
+  // Convert the point from the model's weights back to the solver's parameters.
   return scales_.size() == 0 ? point : rescale(std::move(point), scales_);
 }
 
@@ -264,16 +271,17 @@ LossHessian MeanLoss::compute_hessian(const PassVector& parameters) {
 
   // The other parameters, or tail, get their diagonal and their coupling with the intercepts.
   const bool has_tail = head_size < size_.parameters();
+  Array<float> intercept_entries{};
   if (has_tail) {
-    hessian.centres = scale_to_floats(intercept_sums, diagonal_factor, tiles_);
+    intercept_entries = scale_to_floats(intercept_sums, diagonal_factor, tiles_);
     intercept_sums = {};  // Frees its memory for the next vector.
     hessian.diagonal = scale_to_floats(diagonal_sums, diagonal_factor, tiles_);
   }
 
   // Add the earlier rows of a run with --init. Then centre the columns of the tail, which removes
   // their coupling with the intercepts, and convert to the parameters weight/scale.
-  if (prior_) prior_->mix_into(hessian, problem_);
-  if (has_tail) centre_tail(outputs, tiles_, hessian);
+  if (prior_) prior_->mix_into(hessian, intercept_entries.span(), problem_);
+  if (has_tail) centre_tail(std::move(intercept_entries), outputs, tiles_, hessian);
   if (scales_.size() > 0) hessian.rescale(scales_);
   return hessian;
 }

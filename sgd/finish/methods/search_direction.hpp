@@ -36,7 +36,7 @@ class SearchDirection {
   /// Discards the measured curvature if it is stale. Returns true if it was, and the caller must
   /// then call propose() again. Call it only when a step is needed, because a new measurement takes
   /// a pass.
-  [[nodiscard]] virtual bool refresh() { return false; }
+  [[nodiscard]] virtual bool discard_stale_curvature() { return false; }
   /// Returns the parameters of `point` plus `length` times the step that was last proposed for it.
   [[nodiscard]] virtual PassVector advance(const LossPoint& point, double length) = 0;
   /// Records the step of the last advance(). `was_predicted` is true if it gained what the

@@ -289,16 +289,16 @@ class HeadSummer final : public BlockSummer {
 
       const RowMatrix& rows = block.rows.matrix();
       if (is_dense_) {
-        add_to_product(rows, block.first + i);
+        buffer_dense_row(rows, block.first + i);
       } else {
-        add_pairs(rows, block.first + i);
+        add_sparse_row(rows, block.first + i);
       }
     }
   }
 
   PassSums finish() override {
     if (is_dense_) {
-      multiply_collected_rows();
+      multiply_buffered_rows();
       pack_products();
     }
     return {.scalars = std::move(sums_)};
@@ -320,7 +320,7 @@ class HeadSummer final : public BlockSummer {
   /// Adds x_a·x_b·score_hessian_ to the head, for each pair (a, b) of the nonzeros of a sparse
   /// `row`. The head is the Hessian of the first `columns_` columns. It is stored as a lower
   /// triangle, row after row, so the pair a ≥ b has the index triangle_size(a) + b.
-  void add_pairs(const RowMatrix& rows, std::size_t row) {
+  void add_sparse_row(const RowMatrix& rows, std::size_t row) {
     // Collect the nonzeros that belong to the head. Column 0 is the intercept.
     entries_.assign(1, {.column = 0, .row_start = 0, .value = intercept_value()});
     rows.for_each_nonzero(row, [&](std::size_t feature, float value) {
@@ -360,9 +360,9 @@ class HeadSummer final : public BlockSummer {
   /// Buffers a `row` x of dense data, so that one matrix product can add (S_k·x)·xᵀ to the Hessian
   /// for many rows at once. The S_k in score_hessian_ are the second derivatives of the row's
   /// weighted loss by its scores.
-  void add_to_product(const RowMatrix& rows, std::size_t row) {
+  void buffer_dense_row(const RowMatrix& rows, std::size_t row) {
     // Copy the leading columns, which alone get a dense Hessian. Column 0 is the intercept.
-    double* const __restrict x = values_.data() + collected_ * columns_;
+    double* const __restrict x = values_.data() + buffered_rows_ * columns_;
     std::fill_n(x, columns_, 0.0);
     x[0] = intercept_value();
     if (rows.is_dense()) {
@@ -374,25 +374,25 @@ class HeadSummer final : public BlockSummer {
     }
 
     // Store S_k·x for each k.
-    double* __restrict out = scaled_.data() + collected_ * score_hessian_.size() * columns_;
+    double* __restrict out = scaled_.data() + buffered_rows_ * score_hessian_.size() * columns_;
     for (const double entry : score_hessian_) {
       for (std::size_t a = 0; a < columns_; ++a) out[a] = entry * x[a];
       out += columns_;
     }
 
-    ++collected_;
-    if (collected_ == kRowsPerProduct) multiply_collected_rows();
+    ++buffered_rows_;
+    if (buffered_rows_ == kRowsPerProduct) multiply_buffered_rows();
   }
 
   /// Adds the outer products of the buffered rows to `products_`, and empties the buffer.
-  void multiply_collected_rows() {
+  void multiply_buffered_rows() {
     const DenseBlock<double> rows{
-        .values = values_.data(), .rows = collected_, .columns = columns_};
+        .values = values_.data(), .rows = buffered_rows_, .columns = columns_};
     const DenseProducts<double>& kernels =
         get_kernels(context_.resources.instruction_set).dense.doubles;
     kernels.add_transposed(rows, scaled_.data(), score_hessian_.size() * columns_,
                            products_.data());
-    collected_ = 0;
+    buffered_rows_ = 0;
   }
 
   /// Copies the lower triangles of `products_` to the head, in the order of CurvatureLayout.
@@ -421,7 +421,7 @@ class HeadSummer final : public BlockSummer {
   std::vector<Entry> entries_;
   // For dense rows: the buffered rows (rows, columns), their scaled copies (rows, entries of S,
   // columns), and the sum of the products (entries of S, columns, columns).
-  std::size_t collected_ = 0;
+  std::size_t buffered_rows_ = 0;
   std::vector<double> values_ = std::vector<double>(is_dense_ ? kRowsPerProduct * columns_ : 0);
   std::vector<double> scaled_ = std::vector<double>(values_.size() * score_hessian_.size());
   std::vector<double> products_ = std::vector<double>(scaled_.size() / kRowsPerProduct * columns_);

@@ -17,24 +17,29 @@ struct SumCounts {
   std::size_t scalars;
 };
 
-/// Returns the length of each vector, and the number of scalars, that a pass over the rows sums up
-/// for `request`. kCurvatures and kHead are the offsets at which the last run of scalars begins.
+/// Returns the length of each vector, and the number of scalars, that a pass over the rows x sums
+/// up for `request`. ℓ″ is the second derivative of a row's loss by its score.
 SumCounts count_sums(const PassRequest& request, const ProblemSize& size) {
   switch (request.kind) {
-    case PassKind::kGradient:
-      // The gradient; some totals such as the loss, and then one curvature per output.
-      return {.vectors = {size.parameters()},
-              .scalars = GradientLayout::kCurvatures + size.outputs};
-    case PassKind::kCurvature:
-      // Σ ℓ″·x and Σ ℓ″·x²; two total sample weights, and then the Hessian of the leading columns.
+    case PassKind::kGradient: {
+      // The vector is the gradient. The scalars are totals such as the loss, then Σ ℓ″ per output.
+      const std::size_t totals_before_curvatures = GradientLayout::kCurvatures;
+      return {.vectors = {size.parameters()}, .scalars = totals_before_curvatures + size.outputs};
+    }
+    case PassKind::kCurvature: {
+      // The vectors are Σ ℓ″·x and Σ ℓ″·x². The scalars are totals of sample weights, and then the
+      // head, which is the dense Hessian of the leading columns.
+      const std::size_t totals_before_head = CurvatureLayout::kHead;
+      const std::size_t head_entries = count_head_sums(request.hessian.head_columns, size.outputs);
       return {.vectors = {size.parameters(), size.parameters()},
-              .scalars = CurvatureLayout::kHead +
-                         count_head_sums(request.hessian.head_columns, size.outputs)};
+              .scalars = totals_before_head + head_entries};
+    }
     case PassKind::kCovariance: {
-      // Σ x·xᵀ·directions, Σ x and Σ x², with a column for the intercept; the total sample weight.
-      const std::size_t columns = 1 + size.features;
-      return {.vectors = {columns * (request.directions.size() / size.features), columns, columns},
-              .scalars = 1};
+      // The vectors are Σ x·xᵀ·D, Σ x and Σ x², for the request's matrix D (features, directions).
+      // The scalar is the total sample weight.
+      const std::size_t direction_count = request.directions.size() / size.features;
+      const std::size_t columns = 1 + size.features;  // The intercept has a column too.
+      return {.vectors = {columns * direction_count, columns, columns}, .scalars = 1};
     }
     case PassKind::kResiduals:
       return {.vectors = {}, .scalars = ResidualLayout::kCount};

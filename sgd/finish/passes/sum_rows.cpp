@@ -66,29 +66,36 @@ class ParallelPass {
     return sample;
   }
 
-  /// Returns the number of ranges into which so many `rows` are divided. Each range has its own
-  /// copy of the sums, so its rows must be worth starting a thread, and clearing and adding that
-  /// copy. All costs are rough estimates, in multiplications.
+  /// Returns into how many ranges to divide `rows` rows, for threads to sum in parallel. Each range
+  /// has an overhead: its own copy of the sums must be cleared, and later added to the total. Work
+  /// is estimated roughly, in multiplications, and the constants are judgements.
   [[nodiscard]] std::size_t count_ranges(const SweepSize& size, std::uint64_t rows) const {
-    constexpr double kMinRangeCost = 3e5;
-    constexpr double kDenseSpeedup = 16;
-    const double cost = size.cost_per_row * static_cast<double>(rows) /
-                        (problem_.size.is_dense() ? kDenseSpeedup : 1.0);
-    const auto count_affordable = [&](double cost_per_sum, unsigned max_ranges) {
-      const double range_cost =
-          std::max(kMinRangeCost, cost_per_sum * static_cast<double>(size.sum_count));
-      return static_cast<std::size_t>(std::clamp<double>(cost / range_cost, 1.0, max_ranges));
+    constexpr double kMinThreadWork = 3e5;  // Less is not worth starting a thread.
+    constexpr double kDenseSpeedup = 16;    // Dense rows use vector instructions.
+    const double total_work = size.cost_per_row * static_cast<double>(rows) /
+                              (problem_.size.is_dense() ? kDenseSpeedup : 1.0);
+
+    // Returns the most ranges that each do `min_work_per_sum` of useful work per sum that they
+    // copy.
+    const auto count_affordable = [&](double min_work_per_sum, unsigned max_ranges) {
+      const double min_range_work =
+          std::max(kMinThreadWork, min_work_per_sum * static_cast<double>(size.sum_count));
+      return static_cast<std::size_t>(
+          std::clamp<double>(total_work / min_range_work, 1.0, max_ranges));
     };
 
-    // Only large models use floats. Their sums are large too, so allow one range per thread.
+    // A model that is summed in floats is large, and so are the copies. Use at most one per thread,
+    // and accept a high overhead to keep the threads busy.
     if (has_floats_ && !resources_.is_reproducible) {
-      return count_affordable(/*cost_per_sum=*/2, resources_.threads);
+      return count_affordable(/*min_work_per_sum=*/2, resources_.threads);
     }
 
-    // Otherwise the ranges, and so the rounding errors, must not depend on the number of threads.
-    // Their overhead in time and memory must then be small even on a single thread.
+    // Small models and reproducible runs must round alike on any number of threads, so their ranges
+    // ignore that number. Even a single thread then pays for all copies, so demand ten times the
+    // work, and allow few copies of a large model. A power of two divides evenly among the usual
+    // numbers of threads.
     const unsigned max_fixed_ranges = has_floats_ ? 8 : 128;
-    return std::bit_floor(count_affordable(/*cost_per_sum=*/20, max_fixed_ranges));
+    return std::bit_floor(count_affordable(/*min_work_per_sum=*/20, max_fixed_ranges));
   }
 
   /// Passes the rows at the positions `range` of the concatenated `sample` to `summer`.

@@ -45,10 +45,10 @@ double compute_negative_log_evidence(const LossPoint& point, RegularizedHessian&
   gradient.tail(weight_count) += l2 * start.tail(weight_count);
   const Eigen::VectorXd step = -hessian.solve(gradient);
 
-  // The step changes the objective by ½·gradient·step, but cannot make the loss negative.
   const double loss = estimate_squared_loss(point);
 
-  // So the objective after the step is at least its penalty.
+  // The step changes the objective by ½·gradient·step. But the loss cannot become negative, so the
+  // objective after the step is at least its penalty.
   const double minimum =
       std::max(loss + penalty(start) + gradient.dot(step) / 2.0, penalty(start + step));
 
@@ -198,11 +198,11 @@ struct EffectiveShareBin {
 constexpr std::size_t kShareBinsPerGroup = 32;
 
 /// Returns a histogram (group_count, kShareBinsPerGroup) of the weights of `point`, by their
-/// penalty group (features with a common L2 strength) and their element of `shares`. That
+/// penalty group (features with a common L2 strength) and their element of `effective_shares`. That
 /// share says how far the rows, and not the penalty, determine a weight, from 0 to 1. Weights
 /// with 0 are omitted.
 std::vector<EffectiveShareBin> bin_weights_by_share(const Problem& problem, const LossPoint& point,
-                                                    const Eigen::VectorXd& shares,
+                                                    const Eigen::VectorXd& effective_shares,
                                                     std::size_t group_count) {
   const std::size_t outputs = problem.size.outputs;
   std::vector<EffectiveShareBin> bins(group_count * kShareBinsPerGroup);
@@ -210,7 +210,7 @@ std::vector<EffectiveShareBin> bin_weights_by_share(const Problem& problem, cons
   for (std::size_t feature = 0; feature < problem.penalty_groups.size(); ++feature) {
     const std::size_t first_bin = problem.penalty_groups[feature] * kShareBinsPerGroup;
     for (std::size_t i = feature * outputs; i < (feature + 1) * outputs; ++i) {
-      const double share = shares.data()[i];
+      const double share = effective_shares.data()[i];
       if (!(share > 0.0)) continue;
 
       EffectiveShareBin& bin =
@@ -280,9 +280,9 @@ ScaleEstimate revise_scales(const Problem& problem, const LossPoint& point,
   for (int step = 0; step < kMaxSteps; ++step) {
     // Convert `point` to the present scales, and refit its parameters by one Newton step.
     const Eigen::VectorXd present_scales = expand_scales(problem, estimate.scales);
-    const Eigen::VectorXd factors = present_scales.cwiseQuotient(initial_scales);
-    Eigen::VectorXd parameters = to_eigen(point.parameters).cwiseQuotient(factors);
-    Eigen::VectorXd gradient = to_eigen(point.gradient).cwiseProduct(factors);
+    const Eigen::VectorXd scale_growth = present_scales.cwiseQuotient(initial_scales);
+    Eigen::VectorXd parameters = to_eigen(point.parameters).cwiseQuotient(scale_growth);
+    Eigen::VectorXd gradient = to_eigen(point.gradient).cwiseProduct(scale_growth);
     gradient.tail(weight_count) += l2 * parameters.tail(weight_count);
     parameters -= hessian.solve(gradient);
 

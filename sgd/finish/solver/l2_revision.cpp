@@ -100,11 +100,11 @@ double find_max_l2_halvings(const Problem& problem, const MeanLoss& loss) {
 // by factors of 2, first downwards, and upwards if that gains nothing.
 // Test: test_updates_revise_a_lambda_that_the_first_files_made_far_too_large.
 RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
-  const auto validate = [&](double l2) {
+  const auto evaluate_on_new_rows = [&](double l2) {
     Eigen::VectorXd model = find_earlier_model(problem, loss, l2);
     return loss.evaluate(loss.from_model(to_pass_vector(std::move(model)).convert(has_floats)));
   };
-  const LossPoint start = validate(problem.l2);
+  const LossPoint start = evaluate_on_new_rows(problem.l2);
 
   // Convert the least worthwhile gain from a total log likelihood to a mean loss.
   const double min_gain =
@@ -120,7 +120,7 @@ RevisedL2 revise_l2(const Problem& problem, MeanLoss& loss, bool has_floats) {
     for (int step = 0; step < max_steps; ++step) {
       const double octaves = std::min(1.0, max_steps - step);  // The last step may be partial.
       const double factor = std::exp2(direction * octaves);
-      LossPoint next = validate(factor * l2);
+      LossPoint next = evaluate_on_new_rows(factor * l2);
 
       // Far above the best λ, the gains are tiny but double with each step. So a tiny gain ends the
       // walk only if the gains are also shrinking.

@@ -71,7 +71,7 @@ bool Minimizer::descend(const Tolerance& tolerance, Descent& descent) {
     }
 
     // Take the step, unless H was stale and the step must be computed again.
-    const bool was_curvature_stale = direction_.refresh();
+    const bool was_curvature_stale = direction_.discard_stale_curvature();
     if (was_curvature_stale) continue;
     const bool has_moved = search_line(step);
     if (!has_moved) return predicted_gain <= kInvisibleGain;

@@ -292,7 +292,9 @@ class Solver {
     if (before.validation != Validation::kNone) {
       // The search has chosen a prior of the weights, whose precision is λ·n. The validation rows
       // now raise the number n of training rows, so λ falls in proportion.
-      if (!state_.folds.empty()) set_l2(state_.l2 * (1.0 - problem_.validation->share()));
+      if (!state_.best_step_by_fold.empty()) {
+        set_l2(state_.l2 * (1.0 - problem_.validation->share()));
+      }
       minimizer_.move_to(loss_.evaluate(point().parameters));
     }
   }
@@ -519,7 +521,7 @@ class Solver {
   /// Test: test_few_validation_rows_without_errors_do_not_make_the_model_overconfident.
   void search_on_validation_rows() {
     // A step is a logarithm of λ. The list is part of `state_`, so that a resumed search keeps it.
-    std::vector<double>& best_steps = state_.folds;
+    std::vector<double>& best_steps = state_.best_step_by_fold;
     while (true) {
       if (point().validation_rows > 0.0) best_steps.push_back(search_fold());
 
@@ -556,8 +558,8 @@ class Solver {
   std::optional<ScaleProposal> propose_scales(Lbfgs& method) {
     // All proposals use the sample size that was calibrated for the first proposal.
     const Eigen::VectorXd shares = method.estimate_effective_shares(point());
-    const double sample_size = state_.accepted
-                                   ? state_.accepted->sample_size
+    const double sample_size = state_.fallback
+                                   ? state_.fallback->sample_size
                                    : calibrate_sample_size(problem_, point(), shares, state_.l2);
     auto [scales, gain_nats] =
         revise_wide_scales(problem_, point(), shares, state_.l2, sample_size, state_.scales);
@@ -597,12 +599,11 @@ class Solver {
       return;
     }
 
-    // Check that there is anything to gain before refitting. Most large tables end here.
-    std::optional<AcceptedScales>& accepted = state_.accepted;
+    std::optional<AcceptedScales>& fallback = state_.fallback;
 
-    // `accepted` holds the fallback while a proposal is on trial, and `descent` is set during a
-    // fit. So either shows that this solver has taken over from an interrupted one.
-    const bool is_resumed = accepted || minimizer_.state().descent;
+    // Check that there is anything to gain before refitting; most large tables end here. Skip the
+    // check if this solver resumes an interrupted trial (`fallback`) or fit (`descent`).
+    const bool is_resumed = fallback || minimizer_.state().descent;
     if (!is_resumed && !propose_scales(*method)) return;
 
     Tolerance tolerance = plan_.trial;
@@ -610,8 +611,8 @@ class Solver {
     while (true) {
       // The first fit only measures the validation loss that the first proposal must beat.
       minimizer_.minimize(tolerance);
-      if (accepted) {
-        const bool should_continue = keep_or_revert_scales(*accepted, *method);
+      if (fallback) {
+        const bool should_continue = keep_or_revert_scales(*fallback, *method);
         if (!should_continue) break;
       }
 
@@ -619,13 +620,13 @@ class Solver {
       if (!proposal) break;
 
       // Keep the present scales as the fallback, and put the proposal on trial.
-      accepted = AcceptedScales{.scales = state_.scales,
+      fallback = AcceptedScales{.scales = state_.scales,
                                 .validation_loss = point().validation_loss,
                                 .sample_size = proposal->sample_size,
-                                .trials = accepted ? accepted->trials + 1 : 1};
+                                .trials = fallback ? fallback->trials + 1 : 1};
       set_scales(std::move(proposal->scales), *method);
     }
-    accepted.reset();
+    fallback.reset();
   }
 
   // ── The width of the loss ──
@@ -705,7 +706,7 @@ class Solver {
   /// sharper hinge takes a wide model many passes, and predicts worse. A small model sharpens its
   /// hinge in any case. Test: test_a_small_model_with_groups_minimizes_the_sharp_hinge.
   void settle_width() {
-    const bool is_validated = !state_.folds.empty();
+    const bool is_validated = !state_.best_step_by_fold.empty();
     if (minimizer_.is_smooth()) {
       if (!is_validated) settle_robust_width();
     } else if (!is_validated || newton() != nullptr) {

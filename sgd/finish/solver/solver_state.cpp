@@ -26,11 +26,11 @@ static void code(Codec& codec, MinimizerState& state) {
   codec.fixed(state.descent->least_gain);
 }
 
-static void code(Codec& codec, AcceptedScales& accepted) {
-  codec.array(accepted.scales, kMaxFeatures);
-  codec.fixed(accepted.validation_loss, accepted.sample_size);
-  codec.counter(accepted.trials);
-  codec.check([&] { return std::ranges::all_of(accepted.scales, is_penalty_scale); });
+static void code(Codec& codec, AcceptedScales& fallback) {
+  codec.array(fallback.scales, kMaxFeatures);
+  codec.fixed(fallback.validation_loss, fallback.sample_size);
+  codec.counter(fallback.trials);
+  codec.check([&] { return std::ranges::all_of(fallback.scales, is_penalty_scale); });
 }
 
 // Writes or reads `pass`, depending on the direction of `codec`. Reading enforces the given limits.
@@ -45,15 +45,15 @@ void code(Codec& codec, SolverPass& pass, const ProblemSize& size, const ArrayPo
   codec.array(state.scales, kMaxFeatures);
 
   // The progress of the search for λ.
-  // For the optional `accepted`, the flag says whether it is present. `folds` has the best λ of
-  // each finished fold, as an exponent (step).
-  codec.flags(state.is_l2_at_bound, state.accepted);
-  if (state.accepted) code(codec, *state.accepted);
+  // The flag of an optional says whether it is present.
+  codec.flags(state.is_l2_at_bound, state.fallback);
+  if (state.fallback) code(codec, *state.fallback);
   codec.list(state.trials, LambdaSearch::kMaxTrials);
-  codec.array(state.folds, kMaxFolds);
+  codec.array(state.best_step_by_fold, kMaxFolds);
   codec.check([&] {
-    return std::ranges::all_of(
-        state.folds, [](double step) { return std::abs(step) <= LambdaSearch::kMaxStep; });
+    return std::ranges::all_of(state.best_step_by_fold, [](double step) {
+      return std::abs(step) <= LambdaSearch::kMaxStep;
+    });
   });
 
   code(codec, state.minimizer);
@@ -79,7 +79,7 @@ static bool has_valid_stage(const SolverState& state, const Problem& problem,
     case SolverStage::kSearchSetup:
     case SolverStage::kSearch:
       // Only the folds before the present fold can have a result.
-      return is_searching && state.folds.size() <= state.function.fold;
+      return is_searching && state.best_step_by_fold.size() <= state.function.fold;
     case SolverStage::kPenaltyRatios:
       return is_searching;
     case SolverStage::kWidth:

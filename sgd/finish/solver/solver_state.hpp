@@ -61,10 +61,11 @@ struct SolverState {
   double l2 = 0.0;           ///< The present value of Problem::l2.
   /// Gives group i of Problem::penalty_groups the penalty l2/scales[i]². Absent scales are 1.
   std::vector<double> scales{};
-  std::optional<AcceptedScales> accepted{};  ///< Set while `scales` are on trial.
+  std::optional<AcceptedScales> fallback{};  ///< Set while `scales` are on trial.
   bool is_l2_at_bound = false;
   std::vector<LambdaTrial> trials{};  ///< The trials of λ on the present fold.
-  std::vector<double> folds{};        ///< The best step on each earlier fold that had any rows.
+  std::vector<double>
+      best_step_by_fold{};  ///< The best step on each earlier fold that had any rows.
   MinimizerState minimizer{};
 };
 

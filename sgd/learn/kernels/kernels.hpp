@@ -131,10 +131,10 @@ struct WindowStats {
   std::vector<double> errors;             ///< The misclassified rows, by their sample weights.
   std::vector<double> squared_gradients;  ///< The sum of the squared derivatives of the loss.
   std::vector<double> loss;               ///< The sum of the losses.
-  std::vector<double> bias;               ///< The summed negative gradient of the intercept.
-  std::vector<float> scratch;             ///< Kernel scratch: kScratchPerOutput floats per output.
-  std::vector<std::uint32_t> active;      ///< Kernel scratch: the outputs that a row updates.
-  std::vector<float> dense_buffer{};      ///< Kernel scratch; see get_dense_buffer().
+  std::vector<double> negative_gradient_sums;  ///< Σ −gradient, which moves the intercept.
+  std::vector<float> scratch;         ///< Kernel scratch: kScratchPerOutput floats per output.
+  std::vector<std::uint32_t> active;  ///< Kernel scratch: the outputs that a row updates.
+  std::vector<float> dense_buffer{};  ///< Kernel scratch; see get_dense_buffer().
 
   /// The maximum number of rows whose scores are computed before any of them is learned.
   static constexpr std::uint32_t kMaxGroupRows = 32;
@@ -147,7 +147,7 @@ struct WindowStats {
       : errors(outputs),
         squared_gradients(outputs),
         loss(outputs),
-        bias(outputs),
+        negative_gradient_sums(outputs),
         scratch(kScratchPerOutput * outputs),
         active(outputs) {}
 

@@ -46,7 +46,7 @@ class SparseGroups {
         value_(rows.all_values().data()),
         row_count_(rows.row_count()),
         model_(model),
-        outputs_(stats.bias.size()),
+        outputs_(stats.negative_gradient_sums.size()),
         active_(stats.active.data()) {}
 
   [[nodiscard]] static constexpr std::uint32_t group_size() { return 1; }
@@ -251,7 +251,7 @@ class DenseGroups {
       : value_(rows.all_values().data()),
         columns_(rows.dense_columns()),
         model_(model),
-        outputs_(stats.bias.size()),
+        outputs_(stats.negative_gradient_sums.size()),
         buffer_(stats.get_dense_buffer(columns_ * outputs_)) {}
 
   /// Rows of one group do not see each other's updates, so similar rows overshoot together. Small

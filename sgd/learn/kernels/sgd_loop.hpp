@@ -109,8 +109,8 @@ class SgdLoop {
   [[nodiscard]] Scores compute_scores(RowRange group, const Schedule& schedule) const {
     float dots[kGroupRows] = {};
     (groups_.*compute_dots_)(group, compute_l1_threshold(params_, stats_), dots);
-    const float intercept =
-        params_.bias[0] + bias_increment(stats_.bias[0], params_.bias_step[0], lookahead_);
+    const float intercept = params_.bias[0] + bias_increment(stats_.negative_gradient_sums[0],
+                                                             params_.bias_step[0], lookahead_);
 
     Scores scores;
 #pragma GCC unroll 1
@@ -172,8 +172,9 @@ class SgdLoop {
     }
   }
 
-  /// Applies u_j −= s·g·im_j·x_j for each row, moves the intercept, and adds the group to the
-  /// statistics of the window.
+  /// Takes the SGD step for each row x of `group`, and adds the rows to the statistics of the
+  /// window (the rows since the last merge). Weight j moves by −lookahead·gradient·x_j times its
+  /// own step size. The look-ahead makes a row count several times, to stand in for other workers.
   void update_model(RowRange group, const Schedule& schedule, const Terms& terms) {
     float steps[kGroupRows];
     float loss = 0.0F;
@@ -196,7 +197,7 @@ class SgdLoop {
     stats_.squared_gradients[0] += static_cast<double>(squared_gradients);
 
     // The intercept is not stored. compute_scores() derives it from the window's sum of −g.
-    stats_.bias[0] -= static_cast<double>(gradients);
+    stats_.negative_gradient_sums[0] -= static_cast<double>(gradients);
     groups_.template update_single_output<kGroupRows>(group, steps);
   }
 

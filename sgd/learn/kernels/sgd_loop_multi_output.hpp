@@ -93,12 +93,13 @@ inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, st
   const std::uint32_t true_class = is_multiclass ? rows.positives(row)[0] : 0;
 
   // `params` has d as of the worker's last merge. Each row since then has added λ·s·decay.
-  const double growth = params.lambda * params.lookahead;
+  const double denominator_growth = params.lambda * params.lookahead;
   const auto inverse_denominator =
-      static_cast<float>(1.0 / (params.denominator + growth * stats.decayed_updates));
+      static_cast<float>(1.0 / (params.denominator + denominator_growth * stats.decayed_updates));
 
   // All gradients of the row get the factor decay · sample weight, where the decay falls from 1
-  // near the end of the run. A validation row must not be learned, and gets the factor 0.
+  // near the end of the run. A large sample weight is capped here, so that the step cannot
+  // overshoot the row's best score. A validation row must not be learned, and gets the factor 0.
   const double decay = params.decay_after(stats.updates);
   const float sample_weight =
       rows.weights().empty() ? 1.0F : rows.weights()[row] * params.inverse_mean_weight;
@@ -109,14 +110,16 @@ inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, st
       limit_sample_weight<LossType>(sample_weight, groups, row, params, true_class,
                                     1.0F / inverse_denominator);
 
-  // Score: z = Σ x_j·u_j / d + b.
+  // Score: z = Σ x_j·u_j / d + b. The intercept b is its value at the last merge, plus the step
+  // that the gradients since then add up to.
   for (std::size_t c = 0; c < outputs; ++c) {
-    const float intercept =
-        params.bias[c] + bias_increment(stats.bias[c], params.bias_step[c], lookahead);
+    const float intercept = params.bias[c] + bias_increment(stats.negative_gradient_sums[c],
+                                                            params.bias_step[c], lookahead);
     scores[c] = scores[c] * inverse_denominator + intercept;
   }
 
-  // Gradient: for now, `steps` receives ℓ′(y, z) · class weight.
+  // Gradient: for now, `steps` receives ℓ′(y, z) · class weight. These calls do not apply
+  // `sample_weight` to the gradient, only to the loss and the errors that they add to `stats`.
   if (is_multiclass) {
     const float one_vs_rest = one_vs_rest_weight(rows.feature_count(), outputs);
     evaluate_class_row<LossType>(true_class, sample_weight, one_vs_rest, params, scores, steps,
@@ -125,11 +128,12 @@ inline void compute_row_steps(const TrainingRows& rows, const Groups& groups, st
     evaluate_label_row<LossType>(rows.positives(row), sample_weight, params, scores, steps, stats);
   }
 
-  // Step: the intercepts move here, through stats.bias, and the caller moves the weights.
+  // Step: adding to the sum of −gradient moves the next row's intercept. The caller applies `steps`
+  // to the weights.
   for (std::size_t c = 0; c < outputs; ++c) {
     const float gradient = gradient_factor * steps[c];
     stats.squared_gradients[c] += static_cast<double>(gradient * gradient);
-    stats.bias[c] -= static_cast<double>(gradient);
+    stats.negative_gradient_sums[c] -= static_cast<double>(gradient);
     steps[c] = -lookahead * gradient;
   }
   stats.updates += 1;

@@ -147,29 +147,30 @@ void evaluate_rivals(const MarginLoss& loss, const ClassBlock<T>& block) {
 
     // Compute the loss. The shares borrow the memory of the gradients, which later replace them.
     T* const shares = gradients;
-    const T rival = find_best_rival(scores, classes, label, temperature, shares);
-    const Derivatives<T> margin = loss.evaluate(T{1}, scores[label] - rival);
-    const T softness = temperature == 0 ? 0 : -margin.gradient / temperature;
-    const T rest =
+    const T rival_score = find_best_rival(scores, classes, label, temperature, shares);
+    const Derivatives<T> margin_loss = loss.evaluate(T{1}, scores[label] - rival_score);
+    const T softness = temperature == 0 ? 0 : -margin_loss.gradient / temperature;
+    const T one_vs_rest_loss =
         vector_math::sum(classes, [&](std::size_t c) { return evaluate_class(c).value; });
-    block.values[row] = margin.value + one_vs_rest * rest;
+    block.values[row] = margin_loss.value + one_vs_rest * one_vs_rest_loss;
 
     // The Hessian of ℓ(m) is ℓ″·direction·directionᵀ + softness·(diag(shares) − shares·sharesᵀ).
     // Store the factors of its two outer products, if the caller wants them.
     if (block.added != nullptr) {
       for (std::size_t c = 0; c < classes; ++c) {
-        block.added[first + c] = std::sqrt(margin.curvature) * (c == label ? 1 : -shares[c]);
+        block.added[first + c] = std::sqrt(margin_loss.curvature) * (c == label ? 1 : -shares[c]);
         block.subtracted[first + c] = std::sqrt(softness) * shares[c];
       }
     }
 
     // Compute the gradient and the diagonal of the Hessian by the chain rule.
     for (std::size_t c = 0; c < classes; ++c) {
-      const Derivatives<T> own = evaluate_class(c);
+      const Derivatives<T> binary_loss = evaluate_class(c);
       const T share = shares[c];
       const T direction = static_cast<std::uint32_t>(c) == label ? 1 : -share;
-      gradients[c] = one_vs_rest * own.gradient + margin.gradient * direction;
-      curvatures[c] = one_vs_rest * own.curvature + margin.curvature * direction * direction +
+      gradients[c] = one_vs_rest * binary_loss.gradient + margin_loss.gradient * direction;
+      curvatures[c] = one_vs_rest * binary_loss.curvature +
+                      margin_loss.curvature * direction * direction +
                       softness * share * (1 - share);
     }
   }

@@ -116,10 +116,10 @@ template <std::floating_point T>
   return log(sum) + (x - (sum - 1)) / sum;  // The second term restores the digits that `sum` lost.
 }
 
-/// Returns `first` combined with term(0), …, term(count − 1), in eight interleaved sequences.
+/// Returns `result` combined with term(0), …, term(count − 1), in eight interleaved sequences.
 /// A compiler may not reorder a single sequence, and so could not use vector instructions for it.
 template <class T, class Term, class Combine>
-[[nodiscard]] constexpr T reduce(std::size_t count, T first, const Term& term,
+[[nodiscard]] constexpr T reduce(std::size_t count, T result, const Term& term,
                                  const Combine& combine) {
   constexpr std::size_t kLanes = 8;
   std::size_t i = 0;
@@ -134,12 +134,12 @@ template <class T, class Term, class Combine>
 
     // Combine the eight lanes pairwise.
     for (std::size_t k = 0; k < kLanes / 2; ++k) lanes[k] = combine(lanes[k], lanes[k + 4]);
-    first = combine(first, combine(combine(lanes[0], lanes[2]), combine(lanes[1], lanes[3])));
+    result = combine(result, combine(combine(lanes[0], lanes[2]), combine(lanes[1], lanes[3])));
   }
 
   // Fewer than eight terms remain.
-  for (; i < count; ++i) first = combine(first, term(i));
-  return first;
+  for (; i < count; ++i) result = combine(result, term(i));
+  return result;
 }
 
 /// Returns the sum of term(i) for i below `count`, in the precision of the terms.

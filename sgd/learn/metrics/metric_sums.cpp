@@ -74,9 +74,9 @@ double pop_tied_scores(std::vector<WeightedValue>& ascending, double score) {
 ///     average precision  the mean over the positive rows of the precision at that row's score
 void measure_ranking(std::array<std::vector<WeightedValue>, 2> scores, Metrics& metrics) {
   // Scores favour class 1, so they are negated if class 0 is the positive class.
-  const std::size_t positive = metrics.positive;
+  const std::size_t positive_class = metrics.positive;
   for (std::vector<WeightedValue>& list : scores) {
-    for (WeightedValue& score : list) score.value *= positive == 1 ? 1 : -1;
+    for (WeightedValue& score : list) score.value *= positive_class == 1 ? 1 : -1;
     std::ranges::sort(list, {}, &WeightedValue::value);
   }
   const auto highest = [](const auto& list) {
@@ -90,8 +90,8 @@ void measure_ranking(std::array<std::vector<WeightedValue>, 2> scores, Metrics& 
   double precision_sum = 0.0;
   while (!scores[0].empty() || !scores[1].empty()) {
     const double score = std::max(highest(scores[0]), highest(scores[1]));
-    const double tied_positives = pop_tied_scores(scores[positive], score);
-    const double tied_negatives = pop_tied_scores(scores[1 - positive], score);
+    const double tied_positives = pop_tied_scores(scores[positive_class], score);
+    const double tied_negatives = pop_tied_scores(scores[1 - positive_class], score);
 
     ordered_pairs += tied_negatives * (positives + tied_positives / 2);
     positives += tied_positives;

@@ -278,7 +278,8 @@ void Worker::exchange_next_slice(double size) {
 void Worker::exchange() {
   const auto is_finite = [](double value) { return std::isfinite(value); };
   if (!std::all_of(stats_.loss.begin(), stats_.loss.end(), is_finite) ||
-      !std::all_of(stats_.bias.begin(), stats_.bias.end(), is_finite)) {
+      !std::all_of(stats_.negative_gradient_sums.begin(), stats_.negative_gradient_sums.end(),
+                   is_finite)) {
     report_overflow();
     clear_stats();
     return;
@@ -327,19 +328,20 @@ void Worker::merge_scalars() {
 // from its window (the rows since its last merge).
 //
 // The nodes add up changes of G and G·b, but these are not sums over rows. So this worker computes
-// the change that `copies` concurrent windows like its own would cause, and adds 1/copies of it.
-// merge_scalar() takes whole units out of a remainder, and leaves the rest for the next window.
+// the change that n concurrent windows like its own would cause, and adds 1/n of it. The shared
+// values are fixed-point: merge_scalar() hands over the whole units of a remainder, and leaves the
+// fraction for the next window.
 void Worker::merge_norm_and_bias(std::uint32_t output, double squared_gradients) {
   // `lookahead` is about the number of workers in the cluster, and `cluster_lookahead` that
   // of nodes. In asynchronous mode, the estimate below includes this node's other workers, so
   // only nodes count.
-  const auto copies =
+  const auto concurrent_windows =
       static_cast<double>(is_synchronous() ? factors_.lookahead : factors_.cluster_lookahead);
   const auto [norm, bias] = estimate_output(output);
   Remainders& remainder = remainders_[output];
 
-  // ΔG = (new G − G)/copies, in a form that does not subtract two nearly equal numbers.
-  const double new_norm = std::sqrt(norm * norm + copies * squared_gradients);
+  // ΔG = (new G − G)/n, in a form that does not subtract two nearly equal numbers.
+  const double new_norm = std::sqrt(norm * norm + concurrent_windows * squared_gradients);
   const double norm_change = squared_gradients / (new_norm + norm);
   remainder.gradient_norm += norm_change;
   merge_scalar(SumsLayout::gradient_norm_cell(output), kGradientNormUnit, remainder.gradient_norm);
@@ -347,8 +349,9 @@ void Worker::merge_norm_and_bias(std::uint32_t output, double squared_gradients)
 
   // Δ(G·b) = Δb·(new G) + b·ΔG. Δb gets the current step size, which is shorter than that of the
   // window, because the gradient is stale if this thread was descheduled for long.
-  const float total_bias_change = bias_increment(stats_.bias[output], bias_step(new_norm),
-                                                 static_cast<float>(params_.lookahead));
+  const float total_bias_change =
+      bias_increment(stats_.negative_gradient_sums[output], bias_step(new_norm),
+                     static_cast<float>(params_.lookahead));
   const auto bias_change = static_cast<double>(total_bias_change / factors_.lookahead);
   remainder.bias += bias_change * new_norm + bias * norm_change;
   merge_scalar(SumsLayout::bias_cell(output), kBiasUnit, remainder.bias);
@@ -370,7 +373,7 @@ void Worker::clear_stats() {
   stats_.nonzeros = 0;
   stats_.decayed_updates = 0.0;
   std::fill(stats_.errors.begin(), stats_.errors.end(), 0.0);
-  for (auto* sums : {&stats_.squared_gradients, &stats_.loss, &stats_.bias}) {
+  for (auto* sums : {&stats_.squared_gradients, &stats_.loss, &stats_.negative_gradient_sums}) {
     std::fill(sums->begin(), sums->end(), 0.0);
   }
 }

@@ -364,7 +364,7 @@ CsvDialect detect_quoting(std::string_view head, char delimiter, bool is_whole) 
     return {.delimiter = delimiter,
             .quoting = Quoting::kStandard,
             .is_quoting_uncertain = has_few_quotes,
-            .may_be_unquoted = trial(Quoting::kNone).has_equal_widths};
+            .is_also_valid_unquoted = trial(Quoting::kNone).has_equal_widths};
   }
 
   if (head.contains("\\\"") && trial(Quoting::kBackslash).is_valid) {

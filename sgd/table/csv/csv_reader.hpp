@@ -37,7 +37,7 @@ struct CsvDialect {
   /// True if the file showed too few quoted fields to be sure of `quoting`.
   bool is_quoting_uncertain = false;
   /// True if `quoting` is a guess, and the lines also have equal widths with Quoting::kNone.
-  bool may_be_unquoted = false;
+  bool is_also_valid_unquoted = false;
 };
 
 /// Splits CSV text into records and fields, without copying it.

@@ -91,7 +91,9 @@ std::size_t find_common_code_length(SampledValues values) {
 NumberProfile profile_numbers(SampledValues values) {
   NumberProfile numbers;
   const NumericColumn reading{.unit = detect_unit(values)};
-  std::optional<double> last;
+  std::optional<double> previous;
+
+  // The callback says whether a value is valid, and also adds each valid value to `numbers`.
   numbers.valid = count_valid(values, &numbers.first_invalid, [&](const SampledValue& value) {
     const auto number = reading.parse(value.text, value.decimal_separator);
     if (!number) return false;
@@ -102,11 +104,11 @@ NumberProfile profile_numbers(SampledValues values) {
     numbers.has_leading_zero |= has_leading_zero(value.text);
 
     // Track whether the column counts up, as row numbers do.
-    numbers.is_ascending &= !last || *number > *last;
-    numbers.steps += last ? 1U : 0U;
-    numbers.unit_steps += last == *number - 1 ? 1U : 0U;
+    numbers.is_ascending &= !previous || *number > *previous;
+    numbers.adjacent_pairs += previous ? 1U : 0U;
+    numbers.pairs_rising_by_one += previous == *number - 1 ? 1U : 0U;
     numbers.range.merge({*number, *number});
-    last = number;
+    previous = number;
     return true;
   });
 
@@ -147,6 +149,8 @@ std::optional<unsigned> find_short_year(std::string_view text, DateOrder order) 
 /// and describes the result.
 DateProfile profile_dates(SampledValues values, DateOrder order) {
   DateProfile dates;
+
+  // The callback says whether a value is valid, and also adds each valid value to `dates`.
   dates.valid = count_valid(values, &dates.first_invalid, [&](const SampledValue& value) {
     const auto time = parse_time(value.text, order);
     if (!time) return false;
@@ -160,7 +164,8 @@ DateProfile profile_dates(SampledValues values, DateOrder order) {
     dates.range.merge({days, days});
     // Note whether all dates are the first of a month, and add two-digit years to a set
     // of 100 bits.
-    dates.are_firsts = dates.are_firsts && to_calendar_date(days).day() == std::chrono::day(1);
+    dates.are_all_first_of_month =
+        dates.are_all_first_of_month && to_calendar_date(days).day() == std::chrono::day(1);
     if (const auto year = find_short_year(value.text, order)) {
       dates.short_years[*year / 64] |= std::uint64_t{1} << *year % 64;
       keep_first(value, dates.first_short_year);
@@ -196,11 +201,11 @@ void add_date_profiles(SampledValues values, std::optional<DateOrder> declared_o
   profile.do_orders_differ = ambiguous != values.end();
   if (profile.do_orders_differ) keep_first(*ambiguous, profile.first_ambiguous_date);
 
-  // Countries that write 21.8.2026, or a decimal comma, put the day first. `dotted` counts the rows
-  // with this hint, and the first value speaks for all rows here.
+  // Countries that write 21.8.2026, or a decimal comma, put the day first. The first value speaks
+  // for all rows here.
   const SampledValue& first = values.front();
   if (first.decimal_separator == ',' || first.text.substr(0, 3).contains('.')) {
-    profile.dotted = profile.filled_rows;
+    profile.rows_hinting_day_first = profile.filled_rows;
   }
 }
 
@@ -263,8 +268,8 @@ void merge_numbers(const NumberProfile& other, NumberProfile& numbers) {
   }
 
   numbers.is_ascending &= other.is_ascending;
-  numbers.steps += other.steps;
-  numbers.unit_steps += other.unit_steps;
+  numbers.adjacent_pairs += other.adjacent_pairs;
+  numbers.pairs_rising_by_one += other.pairs_rising_by_one;
   numbers.range.merge(other.range);
   keep_first(other.first_invalid, numbers.first_invalid);
 }
@@ -276,7 +281,7 @@ void merge_dates(const DateProfile& other, DateProfile& dates) {
   merge_zones(other.zone, dates.zone);
 
   dates.range.merge(other.range);
-  dates.are_firsts &= other.are_firsts;
+  dates.are_all_first_of_month &= other.are_all_first_of_month;
   for (std::size_t i = 0; i < dates.short_years.size(); ++i) {
     dates.short_years[i] |= other.short_years[i];
   }
@@ -302,13 +307,13 @@ void code_numbers(Codec& codec, NumberProfile& numbers) {
   codec.flags(numbers.are_integers, numbers.has_leading_zero, numbers.is_ascending,
               numbers.code_length);
   if (numbers.code_length) codec.counter(*numbers.code_length);
-  codec.counter(numbers.steps, numbers.unit_steps);
+  codec.counter(numbers.adjacent_pairs, numbers.pairs_rising_by_one);
   code_range(codec, numbers.range);
 }
 
 void code_dates(Codec& codec, DateProfile& dates) {
   bool has_dates = dates.valid > 0.0;
-  codec.flags(has_dates, dates.are_firsts, dates.zone);
+  codec.flags(has_dates, dates.are_all_first_of_month, dates.zone);
   if (dates.zone) codec.array(*dates.zone, Codec::kAnySize);
   if (!has_dates) return;
   code_amounts(codec, dates.valid, dates.dated, dates.zoned);
@@ -361,7 +366,7 @@ void ColumnProfile::merge(const ColumnProfile& other) {
   merge_numbers(other.numbers, numbers);
   for (std::size_t i = 0; i < dates.size(); ++i) merge_dates(other.dates[i], dates[i]);
   do_orders_differ |= other.do_orders_differ;
-  dotted += other.dotted;
+  rows_hinting_day_first += other.rows_hinting_day_first;
 
   words.spaces += other.words.spaces;
   words.terms += other.words.terms;
@@ -372,8 +377,8 @@ void ColumnProfile::merge(const ColumnProfile& other) {
 }
 
 void ColumnProfile::scale(double factor) {
-  for (double* amount :
-       {&rows, &filled_rows, &dotted, &numbers.valid, &numbers.plain, &numbers.durations}) {
+  for (double* amount : {&rows, &filled_rows, &rows_hinting_day_first, &numbers.valid,
+                         &numbers.plain, &numbers.durations}) {
     *amount *= factor;
   }
   for (DateProfile& each : dates) {
@@ -397,7 +402,7 @@ void code(Codec& codec, ColumnProfile& profile) {
     codec.flags(type.is_present);
     codec.counter(type.values);
   }
-  code_amounts(codec, profile.rows, profile.filled_rows, profile.dotted);
+  code_amounts(codec, profile.rows, profile.filled_rows, profile.rows_hinting_day_first);
   codec.counter(profile.values, profile.words.spaces, profile.words.terms);
 
   std::vector<std::string> spellings(profile.missing.texts.begin(), profile.missing.texts.end());

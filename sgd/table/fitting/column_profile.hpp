@@ -40,8 +40,8 @@ struct NumberProfile {
   std::optional<std::uint64_t> code_length{};
   // Whether the column numbers the rows. A step leads from one valid value of a part to the next.
   bool is_ascending = true;
-  std::uint64_t steps = 0;
-  std::uint64_t unit_steps = 0;
+  std::uint64_t adjacent_pairs = 0;
+  std::uint64_t pairs_rising_by_one = 0;
   NumberRange range = kEmptyRange;  ///< Only kept while `is_ascending` and `are_integers`.
   Example first_invalid{};
 };
@@ -49,11 +49,11 @@ struct NumberProfile {
 /// How the values of a column read as dates in one DateOrder.
 struct DateProfile {
   double valid = 0.0;
-  double dated = 0.0;                 ///< The valid values that are not just a time of day.
-  double zoned = 0.0;                 ///< The valid values that have an offset.
-  std::optional<std::string> zone{};  ///< The zone of all of these, or "" if they have several.
-  NumberRange range = kEmptyRange;    ///< In days.
-  bool are_firsts = true;             ///< True if each date is the first of its month.
+  double dated = 0.0;                  ///< The valid values that are not just a time of day.
+  double zoned = 0.0;                  ///< The valid values that have an offset.
+  std::optional<std::string> zone{};   ///< The zone of all of these, or "" if they have several.
+  NumberRange range = kEmptyRange;     ///< In days.
+  bool are_all_first_of_month = true;  ///< True if each date is the first of its month.
   std::array<std::uint64_t, 2> short_years{};  ///< Bit i is set if a year is written as i, of 100.
   Example first_invalid{};
   Example first_short_year{};
@@ -93,7 +93,8 @@ struct ColumnProfile {
   NumberProfile numbers{};
   std::array<DateProfile, 4> dates{};  ///< By DateOrder. kMonthFirst is tried only on request.
   bool do_orders_differ = false;       ///< True if some value is another date with the day first.
-  double dotted = 0.0;  ///< The rows of parts whose dots or decimal comma suggest the day first.
+  double rows_hinting_day_first =
+      0.0;  ///< The rows of parts whose dots or decimal comma suggest the day first.
   WordProfile words{};
   Example first{};
   Example first_ambiguous_date{};

@@ -55,7 +55,7 @@ double measure_extent(const DateProfile& dates) {
 /// Returns true if `dates` cover most of a year or more, and each is the first of its month.
 bool is_monthly(const DateProfile& dates) {
   constexpr double kMinExtentDays = 300.0;
-  return measure_extent(dates) >= kMinExtentDays && dates.are_firsts;
+  return measure_extent(dates) >= kMinExtentDays && dates.are_all_first_of_month;
 }
 
 /// Returns true if dates such as 24/08/21 more likely start with the year than end with it.
@@ -78,7 +78,7 @@ bool is_day_before_month(const ColumnProfile& profile) {
 
   // A field that is always 1 is the day. Otherwise dots, or a decimal comma, select day/month.
   if (is_monthly(day_first) != is_monthly(month_first)) return is_monthly(day_first);
-  return 2 * profile.dotted > profile.filled_rows;
+  return 2 * profile.rows_hinting_day_first > profile.filled_rows;
 }
 
 /// Returns a date column with the order that fits `profile` best.
@@ -381,11 +381,11 @@ class ColumnFitter {
     }
     if (!is_ascending()) return fit_numbers();
 
-    // Row numbers would leak the label of a file that is sorted by label. `steps` counts the pairs
-    // of consecutive values, and `unit_steps` those that differ by 1. Up to 5 % may differ by more,
-    // because the sample has gaps.
+    // Row numbers would leak the label of a file that is sorted by label. Up to 5 % of the adjacent
+    // values may differ by more than 1, because the sample has gaps.
     const bool starts_like_row_numbers = numbers_.range.min == 0.0 || numbers_.range.min == 1.0;
-    const bool counts_by_one = 20 * (numbers_.steps - numbers_.unit_steps) < profile_.values;
+    const bool counts_by_one =
+        20 * (numbers_.adjacent_pairs - numbers_.pairs_rising_by_one) < profile_.values;
     if (starts_like_row_numbers && counts_by_one) {
       return mark_repeats_as_relevant(ignore_as_ids("numeric"));
     }
@@ -398,7 +398,7 @@ class ColumnFitter {
   /// for all of them to be distinct.
   [[nodiscard]] bool is_ascending() const {
     const double room = numbers_.range.max - numbers_.range.min + 1;
-    return numbers_.is_ascending && 2 * numbers_.steps >= profile_.values &&
+    return numbers_.is_ascending && 2 * numbers_.adjacent_pairs >= profile_.values &&
            room >= value_count_ * numbers_.valid / profile_.filled_rows - 0.5;
   }
 

@@ -25,8 +25,8 @@ std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& st
   std::uint64_t dense_entries = 0;  // The nonzeros of columns that are mostly nonzero.
   std::uint64_t sparse_entries = 0;
   for (const NumberStats& numbers : stats.numbers) {
-    const std::uint64_t entries = numbers.count - numbers.zeros;
-    if (entries == 0) continue;
+    const std::uint64_t nonzeros = numbers.count - numbers.zeros;
+    if (nonzeros == 0) continue;
 
     // Two kinds of column need centring: those with missing values, and those so far from 0 that a
     // float would blur their differences, as with Unix times. Labels have the same test for that.
@@ -37,10 +37,10 @@ std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& st
 
     ++features;
     squared_norm += std::pow(numbers.mean, 2) + std::pow(numbers.deviation(), 2);
-    if (entries > numbers.zeros) {
-      dense_entries += entries;
+    if (nonzeros > numbers.zeros) {
+      dense_entries += nonzeros;
     } else {
-      sparse_entries += entries;
+      sparse_entries += nonzeros;
     }
   }
 
@@ -49,15 +49,15 @@ std::optional<Recipe> fit_term_matrix(const Recipe& recipe, const TableStats& st
                               look_like_text(features, squared_norm);
   if (!is_term_matrix) return std::nullopt;
 
-  Recipe plain = recipe;
-  for (Column& column : plain.columns) {
+  Recipe unscaled = recipe;
+  for (Column& column : unscaled.columns) {
     if (NumberScale* const scale = column.scale()) {
       scale->mean = 0.0;
       scale->deviation = 1.0;
     }
   }
   // The loop over the statistics saw only numbers. Other features, such as categories, rule it out.
-  return plain.is_plain_matrix() ? std::optional(std::move(plain)) : std::nullopt;
+  return unscaled.is_plain_matrix() ? std::optional(std::move(unscaled)) : std::nullopt;
 }
 
 /// Estimates the profile of all rows of a column, after reading them has revealed misfits: values
@@ -69,25 +69,28 @@ ColumnProfile add_misfits(ColumnProfile sampled, const ColumnStats& stats, char 
   // Profile the examples. Messages may cite a line, which was recorded only for the first value
   // that did not parse. It is usable if it counts from the start of the input's only file.
   const UnexpectedValues& unexpected = stats.unexpected;
-  std::vector<SampledValue> values;
-  for (const std::string& text : unexpected.examples) values.push_back({text, decimal_separator});
-  const Occurrences& first = unexpected.invalid;
-  const bool has_usable_line = first.has_true_line && !first.is_file_named;
-  if (has_usable_line && first.value == values.front().text) {
-    values.front().line = first.position.line;
+  std::vector<SampledValue> examples;
+  for (const std::string& text : unexpected.examples) examples.push_back({text, decimal_separator});
+  const Occurrences& first_invalid = unexpected.invalid;
+  const bool has_usable_line = first_invalid.has_true_line && !first_invalid.is_file_named;
+  if (has_usable_line && first_invalid.value == examples.front().text) {
+    examples.front().line = first_invalid.position.line;
   }
-  ColumnProfile misfits = ColumnProfile::from_values(
-      values, /*rows=*/0.0, declared != nullptr ? declared->date_order : std::nullopt);
+  ColumnProfile misfit_profile = ColumnProfile::from_values(
+      examples, /*rows=*/0.0, declared != nullptr ? declared->date_order : std::nullopt);
 
   // Each value that is not missing has either parsed (`numbers`) or not (`invalid`). The misfits
   // are all invalid values, plus times that parsed but have another type, such as a missing zone.
-  const std::uint64_t present = stats.numbers.count + unexpected.invalid.count;
-  const std::uint64_t fitting = present - unexpected.misfits;
+  const std::uint64_t present_count = stats.numbers.count + unexpected.invalid.count;
+  const std::uint64_t fitting_count = present_count - unexpected.misfits;
 
   // Scale both profiles to the numbers of rows that they represent, and merge them.
-  misfits.scale(static_cast<double>(unexpected.misfits) / static_cast<double>(values.size()));
-  if (sampled.filled_rows > 0.0) sampled.scale(static_cast<double>(fitting) / sampled.filled_rows);
-  sampled.merge(misfits);
+  misfit_profile.scale(static_cast<double>(unexpected.misfits) /
+                       static_cast<double>(examples.size()));
+  if (sampled.filled_rows > 0.0) {
+    sampled.scale(static_cast<double>(fitting_count) / sampled.filled_rows);
+  }
+  sampled.merge(misfit_profile);
   sampled.rows = static_cast<double>(stats.rows);
   return sampled;
 }
@@ -115,6 +118,9 @@ ConversionOptions RecipeFitter::conversion_options() const {
           .number_uses = is_shard_ ? std::vector<NumberUses>() : list_number_uses(recipe_)};
 }
 
+// Builds recipe_, the rules that turn records into features, from `sample`. A first guess at each
+// column's kind (number, date, category, …) comes from profile_, which describes some raw values.
+// Converting the whole sample by that guess gives stats_, which may show that the guess was wrong.
 Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
   is_sample_complete_ = sample.is_complete;
   is_sample_spread_ = sample.is_spread;
@@ -123,26 +129,29 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
   profile_ = std::move(*profile);
   if (auto decided = decide_columns(); !decided) return decided;
 
-  // Convert the sample and correct the recipe, until the kinds of the columns are stable.
-  for (bool is_first = true;; is_first = false) {
+  // Correct the guess until it is stable. This ends, because a column never returns to an earlier
+  // decision, and the labels can cause only one repetition.
+  for (int attempt = 1;; ++attempt) {
+    // Fill stats_ by converting the sample, and change the kinds in recipe_ that it contradicts.
     if (auto observed = observe_sample(sample, threads); !observed) return observed;
     const auto has_new_kinds = revise_columns();
     if (!has_new_kinds) return std::unexpected(has_new_kinds.error());
 
-    // Records without a label are skipped. So if "NA" becomes a class, or the labels turn out to be
-    // regression targets, other records count as rows, and the statistics are out of date. Only the
-    // first iteration is repeated for that reason.
+    // Decide from stats_ what the labels mean, which sets recipe_.classes or
+    // profile_.is_regression. The conversion skips records without a valid label. So if "NA" has
+    // become a class, or the labels must now be numbers, stats_ has counted the wrong records.
     const bool was_regression = profile_.is_regression;
     const auto has_new_labels = update_labels(sample.is_complete);
     if (!has_new_labels) return std::unexpected(has_new_labels.error());
-    const bool has_new_rows =
+    const bool are_stats_outdated =
         *has_new_labels && (std::ranges::any_of(recipe_.classes, is_missing) ||
                             profile_.is_regression != was_regression);
-    const bool must_repeat = *has_new_kinds || (is_first && has_new_rows);
+    const bool must_repeat = *has_new_kinds || (attempt == 1 && are_stats_outdated);
     if (!must_repeat) break;
   }
 
-  if (auto scaled = update_scales(/*is_first=*/true); !scaled) {
+  // Give recipe_ the means and deviations in stats_, with which it standardizes numbers.
+  if (auto scaled = update_scales(/*is_forced=*/true); !scaled) {
     return std::unexpected(scaled.error());
   }
   return {};
@@ -150,7 +159,7 @@ Result<void> RecipeFitter::fit(const TableSample& sample, unsigned threads) {
 
 Result<bool> RecipeFitter::confirm(const TableStats& stats) {
   stats_ = stats;
-  const auto has_new_scales = update_scales(/*is_first=*/false);
+  const auto has_new_scales = update_scales(/*is_forced=*/false);
   if (!has_new_scales) return has_new_scales;
   const auto has_new_kinds = revise_columns();
   if (!has_new_kinds) return has_new_kinds;
@@ -238,7 +247,7 @@ Result<bool> RecipeFitter::revise_column(std::size_t index) {
   if (examples.empty() || !column.is_contradicted_by(stats)) return false;
 
   // If the first decision was based on all rows, it has taken these values into account.
-  std::vector<Column>& earlier_decisions = replaced_[column.name];
+  std::vector<Column>& earlier_decisions = earlier_decisions_[column.name];
   const bool covers_all_rows = profile_.columns[index].rows >= static_cast<double>(stats.rows);
   if (earlier_decisions.empty() && covers_all_rows) return false;
 
@@ -256,7 +265,7 @@ Result<bool> RecipeFitter::revise_column(std::size_t index) {
 
   earlier_decisions.push_back(decisions_[index].column);
   // The sample may lack these values, so add_misfit_categories() later lists them as categories.
-  std::ranges::copy(examples, std::back_inserter(misfits_[column.name]));
+  std::ranges::copy(examples, std::back_inserter(misfit_values_[column.name]));
   profile_.columns[index] = std::move(profile);
   decisions_[index] = std::move(*fitted);
   recipe_.columns[index] = decisions_[index].column;
@@ -317,7 +326,7 @@ Result<void> RecipeFitter::choose_auto_features(const TableSample& sample, Table
   const auto rows = draw_search_sample({sample, reader, segments}, recipe_, conversion_options(),
                                        options_.holdout, threads);
   if (!rows) return std::unexpected(rows.error());
-  searched_prefix_ = rows->prefix_rows;  // warnings() reports if only the start was used.
+  searched_prefix_rows_ = rows->prefix_rows;  // warnings() reports if only the start was used.
 
   // Choose the loss of the search. `hogwild data convert` needs no labels, and so has not yet
   // decided whether numeric labels are classes or targets.
@@ -376,8 +385,8 @@ Result<void> RecipeFitter::observe_sample(const TableSample& sample, unsigned th
 /// since the sample may lack them.
 void RecipeFitter::add_misfit_categories(const Recipe& recipe, SampleSummary& summary) const {
   for (std::size_t i = 0; i < recipe.columns.size(); ++i) {
-    const auto found = misfits_.find(recipe.columns[i].name);
-    if (found == misfits_.end() || !recipe.columns[i].traits().lists_values) continue;
+    const auto found = misfit_values_.find(recipe.columns[i].name);
+    if (found == misfit_values_.end() || !recipe.columns[i].traits().lists_values) continue;
 
     ColumnSample more;
     for (const std::string& text : found->second) {
@@ -400,9 +409,9 @@ void RecipeFitter::fit_parameters(const SampleSummary& summary) {
   if (options_.has_auto_features) column_summaries_ = summary.columns;
 }
 
-/// Sets the mean and the deviation of all columns from stats_, if `is_first` or if the scale of
+/// Sets the mean and the deviation of all columns from stats_, if `is_forced` or if the scale of
 /// some column is far off. Returns true if the scales have changed.
-Result<bool> RecipeFitter::update_scales(bool is_first) {
+Result<bool> RecipeFitter::update_scales(bool is_forced) {
   // A document-term matrix stays "plain": it is neither centred nor scaled.
   if (auto plain = fit_term_matrix(recipe_, stats_)) {
     const bool was_plain = recipe_.is_plain_matrix();
@@ -410,7 +419,7 @@ Result<bool> RecipeFitter::update_scales(bool is_first) {
     return !was_plain;
   }
 
-  bool needs_new_scales = is_first;
+  bool needs_new_scales = is_forced;
   for (std::size_t i = 0; i < stats_.numbers.size(); ++i) {
     const NumberStats& numbers = stats_.numbers[i];
     if (numbers.count == 0) continue;
@@ -467,10 +476,10 @@ std::vector<std::string> RecipeFitter::warnings() const {
   // Features that were fitted only on the first rows are poor if the rows are sorted. That happens
   // if compression keeps the sample from being spread over the files. The search for crosses also
   // reads from the start if --test holds out a fraction of the rows, which it picks by row number.
-  if (searched_prefix_) {
+  if (searched_prefix_rows_) {
     notes.push_back(fmt::format(
         "--auto-features has drawn only on the first {} rows; if the rows are sorted, {}",
-        *searched_prefix_,
+        *searched_prefix_rows_,
         is_sample_spread_ ? "give --test a file instead of a share" : "decompress the files"));
   } else if (!is_sample_spread_ &&
              std::ranges::any_of(list_number_uses(recipe_), &NumberUses::has_any)) {

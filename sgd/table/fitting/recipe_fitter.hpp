@@ -93,7 +93,7 @@ class RecipeFitter {
   void omit_curves();
   void add_misfit_categories(const Recipe& recipe, SampleSummary& summary) const;
   void fit_parameters(const SampleSummary& summary);
-  [[nodiscard]] Result<bool> update_scales(bool is_first);
+  [[nodiscard]] Result<bool> update_scales(bool is_forced);
   [[nodiscard]] Result<bool> update_labels(bool is_complete);
   [[nodiscard]] Result<std::vector<std::string>> list_class_labels(
       const std::vector<std::string>& missing) const;
@@ -110,8 +110,9 @@ class RecipeFitter {
   TableProfile profile_;
   std::vector<FittedColumn> decisions_;  ///< Parallel to Recipe::columns, without the parameters.
   /// For columns whose kind was revised, values that the sample may lack.
-  std::map<std::string, std::vector<std::string>> misfits_;
-  std::map<std::string, std::vector<Column>> replaced_;  ///< The earlier decisions, by column.
+  std::map<std::string, std::vector<std::string>> misfit_values_;
+  std::map<std::string, std::vector<Column>>
+      earlier_decisions_;  ///< The earlier decisions, by column.
   Recipe recipe_;
   TableStats stats_;  ///< The latest statistics: of the sample, or of all rows.
   /// The quantiles, histogram and categories of each column; kept only for --auto-features.
@@ -119,7 +120,7 @@ class RecipeFitter {
   bool is_sample_complete_ = false;
   bool is_sample_spread_ = true;
   /// The number of leading rows from which the search has drawn, unless they cover the input.
-  std::optional<std::uint64_t> searched_prefix_;
+  std::optional<std::uint64_t> searched_prefix_rows_;
 };
 
 /// Checks that no column of `recipe` has so many invalid values in `stats` that its kind must be

@@ -68,7 +68,7 @@ Result<RecipeFitter> RecipeFitter::adopt(const ShardStatistics& all) const {
   common.stats_ = all.sample->stats;
   common.stats_.labels = all.profile.labels;
   common.is_sample_complete_ = all.sample->is_complete;
-  if (auto scaled = common.update_scales(/*is_first=*/true); !scaled) {
+  if (auto scaled = common.update_scales(/*is_forced=*/true); !scaled) {
     return std::unexpected(scaled.error());
   }
   if (auto valid = common.validate_numbers(); !valid) return std::unexpected(valid.error());
@@ -113,11 +113,11 @@ Result<SampleSummary> RecipeFitter::share_sample(const RecipeFitter& common,
 
     // If round 1 has read the column in the format that the shards then agreed on, its statistics
     // of all rows are valid. Otherwise only those of the sample are available.
-    const std::size_t own = find_column(recipe.columns[i].name);
-    if (decisions_[own].column == common.decisions_[i].column) {
-      summary->stats.numbers[i] = stats_.numbers[own];
-      summary->stats.unexpected[i] = stats_.column(own).unexpected;
-    } else if (profile_.columns[own].values > 0) {
+    const std::size_t own_index = find_column(recipe.columns[i].name);
+    if (decisions_[own_index].column == common.decisions_[i].column) {
+      summary->stats.numbers[i] = stats_.numbers[own_index];
+      summary->stats.unexpected[i] = stats_.column(own_index).unexpected;
+    } else if (profile_.columns[own_index].values > 0) {
       summary->is_complete = false;
     }
   }

@@ -196,7 +196,7 @@ class SampledTable {
   /// given the `profiles`.
   [[nodiscard]] bool is_header_data(std::span<const ColumnProfile> profiles,
                                     const RecipeOptions& options) const {
-    std::vector<double> numbers;  // The names that parse as a number or date of their column.
+    std::vector<double> parsed_names;  // The names that parse as a number or date of their column.
     std::size_t names_among_values = 0;
     for (std::size_t i = 0; i < file_.header.size(); ++i) {
       const std::string& name = file_.header[i];
@@ -210,7 +210,7 @@ class SampledTable {
       if (is_number_or_date) {
         const auto number = column.parse(name, file_.decimal_separator);
         if (!number) return false;
-        numbers.push_back(*number);
+        parsed_names.push_back(*number);
       } else if (std::ranges::count(list_values(i), name, &SampledValue::text) > 0) {
         ++names_among_values;
       } else if (column.traits().lists_values && has_few_values(profiles[i])) {
@@ -222,8 +222,9 @@ class SampledTable {
     // Numbers that count up, such as 0, 1, 2 or 2024, 2025, are real names.
     const auto breaks_count = [](double a, double b) { return b != a + 1; };
     const bool counts_up =
-        numbers.size() > 1 && std::ranges::adjacent_find(numbers, breaks_count) == numbers.end();
-    return !counts_up && numbers.size() + names_among_values > 0;
+        parsed_names.size() > 1 &&
+        std::ranges::adjacent_find(parsed_names, breaks_count) == parsed_names.end();
+    return !counts_up && parsed_names.size() + names_among_values > 0;
   }
 
  private:

@@ -61,15 +61,16 @@ std::expected<FittedColumn, std::string> decide_again(Column column, ColumnProfi
   return FittedColumn{std::move(column)};
 }
 
-/// Fits the categories, knots and scales of some columns of `recipe` to `sample`. `taken` has the
-/// indices of these columns, which were ignored so far and have just got a kind.
-Result<void> fit_taken_columns(const std::vector<std::size_t>& taken, const TableSample& sample,
-                               const RecipeOptions& options, unsigned threads, Recipe& recipe) {
+/// Fits the categories, knots and scales of some columns of `recipe` to `sample`. `newly_used` has
+/// the indices of these columns, which were ignored so far and have just got a kind.
+Result<void> fit_newly_used_columns(const std::vector<std::size_t>& newly_used,
+                                    const TableSample& sample, const RecipeOptions& options,
+                                    unsigned threads, Recipe& recipe) {
   // Summarize the sample with a recipe of only these columns.
   Recipe part = recipe;
   part.columns.clear();
   part.crosses.clear();
-  for (const std::size_t i : taken) part.columns.push_back(recipe.columns[i]);
+  for (const std::size_t i : newly_used) part.columns.push_back(recipe.columns[i]);
   const ConversionOptions conversion{.use = TableUse::kFit,
                                      .skips_unlabeled = true,
                                      .is_regression = is_regression(options.label_kind),
@@ -77,8 +78,8 @@ Result<void> fit_taken_columns(const std::vector<std::size_t>& taken, const Tabl
   const auto summary = summarize_sample(sample, part, conversion, options.holdout, threads);
   if (!summary) return std::unexpected(summary.error());
 
-  for (std::size_t i = 0; i < taken.size(); ++i) {
-    Column& column = recipe.columns[taken[i]];
+  for (std::size_t i = 0; i < newly_used.size(); ++i) {
+    Column& column = recipe.columns[newly_used[i]];
     column.fit(summary->columns[i], std::max<std::uint64_t>(1, summary->documents));
     column.fit_scale(summary->stats.numbers[i], options.has_intercept);
     column.record(summary->stats.column(i), /*is_complete=*/false);
@@ -138,17 +139,18 @@ Result<ExtendedRecipe> take_up_columns(const Recipe& recipe, const TableSample& 
 
   // Decide the kinds. A shard fits no parameters, because they would differ between shards.
   ExtendedRecipe extended{recipe};
-  std::vector<std::size_t> taken;
+  std::vector<std::size_t> newly_used;
   for (std::size_t i = 0; i < undecided.size(); ++i) {
     Column& column = extended.recipe.columns[undecided[i]];
     const DeclaredColumn* const declared = options.find_declaration(column.name);
     const auto is_used = take_up_column(column, (*profiles)[i], declared, is_shard, extended.notes);
     if (!is_used) return file_error(sample.chunks.front().file->name, is_used.error());
-    if (*is_used && !is_shard) taken.push_back(undecided[i]);
+    if (*is_used && !is_shard) newly_used.push_back(undecided[i]);
   }
 
-  if (!taken.empty()) {
-    if (auto done = fit_taken_columns(taken, sample, options, threads, extended.recipe); !done) {
+  if (!newly_used.empty()) {
+    if (auto done = fit_newly_used_columns(newly_used, sample, options, threads, extended.recipe);
+        !done) {
       return std::unexpected(done.error());
     }
   }

@@ -496,9 +496,10 @@ bool RecordCursor::next_csv_record() {
     if (is_blank || is_repeated_header()) continue;
     line_ = reader_.line();
 
-    // If the quoting is a guess, two stray quotes may have joined several rows. A clear case is an
-    // error, and a possible case leads to a warning.
-    if (file_.dialect.may_be_unquoted && reader_.has_quoted_field() &&
+    // Two stray quotes, as in 5" disk, make the lines between them read as one record. Fail if that
+    // is likely: the file is also a valid table without quoting, and these lines have similar
+    // values.
+    if (file_.dialect.is_also_valid_unquoted && reader_.has_quoted_field() &&
         encloses_rows(reader_.record(), reader_.fields(), file_.dialect.delimiter)) {
       status_ = error_at(file_.name, reader_.position(0),
                          fmt::format("a quoted field joins {} lines that look like rows; use "
@@ -506,6 +507,9 @@ bool RecordCursor::next_csv_record() {
                                      count_newlines(reader_.record()) + 1));
       return false;
     }
+
+    // Weaker evidence only flags the record for a warning: the file had too few quotes to be sure
+    // that it uses quoting, and most lines of the record have as many fields as a row.
     may_join_rows_ = file_.dialect.is_quoting_uncertain && reader_.has_quoted_field() &&
                      has_lines_like_rows(reader_.record(), file_.dialect.delimiter, file_.width());
 

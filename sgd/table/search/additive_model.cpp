@@ -117,35 +117,35 @@ AdditiveModel::AdditiveModel(const SearchSample& sample, Loss loss)
       targets_(sample.labels) {
   const std::size_t rows = sample.row_count();
   // A row is one observation, unless its sample weight is a count of equal observations.
-  Moments targets;
+  Moments target_moments;
   Moments observation_weights;  // The sample weight per observation.
   for (std::size_t row = 0; row < rows; ++row) {
     observations_ += sample.count_observations(row);
-    targets.add(targets_[row], sample.sample_weights[row]);
+    target_moments.add(targets_[row], sample.sample_weights[row]);
     observation_weights.add(sample.sample_weights[row] / sample.count_observations(row),
                             sample.sample_weights[row]);
   }
 
   // Choose the initial score: ln(mean) for counts, the median for other numbers, and 0 for classes.
   // More than two classes get an output each, and two classes get the targets ±1.
-  double score = 0.0;
+  double initial_score = 0.0;
   std::size_t outputs = 1;
   if (traits(loss).has_log_link()) {
-    score = vector_math::log(std::max(kTinyNumber, targets.mean()));
+    initial_score = vector_math::log(std::max(kTinyNumber, target_moments.mean()));
   } else if (is_regression(loss)) {
-    score = find_middle_value(targets_);
+    initial_score = find_middle_value(targets_);
   } else if (const std::size_t classes = rank_classes(targets_); classes > 2) {
     outputs = classes;
   } else {
     for (double& target : targets_) target = 2.0 * target - 1.0;
   }
-  outputs_.assign(outputs, {.scores = std::vector(rows, score),
+  outputs_.assign(outputs, {.scores = std::vector(rows, initial_score),
                             .odds = std::vector(outputs > 1 ? rows : 0, 1.0),
                             .derivatives = std::vector<RowDerivatives>(rows)});
 
-  // Fit the intercepts alone. measure() computes the derivatives and dispersion_, the noise level.
+  // Fit the intercepts alone, which also gives a first dispersion_ (the noise level).
   constexpr int kInterceptSweeps = 2;
-  measure();
+  update_derivatives_and_dispersion();
   for (int i = 0; i < kInterceptSweeps; ++i) sweep(/*terms=*/{});
 
   // Set a lower limit for the noise. In a regression without noise, the errors of this rough fit
@@ -265,7 +265,7 @@ void AdditiveModel::sweep(std::span<Term> terms) {
     }
   }
 
-  measure();
+  update_derivatives_and_dispersion();
 }
 
 /// Takes the Newton step −Σg/Σh, where g and h are the gradient and the curvature of a row.
@@ -338,9 +338,9 @@ void AdditiveModel::update_curve(Term& term, std::size_t output) {
   // The damping makes the system positive definite. It shortens the steps, but keeps the optimum.
   const double damping = outputs_[output].mean_curvature / 10;
   std::vector<TridiagonalRow> system(term.cells.count, {.diagonal = damping});
-  const std::vector<std::uint16_t>& cells = term.cells.of_row;
-  // Each row lies between the knot cells[row] and the next, at term.fractions[row] of the way.
-  add_rows_to_curve_system(derivatives(output), cells, term.fractions, system);
+  const std::vector<std::uint16_t>& left_knots = term.cells.of_row;
+  // Each row lies between the knot on its left and the next, at term.fractions[row] of the way.
+  add_rows_to_curve_system(derivatives(output), left_knots, term.fractions, system);
 
   // Count the degrees of freedom, from which revise_penalty() estimates the next penalty. A knot
   // with the curvature h adds about √(h/(h + 4p)). The sum leaves out one knot, because only the
@@ -359,15 +359,15 @@ void AdditiveModel::update_curve(Term& term, std::size_t output) {
   solve_tridiagonal(system);
   for (std::size_t i = 0; i < system.size(); ++i) heights[i] += system[i].value;
 
-  double squares = 0.0;
+  double squared_differences = 0.0;
   for (std::size_t i = 0; i < segments; ++i) {
-    squares += (heights[i + 1] - heights[i]) * (heights[i + 1] - heights[i]);
+    squared_differences += (heights[i + 1] - heights[i]) * (heights[i + 1] - heights[i]);
   }
-  term.penalties[output] = revise_penalty(effective_weights, squares, outputs_[output]);
+  term.penalties[output] = revise_penalty(effective_weights, squared_differences, outputs_[output]);
 
   // Each row interpolates between the steps of its two knots.
   move_scores(outputs_[output], [&](std::size_t row) {
-    const TridiagonalRow* const knot = &system[cells[row]];
+    const TridiagonalRow* const knot = &system[left_knots[row]];
     return knot[0].value + term.fractions[row] * (knot[1].value - knot[0].value);
   });
 }
@@ -388,18 +388,18 @@ double AdditiveModel::estimate_robust_width() const {
 double AdditiveModel::differentiate(std::size_t output) {
   constexpr double kMaxLogStep = 4.0;  // For scores that are log odds or log rates.
   Output& own = outputs_[output];
-  double loss = 0.0;
-  double curvatures = kTinyNumber;
+  double total_loss = 0.0;
+  double total_curvature = kTinyNumber;
 
   // There is no line search. Instead, the curvature of a row is raised until its own Newton step,
   // |gradient|/curvature, is at most `max_step`.
-  const auto store = [&](std::size_t row, Derivatives<double> at, double max_step) {
+  const auto store_and_add_up = [&](std::size_t row, Derivatives<double> at, double max_step) {
     const double sample_weight = sample_.sample_weights[row];
     const double curvature =
         sample_weight * std::max(at.curvature, std::abs(at.gradient) / max_step);
     own.derivatives[row] = {sample_weight * at.gradient, curvature};
-    loss += sample_weight * at.value;
-    curvatures += curvature;
+    total_loss += sample_weight * at.value;
+    total_curvature += curvature;
   };
 
   if (outputs_.size() > 1) {
@@ -409,11 +409,11 @@ double AdditiveModel::differentiate(std::size_t output) {
       for (const Output& each : outputs_) total += each.odds[row];
       const double p = own.odds[row] / total;
       const bool is_true = targets_[row] == static_cast<double>(output);
-      store(row,
-            {.value = is_true ? -vector_math::log(p) : 0.0,
-             .gradient = is_true ? p - 1.0 : p,
-             .curvature = p * (1.0 - p)},
-            kMaxLogStep);
+      store_and_add_up(row,
+                       {.value = is_true ? -vector_math::log(p) : 0.0,
+                        .gradient = is_true ? p - 1.0 : p,
+                        .curvature = p * (1.0 - p)},
+                       kMaxLogStep);
     }
   } else {
     // A single output. A robust loss, such as Huber's, needs the width of its quadratic part.
@@ -424,18 +424,18 @@ double AdditiveModel::differentiate(std::size_t output) {
         const double distance = std::abs(own.scores[row] - targets_[row]) + kTinyNumber;
         const double max_step =
             loss_function.kTraits.link == Link::kIdentity ? distance : kMaxLogStep;
-        store(row, loss_function.evaluate(targets_[row], own.scores[row]), max_step);
+        store_and_add_up(row, loss_function.evaluate(targets_[row], own.scores[row]), max_step);
       }
     });
   }
 
-  own.mean_curvature = curvatures / observations_;
-  return loss;
+  own.mean_curvature = total_curvature / observations_;
+  return total_loss;
 }
 
 /// Recomputes all derivatives, the loss and the dispersion. The dispersion is Σg²/Σh over all
 /// observations, which for the squared loss is the variance of the residuals.
-void AdditiveModel::measure() {
+void AdditiveModel::update_derivatives_and_dispersion() {
   double loss = 0.0;
   double squares = kTinyNumber;
   double curvature = 0.0;

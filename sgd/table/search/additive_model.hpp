@@ -85,7 +85,7 @@ class AdditiveModel {
                                       const Output& output) const;
   double differentiate(std::size_t output);
   [[nodiscard]] double estimate_robust_width() const;
-  void measure();
+  void update_derivatives_and_dispersion();
 
   // Fixed after construction.
   const SearchSample& sample_;

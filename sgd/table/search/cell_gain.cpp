@@ -11,6 +11,7 @@ namespace {
 /// The penalties that are tried, as numbers of average observations in each cell. The grid is a
 /// judgement: a finer one would take more time for every candidate.
 constexpr std::array kCellPenalties{2.0F, 10.0F, 50.0F, 250.0F};
+constexpr float kModerateCellPenalty = kCellPenalties[1];
 
 }  // namespace
 
@@ -40,7 +41,7 @@ Cells combine_cells(const Cells& a, const Cells& b) {
 
 // Stores the rescaled derivatives of each row, from which estimate_gain() predicts how much a new
 // term would lower the loss. The dispersion is the amount of loss that equals one nat. A row stands
-// for several equal observations (`units`) if its sample weight is a count.
+// for several equal observations if its sample weight is a count.
 GainEstimator::GainEstimator(const AdditiveModel& model, const SearchSample& sample)
     : dispersion_(model.dispersion()), unit_starts_(sample.unit_starts) {
   const std::size_t rows = sample.row_count();
@@ -50,7 +51,7 @@ GainEstimator::GainEstimator(const AdditiveModel& model, const SearchSample& sam
   for (std::size_t i = 0; i < model.output_count(); ++i) {
     for (const RowDerivatives each : model.derivatives(i)) curvature += each.curvature;
   }
-  // A degenerate fit leaves outputs_ empty, so that all gains are 0.
+  // A degenerate fit leaves `rows_by_output_` empty, so that all gains are 0.
   if (!std::isnormal(curvature * dispersion_)) return;
 
   // Scale the derivatives so that an average observation has the curvature 1, and so that a gain,
@@ -62,14 +63,14 @@ GainEstimator::GainEstimator(const AdditiveModel& model, const SearchSample& sam
   const double gradient_factor = std::sqrt(curvature_factor / (claims * dispersion_));
 
   for (std::size_t i = 0; i < model.output_count(); ++i) {
-    std::vector<Sums>& sums = outputs_.emplace_back(rows);
+    std::vector<Sums>& sums = rows_by_output_.emplace_back(rows);
     for (std::size_t row = 0; const RowDerivatives each : model.derivatives(i)) {
       const auto gradient = static_cast<float>(gradient_factor * each.gradient);
-      const auto units = static_cast<float>(sample.count_observations(row));
+      const auto count = static_cast<float>(sample.count_observations(row));
       sums[row] = {.gradient = gradient,
                    .curvature = static_cast<float>(curvature_factor * each.curvature),
-                   .squares = gradient * gradient / units,
-                   .units = units};
+                   .squared_gradients = gradient * gradient / count,
+                   .count = count};
       ++row;
     }
   }
@@ -97,11 +98,11 @@ void GainEstimator::for_each_unit(const std::vector<Sums>& rows, const Cells& ce
     // Visit each of these cells once, and clear it for the next unit.
     for (std::size_t row = first; row < unit_starts_[unit]; ++row) {
       const Sums part = std::exchange(parts[cell[row]], {});
-      if (part.units > 0.0F) {
+      if (part.count > 0.0F) {
         visit(cell[row], Sums{.gradient = part.gradient,
                               .curvature = part.curvature,
-                              .squares = part.gradient * part.gradient,
-                              .units = 1.0F});
+                              .squared_gradients = part.gradient * part.gradient,
+                              .count = 1.0F});
       }
     }
   }
@@ -116,25 +117,26 @@ void GainEstimator::for_each_unit(const std::vector<Sums>& rows, const Cells& ce
 //
 //   (G² − S)/D − h·((n − 2)·G² + S)/(2·D²),   where D = H − h + p.
 double GainEstimator::estimate_gain(const Cells& cells) const {
-  std::array<float, kCellPenalties.size()> gains{};
-  for (const std::vector<Sums>& rows : outputs_) {
+  std::array<float, kCellPenalties.size()> gain_by_penalty{};
+  for (const std::vector<Sums>& rows : rows_by_output_) {
     std::vector<Sums> totals(cells.count);
     for_each_unit(rows, cells, [&](std::size_t cell, Sums unit) { totals[cell].add(unit); });
 
-    for (const auto [gradient, curvature, squares, units] : totals) {
-      if (units < 2.0F) continue;
-      const float mean_curvature = curvature / units;
-      const float agreement = gradient * gradient - squares;
-      const float cost = mean_curvature * ((units - 2.0F) * gradient * gradient + squares) / 2.0F;
-      for (std::size_t i = 0; i < gains.size(); ++i) {
-        const float inverse = 1.0F / (curvature - mean_curvature + kCellPenalties[i]);
-        gains[i] += inverse * (agreement - inverse * cost);
+    for (const auto [gradient, curvature, squared_gradients, count] : totals) {
+      if (count < 2.0F) continue;
+      const float mean_curvature = curvature / count;
+      const float agreement = gradient * gradient - squared_gradients;
+      const float cost =
+          mean_curvature * ((count - 2.0F) * gradient * gradient + squared_gradients) / 2.0F;
+      for (std::size_t i = 0; i < gain_by_penalty.size(); ++i) {
+        const float inverse_d = 1.0F / (curvature - mean_curvature + kCellPenalties[i]);
+        gain_by_penalty[i] += inverse_d * (agreement - inverse_d * cost);
       }
     }
   }
 
   // Take the best penalty, and convert nats back to the unit of the loss.
-  const double best = std::ranges::max(gains);
+  const double best = std::ranges::max(gain_by_penalty);
   return std::isfinite(best) ? dispersion_ * best : 0.0;
 }
 
@@ -143,28 +145,31 @@ double GainEstimator::estimate_gain(const Cells& cells) const {
 // its units (independent observations), which equals ((Σg)² − Σg²)/2. If the gradients g had random
 // signs, the agreement would have the mean 0 and the variance Σ g_u²·g_v².
 double GainEstimator::measure_significance(const Cells& cells) const {
-  double agreement = 0.0;
-  double variance = 0.0;
-  for (const std::vector<Sums>& rows : outputs_) {
+  double total_agreement = 0.0;
+  double total_variance = 0.0;
+  for (const std::vector<Sums>& rows : rows_by_output_) {
     std::vector<Sums> totals(cells.count);
-    std::vector<double> variances(cells.count);
+    std::vector<double> cell_variances(cells.count);
     for_each_unit(rows, cells, [&](std::size_t cell, Sums unit) {
-      // Pair this unit with the earlier units of its cell. A row may stand for n equal units with
-      // Σg² = S. Their n(n − 1)/2 pairs add (S/n)² each, which is S·S·(1 − 1/n)/2 in total.
-      const double within_row = unit.squares * (1.0 - 1.0 / unit.units) / 2.0;
-      variances[cell] += unit.squares * (totals[cell].squares + within_row);
+      // Add g_u²·g_v² for each new pair: this unit's S = Σg² times the g² of its partners, which
+      // are the earlier units of the cell. A row with the frequency n also pairs its own n copies:
+      // their n(n − 1)/2 pairs add (S/n)² each, which is S times S·(1 − 1/n)/2.
+      const float earlier_partners = totals[cell].squared_gradients;
+      const double partners_in_row = unit.squared_gradients * (1.0 - 1.0 / unit.count) / 2.0;
+      cell_variances[cell] += unit.squared_gradients * (earlier_partners + partners_in_row);
       totals[cell].add(unit);
     });
 
-    // Add up the cells, each divided by its penalized curvature, as in the gain.
+    // Weight each cell by 1/(curvature + L2 penalty), as estimate_gain() does, so that large cells
+    // do not dominate. Any fixed weights give a valid z-score, so one moderate penalty suffices.
     for (std::size_t cell = 0; cell < totals.size(); ++cell) {
-      const auto [gradient, curvature, squares, units] = totals[cell];
-      const double inverse = 1.0 / (curvature + kCellPenalties[1]);
-      agreement += inverse * (gradient * gradient - squares) / 2.0;
-      variance += inverse * inverse * variances[cell];
+      const auto [gradient, curvature, squared_gradients, count] = totals[cell];
+      const double cell_weight = 1.0 / (curvature + kModerateCellPenalty);
+      total_agreement += cell_weight * (gradient * gradient - squared_gradients) / 2.0;
+      total_variance += cell_weight * cell_weight * cell_variances[cell];
     }
   }
-  return variance > 0.0 ? agreement / std::sqrt(variance) : 0.0;
+  return total_variance > 0.0 ? total_agreement / std::sqrt(total_variance) : 0.0;
 }
 
 }  // namespace hogwild::sgd

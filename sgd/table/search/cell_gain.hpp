@@ -41,12 +41,12 @@ class GainEstimator {
   struct alignas(16) Sums {
     float gradient = 0.0F;
     float curvature = 0.0F;
-    float squares = 0.0F;  ///< The sum of the squared gradients.
-    float units = 0.0F;
+    float squared_gradients = 0.0F;
+    float count = 0.0F;  ///< The number of units.
 
     void add(const Sums& other) {
-      *this = {gradient + other.gradient, curvature + other.curvature, squares + other.squares,
-               units + other.units};
+      *this = {gradient + other.gradient, curvature + other.curvature,
+               squared_gradients + other.squared_gradients, count + other.count};
     }
   };
 
@@ -55,7 +55,7 @@ class GainEstimator {
 
   double dispersion_;
   std::vector<std::size_t> unit_starts_;
-  std::vector<std::vector<Sums>> outputs_;  ///< The sums of each row.
+  std::vector<std::vector<Sums>> rows_by_output_;  ///< The sums of each row.
 };
 
 }  // namespace hogwild::sgd

@@ -343,9 +343,9 @@ class CrossSearch {
 
       if (estimator_.measure_significance(leader->make_cells()) >= kMinCrossSignificance) {
         const CrossCandidate best = refine_bins(*leader);
-        // If separate terms for its two columns explain the gain, choose_singles_before() adds
+        // If separate terms for its two columns explain the gain, try_singles_instead_of() adds
         // these to the model instead, and the pair waits for the next round.
-        if (best.factors.size() == 2 && choose_singles_before(best)) return true;
+        if (best.factors.size() == 2 && try_singles_instead_of(best)) return true;
         choose(best);
       }
       if (model_.reducible_loss() < loss_for_new_round) return true;
@@ -374,7 +374,7 @@ class CrossSearch {
   ///
   /// A pair picks up what the curves of both columns have missed. It therefore beats each single
   /// candidate even if the columns do not interact. Test: test_additive_codes_get_no_pair.
-  bool choose_singles_before(const CrossCandidate& pair) {
+  bool try_singles_instead_of(const CrossCandidate& pair) {
     constexpr double kMinShareOfPair = 0.85;  // It would be 1 if the gains were exact.
     const CrossCandidates singles = list_singles_of(pair);
     double gain = 0.0;
@@ -428,18 +428,19 @@ double cross_validate_terms(const SearchSample& sample, const Recipe& recipe,
   constexpr double kHeldOutFactor = 0x1p-30;
 
   double squares = 0.0;
-  SearchSample rest = sample;
+  SearchSample reweighted = sample;
   for (std::size_t fold = 0; fold < kFolds; ++fold) {
-    rest.sample_weights = sample.sample_weights;
+    reweighted.sample_weights = sample.sample_weights;
     for (std::size_t row = fold; row < sample.row_count(); row += kFolds) {
-      rest.sample_weights[row] *= kHeldOutFactor;
+      reweighted.sample_weights[row] *= kHeldOutFactor;
     }
 
     const AdditiveModel model =
-        CrossSearch(rest, recipe, columns, loss, /*threads=*/1).fit_given_terms(has_curves);
+        CrossSearch(reweighted, recipe, columns, loss, /*threads=*/1).fit_given_terms(has_curves);
     for (std::size_t output = 0; output < model.output_count(); ++output) {
       for (std::size_t row = fold; row < sample.row_count(); row += kFolds) {
-        const double residual = model.derivatives(output)[row].gradient / rest.sample_weights[row];
+        const double residual =
+            model.derivatives(output)[row].gradient / reweighted.sample_weights[row];
         squares += sample.sample_weights[row] * residual * residual;
       }
     }

@@ -65,7 +65,7 @@ class RowReservoir {
       keys_.push_back(key);
       sample_.labels.push_back(rows.label[row]);
       sample_.sample_weights.push_back(rows.row_weight(row));
-      if (!rows.group.empty()) units_.push_back(rows.group[row]);
+      if (!rows.group.empty()) unit_ids_.push_back(rows.group[row]);
     }
     if (chosen.empty()) return;
 
@@ -79,7 +79,7 @@ class RowReservoir {
   SearchSample finish(bool may_have_frequencies) && {
     shrink();
     if (is_done_) sample_.prefix_rows = seen_;
-    if (units_.empty()) examine_equal_rows(may_have_frequencies);
+    if (unit_ids_.empty()) examine_equal_rows(may_have_frequencies);
     order_by_unit();
 
     if (!sample_.has_frequencies) {
@@ -131,7 +131,7 @@ class RowReservoir {
     keep(keys_);
     keep(sample_.labels);
     keep(sample_.sample_weights);
-    if (!units_.empty()) keep(units_);
+    if (!unit_ids_.empty()) keep(unit_ids_);
     for (auto& lanes : sample_.positions) std::ranges::for_each(lanes, keep);
   }
 
@@ -162,8 +162,8 @@ class RowReservoir {
   }
 
   /// Decides what rows with equal inputs mean. They may be copies of one observation, which then
-  /// get the same id in units_ and count only once. Or they form a table of frequencies, which sets
-  /// `has_frequencies`. The solver's Census makes the same distinction.
+  /// get the same id in unit_ids_ and count only once. Or they form a table of frequencies, which
+  /// sets `has_frequencies`. The solver's Census makes the same distinction.
   ///
   /// Tests: test_noise_gets_no_term, test_a_table_of_frequencies_gets_its_pair.
   void examine_equal_rows(bool may_have_frequencies) {
@@ -185,7 +185,7 @@ class RowReservoir {
       constexpr std::size_t kMaxCopies = 12;
       const bool are_copies =
           hashes.size() <= kMaxCopies * distinct_inputs && has_room_for_more_than(distinct_inputs);
-      if (are_copies) units_ = std::move(hashes);
+      if (are_copies) unit_ids_ = std::move(hashes);
       return;
     }
 
@@ -195,18 +195,18 @@ class RowReservoir {
                               std::ranges::all_of(sample_.sample_weights, is_count);
   }
 
-  /// Reorders the sample so that related rows are adjacent. Rows with the same id in units_, such
-  /// as copies or the rows of one patient, form a unit. Rows that are alone in their unit come
+  /// Reorders the sample so that related rows are adjacent. Rows with the same id in unit_ids_,
+  /// such as copies or the rows of one patient, form a unit. Rows that are alone in their unit come
   /// first. `unit_starts` gets the start of each larger unit, and then the number of all rows.
   void order_by_unit() {
-    const KeyCounts sizes = count_keys(units_);
+    const KeyCounts sizes = count_keys(unit_ids_);
     std::vector<std::size_t> rows;
     std::vector<std::pair<std::uint64_t, std::size_t>> members;  // (unit, row)
-    for (std::size_t row = 0; row < units_.size(); ++row) {
-      if (sizes.at(units_[row]) == 1) {
+    for (std::size_t row = 0; row < unit_ids_.size(); ++row) {
+      if (sizes.at(unit_ids_[row]) == 1) {
         rows.push_back(row);
       } else {
-        members.push_back({units_[row], row});
+        members.push_back({unit_ids_[row], row});
       }
     }
 
@@ -232,7 +232,7 @@ class RowReservoir {
   std::uint64_t max_key_ = UINT64_MAX;
   SearchSample sample_;
   std::vector<std::uint64_t> keys_;
-  std::vector<std::uint64_t> units_;  ///< Empty if each row is a unit.
+  std::vector<std::uint64_t> unit_ids_;  ///< Empty if each row is a unit.
 };
 
 /// Converts the chunks of `sample` in parallel, and adds them to `reservoir` in input order.
