@@ -142,12 +142,13 @@ void add_process_metrics(MetricsWriter& out, std::string_view version, double st
       .sample(1, {{"version", version}});
   out.gauge("hogwild_start_time_seconds", "Start time, as Unix time.").sample(start_unix_s);
 
+  // Count the descriptors first, so that the two files below are not among them.
+  const auto open_fds = count_proc_self_fds();
   std::ifstream process_file("/proc/self/stat");
   const auto process = read_proc_self_stat(process_file);
   if (!process) return;
   std::ifstream system_file("/proc/stat");
   const std::uint64_t boot_time = read_boot_unix_seconds(system_file);
-  const auto open_fds = count_proc_self_fds();
 
   out.counter("process_cpu_seconds_total", "User and system CPU time spent.")
       .sample(clock_ticks_to_seconds(process->user_ticks + process->system_ticks));

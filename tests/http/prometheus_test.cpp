@@ -1,5 +1,7 @@
 #include "http/api/prometheus.hpp"
 
+#include <fcntl.h>
+
 #include <boost/test/unit_test.hpp>
 #include <cmath>
 #include <map>
@@ -46,7 +48,12 @@ BOOST_AUTO_TEST_CASE(process_metrics_have_plausible_values, *real_kernel()) {
   BOOST_TEST(found.at("process_resident_memory_bytes") > 1e6);
   BOOST_TEST(found.at("process_virtual_memory_bytes") >= found.at("process_resident_memory_bytes"));
   BOOST_TEST(found.at("process_threads") >= 1);
-  BOOST_TEST(found.at("process_open_fds") >= 3);
+
+  int open_fds = 0;
+  for (int descriptor = 0; descriptor < 65536; ++descriptor) {
+    if (::fcntl(descriptor, F_GETFD) != -1) ++open_fds;
+  }
+  BOOST_TEST(found.at("process_open_fds") == open_fds);
   BOOST_TEST(found.at("process_max_fds") >= found.at("process_open_fds"));
 }
 
