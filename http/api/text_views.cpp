@@ -256,14 +256,16 @@ TableRow make_member_table_row(const MemberStatus& member, std::optional<WallTim
           member.id.substr(0, kShortIdDigits)};
 }
 
-/// Returns a line such as "3 members: 2 alive, 1 suspect, 0 dead, 0 left".
+/// Returns a line such as "3 members: 2 alive, 1 suspect, 0 dead, 0 left". A member whose state
+/// this version does not know counts only towards the total.
 std::string format_member_state_counts(const std::vector<MemberStatus>& members) {
-  std::array<std::size_t, std::size(kMemberStates)> counts{};
-  for (const MemberStatus& member : members) ++counts[static_cast<std::size_t>(member.state)];
-
-  const auto [alive, suspect, dead, left] = counts;
+  const auto count = [&](MemberState state) {
+    return std::ranges::count(members, state, &MemberStatus::state);
+  };
   return fmt::format("{} member{}: {} alive, {} suspect, {} dead, {} left\n", members.size(),
-                     members.size() == 1 ? "" : "s", alive, suspect, dead, left);
+                     members.size() == 1 ? "" : "s", count(MemberState::kAlive),
+                     count(MemberState::kSuspect), count(MemberState::kDead),
+                     count(MemberState::kLeft));
 }
 
 }  // namespace

@@ -281,6 +281,12 @@ BOOST_AUTO_TEST_CASE(health_is_200_or_503_and_lists_checks_if_verbose_or_failing
   check("GET /startupz?verbose=true", 200, {"\n\n[+]data ok\nstartupz check passed\n"});
 }
 
+BOOST_AUTO_TEST_CASE(a_member_in_an_unknown_state_counts_only_towards_the_total) {
+  members_value.members.resize(2);
+  members_value.members[1].state = from_json<MemberState>(boost::json::value("asleep"));
+  check("GET /v1/members?format=text", 200, {"2 members: 1 alive, 0 suspect, 0 dead, 0 left"});
+}
+
 BOOST_AUTO_TEST_CASE(members_and_history_are_filtered) {
   members_value.members.resize(3);
   members_value.members[1].state = MemberState::kDead;
