@@ -534,7 +534,7 @@ inline ParseResult<OutputFormat> parse_json_switch(const OptionSpec& option,
 }
 
 /// Parses a node's HTTP endpoint, `[http[s]://]HOST[:PORT]`, and appends it to `values.nodes`.
-/// Sets `values.is_tls` from the scheme.
+/// A scheme sets `values.is_tls` for all endpoints, so two endpoints must not name different ones.
 inline ParseResult<void> add_node(const OptionSpec&, std::string_view text, Options& values) {
   const http::UrlParts url(text);
 
@@ -544,7 +544,14 @@ inline ParseResult<void> add_node(const OptionSpec&, std::string_view text, Opti
       http::parse_destination(add_default_host(is_plain ? url.authority : text), kDefaultHttpPort);
   if (!node) return std::unexpected(node.error());
 
-  values.is_tls = url.is_tls();
+  if (!url.scheme.empty()) {
+    if (values.has_scheme && values.is_tls != url.is_tls()) {
+      return std::unexpected("expected either http:// or https:// for all nodes");
+    }
+    values.has_scheme = true;
+    values.is_tls = url.is_tls();
+  }
+
   values.nodes.push_back(*node);
   return {};
 }

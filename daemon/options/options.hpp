@@ -219,6 +219,7 @@ struct Options : NodeOptions {
   // status, members, stop, leave, watch
   std::vector<HostPort> nodes;  ///< HTTP endpoints. If empty, find_local_node() chooses one.
   bool is_tls = false;          ///< True if the endpoints use HTTPS.
+  bool has_scheme = false;      ///< True if any endpoint was given with http:// or https://.
   std::string reason;           ///< The stop reason. If empty, the node uses its default.
 
   // local, demo

@@ -252,12 +252,20 @@ BOOST_AUTO_TEST_CASE(client_commands_parse_their_options) {
                                    {"leave", "127.0.0.1:7421"}}) {
     BOOST_TEST(parse_or_fail(line).nodes.back().text() == node);
   }
-  BOOST_TEST(parse_or_fail("watch https://a").is_tls);
   auto got = parse_or_fail("status");
   BOOST_TEST((got.nodes.empty() && got.format == OutputFormat::kText));
   BOOST_TEST((parse_or_fail("members --format json").format == OutputFormat::kJson));
   got = parse_or_fail("stop --reason 'für heute' --http-token-file t");
   BOOST_TEST((got.reason == "für heute" && got.http_token_file == "t"));
+}
+
+BOOST_AUTO_TEST_CASE(the_scheme_of_any_watched_node_applies_to_all) {
+  BOOST_TEST(parse_or_fail("watch https://a b").is_tls);
+  BOOST_TEST(parse_or_fail("watch a https://b").is_tls);
+  BOOST_TEST(!parse_or_fail("watch http://a b").is_tls);
+  for (const char* line : {"watch https://a http://b", "watch http://a b https://c"}) {
+    BOOST_TEST(usage_errors(line).at(0).contains("either http:// or https://"));
+  }
 }
 
 BOOST_AUTO_TEST_CASE(without_a_key_only_this_machine_can_join) {
