@@ -24,6 +24,7 @@
 #include "daemon/os/http_token.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
+#include "daemon/os/process.hpp"
 #include "http/tls_context.hpp"
 #include "http/util/strings.hpp"
 
@@ -97,6 +98,8 @@ void warn_of_unused_options(const Options& options) {
 
 /// Runs the command that `options` name, and returns its exit code.
 int run(const Options& options) {
+  if (options.learn.exits_with_parent) exit_with_parent();
+
   if (const auto valid = validate_http_files(options); !valid) {
     return report_error(command_name(options.command), valid.error(), kUsage);
   }

@@ -205,7 +205,6 @@ int run_node(Options options, const JobInputs* loaded) {
   // SIGHUP makes a node reopen its log. Block it until the node has installed its handler.
   set_sighup_blocked(true);
   const auto watchdog = start_memory_watchdog();
-  if (options.learn.exits_with_parent) exit_with_parent();
 
   TerminalView view(options);
   auto log = Logging::open(options.log);

@@ -575,7 +575,6 @@ int run_train(const Options& options) {
   mallopt(M_TRIM_THRESHOLD, kNever);
 
   Interruption::install_handlers();
-  if (options.learn.exits_with_parent) exit_with_parent();
   const auto fail = [](const DataFailure& failure) {
     return report_error("train", failure.message, failure.exit_code);
   };

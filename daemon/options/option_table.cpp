@@ -385,7 +385,7 @@ constexpr OptionSpec kOptions[] = {
      "`train`, `local` and `demo` still print their progress.",
      member_target<&Options::log, &LogOptions::file>()},
     // Other.
-    {"exit-with-parent", {}, kNodeCommand | kTrainCommand, {}, "off",
+    {"exit-with-parent", {}, kNodeCommand | kTrainCommand | kPredictCommand | kServeCommand | kExportCommand | kDataConvertCommand | kReportCommand, {}, "off",
      "Exit when the parent process exits or is killed.",
      member_target<&Options::learn, &LearnOptions::exits_with_parent>()},
     {"fault", "SPEC", kNodes, {}, "none",

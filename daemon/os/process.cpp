@@ -28,8 +28,9 @@ pid_t start_child(const std::function<int()>& work) {
   const pid_t pid = ::fork();
   if (pid != 0) return pid;
 
-  // This is the child. Its parent may have exited before exit_with_parent() took effect.
-  exit_with_parent();
+  // This is the child. It asks for SIGKILL, which also ends a process that is stopped or stuck.
+  // The parent may have exited before the request took effect.
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != parent) ::_exit(kTerminated);
   ::setpgid(0, 0);  // Ctrl-C should reach only the parent, which stops its children.
 

@@ -30,7 +30,7 @@
 namespace hogwild::daemon {
 
 /// Forks a child that runs `work` and exits with its result. The child gets its own process group,
-/// and receives SIGTERM when this process exits. Returns the child's pid, or -1 if fork() fails.
+/// and is killed when this process exits. Returns the child's pid, or -1 if fork() fails.
 /// REQUIRES: this process is single-threaded.
 [[nodiscard]] pid_t start_child(const std::function<int()>& work);
 

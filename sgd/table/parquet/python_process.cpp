@@ -1,5 +1,6 @@
 #include "sgd/table/parquet/python_process.hpp"
 
+#include <fcntl.h>
 #include <spawn.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
@@ -15,6 +16,21 @@
 
 namespace hogwild::sgd {
 namespace {
+
+/// The descriptor under which the child holds its end of the lifeline; see parquet_program.cpp.in.
+constexpr int kLifelineDescriptor = 3;
+
+/// Asks the kernel to kill the process group `group` when the pipe with the end `read_end` loses
+/// its last writer. See F_SETSIG in fcntl(2). Errors are ignored, because a healthy child also
+/// exits when its control socket closes.
+///
+/// PR_SET_PDEATHSIG would not do: it fires when the thread that started the child ends, and it
+/// misses an interpreter that a wrapper script has started.
+void kill_group_when_pipe_closes(int read_end, pid_t group) {
+  if (::fcntl(read_end, F_SETSIG, SIGKILL) != 0) return;
+  ::fcntl(read_end, F_SETOWN, -group);
+  ::fcntl(read_end, F_SETFL, O_ASYNC);
+}
 
 /// Calls `transfer`, which is send() or recv(), until it has moved all `size` bytes or fails.
 bool transfer_all(auto transfer, int socket, auto* bytes, std::size_t size) {
@@ -87,20 +103,37 @@ int PythonProcess::start(std::string_view program) {
     return ENOSPC;
   }
 
+  int pipe_ends[2];
+  if (::pipe2(pipe_ends, O_CLOEXEC) != 0) return errno;
+  Descriptor child_lifeline;
+  child_lifeline.number = pipe_ends[0];
+  lifeline_.number = pipe_ends[1];
+
   posix_spawn_file_actions_t actions;
   ::posix_spawn_file_actions_init(&actions);
   ::posix_spawn_file_actions_adddup2(&actions, source.number, STDIN_FILENO);
   ::posix_spawn_file_actions_adddup2(&actions, child_end.number, STDOUT_FILENO);
   ::posix_spawn_file_actions_adddup2(&actions, messages_.number, STDERR_FILENO);
+  ::posix_spawn_file_actions_adddup2(&actions, child_lifeline.number, kLifelineDescriptor);
+
+  // The child gets its own process group. Ctrl-C then reaches only this program, which may still
+  // need rows.
+  posix_spawnattr_t attributes;
+  ::posix_spawnattr_init(&attributes);
+  ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP);
 
   // "-" makes Python run its standard input. The last argument names the process in listings.
   const char* arguments[] = {"python3", "-", "hogwild-reader", nullptr};
   pid_t pid = 0;
-  const int error =
-      ::posix_spawnp(&pid, arguments[0], &actions, nullptr, const_cast<char**>(arguments), environ);
+  const int error = ::posix_spawnp(&pid, arguments[0], &actions, &attributes,
+                                   const_cast<char**>(arguments), environ);
   ::posix_spawn_file_actions_destroy(&actions);
-  if (error == 0) pid_ = pid;
-  return error;
+  ::posix_spawnattr_destroy(&attributes);
+  if (error != 0) return error;
+
+  pid_ = pid;
+  kill_group_when_pipe_closes(child_lifeline.number, pid);
+  return 0;
 }
 
 PythonProcess::~PythonProcess() {

@@ -20,6 +20,8 @@ namespace hogwild::sgd {
 /// The child's standard output is a Unix socket, on which it receives a new socket for each
 /// request. So requests run concurrently, and closing a socket cancels one. A response is a
 /// sequence of frames: a FrameType and a length, each of 64 bits, and then that many bytes.
+///
+/// The child never outlives this program, even if the child is stuck and the program is killed.
 /// Thread safety: after start(), request() may be called concurrently.
 class PythonProcess : public std::enable_shared_from_this<PythonProcess> {
   /// Owns a file descriptor.
@@ -84,6 +86,7 @@ class PythonProcess : public std::enable_shared_from_this<PythonProcess> {
   mutable std::atomic<bool> has_ended_ = false;
   Descriptor control_;   ///< The socket over which the child receives the socket of each request.
   Descriptor messages_;  ///< An anonymous file with the child's standard error.
+  Descriptor lifeline_;  ///< A pipe without data. When it closes, the kernel kills the child.
 };
 
 }  // namespace hogwild::sgd
