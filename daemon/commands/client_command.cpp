@@ -125,7 +125,7 @@ std::expected<std::string, CommandError> request_stop_or_leave(const NodeClient&
   if (!response || options.format == OutputFormat::kJson) return response;
 
   if (!is_stop) return options.nodes[0].text() + " is leaving its cluster and will exit";
-  return "stopping the run: its nodes write the result, then exit unless they serve it";
+  return "the run is stopping; its nodes will save the model, and exit unless they serve it";
 }
 
 /// The states of a node, from the least to the most likely target of a command without an address.

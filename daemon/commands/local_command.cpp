@@ -175,16 +175,16 @@ class LocalCluster {
 
   /// Tells the user what is about to start, and where its results will be uploaded.
   void print_introduction() const {
-    print_prose(
-        stdout,
-        fmt::format("Starting {}, {}, {} each, on {}", format_count(nodes_.size(), "node"),
-                    options_.mode == NodeMode::kSync ? "sync" : "async",
-                    format_count(thread_count(0), "thread"), shorten_path(options_.learn.train)));
+    print_prose(stdout, fmt::format("Starting {} in {} mode, with {} each, on {}",
+                                    format_count(nodes_.size(), "node"),
+                                    options_.mode == NodeMode::kSync ? "sync" : "async",
+                                    format_count(thread_count(0), "thread"),
+                                    shorten_path(options_.learn.train)));
     if (!options_.upload.empty()) {
       const char* const files =
           options_.upload_model ? "The model, statistics and logs" : "Statistics and logs";
-      print_prose(stdout,
-                  fmt::format("{} will go to {}, unless --upload is none", files, options_.upload));
+      print_prose(stdout, fmt::format("{} will go to {}; use --upload none to prevent that", files,
+                                      options_.upload));
     }
     std::fflush(stdout);
   }

@@ -157,14 +157,15 @@ EventSink make_event_sink(const TrainJob& job) {
 /// Returns the loss and the regularization that the run starts with, for the user.
 std::string describe_objective(const TrainJob& job) {
   const sgd::RunSettings& settings = job.spec.settings;
-  std::string text = fmt::format("{} loss, lambda ", sgd::to_string(settings.loss));
+  std::string text =
+      fmt::format("the loss is {}, and the penalty lambda is ", sgd::to_string(settings.loss));
   text += settings.finish == sgd::Finish::kExactWithLambda
-              ? "from the data"
+              ? "chosen from the data"
               : fmt::format("{:.6g}{}", settings.lambda,
                             settings.is_lambda_automatic ? " (automatic)" : "");
-  if (settings.l1 > 0) text += fmt::format(", l1 {}", settings.l1);
+  if (settings.l1 > 0) text += fmt::format("; the L1 penalty is {}", settings.l1);
   if (!settings.class_weight.empty()) {
-    text += ", class weights " + settings.class_weight.to_string();
+    text += "; the class weights are " + settings.class_weight.to_string();
   }
   return text;
 }
@@ -204,9 +205,9 @@ std::string describe_job_size(const TrainJob& job) {
 
   const sgd::TrainingRows& rows = *job.data.train;
   const unsigned workers = sgd::choose_worker_count(rows, job.spec, /*nodes=*/1, job.learn.threads);
-  return fmt::format("{} rows, {} nonzeros, {} features{}; seed {}, {}", rows.row_count(),
-                     rows.nonzero_count(), rows.feature_count(), classes, job.spec.settings.seed,
-                     format_count(workers, "thread"));
+  return fmt::format("training on {} rows with {} features{} and {} nonzeros (seed {}, {})",
+                     rows.row_count(), rows.feature_count(), classes, rows.nonzero_count(),
+                     job.spec.settings.seed, format_count(workers, "thread"));
 }
 
 /// Returns the name of the positive class. REQUIRES: the job has two classes.
@@ -223,7 +224,7 @@ void print_start(const TrainJob& job) {
   print_prose(stdout, describe_objective(job));
 
   if (const auto threshold = job.spec.settings.threshold) {
-    print_prose(stdout, fmt::format("predicts \"{}\" if its probability exceeds {}",
+    print_prose(stdout, fmt::format("the model predicts \"{}\" if its probability exceeds {}",
                                     name_positive_class_of_job(job), *threshold));
   }
   if (job.data.count_unknown_test_labels() > 0) {
@@ -232,9 +233,12 @@ void print_start(const TrainJob& job) {
                             job.data.count_unknown_test_labels()));
   }
   if (const auto& initial = job.spec.initial) {
-    print_prose(stdout, fmt::format("starts from {}, {} nonzero weights; it counts as {:.0f} rows",
-                                    job.learn.init.string(), initial->model.nonzero_weights(),
-                                    initial->weigh(job.spec.constants.total_weight())));
+    print_prose(
+        stdout,
+        fmt::format(
+            "training starts from {}, which has {} nonzero weights; it counts as {:.0f} rows",
+            job.learn.init.string(), initial->model.nonzero_weights(),
+            initial->weigh(job.spec.constants.total_weight())));
   }
 }
 

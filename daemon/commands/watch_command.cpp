@@ -410,8 +410,8 @@ class RunWatcher {
     const std::string nodes = format_count(static_cast<std::uint64_t>(live_count), "node");
 
     if (is_live_member(member)) {
-      print_prose(stdout,
-                  fmt::format("{} {}; {} now", member.name, is_new ? "joined" : "is back", nodes));
+      print_prose(stdout, fmt::format("{} {}; the cluster now has {}", member.name,
+                                      is_new ? "joined" : "is back", nodes));
     } else {
       print_prose(stdout, fmt::format("{} {}; {} {}", member.name, describe_departure(member),
                                       nodes, live_count == 1 ? "continues" : "continue"));

@@ -41,14 +41,15 @@ std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_
   if (has_numbered_classes &&
       (!is_loss_given || std::ranges::any_of(labels.labels, has_fraction))) {
     return fmt::format(
-        "the labels are {} different numbers, each taken for a class; --loss squared predicts "
-        "numbers, and --loss poisson counts",
+        "the labels are {} different numbers, each taken for a class; use --loss squared to "
+        "predict numbers, or --loss poisson to predict counts",
         labels.labels.size());
   }
 
   if (is_loss_given) return std::nullopt;
   if (!labels.is_regression()) {
-    return "the labels are classes, so this is a logistic regression; --loss chooses another model";
+    return "the labels are classes, so this is a logistic regression; use --loss to choose another "
+           "model";
   }
   return "the labels are many different numbers, so this is a regression with the squared loss; "
          "--loss logistic treats them as classes, and --loss poisson as counts";
@@ -730,8 +731,10 @@ void RowLoader::add_notes_on_run(const sgd::RunSpec& spec) {
   const bool is_positive_guessed = spec.constants.positive == 0 && !options_.job.positive &&
                                    !sgd::find_positive_by_name(classes);
   if (is_positive_guessed) {
-    data_.notes.emplace_back(fmt::format(
-        R"("{}" is the rarer class, and so the positive one; --positive chooses)", classes[0]));
+    data_.notes.emplace_back(
+        fmt::format("\"{}\" is the positive class, because it is rarer; use --positive to choose "
+                    "the other class",
+                    classes[0]));
   }
 
   if (const auto hint = sgd::suggest_min_count(spec)) add_warning(*hint);

@@ -303,8 +303,9 @@ class EventHandler {
     if (context_.options.mode == NodeMode::kIdle) return;
 
     if (const auto limit = context_.run_status().rate_limit; limit && !context_.options.rate) {
-      context_.log.event(LogLevel::kEvaluations, "rate_inherited",
-                         {{"rate", *limit}, {"hint", "--rate gives this node a limit of its own"}});
+      context_.log.event(
+          LogLevel::kEvaluations, "rate_inherited",
+          {{"rate", *limit}, {"hint", "use --rate to give this node its own limit"}});
     }
     services_.results.open();
     services_.loader.exchange_rows();

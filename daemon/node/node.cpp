@@ -230,7 +230,7 @@ void Node::log_start() {
   } else if (context_.options.http_token_file.empty()) {
     context_.log.warning("changes_refused",
                          {{"reason", "no private directory for a token"},
-                          {"hint", "--http-token-file FILE allows stop and leave"}});
+                          {"hint", "use --http-token-file FILE to allow stop and leave"}});
   }
   for (const std::string& notice : context_.options.notices) {
     context_.log.event(LogLevel::kEvaluations, "notice", {{"text", notice}});

@@ -420,7 +420,8 @@ void validate_node_outputs(const Options& options, UsageErrors& errors) {
                                    {"--report", options.report}}) {
     std::error_code error;
     if (!path.empty() && options.mode == NodeMode::kIdle) {
-      errors.add("{}: an idle node writes no files; hogwild serve MODEL serves a model", flag);
+      errors.add("{}: an idle node writes no files; to serve a model, run hogwild serve MODEL",
+                 flag);
     } else if (path == "-" || is_other(path, error)) {
       errors.add("{} '{}': expected a regular file", flag, sanitize_for_message(path.string()));
     }
@@ -483,7 +484,8 @@ void apply_address_defaults(Options& options) {
     if (is_exposed(options)) {
       options.gossip.host = "127.0.0.1";
       options.notices.emplace_back(
-          "only nodes on this machine can join (127.0.0.1); --key-file allows others");
+          "only nodes on this machine can join (127.0.0.1); use --key-file to admit other "
+          "machines");
     }
   }
 

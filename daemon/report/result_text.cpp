@@ -145,7 +145,9 @@ void add_quality(const NodeReport& report, http::Summary& summary) {
                              scores->folds.size(), format(scores->stddev))});
   }
 
-  if (report.result.init_loss) summary.push_back({"before", describe_update_test(report)});
+  if (report.result.init_loss) {
+    summary.push_back({"old model", "had " + describe_update_test(report)});
+  }
   if (summary.empty()) {
     summary.push_back(
         {metric, std::string(report.has_test_data() ? "not measured" : http::kNoTestData)});
@@ -165,9 +167,14 @@ std::string list_leading_effects(std::span<const http::FeatureEffect> effects) {
     return join_to_fit(groups[0].second, kSummaryTextColumns);
   }
 
-  for (auto& [label, names] : groups) names.front().insert(0, label + ": ");
-  constexpr std::size_t kHalf = kSummaryTextColumns / 2 - 1;
-  return join_to_fit(groups[0].second, kHalf) + "; " + join_to_fit(groups[1].second, kHalf);
+  // Each class gets half of the line. A long class name makes the line wrap.
+  const auto describe_class = [&groups](std::size_t index) {
+    constexpr std::size_t kHalf = kSummaryTextColumns / 2 - 1;
+    const auto& [label, words] = groups[index];
+    const std::string suffix = fmt::format(" for \"{}\"", label);
+    return join_to_fit(words, kHalf - std::min(suffix.size(), kHalf / 2)) + suffix;
+  };
+  return describe_class(0) + "; " + describe_class(1);
 }
 
 /// Returns the number of decimals that suits a time of so many `seconds`.
@@ -202,7 +209,7 @@ std::string describe_model(const http::ResultInfo& result, const std::string& pa
 
   std::string place = path;
   if (place.empty()) {
-    place = result.nodes > 0 ? "not saved on this node" : "not saved; --model FILE saves it";
+    place = result.nodes > 0 ? "not saved on this node" : "not saved; use --model FILE to save it";
   }
   if (result.nodes < 2) return place;
 
@@ -292,7 +299,7 @@ http::Summary summarize_result(const NodeReport& report, const ResultPaths& path
   if (!report.run) return summary;
 
   if (report.data && !report.data->effects.empty()) {
-    summary.push_back({"matters", list_leading_effects(report.data->effects)});
+    summary.push_back({"relies on", list_leading_effects(report.data->effects)});
   }
   if (result.elapsed_seconds) summary.push_back({"time", describe_time(result)});
   if (result.digest) summary.push_back({"model", describe_model(result, paths.model)});

@@ -29,7 +29,8 @@ namespace hogwild::http {
 [[nodiscard]] std::string format_history_csv(const History& history);
 
 /// The text that is shown instead of a test metric if the run has no test data.
-inline constexpr std::string_view kNoTestData = "unknown without test data, see --test";
+inline constexpr std::string_view kNoTestData =
+    "unknown without test data; use --test to measure it";
 /// Formats an outcome and its reason for people, as in "incomplete: rows missing".
 [[nodiscard]] std::string format_outcome(std::optional<std::string_view> outcome,
                                          std::optional<std::string_view> reason);

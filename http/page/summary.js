@@ -55,7 +55,7 @@ function makeQualityTiles(run) {
         id: "metric",
         title: isRegressionRun(run) ? "Test RMSE" : "Test accuracy",
         value: "–",
-        note: "unknown without test data, see --test",
+        note: "unknown without test data; use --test to measure it",
       },
       { id: "loss", title: "Training loss", value: formatLoss(trainLoss), note: "smoothed" },
     ];

@@ -178,7 +178,7 @@ std::string describe_finish(const RunSpec& spec, const Solution& solution) {
   return fmt::format("{}; lambda {:.3g} {}", line, spec.final_lambda(&solution),
                      was_chosen ? "was chosen from the data"
                                 : "is a default, because the rows are too few or "
-                                  "too alike to choose it; --lambda sets it");
+                                  "too alike to choose it; use --lambda to set it");
 }
 
 }  // namespace hogwild::sgd

@@ -204,7 +204,7 @@ BOOST_AUTO_TEST_CASE(the_summary_suggests_test_data_only_if_the_job_has_none) {
   status.training.train_loss = 0.5;
   for (const bool has_test_data : {false, true}) {
     status.run.has_test_data = has_test_data;
-    BOOST_TEST(format_status_summary(status).contains("see --test") == !has_test_data);
+    BOOST_TEST(format_status_summary(status).contains("use --test") == !has_test_data);
   }
 }
 

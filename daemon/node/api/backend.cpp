@@ -303,8 +303,9 @@ http::ApiResult<void> NodeBackend::request_stop(std::string_view reason) {
     return api_error(ApiError::kConflict, "no run is under way");
   }
   if (run.final_record()) {
-    return api_error(ApiError::kConflict,
-                     "the run is over; hogwild leave HOST:PORT ends a node that serves its result");
+    return api_error(
+        ApiError::kConflict,
+        "the run is over; to end a node that serves its result, run hogwild leave HOST:PORT");
   }
   if (context_.is_leaving) {
     return api_error(ApiError::kConflict, "this node is leaving; ask another node");

@@ -57,7 +57,7 @@ std::string WaitMonitor::describe_join_failure() const {
 
   const HostPort& seed = context_.options.join.front();
   if (seed.is_loopback()) {
-    return "no response; hogwild members lists the gossip addresses of live nodes";
+    return "no response; run hogwild members to list the gossip addresses of live nodes";
   }
   return "no response; it may be down, behind a firewall, or listen on 127.0.0.1 only because it "
          "has no --key-file";

@@ -36,7 +36,7 @@ std::optional<std::string> find_framing_error(std::string_view file) {
            "hogwild train --model writes";
   }
   if (!file.starts_with(kArchiveMagic)) {
-    return "not a model file; hogwild train DATA --model FILE writes one";
+    return "not a model file; create one with hogwild train DATA --model FILE";
   }
 
   if (!file.ends_with(compute_crc(file.substr(0, file.size() - kCrcBytes)))) {

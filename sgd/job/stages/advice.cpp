@@ -154,8 +154,9 @@ std::optional<std::string> suggest_min_count(const RunSpec& spec) {
   const std::uint64_t features = spec.layout().features();
   const std::uint64_t rare = spec.constants.single_row_features;
   if (2 * rare < features || rare == features) return std::nullopt;
-  return fmt::format("{}% of the features occur in one row; --min-count 2 drops them to save time",
-                     100 * rare / features);
+  return fmt::format(
+      "{}% of the features occur in one row; use --min-count 2 to drop them and save time",
+      100 * rare / features);
 }
 
 }  // namespace hogwild::sgd

@@ -25,7 +25,7 @@ namespace hogwild::sgd {
 
 inline constexpr std::string_view kRefusedUpdateWarning =
     "the update was refused, because the new rows contradict the model so far: check their units "
-    "and labels, and mix rows of a new class with rows of the others; --force learns them as they "
-    "are";
+    "and labels, and mix rows of a new class with rows of the others; use --force to learn them as "
+    "they are";
 
 }  // namespace hogwild::sgd

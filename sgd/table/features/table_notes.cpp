@@ -73,7 +73,7 @@ void add_numeric_class_note(const Recipe& recipe, const TableStats& stats,
   // This covers labels such as "$5" and "5 kg". Training has its own note for plain numbers.
   if (recipe.classes.size() > kManyClasses && numeric_rows > stats.rows / 2) {
     notes.push_back(fmt::format(
-        R"(column "{}" has {} different numbers, each treated as a class; --loss squared predicts numbers)",
+        R"(column "{}" has {} different numbers, each treated as a class; use --loss squared to predict numbers)",
         recipe.label_column, recipe.classes.size()));
   } else if (stray != nullptr && 100 * numeric_rows >= 99 * stats.rows) {
     notes.push_back(fmt::format(

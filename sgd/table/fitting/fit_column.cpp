@@ -228,8 +228,8 @@ class ColumnFitter {
       return {};
     }
     return fmt::format(
-        "is named like an id, but is read as a number; {} learns a weight for each id, and {} "
-        "leaves it out",
+        "is named like an id, but is read as a number; use {} to learn a weight for each id, or {} "
+        "to leave it out",
         format_option("categorical"), format_option("ignored"));
   }
 
@@ -324,9 +324,9 @@ class ColumnFitter {
   /// Decides on a column of codes such as 02134.
   [[nodiscard]] FittedColumn infer_codes() const {
     if (are_all_distinct()) return ignore_as_ids("categorical");
-    return make_result(
-        CategoricalColumn(),
-        "has codes with leading zeros; " + format_option("numeric") + " reads them as numbers");
+    return make_result(CategoricalColumn(), "has codes with leading zeros; use " +
+                                                format_option("numeric") +
+                                                " to read them as numbers");
   }
 
   /// Decides whether values that are neither numbers nor dates are texts, ids or categories.
@@ -373,9 +373,10 @@ class ColumnFitter {
 
     if (is_named_id(name_)) {
       if (do_values_repeat()) {
-        return mark_repeats_as_relevant(make_result(
-            CategoricalColumn(), "is named like an id, so its numbers are read as categories; " +
-                                     format_option("numeric") + " reads them as numbers"));
+        return mark_repeats_as_relevant(
+            make_result(CategoricalColumn(),
+                        "is named like an id, so its numbers are read as categories; use " +
+                            format_option("numeric") + " to read them as numbers"));
       }
       if (are_all_distinct()) return mark_repeats_as_relevant(ignore_as_ids("numeric"));
     }
@@ -443,7 +444,7 @@ class ColumnFitter {
     if (!days) return {};
 
     return fmt::format(
-        "has dates such as {}, read as {}; {} sets the order (mdy, dmy or ymd){}",
+        "has dates such as {}, read as {}; use {} to set the order (mdy, dmy or ymd){}",
         quote_value(example), format_date(std::floor(*days)),
         format_option(has_short_year ? "date:ORDER:YEAR" : "date:ORDER"),
         has_short_year ? fmt::format(" and the earliest year (now {})", column.first_year) : "");
@@ -462,9 +463,9 @@ class ColumnFitter {
 
   /// Returns an ignored column, with a note that suggests `kind` as the alternative.
   [[nodiscard]] FittedColumn ignore_as_ids(std::string_view kind) const {
-    return make_result(
-        ignore_until_values_repeat(),
-        "has a different value in each row, so it is ignored; " + format_option(kind) + " uses it");
+    return make_result(ignore_until_values_repeat(),
+                       "has a different value in each row, so it is ignored; use " +
+                           format_option(kind) + " to keep it");
   }
 
   /// Returns a note if most values, but too few, are numbers or dates.
@@ -476,7 +477,7 @@ class ColumnFitter {
     const Example& first = are_dates ? dates_.first_invalid : numbers_.first_invalid;
     const std::string place = first.line == 0 ? "it" : fmt::format("line {}", first.line);
     return fmt::format(
-        "{}: {}{:.0f} of {:.0f} values are {}; {} treats the others as missing",
+        "{}: {}{:.0f} of {:.0f} values are {}; use {} to treat the others as missing",
         are_dates ? "has values that are not dates" : "is not numeric",
         first.text.empty() ? "" : fmt::format("{} has {}, ", place, quote_value(first.text)), valid,
         profile_.filled_rows, are_dates ? "dates" : "numbers",
@@ -488,8 +489,8 @@ class ColumnFitter {
     constexpr double kMinListedValues = 50;
     if (distinct_count_ <= kMinListedValues || !are_values_rare()) return {};
     return fmt::format(
-        "has many different values{}, and the model learns a separate weight for each; {} leaves "
-        "it out",
+        "has many different values{}, and the model learns a separate weight for each; use {} to "
+        "leave it out",
         format_such_as(profile_.first), format_option("ignored"));
   }
 

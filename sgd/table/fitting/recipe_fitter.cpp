@@ -447,7 +447,7 @@ std::vector<std::string> RecipeFitter::summary() const {
   std::vector<std::string> notes;
   if (recipe_.label_column.empty()) {
     notes.emplace_back(
-        R"(no column is called "label", so the rows have no labels; --label names another one)");
+        R"(no column is called "label", so the rows have no labels; use --label to name the column to predict)");
   }
 
   for (const std::string_view kind : kColumnKindNames) {

@@ -108,13 +108,13 @@ std::expected<bool, std::string> take_up_column(Column& column, const ColumnProf
   // A usable kind was found. If the column has not received it above, this is a shard.
   if (column.is_undecided()) {
     notes.push_back(fmt::format(
-        R"(column "{0}" is still ignored, because shards cannot agree on it in an update; --columns '{0}={1}' uses it)",
+        R"(column "{0}" is still ignored, because shards cannot agree on it in an update; use --columns '{0}={1}' to keep it)",
         column.name, fitted->column.traits().name));
     return false;
   }
 
   notes.push_back(fmt::format(
-      R"(column "{0}" was ignored so far, and is {1} from now on; --columns '{0}=ignored' leaves it out)",
+      R"(column "{0}" was ignored so far, and is {1} from now on; use --columns '{0}=ignored' to leave it out)",
       column.name, column.traits().name));
   if (!fitted->note.empty()) notes.push_back(fitted->note);
   return true;

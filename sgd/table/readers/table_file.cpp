@@ -270,8 +270,8 @@ void guess_decimal_separator(const std::string& ambiguous, double comma_advantag
       recipe == nullptr && (is_comma || delimiter == ',' || !ambiguous.contains(','));
   if (is_expected) return;
   file.notes.push_back(
-      fmt::format("numbers such as {} are ambiguous, and are read with a decimal {}; --decimal "
-                  "'{}' overrides this",
+      fmt::format("numbers such as {} are ambiguous, and are read with a decimal {}; use --decimal "
+                  "'{}' to override this",
                   quote_value(ambiguous), is_comma ? "comma" : "point", is_comma ? '.' : ','));
 }
 
@@ -372,7 +372,7 @@ void settle_quoting(std::string_view text, bool is_whole, TableFile& file) {
   file.is_quoting_pending = false;
   if (file.dialect.quoting == Quoting::kStandard || file.dialect.is_quoting_uncertain) return;
   file.notes.push_back(
-      fmt::format("{}; --quoting standard overrides this",
+      fmt::format("{}; use --quoting standard to override this",
                   file.dialect.quoting == Quoting::kNone
                       ? "quotes are read as text, because they do not enclose fields"
                       : "a backslash escapes quotes"));

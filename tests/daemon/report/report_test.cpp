@@ -90,10 +90,17 @@ BOOST_AUTO_TEST_CASE(the_summary_has_the_quality_the_times_and_the_files) {
   BOOST_TEST(text ==
              "accuracy: 94.41 % on 100 test rows (always \"ok\": 97.00 %)\n"
              "\"fraud\": precision 0.500, recall 0.250, average precision 0.400; ROC AUC 0.875\n"
-             "matters: amount, hour\n"
+             "relies on: amount, hour\n"
              "time: 0.750 s: reading 0.250 s, Hogwild! 0.200 s, 7 exact passes 0.300 s\n"
              "model: m.bin, identical on all 3 nodes (01234567)\n"
              "report: r.html\n");
+}
+
+BOOST_AUTO_TEST_CASE(the_summary_says_which_class_each_word_favours) {
+  NodeReport report = kReport;
+  report.data->effects[0].label = "fraud";
+  report.data->effects[1].label = "fraud";
+  BOOST_TEST(summarize_result(report, {}).at(2).text == "amount, hour for \"fraud\"; x for \"ok\"");
 }
 
 BOOST_AUTO_TEST_CASE(nodes_are_sorted_by_name_in_natural_order) {

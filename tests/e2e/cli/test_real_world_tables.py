@@ -180,7 +180,7 @@ def test_two_numeric_columns_have_their_own_features_and_a_small_model(tables):
     # These two names hash to the same one of 2^18 buckets.
     rows = [f"{a},{b},{'up' if a > b else 'down'}" for a, b in tables.gaussians(500)]
     output, report = tables.train(tables.write_lines("t.csv", "feature_139,feature_266,label", *rows), "--test", "20%")
-    assert " 2 features;" in output
+    assert " 2 features and" in output
     assert report["result"]["test_accuracy"] > 0.97
     assert tables.model.stat().st_size < 3500
 

@@ -18,7 +18,9 @@ MOSTLY_EXACT = ["--train", "synth:rcv1?n=3000", "--test", "20%", "--updates", 1,
 
 def parse_summary(output):
     """Returns the rows of the summary that ends `output`, by label."""
-    return dict(line.split(maxsplit=1) for line in output.rpartition("\n\n")[2].splitlines())
+    label_width = 10
+    lines = output.rpartition("\n\n")[2].splitlines()
+    return {line[:label_width].strip(): line[label_width:] for line in lines}
 
 
 def check_clock(report, wall_seconds):
@@ -64,7 +66,7 @@ def test_all_commands_end_with_the_same_summary(swarm, level):
     for output in train, local:
         summary = parse_summary(output)
         assert re.match(r'9\d\.\d\d % on 69 test rows \(always "Adelie": ', summary["accuracy"])
-        assert summary["matters"].startswith("bill_length_mm, ")
+        assert summary["relies on"].startswith("bill_length_mm, ")
         assert re.fullmatch(r"\S+ s: reading \S+ s, Hogwild! \S+ s, \d+ exact passes \S+ s", summary["time"])
         assert ("true/pred" in output) == (level == 2)
     assert parse_summary(train)["model"] == str(model)
@@ -102,8 +104,8 @@ def test_each_cross_has_its_own_share(tmp_path, command):
     crosses = ["--columns", "hour=categorical", "--cross", "hour:workday", "--cross", "hour:celsius"]
     bikes = ["--train", REPOSITORY / "docs/examples/bikes.csv", "--label", "rentals"]
     summary = parse_summary(hogwild(*command, *bikes, *crosses, "--out", tmp_path).stdout)
-    assert "hour:workday" in summary["matters"].split(", ")
-    assert "hashed" not in summary["matters"]
+    assert "hour:workday" in summary["relies on"].split(", ")
+    assert "hashed" not in summary["relies on"]
 
 
 def test_the_history_has_the_progress_of_sgd_only_if_the_model_comes_from_it(tmp_path):

@@ -141,7 +141,7 @@ def test_nodes_train_and_the_result_is_shown(swarm, mode, name):
 def test_log_level_0_shows_only_the_result_and_missing_test_data_is_reported(swarm):
     completed = run_to_end(swarm, "async", "2", "0", test=None)
     assert not re.search(ROW, completed.stdout)
-    assert re.search(r"accuracy +unknown without test data, see --test", completed.stdout)
+    assert re.search(r"accuracy +unknown without test data; use --test to measure it", completed.stdout)
     out = swarm.directory / "out" / "node-1"
     for text in [
         (out / "all_logs.txt").read_text(),

@@ -201,7 +201,7 @@ def test_a_restarted_shard_takes_the_recipe_of_the_run(swarm):
 def test_a_column_with_numbers_in_one_shard_and_words_in_another_is_named_with_its_remedy(swarm):
     sizes_in_words = [re.sub("^[^,]*", ("small", "large")[i % 2], row) for i, row in enumerate(TEST_ROWS)]
     first, _ = start_job(swarm, list_shard_arguments(swarm, [ROWS, sizes_in_words]), *JOB)
-    first.assert_ends(0, "3000 of 3900 values are numbers; --columns 'size=numeric'")
+    first.assert_ends(0, "3000 of 3900 values are numbers; use --columns 'size=numeric'")
 
 
 def test_no_name_in_the_job_or_in_a_shard_is_uploaded(swarm):

@@ -72,7 +72,7 @@ def test_its_defaults_do_not_override_user_settings(swarm):
     config = swarm.write("run.toml", 'upload = "none"\nloss = "logistic"\n')
     settings = {"HOGWILD_MODE": "sync", "HOGWILD_UPDATES": "500000", "HOGWILD_CONFIG": str(config)}
     completed = run_example(swarm, UPLOAD="", https_proxy=UNREACHABLE, **settings)
-    assert "Starting 4 nodes, sync" in completed.stdout
+    assert "Starting 4 nodes in sync mode" in completed.stdout
     # The example's limit of 5 epochs would have stopped the run earlier.
     assert "stopped   updates" in completed.stdout
     assert "transfer.sh" not in completed.stdout + completed.stderr

@@ -58,7 +58,9 @@ def test_an_update_reports_the_old_model_on_the_new_rows(swarm, waits):
     assert result["init_rmse"] == pytest.approx(measure(waits, day), rel=1e-4)
     assert result["init_loss"] == pytest.approx(result["init_rmse"] ** 2 / 2, rel=1e-3)
     assert result["init_baseline_loss"] == pytest.approx((20**2 + 5**2) / 2, rel=0.2)
-    assert f"before    RMSE {result['init_rmse']:.6g} on the new rows" in hogwild("train", day, "--init", waits).stdout
+    assert (
+        f"old model had RMSE {result['init_rmse']:.6g} on the new rows" in hogwild("train", day, "--init", waits).stdout
+    )
 
 
 @pytest.mark.parametrize("rows", [5, 300])

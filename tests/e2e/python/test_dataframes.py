@@ -402,9 +402,15 @@ def test_fit_warns_of_an_integer_id_at_the_line_of_the_caller():
 @pytest.mark.parametrize(
     ("column", "expected"),
     [
-        ({"key": [f"k{i}" for i in range(1500)]}, 'so it is ignored; column_kinds={"key": "categorical"} uses it'),
+        (
+            {"key": [f"k{i}" for i in range(1500)]},
+            'so it is ignored; use column_kinds={"key": "categorical"} to keep it',
+        ),
         ({"price": X.index.astype(str)}, "convert the column to a numeric type"),
-        ({"born": ["3/4/56", "5/6/78"] * 750}, 'read as 1956-03-04; column_kinds={"born": "date:ORDER:YEAR"} sets'),
+        (
+            {"born": ["3/4/56", "5/6/78"] * 750},
+            'read as 1956-03-04; use column_kinds={"born": "date:ORDER:YEAR"} to set',
+        ),
         ({"shop_id": X.index % 7}, 'column_kinds={"shop_id": "categorical"} learns'),
     ],
 )

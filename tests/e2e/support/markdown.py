@@ -102,7 +102,7 @@ def shows(actual, excerpt):
     def translate_line(line):
         if line == "...":
             return r"(?s:.*?)"
-        line = re.sub(r"^(matters +[^\s,]+).*", r"\1…", line)  # features that matter about equally may swap places
+        line = re.sub(r"^(relies on +[^\s,]+).*", r"\1…", line)  # features that matter about equally may swap places
         return "".join(translate_token(token, re.match(VARYING_LINE, line)) for token in TOKEN.findall(line))
 
     pattern = r"\s*".join(translate_line(line.strip()) for line in excerpt.splitlines() if line.strip())

@@ -41,8 +41,8 @@ BOOST_AUTO_TEST_CASE(column_of_99_percent_numbers_is_numeric) {
   BOOST_TEST(infer_kind(words_then_numbers(2, 5)) == "numeric");
   BOOST_TEST(infer_kind(words_then_numbers(3, 5)) == "categorical");
   BOOST_TEST(infer(words_then_numbers(3, 5)).note ==
-             "column \"c\" is not numeric: line 2 has \"many\", 197 of 200 values are numbers; "
-             "--columns 'c=numeric' treats the others as missing");
+             "column \"c\" is not numeric: line 2 has \"many\", 197 of 200 values are numbers; use "
+             "--columns 'c=numeric' to treat the others as missing");
 }
 
 BOOST_AUTO_TEST_CASE(ninety_percent_are_enough_if_the_numbers_hardly_repeat) {
@@ -90,8 +90,8 @@ BOOST_AUTO_TEST_CASE(ambiguous_dates_are_month_first_with_a_note) {
   const FittedColumn ambiguous = infer([](int) { return "3/4/2026"; });
   BOOST_TEST((ambiguous.column == Column{"c", DateColumn{.is_order_guessed = true}}));
   BOOST_TEST(ambiguous.note ==
-             "column \"c\" has dates such as \"3/4/2026\", read as 2026-03-04; --columns "
-             "'c=date:ORDER' sets the order (mdy, dmy or ymd)");
+             "column \"c\" has dates such as \"3/4/2026\", read as 2026-03-04; use --columns "
+             "'c=date:ORDER' to set the order (mdy, dmy or ymd)");
   const FittedColumn clear = infer([](int i) { return i == 199 ? "13/4/2026" : "3/4/2026"; });
   BOOST_TEST((std::get<DateColumn>(clear.column.reading).order == DateOrder::kDayFirst));
   BOOST_TEST(clear.note == "");

@@ -69,7 +69,7 @@ BOOST_AUTO_TEST_CASE(large_table_is_read_again_only_if_it_contradicts_its_sample
   check_entries(words.dataset, 3, {{find_feature(words.recipe, "code", "3"), 1.0}});
   BOOST_TEST(words.notes.back() ==
              "column \"code\" is not numeric: line 1055 has \"other\", 1100 of 1500 values are "
-             "numbers; --columns 'code=numeric' treats the others as missing");
+             "numbers; use --columns 'code=numeric' to treat the others as missing");
 
   const LoadedTable filled = load_without("label", {"kind", "code"});
   check_entries(filled.dataset, 0, {{1, 1.0}});

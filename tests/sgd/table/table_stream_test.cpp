@@ -71,7 +71,7 @@ BOOST_AUTO_TEST_CASE(ambiguous_numbers_in_a_later_file_are_read_like_the_trainin
   const TableFile file = inspect("a;b\n2,125;x\n", {.recipe = &small});
   BOOST_TEST(file.decimal_separator == ',');
   BOOST_TEST((file.notes == Strings{"numbers such as \"2,125\" are ambiguous, and are read with a "
-                                    "decimal comma; --decimal '.' overrides this"}));
+                                    "decimal comma; use --decimal '.' to override this"}));
   const Recipe large = fit_csv("a,label\n1500,0\n2500,1\n").recipe;
   BOOST_TEST(inspect("a;b\n2,125;x\n", {.recipe = &large}).decimal_separator == '.');
 }
