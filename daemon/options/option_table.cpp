@@ -186,10 +186,10 @@ constexpr OptionSpec kOptions[] = {
      "Pin each worker to a CPU: auto, on or off. auto pins if --threads is above 1 and equals the "
      "number of available CPUs. on is slower if other processes use the same CPUs.",
      member_target<&Options::learn, &LearnOptions::pin>()},
-    {"seed", "S", kLearning, {}, "random, and logged",
+    {"seed", "S", kLearning, {}, "1, or the seed of the run that a node joins",
      "Random seed for the row order. The same seed gives a bit-identical model with one thread in "
      "`train`, and in sync mode with a --broadcast-interval in updates. Time-based options such as "
-     "--rate can prevent this. The seed never affects ids or keys.",
+     "--rate can prevent this. The seed never affects ids, keys or the rows of --test N%.",
      job_target<&JobOptions::seed>()},
     // Stopping.
     {"epochs", "E", kLearning,
@@ -277,7 +277,7 @@ constexpr OptionSpec kOptions[] = {
      "Send updates at this interval. It is a time (5ms), or a number of local updates (200i). Longer "
      "intervals use less bandwidth, but need more epochs. Large, long or overloaded runs raise a "
      "time automatically. In sync mode, this is the round length (default 20ms); a number of updates "
-     "makes the run reproducible, given --seed and the same members.",
+     "makes the run reproducible, given the same members.",
      job_target<&JobOptions::broadcast_interval>(), ValueRange{0.0001, 3600}},
     {"rate", "U", kNodes, {}, "no limit",
      "Limit a node to U rows per second. Without it, a node that joins a run in which all nodes are "

@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <array>
-#include <random>
 
 #include "daemon/log/errors.hpp"
 #include "daemon/options/help_text.hpp"
@@ -504,7 +503,6 @@ void apply_dependent_defaults(Options& options) {
   if (options.mode == NodeMode::kAsync && options.sources.contains("mode")) {
     job.mode = sgd::Mode::kAsync;
   }
-  options.learn.default_seed = std::random_device{}();
 
   if (options.command == kLocalCommand || options.command == kDemoCommand) {
     apply_local_cluster_defaults(options);

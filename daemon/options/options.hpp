@@ -97,10 +97,7 @@ struct FaultSpec {
 struct LearnOptions {
   /// The options that belong to the job. load_job_inputs() adds what `init` and `recipe` hold.
   sgd::JobOptions job;
-  std::uint64_t default_seed = 0;  ///< Random; it applies without --seed.
-  [[nodiscard]] sgd::RunSettings settings() const {
-    return sgd::resolve_settings(job, default_seed);
-  }
+  [[nodiscard]] sgd::RunSettings settings() const { return sgd::resolve_settings(job); }
 
   std::string train;  ///< The source of the training data; empty if not given.
   /// The source of the test data, or a percentage of the training rows (`10%`); may be empty.

@@ -72,7 +72,6 @@ SimProcess make_process(const SimOptions& options, std::size_t index,
   if (options.is_sync) {
     job.mode = sgd::Mode::kSync;
     if (options.round_updates > 0) job.broadcast_interval = {true, options.round_updates};
-    run.default_seed = options.run_seed;
   }
   if (options.configure) options.configure(job);
 

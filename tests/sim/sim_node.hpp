@@ -46,7 +46,6 @@ struct SimOptions {
   bool is_encrypted = false;   ///< True if all nodes share a cluster key.
   bool is_sync = false;
   std::uint64_t round_updates = 0;  ///< The length of a round in updates, or 0 for timed rounds.
-  std::uint64_t run_seed = 0;       ///< `--seed`
   bool is_sharded = false;          ///< `--shard`; `rows` is then the size of each shard.
   bool is_split = false;            ///< `--split`
   bool is_regression = false;       ///< `--loss squared`

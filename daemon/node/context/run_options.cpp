@@ -5,7 +5,6 @@ namespace hogwild::daemon {
 sgd::RunOptions make_run_options(const NodeOptions& options) {
   sgd::RunOptions run;
   run.job = options.learn.job;
-  run.default_seed = options.learn.default_seed;
   run.must_meet_peer = !options.join.empty();
   run.is_trainer = options.mode != NodeMode::kIdle;
   run.names_training_data = !options.learn.train.empty();

@@ -77,7 +77,7 @@ bool LocalMember::try_inherit_job(const Job& job) {
   if (!data_->has_test) own.rows->test = job.rows ? job.rows->test : std::nullopt;
 
   // The loss and the recipe were derived from the loaded rows, and stay valid.
-  RunSettings settings = resolve_settings(options, options_.default_seed);
+  RunSettings settings = resolve_settings(options);
   settings.loss = options.loss.value_or(settings_.loss);
   settings.recipe = settings_.recipe;
 

@@ -19,7 +19,6 @@ namespace hogwild::sgd {
 struct RunOptions {
   /// The options that the user gave. This node refuses to join a run with different values.
   JobOptions job{};
-  std::uint64_t default_seed = 0;  ///< The seed of a run that this node creates without --seed.
   /// True if the node has seeds (--join), and so creates no run until it has met one of them.
   bool must_meet_peer = false;
   bool is_trainer = true;  ///< False if this member only replicates the state.
@@ -137,7 +136,7 @@ class LocalMember {
   PeerId id_;
   std::uint64_t start_time_;
   RunOptions options_;
-  RunSettings settings_ = resolve_settings(options_.job, options_.default_seed);
+  RunSettings settings_ = resolve_settings(options_.job);
   Job job_;
   /// The values of `options_.job` and `settings_` that an inherited job has replaced.
   std::optional<std::pair<JobOptions, RunSettings>> own_options_;

@@ -397,7 +397,7 @@ RunPlan Bootstrap::draft_plan(const Job& job, const std::vector<PeerId>& members
                .creator_start_time = local_.start_time(),
                .job = local_.job()};
 
-  // This member's own version of the job may lack the random seed or the identity of the rows, so
+  // This member's own version of the job may lack the --seed or the identity of the rows, so
   // take both from the agreed job.
   plan.settings.seed = job.options.seed.value_or(plan.settings.seed);
   plan.job.options.seed = job.options.seed;

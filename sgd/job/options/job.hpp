@@ -10,8 +10,8 @@
 
 // A job is what one command line says: its options, and the rows that it names. find_conflict()
 // compares two jobs, for a node that joins, for a checkpoint that resumes, and for an --init model.
-// A job has no random seed and none of the choices of apply_defaults(), so it is the same on every
-// host and at every start.
+// A job has none of the choices of apply_defaults(), so it is the same on every host and at every
+// start.
 
 namespace hogwild::sgd {
 

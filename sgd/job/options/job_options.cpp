@@ -122,7 +122,7 @@ LabelKind JobOptions::label_kind() const {
   return implies_classes ? LabelKind::kClasses : LabelKind::kGuess;
 }
 
-RunSettings resolve_settings(const JobOptions& given, std::uint64_t default_seed) {
+RunSettings resolve_settings(const JobOptions& given) {
   const JobOptions options = given.with_defaults();
   const bool forgets = options.init && options.forget;
   return {
@@ -147,7 +147,7 @@ RunSettings resolve_settings(const JobOptions& given, std::uint64_t default_seed
       .loss_interval = *options.loss_interval,
       .broadcast_interval = *options.broadcast_interval,
       .expect = *options.expect,
-      .seed = options.seed.value_or(default_seed),
+      .seed = options.seed.value_or(kDefaultSeed),
       .is_sharded = *options.is_sharded,
       .is_split = *options.is_split,
       .holdout = options.holdout.value_or(0.0),

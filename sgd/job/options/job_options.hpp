@@ -122,9 +122,12 @@ void for_each_option(const auto& visit) {
   plain("loss", &JobOptions::loss);  // It may follow from any of the others.
 }
 
-/// Returns the settings for `options`. `default_seed` applies unless they have a seed.
-[[nodiscard]] RunSettings resolve_settings(const JobOptions& options,
-                                           std::uint64_t default_seed = 0);
+/// The seed of a run for which no node has --seed. JobOptions::with_defaults() does not set it,
+/// because a node without --seed may join a run with any seed.
+inline constexpr std::uint64_t kDefaultSeed = 1;
+
+/// Returns the settings for `options`, with the default of each option that is not set.
+[[nodiscard]] RunSettings resolve_settings(const JobOptions& options);
 /// Returns the settings for reading a table whose rows need no labels.
 [[nodiscard]] RecipeOptions resolve_recipe_options(const TableOptions& table);
 /// Returns the settings for reading the training and test rows of a job.

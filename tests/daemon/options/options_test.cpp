@@ -123,6 +123,12 @@ BOOST_AUTO_TEST_CASE(the_model_and_the_data_may_be_arguments_or_options) {
   BOOST_TEST(parse_or_fail("node a.csv --label y").learn.train == "a.csv");
 }
 
+BOOST_AUTO_TEST_CASE(the_default_seed_is_constant_and_no_part_of_the_job) {
+  const Options options = parse_or_fail("node");
+  BOOST_TEST(options.learn.settings().seed == 1U);
+  BOOST_TEST(!options.learn.job.seed.has_value());
+}
+
 BOOST_AUTO_TEST_CASE(a_seed_may_be_the_url_of_a_node) {
   BOOST_TEST((parse_or_fail("node --join http://a:1/v1/status --join http://b").join ==
               std::vector<HostPort>{{"a", 1}, {"b", 7421}}));

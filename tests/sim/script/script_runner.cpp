@@ -256,7 +256,6 @@ void ScriptRunner::start(const std::string& name) {
   }
   const daemon::Options& options = parse_node_options(arguments);
   process.run = daemon::make_run_options(options);
-  process.run.default_seed = random_();
   process.run.reads_by_job = process.run.brings_rows() && !states_job;
   if (process.run.is_trainer) {
     process.files = {
