@@ -146,8 +146,14 @@ int run(const Options& options) {
   return kDone;
 }
 
-/// Detects `--log-format json` before the options are parsed, so that usage errors are JSON too.
+/// Detects a request for a JSON log before the options are parsed, so that usage errors are JSON.
 bool has_json_log_format(const std::vector<std::string>& args) {
+  if (std::ranges::count(args, "--json") > 0) {
+    const auto commands = command_table();
+    const auto command = std::ranges::find(commands, args.front(), &CommandSpec::name);
+    if (command != commands.end() && (command->command & kEventPrinters) != 0) return true;
+  }
+
   const auto flag = std::ranges::find(args, "--log-format");
   const bool is_one_argument = std::ranges::find(args, "--log-format=json") != args.end();
   const bool is_two_arguments = flag != args.end() && flag + 1 != args.end() && flag[1] == "json";

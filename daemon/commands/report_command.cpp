@@ -65,7 +65,11 @@ int run_report(const Options& options) {
   }
 
   if (!options.upload.empty()) return upload_saved_run(options, report);
-  print_report(report, options.out);
+  if (options.format == OutputFormat::kJson) {
+    print_to(stdout, "{}", *text);
+  } else {
+    print_report(report, options.out);
+  }
   return kDone;
 }
 

@@ -158,10 +158,10 @@ constexpr CommandSpec kCommands[] = {
      "hogwild data synth 'synth:rcv1?n=10000&part=test' test.svm\n"},
     {kStatusCommand, "status", "Show the status of a node", kClientArguments,
      "hogwild status\n"
-     "hogwild status 10.0.0.1:7421 --format json\n"},
+     "hogwild status 10.0.0.1:7421 --json\n"},
     {kMembersCommand, "members", "List the cluster members known to a node", kClientArguments,
      "hogwild members\n"
-     "hogwild members 10.0.0.1:7421 --format json\n"},
+     "hogwild members 10.0.0.1:7421 --json\n"},
     {kWatchCommand, "watch", "Follow a run's progress until it ends", kWatchArguments,
      "hogwild watch                              # a run on this machine\n"
      "hogwild watch 10.0.0.1:7421 10.0.0.2:7421  # the first node that responds\n"

@@ -53,8 +53,6 @@ inline constexpr std::array<std::string_view, 2> kEnumNames<OnFinish>{"exit", "s
 template <>
 inline constexpr std::array<std::string_view, 2> kEnumNames<LogFormat>{"text", "json"};
 template <>
-inline constexpr std::array<std::string_view, 2> kEnumNames<OutputFormat>{"text", "json"};
-template <>
 inline constexpr std::array kEnumNames<sgd::InputFormat> = sgd::kInputFormatNames;
 template <>
 inline constexpr std::array kEnumNames<sgd::Quoting> = sgd::kQuotingNames;
@@ -525,7 +523,7 @@ inline ParseResult<std::string> parse_stop_reason(const OptionSpec&, std::string
   return accept_if(http::is_valid_stop_reason(text), text, "a line of up to 200 bytes in UTF-8");
 }
 
-/// Parses the `--json` switch of `info` and `data info`.
+/// Parses the `--json` switch.
 inline ParseResult<OutputFormat> parse_json_switch(const OptionSpec& option,
                                                    std::string_view text) {
   const auto is_json = parse_value<bool>(option, text);

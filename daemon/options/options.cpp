@@ -452,6 +452,11 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
                 "--binary-scores: it replaces --scores and --probabilities");
   errors.add_if(options.scores && options.probabilities,
                 "--scores and --probabilities: use only one of them");
+
+  const bool uploads_report = options.command == kReportCommand && !options.upload.empty();
+  errors.add_if(
+      uploads_report && options.format == OutputFormat::kJson,
+      "--json cannot be combined with --upload; upload first, and --json then shows the links");
 }
 
 /// Sets the defaults of `local` and `demo`, which train on generated data unless they get others.
@@ -502,6 +507,11 @@ void apply_dependent_defaults(Options& options) {
   if (options.mode == NodeMode::kSync) job.mode = sgd::Mode::kSync;
   if (options.mode == NodeMode::kAsync && options.sources.contains("mode")) {
     job.mode = sgd::Mode::kAsync;
+  }
+
+  if (options.format == OutputFormat::kJson && (options.command & kEventPrinters) != 0) {
+    options.log.format = LogFormat::kJson;
+    options.sources["log-format"] = options.sources.at("json");
   }
 
   if (options.command == kLocalCommand || options.command == kDemoCommand) {

@@ -192,7 +192,10 @@ struct NodeOptions {
   std::function<bool()> should_leave{};
 };
 
-/// The output format of the client commands (--format) and of `info` and `data info` (--json).
+/// The commands whose output is a series of events, so that --json selects the format of their log.
+inline constexpr CommandMask kEventPrinters = kTrainCommand | kNodeCommand | kServeCommand;
+
+/// The format of a command's output. --json selects kJson.
 enum class OutputFormat { kText, kJson };
 
 /// The parsed options of any command. Members that the command does not use keep their defaults.

@@ -260,7 +260,8 @@ BOOST_AUTO_TEST_CASE(client_commands_parse_their_options) {
   }
   auto got = parse_or_fail("status");
   BOOST_TEST((got.nodes.empty() && got.format == OutputFormat::kText));
-  BOOST_TEST((parse_or_fail("members --format json").format == OutputFormat::kJson));
+  BOOST_TEST((parse_or_fail("members --json").format == OutputFormat::kJson));
+  BOOST_TEST((parse_or_fail("node --json").log.format == LogFormat::kJson));
   got = parse_or_fail("stop --reason 'für heute' --http-token-file t");
   BOOST_TEST((got.reason == "für heute" && got.http_token_file == "t"));
 }

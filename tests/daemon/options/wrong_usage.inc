@@ -40,8 +40,8 @@ $ node -bias
 -bias: expected --bias
 $ train x --gossip a:1
 --gossip: not an option of hogwild train
-$ status --json
---json: not an option of hogwild status
+$ keygen --json
+--json: not an option of hogwild keygen
 $ HOGWILD_EPOCH=1 node
 HOGWILD_EPOCH in the environment: no option has this name
 $ node --bias --name
@@ -126,8 +126,8 @@ $ node --mode asinc
 --mode 'asinc': expected async or sync or idle
 $ node --on-finish some
 --on-finish 'some': expected exit or serve
-$ status --format xml
---format 'xml': expected text or json
+$ node --log-format xml
+--log-format 'xml': expected text or json
 $ HOGWILD_JSON=maybe data info x
 HOGWILD_JSON 'maybe': expected true or false
 $ HOGWILD_BIAS=maybe node

@@ -20,7 +20,7 @@ def test_piped_status_has_one_field_per_line_and_json_output_is_valid(finished_n
     fields = dict(line.split(maxsplit=1) for line in run("status", finished_node.http).stdout.splitlines())
     assert (fields["node.name"], fields["node.state"]) == ("node-1", "finished")
     for name, key in [("status", "node"), ("members", "members")]:
-        assert key in json.loads(run(name, "--format", "json", finished_node.http).stdout)
+        assert key in json.loads(run(name, "--json", finished_node.http).stdout)
     hogwild("status", f"http://{finished_node.http}/")
 
 

@@ -180,7 +180,7 @@ def test_with_a_certificate_the_node_serves_only_https_and_reloads_it_on_sighup(
     node = swarm.start("node-1", *IDLE, "--http-cert", certificate, "--http-key", key)
     url = f"https://{node.http}"
     assert (
-        json.loads(hogwild("status", url, "--format", "json", "--ca-file", certificate).stdout)["node"]["name"]
+        json.loads(hogwild("status", url, "--json", "--ca-file", certificate).stdout)["node"]["name"]
         == "node-1"
     )
     assert "--ca-file" in run("status", url).stderr  # no trusted CA signed the certificate
