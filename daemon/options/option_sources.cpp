@@ -21,9 +21,11 @@ namespace {
 
 /// Names that users know from other programs or commands, each with its counterpart.
 constexpr std::pair<std::string_view, std::string_view> kSynonyms[] = {
-    {"target", "label"},    {"alpha", "lambda"},    {"output", "out"},
-    {"out", "output"},      {"host", "http"},       {"port", "http"},
-    {"port", "first-port"}, {"http", "first-port"}, {"fit", "train"}};
+    {"target", "label"},   {"alpha", "lambda"}, {"output", "out"},      {"out", "output"},
+    {"host", "http"},      {"port", "http"},    {"port", "first-port"}, {"http", "first-port"},
+    {"fit", "train"},      {"seeds", "join"},   {"peer", "join"},       {"peers", "join"},
+    {"sync", "mode"},      {"async", "mode"},   {"format", "from"},     {"format", "json"},
+    {"json", "log-format"}};
 
 /// Appends `text` to the values of `raw`. For a repeatable option, splits it at commas first,
 /// except at `\,`.

@@ -549,7 +549,10 @@ void apply_raw_option(const RawOption& raw, const CommandSpec& command, Options&
 
     const NodeMode mode_before = options.mode;
     if (const auto set = option.target.set(option, text, options); !set) {
-      errors.add("{} '{}': {}", raw.source, format_value_for_error(option, text), set.error());
+      // In other gossip systems, a seed is the address of a member.
+      const bool may_mean_join = option.name == "seed" && command.command == kNodeCommand;
+      errors.add("{} '{}': {}{}", raw.source, format_value_for_error(option, text), set.error(),
+                 may_mean_join ? "; to join a cluster, use --join HOST" : "");
     } else if (!is_positional) {
       options.sources[std::string(option.name)] = raw.source;
     } else if (options.mode != mode_before && options.option_source("mode") == "--mode") {

@@ -543,7 +543,13 @@ Response make_unknown_path_response(std::string_view path, PredictionBackend& ba
   if (intended == nullptr) intended = find_route(toggle_version(path));
 
   if (intended == nullptr) {
-    return make_error_response(404, "there is no such path; /v1/openapi.json lists all paths");
+    const char* const own_paths =
+        backend.as_node() != nullptr ? "/v1/status, /v1/members" : "/v1/model";
+    return make_error_response(
+        404,
+        fmt::format("there is no such path; the main paths are /livez and /readyz for health "
+                    "checks, {}, /v1/predict and /metrics, and /v1/openapi.json lists all paths",
+                    own_paths));
   }
   if (!supports_route(backend, *intended)) {
     return make_error_response(

@@ -16,6 +16,14 @@ $ train a --target 1
 --target: unknown, did you mean --label?
 $ train a --lable 1
 --lable: unknown, did you mean --label?
+$ node --seeds alpha
+--seeds: unknown, did you mean --join?
+$ node --peer alpha
+--peer: unknown, did you mean --join?
+$ node --sync
+--sync: unknown, did you mean --mode?
+$ status --format json
+--format: unknown, did you mean --json?
 $ node --key 1
 --key: unknown, did you mean --key-file?
 $ node --date 1
