@@ -360,8 +360,7 @@ class LocalCluster {
     print_to(stdout, "Look at it:     {} in a browser\n", url);
     suggest_command("Ask a node:", curl, url + "/v1/status");
     if (options_.learn.job.table.format == sgd::InputFormat::kText) {
-      suggest_command("Classify text:", curl + " -d 'a bird'",
-                      http::shell_quote(url + "/v1/predict?from=text"));
+      suggest_command("Classify text:", curl + " -d 'a bird'", url + "/v1/predict");
     }
     suggest_join(survivor);
     if (!is_sync) suggest_command("Kill a node:", "kill -9", std::to_string(nodes_.back().pid));

@@ -67,13 +67,26 @@ sgd::Result<sgd::ConvertedChunk> parse_request_rows(
   return converted;
 }
 
+/// Returns true if `body` starts like a JSON array or object.
+bool starts_like_json(std::string_view body) {
+  const std::size_t start = body.find_first_not_of(" \t\r\n");
+  return start != std::string_view::npos && (body[start] == '[' || body[start] == '{');
+}
+
+/// Returns the format of a `body` whose request names none: JSON, or the format of the rows that
+/// `model` was trained on. A line of text may start with any character, so it never counts as JSON.
+RowFormat infer_row_format(std::string_view body, const sgd::LinearModel& model) {
+  if (model.recipe && model.recipe->format == sgd::InputFormat::kText) return RowFormat::kText;
+  if (starts_like_json(body)) return RowFormat::kJson;
+  return model.recipe ? RowFormat::kCsv : RowFormat::kSvmlight;
+}
+
 /// Returns advice on how to send `body`, which could not be parsed, or an empty string.
 std::string suggest_request(std::string_view body) {
-  const std::string_view content = http::trim_ascii(body);
-  if (content.starts_with('[') || content.starts_with('{')) {
+  if (starts_like_json(body)) {
     return "; for JSON, send Content-Type: application/json, as curl --json does";
   }
-  if (content.empty() || body.contains('\n')) return {};
+  if (http::trim_ascii(body).empty() || body.contains('\n')) return {};
   return "; the body has no line breaks, which curl -d removes: use curl --data-binary";
 }
 
@@ -145,11 +158,12 @@ http::PredictResult ServedModel::predict(const http::PredictionQuery& query,
         "the body is a multipart form, as curl -F sends it; use curl --data-binary @FILE");
   }
 
+  const RowFormat from = query.from.value_or(infer_row_format(query.rows, model_));
   try {
-    Answer answer = query.from == RowFormat::kJson ? predict_json(query, counters)
-                                                   : predict_lines(query, counters);
+    Answer answer = from == RowFormat::kJson ? predict_json(query, counters)
+                                             : predict_lines(query, from, counters);
     if (!answer) return api_error(ApiError::kInvalid, answer.error());
-    return std::move(*answer);
+    return http::PredictedRows{from, std::move(*answer)};
   } catch (const std::bad_alloc&) {  // One request must not end the process.
     return api_error(ApiError::kUnavailable, "out of memory; send fewer rows at once");
   }
@@ -191,16 +205,13 @@ ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query
 }
 
 // Answers a request whose body is CSV, text or svmlight.
-ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& query,
+ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& query, RowFormat from,
                                                InputCounters& counters) const {
   // Check that the model accepts the format of the body. A schema without a format means svmlight.
   const sgd::InputSchema trained = model_.input();
   sgd::InputSchema given;
-  if (query.from == RowFormat::kCsv) given.format = sgd::InputFormat::kTable;
-  if (query.from == RowFormat::kText ||
-      (query.from == RowFormat::kTextOrSvmlight && trained.format == sgd::InputFormat::kText)) {
-    given.format = sgd::InputFormat::kText;
-  }
+  if (from == RowFormat::kCsv) given.format = sgd::InputFormat::kTable;
+  if (from == RowFormat::kText) given.format = sgd::InputFormat::kText;
   if (const auto valid = sgd::validate_input(trained, given); !valid) {
     return std::unexpected(valid.error() + suggest_request(query.rows));
   }

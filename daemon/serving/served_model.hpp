@@ -59,7 +59,7 @@ class ServedModel {
 
   [[nodiscard]] Answer predict_json(const http::PredictionQuery& query,
                                     InputCounters& counters) const;
-  [[nodiscard]] Answer predict_lines(const http::PredictionQuery& query,
+  [[nodiscard]] Answer predict_lines(const http::PredictionQuery& query, http::RowFormat from,
                                      InputCounters& counters) const;
   [[nodiscard]] std::expected<void, std::string> validate_row_count(
       std::size_t rows, const http::PredictionQuery& query) const;

@@ -39,17 +39,11 @@ struct ApiError {
 /// The file format of a model download. Only kBinaryWithState can reveal training rows.
 enum class ModelFormat { kLiblinear, kCsv, kBinary, kBinaryWithState };
 /// The format of the rows sent to /v1/predict. CSV and text need a model trained on that format.
-enum class RowFormat {
-  kSvmlight,
-  kCsv,
-  kText,
-  kJson,
-  kTextOrSvmlight,  ///< `text/plain`: text if the model was trained on text, otherwise svmlight.
-};
+enum class RowFormat { kSvmlight, kCsv, kText, kJson };
 /// The arguments of `POST /v1/predict`.
 struct PredictionQuery {
-  std::string rows;  ///< The request body: the rows to predict, not yet parsed.
-  RowFormat from = RowFormat::kSvmlight;
+  std::string rows;                 ///< The request body: the rows to predict, not yet parsed.
+  std::optional<RowFormat> from{};  ///< Empty if the request names no format.
   bool with_probabilities = false;  ///< True to return class probabilities instead of scores.
   bool with_contributions = false;  ///< True to add each term's part of the scores.
 };
@@ -60,8 +54,13 @@ using ApiResult = std::expected<T, ApiError>;
 /// The bytes of an exported model file, or an error.
 using ExportResult = ApiResult<SharedBytes>;
 using ExportCallback = std::move_only_function<void(ExportResult)>;
-/// The predictions, or an error. They are JSON for JSON, CSV for CSV, or else one line per row.
-using PredictResult = ApiResult<std::string>;
+/// The response to `POST /v1/predict`.
+struct PredictedRows {
+  RowFormat from;    ///< The format in which the request was read.
+  std::string body;  ///< JSON for JSON, CSV for CSV, or else one line per row.
+};
+/// The predictions, or an error.
+using PredictResult = ApiResult<PredictedRows>;
 using PredictCallback = std::move_only_function<void(PredictResult)>;
 
 class Backend;

@@ -331,15 +331,15 @@ json::value describe_request_body(const Route& route) {
   // The only other route with a body is /v1/predict. Its text types have an empty schema, because
   // ?from= lets them carry any format, even JSON.
   const json::value any_body = {{"schema", json::object()}};
-  return {
-      {"description",
-       "The rows to predict. text/plain is text if the model was trained on text, and otherwise "
-       "svmlight. JSON is answered with JSON, and CSV with CSV."},
-      {"required", true},
-      {"content",
-       {{kJsonType, {{"schema", make_schema_ref("Rows")}}},
-        {"text/csv", any_body},
-        {"text/plain", any_body}}}};
+  return {{"description",
+           "The rows to predict. Unless the type is JSON or CSV, they are read in the model's own "
+           "format. A body that starts with { or [ is then read as JSON, except by a model for "
+           "text. JSON is answered with JSON, and CSV with CSV."},
+          {"required", true},
+          {"content",
+           {{kJsonType, {{"schema", make_schema_ref("Rows")}}},
+            {"text/csv", any_body},
+            {"text/plain", any_body}}}};
 }
 
 /// Returns the name that client generators give to the route, such as `get_v1_model_csv`.

@@ -233,7 +233,7 @@ HandlerResult get_report_file(const ApiCall& call) {
 HandlerResult get_events(const ApiCall&) { return EventStream{}; }
 
 /// Returns the format that ?from= names, or else the Content-Type. Returns std::nullopt if ?from=
-/// is invalid.
+/// is invalid, or if the request names no format.
 std::optional<RowFormat> select_row_format(const ApiCall& call) {
   if (const auto from = call.target.find("from")) {
     if (*from == "json") return RowFormat::kJson;
@@ -249,8 +249,8 @@ std::optional<RowFormat> select_row_format(const ApiCall& call) {
 
   if (type == kJsonType || type.ends_with("+json")) return RowFormat::kJson;
   if (type == "text/csv" || type == "text/tab-separated-values") return RowFormat::kCsv;
-  // Unknown types are read as svmlight, because curl labels every body as form data by default.
-  return type == "text/plain" ? RowFormat::kTextOrSvmlight : RowFormat::kSvmlight;
+  // Other types say nothing: by default, curl labels every body as form data, and browsers as text.
+  return std::nullopt;
 }
 
 /// Returns the media type of the predictions for rows that were sent in `format`.
@@ -263,9 +263,9 @@ std::string_view select_prediction_media_type(RowFormat format) {
 /// Returns a deferred response that passes `query` to the backend, and sends the predictions.
 DeferredResponse defer_prediction(PredictionBackend& backend, PredictionQuery query) {
   return [&backend, query = std::move(query)](ResponseCallback respond) mutable {
-    const std::string_view type = select_prediction_media_type(query.from);
-    auto on_predicted = [type, respond = std::move(respond)](PredictResult body) mutable {
-      respond(body ? Response(200, type, std::move(*body)) : to_response(body.error()));
+    auto on_predicted = [respond = std::move(respond)](PredictResult rows) mutable {
+      respond(rows ? Response(200, select_prediction_media_type(rows->from), std::move(rows->body))
+                   : to_response(rows.error()));
     };
     backend.predict(std::move(query), std::move(on_predicted));
   };
@@ -278,11 +278,13 @@ HandlerResult post_predict(const ApiCall& call) {
   const auto contributions = call.get_flag("contributions");
   if (!contributions) return make_parameter_error("contributions", "given without a value");
   const auto from = select_row_format(call);
-  if (!from) return make_parameter_error("from", "json, csv, text or svmlight");
+  if (!from && call.target.find("from")) {
+    return make_parameter_error("from", "json, csv, text or svmlight");
+  }
 
   if (call.backend.model_tag().empty()) return make_error_response(503, kNoModelMessage);
   return defer_prediction(call.backend, {.rows = call.request.body(),
-                                         .from = *from,
+                                         .from = from,
                                          .with_probabilities = *probabilities,
                                          .with_contributions = *contributions});
 }

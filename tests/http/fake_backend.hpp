@@ -39,9 +39,14 @@ class FakeBackend : public Backend {
 
   std::string model_tag() const override { return tag_value; }
   void predict(PredictionQuery query, PredictCallback completion) override {
-    calls.push_back(fmt::format("predict {} {} {}", std::to_underlying(query.from),
+    const RowFormat from = query.from.value_or(own_format);
+    calls.push_back(fmt::format("predict {} {} {}", std::to_underlying(from),
                                 query.with_probabilities, query.rows));
-    completion(predictions);
+    if (predictions) {
+      completion(PredictedRows{from, *predictions});
+    } else {
+      completion(std::unexpected(predictions.error()));
+    }
   }
 
   ApiResult<void> request_stop(std::string_view reason) override {
@@ -71,7 +76,8 @@ class FakeBackend : public Backend {
   ExportResult model_bytes =
       std::make_shared<const std::string>("solver_type L2R_L1LOSS_SVC_DUAL\n");
   std::string tag_value = "0123456789abcdef";
-  PredictResult predictions = "1 0.5\n";
+  RowFormat own_format = RowFormat::kSvmlight;
+  ApiResult<std::string> predictions = "1 0.5\n";
   ApiResult<void> outcome;      ///< The result of every mutating call.
   bool defers_exports = false;  ///< If true, exports wait in deferred_exports.
 

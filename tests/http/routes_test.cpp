@@ -221,11 +221,14 @@ BOOST_AUTO_TEST_CASE(content_type_selects_the_row_format_unless_from_is_given) {
   expect("", "Application/JSON ; charset=utf-8", RowFormat::kJson);
   expect("", "application/vnd.api+json", RowFormat::kJson);
   expect("", "text/csv; header=present", RowFormat::kCsv);
-  expect("", "text/plain", RowFormat::kTextOrSvmlight);
-  expect("", "application/x-www-form-urlencoded", RowFormat::kSvmlight);
   expect("?from=csv", "application/json", RowFormat::kCsv);
   expect("?from=json", "text/csv", RowFormat::kJson);
   expect("?from=svmlight", "text/plain", RowFormat::kSvmlight);
+
+  // Other types leave the choice to the model.
+  own_format = RowFormat::kCsv;
+  expect("", "text/plain", RowFormat::kCsv);
+  expect("", "application/x-www-form-urlencoded", RowFormat::kCsv);
 }
 
 BOOST_AUTO_TEST_CASE(responses_that_depend_on_accept_say_so) {
