@@ -350,7 +350,7 @@ class LocalCluster {
     const bool is_sync = options_.mode == NodeMode::kSync;
     const NodeProcess& survivor = is_sync ? nodes_.back() : nodes_.front();
     if (!options_.rate) {
-      suggest_join(survivor);
+      if (has_time_for_joiners()) suggest_join(survivor);
       return;
     }
 
@@ -364,6 +364,15 @@ class LocalCluster {
     }
     suggest_join(survivor);
     if (!is_sync) suggest_command("Kill a node:", "kill -9", std::to_string(nodes_.back().pid));
+  }
+
+  /// Returns true if only a time limit ends the run, and leaves the user time to paste a command.
+  /// At full speed, any other run may be over in a moment.
+  [[nodiscard]] bool has_time_for_joiners() const {
+    constexpr double kMinSeconds = 10;
+    const sgd::JobOptions& job = options_.learn.job;
+    const bool may_end_earlier = job.epochs || job.updates || job.min_loss;
+    return !may_end_earlier && job.max_time_s >= kMinSeconds;
   }
 
   /// Prints the command that starts another node, which joins through `seed`.
