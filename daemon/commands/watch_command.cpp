@@ -39,7 +39,7 @@ constexpr std::chrono::seconds kEventTimeout{5};
 constexpr std::chrono::seconds kUnreachableTimeout{60};
 
 /// The evaluations that a terminal shows after a failed upload, so that all fits on one screen.
-constexpr std::size_t kMaxRowsOnScreen = 4;
+constexpr std::size_t kMaxRowsOnScreen = 3;
 
 /// Returns the address at which this process can reach a member's HTTP server. Returns nullopt if
 /// the member listens only on the loopback interface of another machine.
@@ -111,7 +111,7 @@ class RunWatcher {
         const http::FetchError failure = follow(HostPort(nodes_[i]));
         if (has_run_ended()) {
           follow_upload();
-          return print_result(nodes_[i]);
+          return conclude(nodes_[i]);
         }
 
         if (has_responded_) last_response = Clock::now();
@@ -245,28 +245,30 @@ class RunWatcher {
         uploader.name.empty() ? "the node that uploads" : uploader.name);
   }
 
-  /// Prints the summary of the run, and returns the exit code. If the upload has failed, the user
-  /// has no link to the evaluations, so their table is printed too.
-  int print_result(const HostPort& node) {
-    const bool has_live_line = find_live_terminal().has_value();
-    if (has_live_line) redraw_line(stdout);
-    http::Summary& summary = run_end_->status.summary;
-    if (upload_error_) summary.push_back({"upload", *upload_error_});
-
-    // During the run, level 0 and a live line print no table, and from level 2 on, log lines break
-    // it up.
-    const bool has_printed_table = !has_live_line && options_.log.level == 1;
-    if (upload_error_ && !has_printed_table) {
-      EvaluationTable table(http::is_regression_task(run_end_->status.run.task));
-      print_to(stdout, "{}",
-               table.format(has_live_line ? thin_history(history_, kMaxRowsOnScreen) : history_));
-    }
+  /// Prints the summary of the run, and from log level 2 on its details.
+  void print_result() const {
     if (options_.log.level >= 2) {
       print_prose(stdout, fmt::to_string(fmt::join(run_end_->report.details, "\n")));
     }
-
     print_to(stdout, "\n");
-    print_summary(stdout, summary);
+    print_summary(stdout, run_end_->status.summary);
+  }
+
+  /// Prints why the upload has failed. The user then has no link to the evaluations, so their table
+  /// follows, unless it was printed during the run.
+  void print_upload_failure() const {
+    print_summary_row(stdout, {"upload", *upload_error_});
+    if (table_) return;
+
+    EvaluationTable table(http::is_regression_task(run_end_->status.run.task));
+    const auto rows = find_live_terminal() ? thin_history(history_, kMaxRowsOnScreen) : history_;
+    print_to(stdout, "\n{}", table.format(rows));
+  }
+
+  /// Prints the last lines, once the run and its upload have ended. Returns the exit code.
+  int conclude(const HostPort& node) {
+    if (find_live_terminal()) redraw_line(stdout);
+    if (upload_error_) print_upload_failure();
     if (options_.on_finish == OnFinish::kServe && passes_check(node, "/readyz")) {
       print_to(stdout, "Serving the result; Ctrl-C ends it\n");
     }
@@ -370,7 +372,7 @@ class RunWatcher {
     if (!history_.empty() && progress(row) <= progress(history_.back())) return;
     history_.push_back(row);
 
-    if (options_.log.level == 0 || find_live_terminal()) return;
+    if (options_.log.level == 0 || find_live_terminal() || has_run_ended()) return;
     if (!table_) {
       const bool is_regression = row.test_rmse || (!row.test_accuracy && runs_regression(node));
       table_.emplace(is_regression);
@@ -436,7 +438,7 @@ class RunWatcher {
     if (on_coordinator_) on_coordinator_(coordinator->name);
   }
 
-  /// Records the end of the run for print_result(). The end may be reported several times: the
+  /// Prints the result without waiting for its upload. The end may be reported several times: the
   /// first report gives the result, and a report that is `complete` adds the outcome of the upload.
   void handle_finished(const HostPort& node, const http::FinishedEvent& end) {
     handle_coordinator(end.status.cluster.coordinator);
@@ -448,19 +450,20 @@ class RunWatcher {
       if (!node.is_loopback() && end.report.directory) {
         run_end_->status.summary.push_back({"files", "on " + end.status.node.name});
       }
+      print_result();
+      live_line_.clear();
     }
 
     // While the node uploads its files, keep following it.
     const auto upload = end.report.upload.value_or(http::UploadStatus());
     if (!end.report.complete) {
-      live_line_ = (history_.empty() ? "" : format_quality(history_.back()) + "  ") +
-                   "uploading to " + upload.url;
+      live_line_ = "uploading to " + upload.url;
       return;
     }
 
-    // The node is done: add its links, or the error of its upload.
+    // The node is done: print its links, and keep the error of its upload.
     for (const http::ReportFile& file : end.report.files) {
-      if (file.link) run_end_->status.summary.push_back(describe_link(file.name, *file.link));
+      if (file.link) print_summary_row(stdout, describe_link(file.name, *file.link));
     }
     if (upload.error) upload_error_ = "failed: " + *upload.error;
     if (awaited_uploader_ == end.status.node.id) awaited_uploader_.reset();

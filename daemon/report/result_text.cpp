@@ -290,6 +290,12 @@ std::string format_other_metrics(const http::MetricsReport& measures) {
                      format_fixed(measures.macro_recall, 4));
 }
 
+/// Formats a row of a summary, with its label in a column of its own.
+std::string format_labelled_row(const http::SummaryRow& row) {
+  return fmt::format("{:{}}{}{}", row.label, kSummaryLabelColumns - 1,
+                     row.text.starts_with('\t') ? "" : " ", row.text);
+}
+
 }  // namespace
 
 http::Summary summarize_result(const NodeReport& report, const ResultPaths& paths) {
@@ -317,14 +323,16 @@ http::SummaryRow describe_link(const std::string& name, const std::string& link)
   return {"link", link.ends_with(name) ? link : name + "  " + link};
 }
 
+void print_summary_row(std::FILE* stream, const http::SummaryRow& row) {
+  print_prose(stream, format_labelled_row(row), kSummaryLabelColumns);
+}
+
 void print_summary(std::FILE* stream, const http::Summary& summary) {
   for (const http::SummaryRow& row : summary) {
-    const std::string line = fmt::format("{:{}}{}{}", row.label, kSummaryLabelColumns - 1,
-                                         row.text.starts_with('\t') ? "" : " ", row.text);
     if (&row == &summary.front()) {
-      print_highlighted(stream, line, kSummaryLabelColumns);
+      print_highlighted(stream, format_labelled_row(row), kSummaryLabelColumns);
     } else {
-      print_prose(stream, line, kSummaryLabelColumns);
+      print_summary_row(stream, row);
     }
   }
   std::fflush(stream);

@@ -26,6 +26,8 @@ struct ResultPaths {
 
 /// Prints `summary` in two columns. On a terminal, wraps it and highlights its first row.
 void print_summary(std::FILE* stream, const http::Summary& summary);
+/// Prints one more row below a summary, such as a link that was not known before.
+void print_summary_row(std::FILE* stream, const http::SummaryRow& row);
 
 /// Formats the figures that the summary leaves out: the objective, the results by class, the
 /// confusion matrix and the effects of the features.
