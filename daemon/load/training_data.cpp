@@ -52,7 +52,7 @@ std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_
            "model";
   }
   return "the labels are many different numbers, so this is a regression with the squared loss; "
-         "--loss logistic treats them as classes, and --loss poisson as counts";
+         "use --loss poisson for counts, prices and amounts, or --loss logistic for classes";
 }
 
 /// Fails if the model has several outputs, and none of the labels in the test rows `batches` is

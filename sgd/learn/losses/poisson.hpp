@@ -8,7 +8,7 @@ namespace hogwild::sgd {
 /// Half the Poisson deviance: y·ln(y/μ) − y + μ, for the target y and the rate μ = e^score.
 struct PoissonLoss {
   static constexpr LossTraits kTraits{.name = "poisson",
-                                      .purpose = "regression for counts",
+                                      .purpose = "regression for counts, prices and amounts",
                                       .targets = LabelKind::kCounts,
                                       .link = Link::kLog,
                                       .has_exposures = true};
