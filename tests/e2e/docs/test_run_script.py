@@ -97,6 +97,8 @@ def test_the_example_takes_the_options_that_its_output_suggests(swarm):
         (["async", "x"], "REPLICAS"),
         (["async", "1", "4"], "LOGLEVEL"),
         (["async", "1", "1", "1"], "usage"),
+        (["async", "--sync"], "expected one mode"),
+        (["--sync", "--async"], "expected one mode"),
         (["down", "now"], "usage"),
     ],
 )
@@ -104,6 +106,31 @@ def test_invalid_arguments_exit_with_2_and_a_message(swarm, arguments, word):
     completed = run_script(swarm, *arguments)
     assert completed.returncode == 2
     assert word in completed.stderr
+
+
+def print_command(swarm, arguments):
+    """Returns the output of run.sh with a program that only prints its arguments."""
+    return run_script(swarm, *arguments.split(), BINARY=shutil.which("echo")).stdout
+
+
+@pytest.mark.parametrize(
+    ("arguments", "passed"),
+    [
+        ("--sync", "sync"),
+        ("--async 3 2", "async 3 2"),
+        ("3 --sync --epochs 2", "sync 3 --epochs 2"),
+        ("sync 3 --sync", "sync 3"),
+    ],
+)
+def test_the_mode_may_be_a_flag(swarm, arguments, passed):
+    assert f"local {passed} --upload" in print_command(swarm, arguments)
+
+
+def test_hints_about_the_speed_appear_only_where_they_apply(swarm):
+    assert "CPUs and share them" in print_command(swarm, "async 1000")
+    assert "CPUs" not in print_command(swarm, "async 1")
+    for arguments in "async 1000 --rate 5", "async 1000 0", "async 1 --on-finish serve":
+        assert print_command(swarm, arguments).startswith("local ")
 
 
 def test_an_unknown_target_exits_with_2(swarm):
@@ -122,6 +149,8 @@ def test_in_a_pipe_the_example_runs_at_full_speed_and_reports_a_failed_upload_in
     completed = run_example(swarm, "async", "4", "1", UPLOAD="", https_proxy=UNREACHABLE, HOGWILD_FIRST_PORT="0")
     assert (completed.returncode, completed.stderr) == (0, ""), completed.stdout
     assert "slowed down" not in completed.stdout
+    assert "To keep the cluster alive, add --rate 3000" in completed.stdout
+    assert "Add a node" not in completed.stdout
     accuracy = float(re.search(r"(?m)^accuracy +([\d.]+) %", completed.stdout).group(1))
     assert accuracy == pytest.approx(95.1, abs=0.5)
     assert completed.stdout.count("test_loss") == 1  # the table of evaluations is not repeated
