@@ -180,7 +180,7 @@ def test_a_server_answers_with_a_saved_model_and_its_class_names(swarm):
     node = swarm.serve(model)
     rows = "\ufeffreview;price\r\na good one;80\r\nslow and bad;\r\n".encode()  # as Excel writes it
     assert re.search(BOTH_CLASSES, node.text("/v1/predict?from=csv", "POST", rows))
-    assert "?from=csv" in node.text("/v1/predict", "POST", rows, status=400)
+    assert "?from=csv" in node.text("/v1/predict?from=text", "POST", rows, status=400)
     form = b'--x\r\nContent-Disposition: form-data; name="f"\r\n\r\n' + rows + b"\r\n--x--\r\n"
     assert "--data-binary" in node.request("/v1/predict?from=csv", "POST", body=form)[2]
 

@@ -97,5 +97,6 @@ def test_the_width_reaches_a_server_through_a_row_file_and_a_binary_model(swarm)
 def test_the_server_of_a_table_refuses_sparse_rows(swarm):
     hogwild("train", "3.csv", "--model", "model.bin")
     node = swarm.serve(swarm.directory / "model.bin")
-    for path in "/v1/predict", "/v1/predict?from=svmlight":
-        assert "found sparse rows, but the model is for a CSV table" in node.text(path, "POST", "1 1:1\n", status=400)
+    error = node.text("/v1/predict?from=svmlight", "POST", "1 1:1\n", status=400)
+    assert "found sparse rows, but the model is for a CSV table" in error
+    assert "column" in node.text("/v1/predict", "POST", "1 1:1\n", status=400)

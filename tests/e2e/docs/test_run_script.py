@@ -168,7 +168,7 @@ def test_the_example_fits_one_screen_with_the_statistics_of_a_failed_upload(swar
     terminal = swarm.enter(Terminal(command, BINARY=str(HOGWILD), https_proxy=UNREACHABLE))
     assert terminal.end() == 0, terminal.read()
     screen = "\n".join(terminal.screen()[-24:])
-    assert re.search(r"(?s)Look at it: .*kill -9 .* test_loss .*\naccuracy  9.*all 4 nodes.*\nupload +failed", screen)
+    assert re.search(r"(?s)Look at it: .*kill -9 .*\naccuracy  9.*all 4 nodes.*\nupload +failed.* test_loss ", screen)
     assert all(len(line) <= 80 or "Add a node" in line for line in screen.splitlines())
 
 

@@ -123,7 +123,7 @@ def test_doubtful_rows_get_warnings_and_invalid_rows_get_errors(swarm, model):
         ("[" * 1000, "not valid JSON"),
     ]:
         assert re.search(message, server.predict(body, status=400)["detail"])
-    assert "application/json" in server.text("/v1/predict", "POST", json.dumps([row]), status=400)
+    assert "application/json" in server.text("/v1/predict?from=csv", "POST", json.dumps([row]), status=400)
 
 
 def test_many_classes_have_scores_and_probabilities_by_name_on_servers_and_nodes(swarm, model):

@@ -189,6 +189,33 @@ def test_csv_is_answered_with_the_table_that_predict_writes(swarm):
             assert (swarm.directory / name).read_text() == text.replace(",", delimiter)
 
 
+@pytest.mark.parametrize(
+    ("trained_on", "rows", "bodies"),
+    [
+        ("csv", "x,label\n" + "1,a\n2,b\n" * 9, {"x\n1\n": "csv", '{"x": 1}': "json", '\n [{"x": 1}]': "json"}),
+        ("text", "a\tgood day\nb\tbad day\n" * 9, {"good": "text", "[sic] bad": "text"}),
+        ("svmlight", "1 1:1\n-1 2:1\n" * 9, {"1:1": "svmlight", '{"1": 1}': "json"}),
+    ],
+    ids=["csv", "text", "svmlight"],
+)
+def test_a_plain_request_is_read_in_the_format_of_the_model_or_as_json(swarm, model, trained_on, rows, bodies):
+    options = [] if trained_on == "svmlight" else ["--from", trained_on]
+    hogwild("train", swarm.write("rows", rows), *options, "--model", model)
+    server = swarm.serve(model)
+
+    for body, body_format in bodies.items():
+        _, expected_headers, expected = server.request(f"/v1/predict?from={body_format}", "POST", body=body)
+        for sent in {}, {"Content-Type": "application/x-www-form-urlencoded"}, {"Content-Type": "text/plain"}:
+            status, headers, text = server.request("/v1/predict", "POST", sent, body)
+            assert (status, headers["Content-Type"], text) == (200, expected_headers["Content-Type"], expected)
+
+
+def test_an_unknown_path_lists_the_main_paths_of_the_server(swarm, model):
+    error = swarm.serve(model).text("/health", status=404)
+    assert "/livez and /readyz" in error
+    assert "/v1/status" not in error
+
+
 def test_the_example_request_is_a_complete_and_valid_row(swarm):
     names, model = [f"c{i}" for i in range(14)], swarm.directory / "wide.bin"
     rows = [",".join([*(["", "red", "blue"][(row + i) % 3] for i in range(14)), "ab"[row % 2]]) for row in range(60)]

@@ -136,13 +136,21 @@ def test_the_result_is_shown_during_the_upload_and_a_failure_afterwards(swarm):
         command = [HOGWILD, "local", "async", 2, 0, *DATA, "--epochs", 1, "--out", swarm.directory, "--first-port", 0]
         terminal = swarm.enter(Terminal([*command, "--upload", target.url], columns=500))  # no line is wrapped
         assert target.stalled.wait(LIMIT_SECONDS)
-        terminal.await_text(r"accuracy 9\S+ %  uploading to")
+        terminal.await_text(r"(?s)identical on both nodes.*uploading to")
         assert "test_loss" not in terminal.read()  # level 0 shows no table
         target.released.set()
         assert terminal.end() == 0, terminal.read()
     screen = strip_ansi_escapes(terminal.read())
-    assert re.search(rf"(?s){TABLE_HEADING}.*\naccuracy  9.*\nupload +failed: [^\n]* 403 [^\n]*\n$", screen)
+    assert re.search(rf"(?s)\naccuracy  9.*upload +failed: [^\n]* 403 [^\n]*\n\n{TABLE_HEADING}", screen)
     assert (screen.count("identical"), screen.count("event=")) == (1, 0), screen
+
+
+@pytest.mark.parametrize("level", [0, 2])
+def test_a_failed_upload_prints_the_evaluations_once(swarm, level):
+    target = swarm.enter(Target([403] * len(FILES)))
+    options = ["--epochs", 1, "--out", swarm.directory, "--first-port", 0, "--upload", target.url]
+    output = hogwild("local", "async", 1, level, *DATA, *options).stdout
+    assert len(re.findall(TABLE_HEADING, output)) == 1
 
 
 def await_uploader(target, nodes):
