@@ -179,10 +179,7 @@ def test_with_a_certificate_the_node_serves_only_https_and_reloads_it_on_sighup(
     certificate, key = swarm.certificate()
     node = swarm.start("node-1", *IDLE, "--http-cert", certificate, "--http-key", key)
     url = f"https://{node.http}"
-    assert (
-        json.loads(hogwild("status", url, "--json", "--ca-file", certificate).stdout)["node"]["name"]
-        == "node-1"
-    )
+    assert json.loads(hogwild("status", url, "--json", "--ca-file", certificate).stdout)["node"]["name"] == "node-1"
     assert "--ca-file" in run("status", url).stderr  # no trusted CA signed the certificate
     assert "node-1" not in shell(f"curl -s http://{node.http}/v1/status || :")
     # This covers responses over 16 KiB, several requests on one connection, and a certificate reload.
