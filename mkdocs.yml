@@ -10,6 +10,11 @@ exclude_docs: |
   __pycache__/
 extra:
   outside_pages: [README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, bench/README.md]
+  linked_sources:
+    - membership/swim.hpp
+    - sgd/cluster/member/coordinator.hpp
+    - sgd/learn/kernels/sgd_loop.hpp
+    - sgd/replica/replica.hpp
 
 validation:
   omitted_files: warn

@@ -1,4 +1,4 @@
-"""The README's table: from real files to a model with default options, beside the best peers.
+"""Speed on one machine: from real files to a model with default options, beside the best peers.
 
 flights   New York's flights of 2013, with numbers and categories. Is a flight over 15 minutes late?
 wordnet   the definitions of WordNet's nouns. Does one describe a living thing?

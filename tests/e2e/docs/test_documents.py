@@ -11,6 +11,7 @@ from support.markdown import Example, list_documents, parse_examples, parse_sect
 from support.reader import NOT_RUN
 
 GUIDES = list_documents("docs/tutorials/*.md", "docs/how-to/*.md")
+MAX_README_WORDS = 1400
 MAX_WORDS = 10_000
 MAX_WORDS_PER_EXAMPLE = 120
 THIRD_PARTY_OPTIONS = {
@@ -52,6 +53,10 @@ def list_links(document):
 def list_anchors(document):
     """Returns the anchors that GitHub gives to the headings of a document."""
     return [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in parse_sections(document)]
+
+
+def test_the_readme_is_short():
+    assert len(read("README.md").split()) <= MAX_README_WORDS
 
 
 def test_the_tutorials_and_guides_are_short():

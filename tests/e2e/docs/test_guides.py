@@ -11,7 +11,7 @@ import re
 import pytest
 
 from support import REPOSITORY, free_port, own_network, shell
-from support.markdown import list_documents, parse_examples, parse_sections
+from support.markdown import list_documents, parse_examples, parse_sections, shows
 from support.reader import Reader, terminal_shows
 from support.s3 import needs_s3
 from support.terminal import Terminal
@@ -24,8 +24,9 @@ def needs_packages(*names):
 
 needs_estimators = needs_packages("sklearn", "pandas", "pyarrow")
 
+README_CLUSTER_SECTION = "Grow and break a cluster"
 # The pages that use no port but that of `hogwild serve`.
-SINGLE_MACHINE_PAGES = ["README.md", "docs/tutorials/first-model.md", "docs/how-to/serving.md"]
+SINGLE_MACHINE_PAGES = ["docs/tutorials/first-model.md", "docs/how-to/serving.md"]
 PAGES_WITH_OWN_TESTS = [
     "docs/tutorials/cluster.md",
     "docs/how-to/better-model.md",
@@ -112,6 +113,25 @@ def test_the_steps_of_a_key_rotation_replace_the_key(swarm, reader):
     assert len(key_file.read_text().splitlines()) == len(before.splitlines())  # the old key is gone
 
 
+def test_the_readme_works_as_shown(reader):
+    for heading, blocks in parse_sections("README.md").items():
+        if heading != README_CLUSTER_SECTION:
+            reader.run_blocks(blocks)
+
+
+@pytest.mark.timing  # the block gives each node two seconds to start
+def test_the_cluster_of_the_readme_survives_its_coordinator_in_a_script(swarm, isolated_reader):
+    (_, commands), (_, expected) = parse_sections("README.md")[README_CLUSTER_SECTION]
+    script = swarm.write("pasted.sh", commands + "wait\n")
+
+    # The PID namespace ends the nodes in the background if the script fails.
+    output = shell(f"exec env -u HOGWILD_CLUSTER unshare --pid --kill-child --mount-proc sh -e {script}")
+
+    assert shows(output, expected), output
+    assert "a is the coordinator" in output
+    assert len({(swarm.directory / f"hogwild-out/{name}/model.bin").read_bytes() for name in "bc"}) == 1
+
+
 @needs_wordnet
 @pytest.mark.timing  # the example ends after 30 seconds
 def test_readme_example(swarm, isolated_reader):
@@ -128,11 +148,5 @@ def test_readme_example(swarm, isolated_reader):
     assert example.end() == 0, example.read()
 
     expected = next(shown.output for shown in parse_examples(parse_sections("README.md")["Try it"]) if shown.output)
-    for varying, wildcard in {
-        r" on build/": " on\n...\n",
-        r"\S*build/daemon/hogwild[\s\\]*": "\n...\n",
-        r"\S+ joined": "… joined",
-        r"(?m)(^ +\d.*\n|^\.\.\.\n)+": "...\n",  # the evaluations
-    }.items():
-        expected = re.sub(varying, wildcard, expected)
+    expected = re.sub(r"\S+ joined", "… joined", expected)  # the new node is named after this machine
     assert terminal_shows(example, expected), "\n".join(example.screen())

@@ -105,7 +105,8 @@ def shows(actual, excerpt):
         line = re.sub(r"^(relies on +[^\s,]+).*", r"\1…", line)  # features that matter about equally may swap places
         return "".join(translate_token(token, re.match(VARYING_LINE, line)) for token in TOKEN.findall(line))
 
-    pattern = r"\s*".join(translate_line(line.strip()) for line in excerpt.splitlines() if line.strip())
+    lines = excerpt.removeprefix("...\n").splitlines()  # an excerpt may start anywhere
+    pattern = r"\s*".join(translate_line(line.strip()) for line in lines if line.strip())
     return any(
         all(math.isclose(float(found), number, rel_tol=TOLERANCE) for found, number in zip(match.groups(), numbers))
         for match in re.finditer(pattern, actual)
