@@ -1,11 +1,13 @@
-"""Writes the results of `machines` into the tables of README.md and docs/internals/experiments.md.
+"""Writes the results of `machines` into the tables and plots of README.md and docs/internals/experiments.md.
 
 It measures nothing. A table stands between the lines <!-- table NAME --> and <!-- end -->.
+A plot is written to docs/images if one of the documents shows it.
 """
 
 import re
 from pathlib import Path
 
+from bench.experiments.plot import PLOTS
 from bench.experiments.store import RESULTS, Store
 from bench.experiments.tables import TABLES
 from bench.harness import REPOSITORY, make_parser
@@ -26,7 +28,11 @@ def main() -> None:
     store = Store(options.results)
     if not store.results:
         parser.error(f"{options.results} has no results; `python3 -m bench machines` writes them")
-    paths = [options.checkout / document for document in DOCUMENTS]
-    # A missing result must leave all documents as they are, or they would show two builds.
-    for path, text in [(path, fill_tables(path.read_text(), store)) for path in paths]:
-        path.write_text(text)
+
+    # A missing result must leave all files as they are, or they would show two builds.
+    texts = {name: fill_tables((options.checkout / name).read_text(), store) for name in DOCUMENTS}
+    prose = "".join(texts.values())
+    plots = {f"docs/images/{name}": draw(store) for name, draw in PLOTS.items() if f"images/{name}" in prose}
+
+    for name, text in (texts | plots).items():
+        (options.checkout / name).write_text(text)

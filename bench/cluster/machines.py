@@ -1,13 +1,15 @@
 """From the files to the model on imitated machines: the measurements of docs/internals/experiments.md.
 
-speed   `train`, and eight nodes with --split
-vw      Vowpal Wabbit on eight machines, until it has hogwild's test loss
-sgd     Hogwild! alone
-faults  a killed member, a killed coordinator, and a slow member
-modes   Hogwild! in async and sync mode, also with latency and with a slow coordinator
+speed    `train`, and eight nodes with --split
+vw       Vowpal Wabbit on eight machines, until it has hogwild's test loss
+sgd      Hogwild! alone
+faults   a killed member, a killed coordinator, and a slow member
+modes    Hogwild! in async and sync mode, also with latency and with a slow coordinator
+wide     the shape of kddb on one machine and on eight: with and without --min-count, and Vowpal Wabbit
+scaling  the paths on 2, 4, 16 and 32 nodes, once each, beside `train` and eight nodes
 
 A machine is a process with one worker thread, a CPU quota and a network namespace. Runs of `train` go side by side, on
-at most eight machines. Keep the host otherwise idle.
+at most eight machines. A cluster of another size shares the quota of eight. Keep the host otherwise idle.
 
 Each result is stored at once, so the same command resumes after an interruption, and a higher --runs adds repeats.
 A file of results belongs to one program, host, --cores and --scale. `python3 -m bench document` turns them into tables.
@@ -109,6 +111,8 @@ def main() -> None:
         parser.error(f"the results in {options.results} differ in: {changed}; {advice}")
     for run in runs:  # before the first measurement, which a missing source would otherwise waste
         prepare_data(run.data, options.scale)
-    failed = measure_missing(options.runs * runs, store, setup, options)
+
+    repeats = (options.runs - 1) * [run for run in runs if run.is_repeated]
+    failed = measure_missing(runs + repeats, store, setup, options)
     if failed:
         raise RunError("\n  ".join(["these runs have no result:", *map(str, failed)]))

@@ -20,7 +20,7 @@ class Run(NamedTuple):
     data : str
         One of DATA_NAMES.
     route : str
-        "train" for one machine. The others have MACHINES: "split" for nodes with --split, "whole" for nodes that read
+        "train" for one machine. The others have `nodes`: "split" for nodes with --split, "whole" for nodes that read
         all rows, and "vw" for Vowpal Wabbit.
     mode, solver : str
         The values of --mode and --solver.
@@ -30,6 +30,10 @@ class Run(NamedTuple):
         "member" or "coordinator", which is killed after half of the baseline's time.
     slowed : str or None
         "member", which has SLOW_SPEED from its start; or "coordinator", which has it once the run exists.
+    nodes : int
+        The size of the cluster. The route "train" ignores it.
+    min_count : int
+        The value of --min-count.
     """
 
     data: str
@@ -39,10 +43,22 @@ class Run(NamedTuple):
     round_trip_ms: int = 0
     killed: str | None = None
     slowed: str | None = None
+    nodes: int = MACHINES
+    min_count: int = 1
 
     @property
     def machines(self) -> int:
-        return 1 if self.route == "train" else MACHINES
+        return 1 if self.route == "train" else self.nodes
+
+    @property
+    def quota_factor(self) -> float:
+        """The factor for a machine's quota. All clusters have the same total, so that the largest fits the host."""
+        return 1 if self.machines == 1 else MACHINES / self.machines
+
+    @property
+    def is_repeated(self) -> bool:
+        """Whether --runs applies. A run with another quota has no comparable elapsed time, and is measured once."""
+        return self.quota_factor == 1
 
     @property
     def baseline(self) -> "Run":
@@ -67,6 +83,13 @@ MODE_RUNS = {
     "a coordinator at a quarter of the speed": MODE_BASELINE._replace(slowed="coordinator"),
     "that coordinator, with `--split`": MODE_BASELINE._replace(slowed="coordinator", route="split"),
 }
+# Each program runs on one machine, and on a cluster.
+WIDE_RUNS = {
+    "hogwild": (Run("kddb", "train"), Run("kddb")),
+    "hogwild, `--min-count 2`": (Run("kddb", "train", min_count=2), Run("kddb", min_count=2)),
+    "Vowpal Wabbit": (Run("kddb", "vw", nodes=1), Run("kddb", "vw")),
+}
+SCALING_RUNS = [Run("paths", "train"), *(Run("paths", nodes=nodes) for nodes in (2, 4, 8, 16, 32))]
 # A baseline comes before the runs that depend on its time or its loss.
 EXPERIMENTS = {
     "speed": [Run(data, route) for route in ("train", "split") for data in SPEED_DATA],
@@ -74,12 +97,14 @@ EXPERIMENTS = {
     "sgd": [Run("paths"), Run("paths", solver="sgd")],
     "faults": [Run("paths"), *FAULT_RUNS.values()],
     "modes": [run._replace(mode=mode) for run in MODE_RUNS.values() for mode in MODES],
+    "wide": [run for pair in WIDE_RUNS.values() for run in pair],
+    "scaling": SCALING_RUNS,
 }
 
 
 def form_batches(runs: list[Run]) -> list[list[Run]]:
-    """Return the runs that go side by side. Those of one machine come first, and all others keep their order."""
+    """Return the runs that go side by side. Those of `train` come first, and all others keep their order."""
     # A batch lasts as long as its longest run, so runs on the same data share one.
-    single = sorted((run for run in runs if run.machines == 1), key=lambda run: DATA_NAMES.index(run.data))
+    single = sorted((run for run in runs if run.route == "train"), key=lambda run: DATA_NAMES.index(run.data))
     batches = [single[first : first + MACHINES] for first in range(0, len(single), MACHINES)]
-    return batches + [[run] for run in runs if run.machines > 1]
+    return batches + [[run] for run in runs if run.route != "train"]

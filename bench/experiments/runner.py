@@ -58,7 +58,7 @@ class Measurement:
         self.awaits_fault = bool(run.killed) or run.slowed == "coordinator"
         self.samples = []  # the time, and the last node's received bytes and CPU time on its network thread
 
-        quotas = [options.cores] * run.machines
+        quotas = [run.quota_factor * options.cores] * run.machines
         if run.slowed == "member":
             quotas[-1] = self.slow_cores
         limits = [resources.enter_context(limit_cpu(quota)) for quota in quotas]
@@ -72,6 +72,7 @@ class Measurement:
 
     def make_command(self, index: int) -> Command:
         flags = [*self.data.training_arguments, "--threads", 1, "--solver", self.run.solver]
+        flags += ["--min-count", self.run.min_count]
         output = self.find_output(index)
         if self.run.route == "train":
             output.mkdir()

@@ -15,6 +15,16 @@ RESULTS = Path(__file__).with_name("results.jsonl")
 Figure = str | Callable[[dict], float]  # a key of a result, or a function of it
 
 
+def find_max_cpu_seconds(result: dict) -> float:
+    """Return the CPU time of the busiest machine."""
+    return max(result["cpu_seconds"])
+
+
+def find_max_link_megabytes(result: dict) -> float:
+    """Return the traffic of the busiest link, in both directions together."""
+    return max(result["link_bytes"]) / 1e6
+
+
 class Store:
     """The results of a file. Each has the keys `run`, `setup`, `seconds` and `test_loss`, and others by its route.
 

@@ -9,8 +9,8 @@ from collections import Counter
 from bench.harness import format_table
 
 from .estimate import ClickCosts
-from .plan import FAULT_RUNS, MACHINES, MODE_RUNS, MODES, SPEED_DATA, Run
-from .store import Figure, Store
+from .plan import FAULT_RUNS, MACHINES, MODE_RUNS, MODES, SCALING_RUNS, SPEED_DATA, WIDE_RUNS, Run
+from .store import Figure, Store, find_max_cpu_seconds, find_max_link_megabytes
 
 PATHS = Run("paths")
 SGD = Run("paths", solver="sgd")
@@ -34,7 +34,7 @@ def format_quality(store: Store, run: Run) -> list[str]:
 
 
 def format_conditions(store: Store) -> str:
-    repeats = sorted(set(Counter(result["run"] for result in store.results).values()))
+    repeats = sorted(set(Counter(result["run"] for result in store.results if result["run"].is_repeated).values()))
     other_cores = [result["other_cores"] for result in store.results if "other_cores" in result]
     parts = [
         f"Commit {store.setup['commit']}",
@@ -78,7 +78,7 @@ def list_speed_data(store: Store) -> list[str]:
 def format_speed(store: Store) -> str:
     def make_row(data: str) -> list:
         one, many = Run(data, "train"), Run(data)
-        one_cpu, many_cpu = (store.median(run, lambda result: max(result["cpu_seconds"])) for run in (one, many))
+        one_cpu, many_cpu = (store.median(run, find_max_cpu_seconds) for run in (one, many))
         return [
             f"{data}: {store.median(one, 'rows'):,.0f} rows, {store.median(one, 'file_bytes') / 1e6:,.0f} MB",
             f"{store.median(many, 'weights'):,.0f}",
@@ -99,7 +99,7 @@ def format_resources(store: Store) -> str:
             store.median(Run(data, "train"), lambda result: result["peak_mib"][0]),
             store.median(Run(data), lambda result: statistics.median(result["peak_mib"])),
             store.median(Run(data), lambda result: max(result["peak_mib"])),
-            store.median(Run(data), lambda result: max(result["link_bytes"]) / 1e6),
+            store.median(Run(data), find_max_link_megabytes),
         ]
         return [data, *(f"{figure:,.0f}" for figure in figures)]
 
@@ -130,6 +130,37 @@ def format_peer(store: Store) -> str:
         ],
     ]
     return format_table(["", "s", "of which conversion", "relative time", "passes", "test loss"], rows)
+
+
+def format_wide(store: Store) -> str:
+    def compare(pair: tuple[Run, Run], seconds: str, loss: str) -> list[str]:
+        one, many = pair
+        speed_up = store.median(one, seconds) / store.median(many, seconds)
+        losses = ", ".join(f"{store.median(run, loss):.4f}" for run in pair)
+        return [*(format_seconds(store, run, seconds) for run in pair), f"**{speed_up:.1f}**", losses]
+
+    rows = []
+    for name, pair in WIDE_RUNS.items():
+        weights = f"{store.median(pair[0], 'weights'):,.0f}"
+        passes = ", ".join(f"{store.median(run, 'passes'):.0f}" for run in pair)
+        rows.append([name, weights, *compare(pair, "seconds", "test_loss"), passes])
+
+    online = compare(WIDE_RUNS["Vowpal Wabbit"], "online_seconds", "online_test_loss")
+    rows.append(["… only its online pass", "", *online, "1, 1"])
+
+    names = ["", "weights", "one machine, s", f"{MACHINES} machines, s", "speed-up", "test losses", "passes"]
+    return format_table(names, rows)
+
+
+def format_scaling(store: Store) -> str:
+    cpu_seconds = [store.median(run, find_max_cpu_seconds) for run in SCALING_RUNS]
+    passes, losses = zip(*(format_quality(store, run) for run in SCALING_RUNS))
+    rows = [
+        ["speed-up in CPU time", *(f"{cpu_seconds[0] / seconds:.1f}" for seconds in cpu_seconds)],
+        ["passes", *passes],
+        ["test loss", *losses],
+    ]
+    return format_table(["machines", *(str(run.machines) for run in SCALING_RUNS)], rows)
 
 
 def format_faults(store: Store) -> str:
@@ -183,6 +214,8 @@ TABLES = {
     "speed": format_speed,
     "resources": format_resources,
     "peer": format_peer,
+    "wide": format_wide,
+    "scaling": format_scaling,
     "faults": format_faults,
     "modes": format_modes,
     "costs": format_costs,

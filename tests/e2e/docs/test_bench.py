@@ -6,6 +6,7 @@ import re
 import shutil
 import subprocess
 import sys
+from xml.etree import ElementTree
 
 import pytest
 
@@ -193,6 +194,7 @@ def document(bench, tmp_path):
     for name in DOCUMENTS:
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(REPOSITORY / name, tmp_path / name)
+    (tmp_path / "docs/images").mkdir()
 
     def update(results, **options):
         (tmp_path / "results.jsonl").write_text("".join(json.dumps(result) + "\n" for result in results))
@@ -212,6 +214,45 @@ def read_documents(checkout):
 def test_the_documents_show_the_stored_results(document, tmp_path):
     document(read_results())
     assert read_documents(tmp_path) == read_documents(REPOSITORY)
+    for plot in tmp_path.glob("docs/images/*"):
+        assert plot.read_text() == (REPOSITORY / "docs/images" / plot.name).read_text()
+
+
+def replace_documents(checkout, text):
+    for name in DOCUMENTS:
+        (checkout / name).write_text(text)
+
+
+def test_the_plot_shows_the_busiest_node_of_each_cluster(document, tmp_path):
+    replace_documents(tmp_path, "![](images/scaling.svg) <!-- table scaling --><!-- end -->")
+    results = [{"run": {"data": "paths", "route": "train"}, "cpu_seconds": [48]}]
+    for nodes in 2, 4, 8, 16, 32:
+        figures = {"cpu_seconds": [1, 64 / nodes], "link_bytes": [nodes * 11e6, 1]}
+        results.append({"run": {"data": "paths", "nodes": nodes}, **figures})
+
+    document([result | {"passes": 9, "test_loss": 0.1} for result in results])
+
+    plot = ElementTree.parse(tmp_path / "docs/images/scaling.svg")
+    labels = [text.text for text in plot.findall(".//{*}text[@stroke]")]
+    assert labels == ["32.0", "16.0", "8.0", "4.0", "2.0", "22", "44", "88", "176", "352"]
+    assert "in CPU time | 1.0 | 1.5 | 3.0 | 6.0 | 12.0 | 24.0 |" in read_documents(tmp_path)[0]
+
+
+def test_the_wide_table_compares_each_program_with_itself_on_one_machine(document, tmp_path):
+    replace_documents(tmp_path, "<!-- table wide --><!-- end -->")
+    runs = {
+        40: {"route": "train"},
+        20: {"route": "split"},
+        30: {"route": "train", "min_count": 2},
+        10: {"route": "split", "min_count": 2},
+        60: {"route": "vw", "nodes": 1},
+        15: {"route": "vw"},
+    }
+    figures = {"weights": 100, "passes": 9, "test_loss": 0.4, "online_seconds": 5, "online_test_loss": 0.5}
+
+    document([{"run": {"data": "kddb", **run}, "seconds": seconds, **figures} for seconds, run in runs.items()])
+
+    assert re.findall(r"\*\*([\d.]+)\*\*", read_documents(tmp_path)[0]) == ["2.0", "3.0", "4.0", "1.0"]
 
 
 def test_a_table_shows_the_median_its_range_and_its_ratio(document, tmp_path):
