@@ -1,10 +1,13 @@
 """Provides the fixture `swarm`, gives each test a tier and a timeout, and turns skips into failures in CI."""
 
+import collections
 import os
 import signal
 
 import pytest
 
+# The tests run in parallel, so the thread pools of NumPy and SciPy would only take CPU time from other tests.
+os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 pytest.register_assert_rewrite("support")
 
 from support import Swarm  # noqa: E402 (must follow the registration)
@@ -13,8 +16,8 @@ TIER_OF_FOLDER = {"system": "system", "integration": "system", "kubernetes": "ku
 TIERS = {"default", "engines", "long", "real_data", *TIER_OF_FOLDER.values()}
 # These tiers compile the program, pull images or read large files. pytest.ini has the timeout of the other tiers.
 TIMEOUT_SECONDS_OF_TIER = {"kubernetes": 1800, "release": 3600, "long": 7200, "real_data": 7200}
-# An unexpected warning fails a test of the default tier. Deprecations depend on the versions of packages, and the
-# progress of SGD on the timing of threads, so those warnings are only shown.
+# An unexpected warning fails a test of the default and the extended tier. Deprecations depend on the versions of
+# packages, and the progress of SGD on the timing of threads, so those warnings are only shown.
 WARNING_FILTERS = ["error::UserWarning", "error::RuntimeWarning", "default:the training loss still falls"]
 
 
@@ -37,12 +40,18 @@ def pytest_configure(config):
 
 
 @pytest.hookimpl(tryfirst=True)  # must run before -m filters the tests
-def pytest_collection_modifyitems(items):
+def pytest_collection_modifyitems(config, items):
     """Marks each test with its tier, and with that tier's timeout and warning filters."""
+    if config.args_source == config.ArgsSource.TESTPATHS:
+        validate_default_cases(items)
+        interleave_folders(items)
+
     for item in items:
         tier = find_tier(item)
+        # The cases of `except_for` must lose the marker, or `-m extended` would run them again.
+        item.own_markers = [marker for marker in item.own_markers if marker.name != "extended"]
         item.add_marker(tier)
-        if tier == "default":  # Later filters take precedence, so a test's own must follow.
+        if tier in ("default", "extended"):  # Later filters take precedence, so a test's own must follow.
             item.add_marker(pytest.mark.filterwarnings(*WARNING_FILTERS), append=False)
         if tier in TIMEOUT_SECONDS_OF_TIER and not item.get_closest_marker("timeout"):
             item.add_marker(pytest.mark.timeout(TIMEOUT_SECONDS_OF_TIER[tier]))
@@ -54,8 +63,38 @@ def find_tier(item):
     for mark in marks:
         if mark in TIERS:
             return mark
-    fallback = "system" if "slow" in marks or "timing" in marks else "default"
-    return TIER_OF_FOLDER.get(item.path.parent.name, fallback)
+
+    if item.path.parent.name in TIER_OF_FOLDER:
+        return TIER_OF_FOLDER[item.path.parent.name]
+    if "slow" in marks or "timing" in marks:
+        return "system"
+    if "extended" in marks and item.nodeid not in list_default_cases(item):
+        return "extended"
+    return "default"
+
+
+def list_default_cases(item):
+    """Returns the full ids of the cases that `extended(except_for=...)` on a test keeps in the default tier."""
+    function = item.nodeid.partition("[")[0]
+    markers = item.iter_markers("extended")
+    return [f"{function}[{case}]" for marker in markers for case in marker.kwargs.get("except_for", [])]
+
+
+def validate_default_cases(items):
+    """Fails if `except_for` names an unknown case. Otherwise, a renamed case would silently leave the default tier."""
+    unknown = {case for item in items for case in list_default_cases(item)} - {item.nodeid for item in items}
+    if unknown:
+        raise pytest.UsageError(f"except_for names cases that do not exist: {sorted(unknown)}")
+
+
+def interleave_folders(items):
+    """Lets the folders take turns, file by file, so that tests that wait for nodes run beside tests that compute."""
+    files_in_folder = collections.Counter()
+    turn_of_file = {}
+    for path in dict.fromkeys(item.path for item in items):
+        turn_of_file[path] = files_in_folder[path.parent]
+        files_in_folder[path.parent] += 1
+    items.sort(key=lambda item: turn_of_file[item.path])
 
 
 @pytest.hookimpl(hookwrapper=True)

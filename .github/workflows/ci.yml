@@ -55,7 +55,7 @@ jobs:
       - name: Build, and train the example
         run: UPLOAD=none sh run.sh async 4 1
       - name: Test
-        run: sh tests/run.sh
+        run: sh tests/run.sh default extended
 
   conda-forge:
     runs-on: ubuntu-24.04
@@ -72,7 +72,7 @@ jobs:
         # CI=false: the environment has the newest compiler, whose new warnings must not fail unrelated changes.
         run: PATH="$RUNNER_TEMP/bin:$PATH" CI=false TOOLCHAIN=conda UPLOAD=none sh run.sh async 4 1
       - name: Test
-        run: CI=false sh tests/run.sh
+        run: CI=false sh tests/run.sh default extended
       - name: Install with pip
         run: |
           python3 -m venv .venv

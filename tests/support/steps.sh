@@ -113,9 +113,10 @@ for_sources() {
 }
 
 # in_test_environment COMMAND...: runs the command with the assignments in $E2E_ENVIRONMENT.
+# Fails if the command leaves a process behind.
 in_test_environment() {
   # shellcheck disable=SC2086 # each word is an assignment
-  env ${E2E_ENVIRONMENT:-} "$@"
+  python3 tests/support/check_orphans.py env ${E2E_ENVIRONMENT:-} "$@"
 }
 
 # meson_test DIRECTORY [MESON_TEST_OPTION...]: runs unit tests, and collects Boost.Test's report of each program.
@@ -164,6 +165,24 @@ run_pytest_unprivileged() {
   rmdir "$new_root"
   rm -rf -- "$home"
   return "$pytest_status"
+}
+
+# run_loopback_tests TIER [PYTEST_ARGUMENT...]: runs end-to-end tests that need no privileges, as $E2E_USER if it is set.
+run_loopback_tests() {
+  pytest=run_pytest
+  if [ -n "${E2E_USER:-}" ]; then pytest=run_pytest_unprivileged; fi
+
+  if [ $# -gt 1 ]; then
+    "$pytest" -m "$@"
+  else
+    # One worker runs all tests of a file, so their shared data and models are computed only once.
+    in_parallel "$pytest" -m "$1" --dist loadfile --durations 10
+  fi
+}
+
+# Imports the tests, so that Python compiles them and their packages once, instead of once in each worker.
+compile_python_tests() {
+  "$venv/bin/python" -m pytest --collect-only >/dev/null 2>&1 || true # The real run reports any error.
 }
 
 # in_parallel PYTEST_COMMAND...: runs the command with more workers than CPUs, because tests often wait for nodes.

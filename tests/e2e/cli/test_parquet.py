@@ -130,6 +130,7 @@ def test_days_may_differ_in_the_order_the_types_and_the_set_of_their_columns():
     assert pathlib.Path("weights.csv").read_text().count("shop=") == 10
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("empty_type", [pa.string(), pa.int32(), pa.timestamp("s"), pa.null()], ids=str)
 def test_a_file_without_values_in_a_column_does_not_decide_its_kind(empty_type):
     hours = [datetime.datetime(2026, 1, 1) + datetime.timedelta(hours=i) for i in range(300)]
@@ -183,6 +184,7 @@ def test_strings_with_and_without_a_dictionary_agree():
     assert trained("lake")["run"]["rows"] == 180
 
 
+@pytest.mark.extended
 def test_a_table_without_rows_has_no_predictions_and_no_model():
     write("a.parquet", {"x": [0.5, 1.5] * 10, "label": [0, 1] * 10})
     write("none.parquet", {"x": pa.array([], pa.float64()), "label": pa.array([], pa.int8())})
@@ -239,6 +241,7 @@ def test_the_sample_reaches_the_end_of_a_sorted_row_group(swarm):
     swarm.assert_same_result(nodes, accuracy=0.9999)
 
 
+@pytest.mark.extended(except_for=["split"])
 @pytest.mark.parametrize("route", ["split", "shard", "download"])
 def test_nodes_reach_the_model_of_all_rows(swarm, route):
     write_lake()

@@ -31,18 +31,11 @@ from support import (
     synthetic_rows,
     wait_until,
 )
+from support.process import has_exited
 from support.terminal import Terminal
 
 signal.signal(SIGHUP, signal.SIG_DFL)  # undo `nohup`, because child processes would inherit the ignored signal
 ROWS = "".join(f"{1 if i % 2 else -1} {i % 2 + 1}:1 {i % 7 + 3}:0.5\n" for i in range(3000))
-
-
-def has_exited(process):
-    """Returns true if the process with this /proc directory is gone or a zombie. Not every container reaps orphans."""
-    try:
-        return "State:\tZ" in (process / "status").read_text()
-    except OSError:
-        return True
 
 
 @pytest.fixture

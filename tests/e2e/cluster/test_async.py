@@ -150,6 +150,7 @@ def test_a_run_survives_the_loss_of_half_its_nodes_including_the_first(swarm):
     assert [states["node-1"], states["node-4"]] == ["dead", "dead"]
 
 
+@pytest.mark.extended
 def test_signalled_nodes_leave_without_a_model_and_the_others_end_with_the_same_model(swarm):
     nodes = swarm.start_swarm(4, *ENDLESS, "--threads", 3, data=THREADED_DATA)
     for node in nodes:

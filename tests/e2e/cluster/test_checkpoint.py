@@ -68,6 +68,7 @@ def test_a_node_that_resumes_without_data_reports_that_it_waits_for_data(swarm):
     )
 
 
+@pytest.mark.extended
 def test_two_runs_resumed_from_the_same_checkpoint_merge_into_a_good_model(swarm):
     options = ["--train", TRAIN, *SGD, "--rate", ROWS, "--updates", 10**9, "--seed", 7]
     first = start_with_state(swarm, "a", *options)
@@ -176,6 +177,7 @@ def make_gauges(count):
     return lines
 
 
+@pytest.mark.extended
 def test_a_badly_conditioned_finish_reaches_the_minimum_although_it_is_stopped_every_ten_passes(swarm):
     job = ["--train", swarm.write("gauges.csv", make_gauges(5000)), "--lambda", 1e-4]
     expected = trained(*job)["result"]

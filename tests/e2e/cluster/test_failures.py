@@ -65,6 +65,7 @@ def test_the_reason_of_a_failure_is_in_members_log_watch_and_report(swarm):
     assert re.search(reason, (second.out / "report.html").read_text())
 
 
+@pytest.mark.extended
 def test_a_bad_line_in_shared_files_ends_all_nodes_before_the_run_and_no_value_is_sent(swarm):
     train = write_long_parts(swarm, "parts", f"1 5:{SECRET}\n")
     split = ["--split", "--train", train, "--expect", 4, "--seed", 1, "--log-level", 2]
@@ -97,6 +98,7 @@ def test_a_bad_line_in_the_copy_of_one_node_ends_only_that_node(swarm):
         node.await_training()
 
 
+@pytest.mark.extended
 def test_a_changed_shared_file_ends_all_nodes_of_a_run(swarm):
     rows = synthetic_rows(ROW_COUNT)
     train = write_parts(swarm, "parts", rows, count=1) / "00.svm"

@@ -22,6 +22,7 @@ def assert_has_model_so_far(node):
     assert re.search(r"\b[789]\d\.\d+", hogwild("predict", "--model", node.out / "model.bin", "--data", TEST).stderr)
 
 
+@pytest.mark.extended(except_for=["interrupt-async", "leave-sync"])
 @pytest.mark.parametrize("mode", ["async", "sync"])
 @pytest.mark.parametrize(
     ("end", "code"),

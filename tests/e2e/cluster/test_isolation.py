@@ -8,6 +8,7 @@ JOIN_TIMEOUT_SECONDS = 10  # a node must join within this time, also on a busy m
 JOIN_TIMEOUT = ("--join-timeout", f"{JOIN_TIMEOUT_SECONDS}s")
 
 
+@pytest.mark.extended
 def test_an_unrelated_run_on_the_port_of_a_dead_member_does_not_end_the_run(swarm):
     survivor, dead = swarm.start_swarm(2, *ENDLESS)
     run = survivor.await_training()["run"]["id"]

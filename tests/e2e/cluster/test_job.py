@@ -61,6 +61,7 @@ def test_a_joiner_cannot_add_test_rows(swarm, rows):
     assert [result["outcome"], result["test_loss"]] == ["complete", None]
 
 
+@pytest.mark.extended
 def test_lost_test_rows_are_not_taken_for_a_job_without_any(swarm):
     first, joiner = swarm.start_together(  # Only nodes with shards do not download the test rows.
         ["--shard", "--train", write_rows(swarm, "a.svm"), "--test", write_rows(swarm, "test.svm", 100), *ENDLESS],
@@ -75,6 +76,7 @@ def test_lost_test_rows_are_not_taken_for_a_job_without_any(swarm):
     assert "without test data" not in result
 
 
+@pytest.mark.extended
 def test_the_join_timeout_names_a_node_whose_file_hangs(swarm):
     pipe = swarm.directory / "stuck.svm"
     os.mkfifo(pipe)
@@ -84,6 +86,7 @@ def test_the_join_timeout_names_a_node_whose_file_hangs(swarm):
     joiner.assert_ends(4, "nodes_missing .*stuck to load its data")
 
 
+@pytest.mark.extended(except_for=["stop"])
 @pytest.mark.parametrize("timeout", [[], ["--join-timeout", "5s"]], ids=["stop", "timeout"])
 def test_a_run_whose_rows_are_gone_ends_as_incomplete(swarm, timeout):
     first = swarm.start("first", "--train", TRAIN, *ENDLESS)
@@ -136,6 +139,7 @@ def test_a_service_serves_its_model_after_a_reboot_and_a_restarted_worker_waits_
     assert worker.digest() == service.await_finished()["result"]["digest"] != digest
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("expect", "code"), [(1, 0), (3, 4)], ids=["trained", "never_started"])
 def test_a_service_keeps_its_model_and_its_piped_key_when_another_job_is_stated(swarm, expect, code):
     key = swarm.write("key", run("keygen").stdout)

@@ -29,6 +29,7 @@ def rows(swarm):
     return swarm.write("rows.svm", (f"{row % 2} {row % 10 + 1}:1\n" for row in range(500)))
 
 
+@pytest.mark.extended(except_for=["large-async", "large-sync", "small-async", "small-sync"])
 @pytest.mark.parametrize("mode", ["async", "sync"])
 @pytest.mark.parametrize("case", OPTIONS)
 def test_a_joiner_gets_the_model_of_a_job_with_extreme_options(swarm, rows, case, mode):

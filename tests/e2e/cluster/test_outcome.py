@@ -143,6 +143,7 @@ def test_the_model_cannot_be_a_file_that_each_run_moves_away(swarm):
     assert model.read_text() == GOOD
 
 
+@pytest.mark.extended(except_for=["shorten-async"])
 @pytest.mark.parametrize("mode", ["async", "sync"])
 @pytest.mark.parametrize("damage", DAMAGES)
 def test_a_node_that_needs_rows_of_a_changed_file_writes_the_model_so_far(swarm, row_file, damage, mode):
@@ -157,6 +158,7 @@ def test_a_node_that_needs_rows_of_a_changed_file_writes_the_model_so_far(swarm,
     assert node.report()["result"]["test_accuracy"] > 0.7
 
 
+@pytest.mark.extended(except_for=["rewrite"])
 @pytest.mark.parametrize("damage", DAMAGES)
 def test_a_file_may_change_once_its_rows_are_read(swarm, row_file, damage):
     node = swarm.start("node", "--train", row_file, "--test", TEST, *ENDLESS)

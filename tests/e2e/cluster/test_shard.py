@@ -42,6 +42,7 @@ def await_all_shards(*nodes):
         )
 
 
+@pytest.mark.extended(except_for=["async"])
 @pytest.mark.parametrize("mode", ["async", "sync"])
 def test_three_shards_train_as_well_as_the_full_data(swarm, mode):
     alone = trained(swarm.write("whole.svm", synthetic_rows(9000)), "--test", TEST, *SGD, "--epochs", 3, "--threads", 1)
@@ -54,6 +55,7 @@ def test_three_shards_train_as_well_as_the_full_data(swarm, mode):
     assert "fetching_data" not in "".join(node.log for node in nodes)
 
 
+@pytest.mark.extended
 def test_rows_have_equal_weight_regardless_of_shard_size_and_node_speed(swarm):
     # Each row has a unique feature, whose weight shows how much that row influenced the model.
     rows = [f"{1 if row % 2 else -1} {row + 1}:1\n" for row in range(3000)]

@@ -48,6 +48,7 @@ def terminate(node):
     assert "event=left " in (node.out / "all_logs.txt").read_text()
 
 
+@pytest.mark.extended
 def test_the_state_shows_whether_a_node_loads_trains_or_follows(swarm):
     pipe = swarm.directory / "rows.svm"
     os.mkfifo(pipe)
@@ -128,6 +129,7 @@ def test_a_node_leaves_gracefully_when_its_terminal_closes(swarm):
     assert '"left"' in (swarm.directory / "report.json").read_text()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("reader", ["goes", "stalls"])
 def test_a_closed_or_stalled_log_pipe_does_not_block_the_node(swarm, reader):
     out = swarm.directory / reader

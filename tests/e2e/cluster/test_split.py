@@ -67,6 +67,7 @@ def test_each_node_reads_only_its_share_of_sorted_text_and_the_model_fits_all_ro
     assert status["training"]["test_loss"] < 1.05 * expected["result"]["test_loss"]
 
 
+@pytest.mark.extended(except_for=["text-async"])
 @pytest.mark.parametrize(("source", "mode"), [("text", "async"), ("row_file", "sync")])
 def test_no_block_is_missed_when_a_node_dies_and_another_joins(swarm, source, mode):
     train = TRAIN
@@ -205,6 +206,7 @@ def test_equal_seeds_give_identical_states(swarm):
     assert len(digests) == 1
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("option", ["holdout", "init", "weights"])
 def test_no_option_makes_a_node_parse_all_rows_and_the_result_is_that_of_one_machine(swarm, option):
     text = write(swarm, "all.svm", synthetic_rows(20000))

@@ -254,6 +254,7 @@ def test_a_file_that_changes_before_the_first_read_ends_only_its_node(swarm, suf
     second.assert_ends()
 
 
+@pytest.mark.extended(except_for=["csv"])
 @in_each_format
 def test_touching_a_file_during_a_run_is_harmless(swarm, suffix):
     survivor, victim = start_training(swarm, [write_rows("a", suffix)] * 2)

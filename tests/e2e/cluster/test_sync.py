@@ -40,6 +40,7 @@ def test_status_members_logs_and_metrics_show_the_rounds_and_their_coordinator(s
     assert 'hogwild_sync_rounds_total{outcome="complete"}' in metrics[0]
 
 
+@pytest.mark.extended
 def test_four_nodes_with_several_threads_agree_and_match_the_accuracy_of_a_single_process(swarm):
     nodes = start_sync(swarm, 4, *SGD, "--epochs", 5, "--threads", 3, data=THREADED_DATA)
     accuracy = swarm.assert_same_result(nodes)["result"]["test_accuracy"]
@@ -102,6 +103,7 @@ def test_a_run_survives_two_coordinator_failures_and_admits_a_joiner_without_dat
     swarm.assert_same_result(nodes)
 
 
+@pytest.mark.extended
 def test_a_finished_node_does_not_wait_for_nodes_that_have_exited(swarm):
     sync = [*DATA, "--mode", "sync", *SGD, "--epochs", 1]
     nodes = swarm.start_together([*sync, "--on-finish", "serve"], sync, sync)

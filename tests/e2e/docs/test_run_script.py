@@ -67,6 +67,7 @@ def test_a_run_takes_its_settings_from_the_environment(swarm):
     assert (swarm.directory / "out" / "node-2" / "model.bin").is_file()
 
 
+@pytest.mark.extended
 @needs_wordnet
 def test_its_defaults_do_not_override_user_settings(swarm):
     config = swarm.write("run.toml", 'upload = "none"\nloss = "logistic"\n')
@@ -80,6 +81,7 @@ def test_its_defaults_do_not_override_user_settings(swarm):
     assert report["settings"]["loss"] == "logistic"
 
 
+@pytest.mark.extended
 @needs_wordnet
 def test_the_example_takes_the_options_that_its_output_suggests(swarm):
     options = ["--epochs", "1", "--upload=none"]
@@ -160,6 +162,7 @@ def test_in_a_pipe_the_example_runs_at_full_speed_and_reports_a_failed_upload_in
     assert labels == {"living": 26626, "other": 55489}
 
 
+@pytest.mark.extended(except_for=["async"])
 @needs_wordnet
 @pytest.mark.parametrize("mode", ["async", "sync"])
 def test_the_example_fits_one_screen_with_the_statistics_of_a_failed_upload(swarm, monkeypatch, mode):

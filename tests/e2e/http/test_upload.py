@@ -176,6 +176,7 @@ def test_ctrl_c_cancels_the_upload_and_does_not_hide_the_result(swarm):
         assert (node.report()["node"]["state"], target.stored) == ("finished", {})
 
 
+@pytest.mark.extended
 def test_nobody_waits_for_the_uploader_and_it_completes_after_sigterm(swarm):
     target = swarm.enter(Target(["stall"]))
     nodes = swarm.start_swarm(3, "--epochs", "1", "--upload", target.url)

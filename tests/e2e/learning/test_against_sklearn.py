@@ -103,6 +103,7 @@ def test_a_value_that_dwarfs_its_column_is_reported(swarm, value, is_reported):
     assert ("a few values of feature 4 dwarf" in stderr) == is_reported, stderr
 
 
+@pytest.mark.extended(except_for=["logistic-iris", "logistic-scales", "logistic-census", "logistic-rare class"])
 @pytest.mark.parametrize("name", sets.CLASSIFICATION_SETS)
 @pytest.mark.parametrize("loss", ["logistic", pytest.param("hinge", marks=pytest.mark.slow)])
 def test_one_node_matches_the_accuracy_of_scikit_learn(swarm, name, loss):

@@ -242,6 +242,7 @@ def test_a_view_must_suit_its_column(swarm, cross, message):
 # ── Routes ──
 
 
+@pytest.mark.extended
 def test_formats_and_threads_do_not_change_the_choice(swarm):
     table = make_noise(6000)
     table["label"] += table["a"] * table["b"] + np.sin(table["code"] ** 2) + table["c"] * (table["kind"] == "p")
@@ -265,6 +266,7 @@ def test_an_update_keeps_the_terms(swarm):
     assert f"--cross {RUSH_HOURS}" in hogwild("info", second).stdout
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("options", [[], ["--split"]], ids=["whole", "split"])
 def test_three_nodes_with_one_death_reach_the_loss_of_one_machine(swarm, options):
     rows = write(swarm, make_rides())

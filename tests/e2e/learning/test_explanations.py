@@ -73,6 +73,7 @@ def test_a_heavy_row_counts_in_the_shares_like_many_rows(swarm):
     assert get_effects(names) == pytest.approx({"a": 0.2, "b": 0.8}, abs=0.03)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("values", [("plain", "vip"), (1.5, 2.5)])
 def test_a_rare_value_with_a_large_effect_gets_its_share(swarm, values):
     numbers = iter(range(200_000))

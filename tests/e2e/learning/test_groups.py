@@ -32,6 +32,7 @@ def write_subjects(swarm, name, subjects, repeats):
     return swarm.write(f"{name}.csv", lines)
 
 
+@pytest.mark.extended(except_for=["small"])
 @pytest.mark.parametrize(("write", "count"), [(write_authors, 300), (write_subjects, 80)], ids=["text", "small"])
 def test_lambda_and_the_test_figures_hold_for_new_groups(swarm, write, count):
     rows, new = write(swarm, "train", range(count), 20), write(swarm, "new", range(1000, 3000), 1)
@@ -42,6 +43,7 @@ def test_lambda_and_the_test_figures_hold_for_new_groups(swarm, write, count):
     assert trained(rows, *GROUP, "--cv", 3)["train"]["cross_validation"]["accuracy"]["pooled"] < 0.75
 
 
+@pytest.mark.extended(except_for=["--split"])
 @pytest.mark.parametrize("route", ["download", "--split", "--shard", "row file"])
 def test_every_route_holds_out_the_same_groups(swarm, route):
     parts = [write_authors(swarm, f"part-{k}", range(100), 10) for k in range(2)]

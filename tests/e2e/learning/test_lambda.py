@@ -40,6 +40,7 @@ def measure_loss(train, test, *options):
     return result["test_loss"]
 
 
+@pytest.mark.extended(except_for=["noisy", "one-category"])
 @pytest.mark.parametrize(
     ("items", "size", "deviation", "copies"),
     [(2000, 16, 0.1, 1), (600, 16, 5, 1), (2000, 16, 0.1, 3), (400, 16, 0.1, 5), (700, 1, 0.4, 1)],
@@ -53,6 +54,7 @@ def test_the_chosen_lambda_is_as_good_as_the_best_of_a_grid(swarm, items, size, 
     assert measure_loss(train, test) <= best + 0.007
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("copies", [1, 2])
 @pytest.mark.parametrize(("count", "columns"), [(60, 70), (60, 150), (400, 520)])
 def test_more_columns_than_rows_do_not_make_the_model_fit_the_noise(swarm, count, columns, copies):
@@ -95,6 +97,7 @@ def write_classes(swarm, name, counts, shops):
     return swarm.write(f"{name}.csv", ["a,b,c,d,e,f,g,h,i,j,shop,label\n", *lines])
 
 
+@pytest.mark.extended(except_for=["three-classes"])
 @pytest.mark.parametrize(
     ("counts", "options", "files"),
     [

@@ -54,6 +54,7 @@ def test_a_needless_curve_is_a_straight_line_also_after_updates(swarm, loss, noi
         assert predict_line(swarm, model) == pytest.approx([3, 150, 297], abs=0.75)
 
 
+@pytest.mark.extended(except_for=["logistic-2"])
 @pytest.mark.parametrize(
     ("loss", "classes"), [("squared", 0), ("huber", 0), ("logistic", 2), ("logistic", 3), ("squared-hinge", 2)]
 )
@@ -86,6 +87,7 @@ def write_sales(swarm, name, rows):
     return write_table(swarm, name, **{column: [f"x{i}" for i in each] for column, each in ids.items()}, label=label)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("loss", ["squared", "huber"])
 def test_useless_ids_do_not_harm_a_wide_table(swarm, loss):
     rows, test = write_sales(swarm, "rows.csv", 6000), write_sales(swarm, "test.csv", 5000)

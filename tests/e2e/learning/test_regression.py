@@ -57,6 +57,7 @@ def test_cross_validation_estimates_the_regression_error(data):
     assert_near_noise_level(trained(*data, "--cv", 3)["train"]["cross_validation"]["rmse"]["pooled"])
 
 
+@pytest.mark.extended(except_for=["async"])
 @pytest.mark.parametrize("mode", ["async", "sync"])
 def test_nodes_end_with_the_same_regression_model_in_both_modes(swarm, data, mode):
     serve = ["--on-finish", "serve"]

@@ -119,6 +119,7 @@ def write_days(swarm, name, days, padding):
     return swarm.directory / f"{name}-*.csv.gz"
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("division", ["--split", "--shard"])
 def test_divided_tables_keep_the_columns_hours_and_dates_that_one_node_does_not_see(swarm, division):
     # The padding makes the files too large to be their own sample. The test rows come after all training rows.
@@ -299,6 +300,8 @@ def assert_same_fit(actual, expected, problem):
     assert error < problem.tolerance * expected.predictions.std(axis=0).mean()
 
 
+# The default tier tries each route on one of the problems.
+@pytest.mark.extended(except_for=[f"{name}-{route}" for name, route in zip(itertools.cycle(PROBLEMS), ROUTES)])
 @pytest.mark.parametrize("route", ROUTES)
 @pytest.mark.parametrize("problem", PROBLEMS.values(), ids=PROBLEMS)
 @pytest.mark.filterwarnings("ignore:.* far outside the training range")  # the rare columns of like_text
@@ -309,6 +312,9 @@ def test_the_same_rows_give_the_same_model_on_every_route(problem, route):
     assert_same_fit(ROUTES[route](problem), expected, problem)
 
 
+@pytest.mark.extended(
+    except_for=["hinge-two_classes-local", "squared-hinge-three_classes-split", "huber-scores-sorted_shards"]
+)
 @pytest.mark.parametrize("command", ["local", "split", "sorted_shards"])
 @pytest.mark.parametrize(
     ("loss", "name"),

@@ -44,6 +44,7 @@ def test_sgd_is_as_good_with_64_threads_as_with_one(images):
     assert many["test_loss"] < 1.03 * one["test_loss"]
 
 
+@pytest.mark.extended(except_for=["split-async"])
 @pytest.mark.parametrize("mode", ["async", "sync"])
 @pytest.mark.parametrize("division", [(), ("--split",), ("--shard",)], ids=["replicated", "split", "shard"])
 def test_sgd_is_as_good_on_four_nodes_of_16_threads_as_with_one_thread(swarm, images, mode, division):
@@ -53,6 +54,7 @@ def test_sgd_is_as_good_on_four_nodes_of_16_threads_as_with_one_thread(swarm, im
     assert swarm.assert_same_result(nodes)["result"]["test_loss"] < 1.03 * train(images, *SGD)["test_loss"]
 
 
+@pytest.mark.extended
 def test_the_finish_gets_as_far_from_a_bad_start_as_from_a_good_one(images):
     good, bad = (train(images, "--lambda", 1e-4, *start) for start in [("--epochs", 20), ("--updates", 1)])
     assert bad["objective"] < 1.01 * good["objective"]

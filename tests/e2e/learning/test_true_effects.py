@@ -275,6 +275,7 @@ def compare_auto_features(swarm, seed, count, columns, effect):
     return automatic["test_rmse"] / plain["test_rmse"]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("count", "columns"), [(60, 5), (140, 18), (400, 18)])
 def test_few_rows_of_straight_effects_lose_little(swarm, count, columns):
     assert statistics.median(compare_auto_features(swarm, seed, count, columns, sum) for seed in range(3)) < 1.05

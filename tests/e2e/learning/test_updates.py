@@ -179,6 +179,7 @@ def write_shop_days(swarm, name_shop, count=10):
     return [write_day(f"day-{d}") for d in range(count)], write_day("test", 10)
 
 
+@pytest.mark.extended(except_for=["names"])
 @pytest.mark.parametrize(
     "name_shop",
     ["s{}".format, "{:04}".format, str, lambda shop: 1000 + shop * 37 % 101],
@@ -250,6 +251,7 @@ def test_a_cluster_takes_up_a_column_like_one_machine(swarm, route):
     assert expected < 10
 
 
+@pytest.mark.extended
 def test_updates_do_not_drive_the_lambda_of_a_classifier_towards_zero(swarm):
     rng = random.Random(1)
 
@@ -280,6 +282,7 @@ def write_shops(swarm, shops, empty_days, to_label=float):
     return [write_day(f"day-{day}", 500, day >= empty_days) for day in range(20)], write_day("test", 3000, 1)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("loss", "empty_days"), [("squared", 3), ("huber", 10)])
 def test_first_files_without_a_signal_do_not_freeze_lambda(swarm, loss, empty_days):
     days, test = write_shops(swarm, 700, empty_days)

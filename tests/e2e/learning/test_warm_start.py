@@ -159,6 +159,7 @@ def test_a_model_keeps_its_loss_unless_another_is_given(swarm, trainer):
         assert run("predict", rows, "--model", trainer.model, "--probabilities").returncode == code
 
 
+@pytest.mark.extended
 def test_ten_days_are_as_good_as_all_at_once(swarm, trainer):
     lines = table_lines()
     all_rows = swarm.write("all.svm", lines)
@@ -248,6 +249,7 @@ def write_days(swarm, task, count=10):
     return [write(f"day-{day}.csv", [day] * 400) for day in range(count)], write("test.csv", [*range(count)] * 400)
 
 
+@pytest.mark.extended(except_for=["two-[]"])
 @pytest.mark.parametrize(
     ("task", "options"),
     [

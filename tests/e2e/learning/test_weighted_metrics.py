@@ -94,6 +94,7 @@ def measure(swarm, model, X, y, weights, thresholds=()):
     return expected | (measure_binary(y, probability, thresholds) if y.max() == 1 else {})
 
 
+@pytest.mark.extended(except_for=["rare second-train", "multiclass---shard", "multilabel-train", "regression---split"])
 @pytest.mark.parametrize("route", ["train", "--split", "--shard"])
 @pytest.mark.parametrize("task", TASKS)
 def test_a_row_of_weight_three_is_three_rows(swarm, task, route):

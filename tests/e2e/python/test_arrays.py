@@ -25,6 +25,7 @@ def model():
     return fit(X, sample_weight=WEIGHTS)
 
 
+@pytest.mark.extended(except_for=["fortran", "sparse"])
 @pytest.mark.parametrize(
     "convert",
     [

@@ -52,6 +52,7 @@ def test_many_threads_learn_counts_of_any_size(rate, solver):
     assert relative_error(mean, make_regressor(solver=solver, n_jobs=16, max_iter=10).fit(X, y).predict(X)) < 0.03
 
 
+@pytest.mark.extended
 def test_overdispersed_counts_are_not_overfitted():
     X, y, mean = make_policies(100, rows=600, columns=80, shape=0.3)
     chosen, free = (relative_error(mean, make_regressor(alpha=a).fit(X, y).predict(X)) for a in ["auto", 0.1])
@@ -73,6 +74,7 @@ def test_neither_the_unit_of_the_exposure_nor_one_tiny_exposure_decides_lambda()
     np.testing.assert_allclose(make_regressor().fit(odd, y).predict(X), expected, rtol=0.01)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("penalty", ["l2", "l1"])
 def test_a_wide_sparse_model_learns(penalty):
     X = sparse.random(10_000, 1000, density=0.01, format="csr", random_state=0).sign()

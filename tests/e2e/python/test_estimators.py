@@ -77,6 +77,7 @@ def test_the_regressor_matches_least_squares():
     assert ours > theirs - 0.01
 
 
+@pytest.mark.extended
 @has_exact_labels
 def test_replaces_the_classifier_of_a_text_pipeline():
     from joblib import parallel_backend

@@ -56,6 +56,7 @@ def assert_predicts_as_the_program(estimator, model_file, table, **csv_syntax):
         np.testing.assert_allclose(estimator.predict_proba(table), theirs[columns], atol=1e-4)
 
 
+@pytest.mark.extended(except_for=["two classes", "numbers"])
 @pytest.mark.parametrize("target", TARGETS)
 def test_the_program_reads_a_model_of_a_table(target):
     y = TARGETS[target].rename("y")

@@ -1,5 +1,6 @@
 """Paths, timeouts, and functions that run the program under test."""
 
+import contextlib
 import fcntl
 import itertools
 import json
@@ -104,11 +105,27 @@ def trained(*arguments):
     return json.loads(hogwild("train", *arguments, "--report", "-").stdout)
 
 
+def has_exited(process):
+    """Returns true if the process with this /proc directory is gone or a zombie. Not every container reaps orphans."""
+    try:
+        return "State:\tZ" in (process / "status").read_text()
+    except OSError:
+        return True
+
+
+def list_children(pid):
+    """Returns the process ids of the children that any thread of the process `pid` has started."""
+    children = []
+    for thread in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # The thread has just ended.
+            children += map(int, (thread / "children").read_text().split())
+    return children
+
+
 def find_reader(process):
     """Returns the process id of the Parquet reader, which must be the only child of `process`."""
-    tasks = pathlib.Path(f"/proc/{process.pid}/task")
-    (child,) = "".join(path.read_text() for path in tasks.glob("*/children")).split()
-    return int(child)
+    (child,) = list_children(process.pid)
+    return child
 
 
 def shell(command):
