@@ -8,6 +8,7 @@ import warnings
 import pytest
 
 from support import REPOSITORY, clean_environment, run
+from support.scikit_learn import make_logistic_regression
 
 pytest.importorskip("sklearn")
 
@@ -252,7 +253,6 @@ def test_takes_the_usual_arguments_of_scikit_learn():
 
 
 def test_the_weighted_objective_on_standardized_columns_matches_scikit_learn():
-    from sklearn.linear_model import LogisticRegression
 
     X, y = make_classification(10000, 50, n_informative=20, n_classes=3, random_state=0)
     X, y = X * (np.abs(X) > 0.5), y == 0
@@ -263,14 +263,14 @@ def test_the_weighted_objective_on_standardized_columns_matches_scikit_learn():
         losses = np.logaddexp(0, -np.where(y, 1, -1) * (X @ coef[0] + intercept))
         return 0.005 * np.sum((coef * deviations) ** 2) + np.average(losses, weights=weights)
 
-    theirs = LogisticRegression(C=1 / (0.01 * weights.sum()), tol=1e-8, max_iter=1000).fit(X / deviations, y, weights)
+    theirs = make_logistic_regression(0.01 * weights.sum(), tol=1e-8, max_iter=1000).fit(X / deviations, y, weights)
     ours = HogwildClassifier("log_loss", alpha=0.01, random_state=0).fit(X, y, weights)
     assert objective(ours.coef_, ours.intercept_) < 1.00001 * objective(theirs.coef_ / deviations, theirs.intercept_)
 
 
 @pytest.mark.slow
 def test_large_sample_weights_converge_to_the_weighted_optimum():
-    from sklearn.linear_model import LogisticRegression, Ridge
+    from sklearn.linear_model import Ridge
 
     rng = np.random.default_rng(0)
 
@@ -292,7 +292,7 @@ def test_large_sample_weights_converge_to_the_weighted_optimum():
     assert (
         relative_gap(
             HogwildClassifier("log_loss", alpha=1e-4, random_state=0),
-            lambda alpha: LogisticRegression(C=1 / alpha, tol=1e-8, max_iter=1000),
+            lambda alpha: make_logistic_regression(alpha, tol=1e-8, max_iter=1000),
             table,
             make_labels(table),
             lambda score, y: np.logaddexp(0, -score * y),
