@@ -48,10 +48,11 @@ def start_program(arguments: Sequence[str], fds: Sequence[int] = ()) -> Iterator
     """Start the program, and end it when the block is left, also by a KeyboardInterrupt.
 
     The program inherits the descriptors `fds`. `ProgramLog` reads its output.
+    The kernel also ends the program if the calling thread ends, such as when Python is killed.
     """
     environment = {k: v for k, v in os.environ.items() if k in _FORWARDED_VARIABLES or not k.startswith("HOGWILD_")}
     with Popen(
-        [find_program(), *arguments, "--log-format=json"],
+        [find_program(), *arguments, "--log-format=json", "--exit-with-parent"],
         env=environment,
         pass_fds=fds,
         stdin=DEVNULL,

@@ -99,7 +99,7 @@ def train(
         if initial_model is not None:
             command.append(f"--init={share_file(initial_model.content)}")
 
-        run_program([*command, *options, f"--train={data.path}", *data.options, "--exit-with-parent"], fds, log)
+        run_program([*command, *options, f"--train={data.path}", *data.options], fds, log)
         return TrainingResult.read(directory, log.advice)
 
 

@@ -65,7 +65,6 @@ class Node(ProgramLog):
                 f"--out={self._directory}",
                 "--pin=off",  # the engine's other tasks use the same CPUs
                 "--log-level=2",
-                "--exit-with-parent",
             ]
 
             self._process = stack.enter_context(start_program(arguments, data.fds))
