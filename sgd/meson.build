@@ -127,23 +127,22 @@ sgd_loops_lib = static_library('hogwild_sgd_loops', sgd_rows_sources, sgd_learn_
   cpp_args: loop_args + vectorize_args + ['-ffp-contract=off', '-DHOGWILD_DENSE_KERNELS=kPortableDenseKernels'])
 
 # These files compile the same code for different instruction sets, so they must not share a unit.
-sgd_kernels_lib = static_library('hogwild_sgd_kernels', 'learn/kernels/avx2.cpp', 'learn/kernels/portable.cpp',
-  include_directories: root_include, cpp_args: loop_args + ['-O3'], override_options: ['unity=off'])
+sgd_kernel_sources = files(
+  'learn/kernels/avx2.cpp',
+  'learn/kernels/portable.cpp',
+)
+sgd_kernel_args = loop_args + ['-O3']
+
+# On x86-64, Eigen's products are compiled once more, for AVX2. The file says why Eigen is renamed.
+sgd_dense_avx2_sources = files('learn/kernels/dense_products.cpp')
+sgd_dense_avx2_args = loop_args + vectorize_args + ['-mavx2', '-mfma', '-DHOGWILD_DENSE_KERNELS=kAvx2DenseKernels',
+  '-DEigen=EigenFor_kAvx2DenseKernels', '-DEIGEN_NO_IO']
 
 # The source code of the child process that reads Parquet.
 parquet_program = configure_file(input: 'table/parquet/parquet_program.cpp.in', output: 'parquet_program.cpp',
   configuration: {
     'arrow': import('fs').read('../python/hogwild/_arrow.py'),
     'parquet': import('fs').read('../python/hogwild/_parquet.py')})
-
-sgd_libs = [sgd_loops_lib, sgd_kernels_lib, static_library('hogwild_parquet_program', parquet_program)]
-if host_machine.cpu_family() == 'x86_64'
-  # Eigen's products once more, for AVX2. The file says why Eigen is renamed.
-  sgd_libs += static_library('hogwild_sgd_dense_avx2', 'learn/kernels/dense_products.cpp',
-    include_directories: root_include, dependencies: eigen, override_options: ['unity=off'],
-    cpp_args: loop_args + vectorize_args + ['-mavx2', '-mfma', '-DHOGWILD_DENSE_KERNELS=kAvx2DenseKernels',
-      '-DEigen=EigenFor_kAvx2DenseKernels', '-DEIGEN_NO_IO'])
-endif
 
 # The code that plans and steers a run. daemon/meson.build compiles it together with the rest of the logic of a node.
 sgd_control_sources = files(

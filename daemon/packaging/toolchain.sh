@@ -313,15 +313,28 @@ list_available_cpus() {
 
 minimum() { sort -n | head -n 1; }
 
-# Prints how many compilers fit into the available memory. The largest unit needs 3.3 GB.
+# Prints how many compilers fit into the available memory. The largest unit needs 3.7 GB.
 count_compilers_in_memory() {
-  say "$(($(list_available_memory | minimum) / 3300000000))"
+  say "$(($(list_available_memory | minimum) / 3700000000))"
 }
 
 # Prints how many compilers to run at once: one per CPU, as far as memory allows.
 count_jobs() {
   jobs=$({ count_compilers_in_memory && list_available_cpus; } | minimum)
   say "$((jobs > 0 ? jobs : 1))"
+}
+
+# Prints the largest number of source files that are compiled as one unit. Smaller units take more CPU time in total,
+# because each parses the same headers again. They pay if memory is short, or if there are more cores than the four
+# large units can use. `python3 -m bench build --jobs 8` shows the times of the units.
+choose_unit_size() {
+  if [ "$(count_compilers_in_memory)" -eq 0 ]; then
+    say 16
+  elif [ "$(count_jobs)" -ge 6 ]; then
+    say 40
+  else
+    say 200
+  fi
 }
 
 # ---- Building -------------------------------------------------------------------------------------------------------
@@ -363,8 +376,7 @@ configure_build() (
 
   [ -f "$chart_js" ] || say 'Chart.js is not available, so the web page will show tables instead of charts.'
   if [ "${CI:-}" = true ]; then set -- --werror "$@"; fi
-  # Smaller units take longer in total, but need less memory.
-  if [ "$(count_compilers_in_memory)" -eq 0 ]; then set -- -Dunity_size=16 "$@"; fi
+  set -- "-Dunity_size=$(choose_unit_size)" "$@"
 
   print_native_file >"$directory/native.ini"
   meson setup --unity=on --native-file "$directory/native.ini" "-Dchart_js=$chart_js" "$@" "$directory" "$repository" \
