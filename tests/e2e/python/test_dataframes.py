@@ -411,7 +411,7 @@ def test_fit_warns_of_an_integer_id_at_the_line_of_the_caller():
             {"born": ["3/4/56", "5/6/78"] * 750},
             'read as 1956-03-04; use column_kinds={"born": "date:ORDER:YEAR"} to set',
         ),
-        ({"shop_id": X.index % 7}, 'column_kinds={"shop_id": "categorical"} learns'),
+        ({"shop_id": X.index % 7}, 'column_kinds={"shop_id": "categorical"} to learn'),
     ],
 )
 def test_training_warns_of_columns_that_may_be_misread(column, expected):
