@@ -119,7 +119,7 @@ def test_the_readme_works_as_shown(reader):
             reader.run_blocks(blocks)
 
 
-@pytest.mark.timing  # the block gives each node two seconds to start
+@pytest.mark.timing  # the run ends after 20 seconds
 def test_the_cluster_of_the_readme_survives_its_coordinator_in_a_script(swarm, isolated_reader):
     (_, commands), (_, expected) = parse_sections("README.md")[README_CLUSTER_SECTION]
     script = swarm.write("pasted.sh", commands + "wait\n")
