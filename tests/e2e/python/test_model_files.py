@@ -141,7 +141,7 @@ def test_both_sides_continue_the_other_ones_model_with_its_class_weights():
     y = TARGETS["two classes"]
     X.join(y).to_csv("table.csv", index=False)
     HogwildClassifier(class_weight={"stays": 3}, random_state=0).fit(X, y).save("m.bin")
-    assert "class weights leaves=1,stays=3" in hogwild("train", "table.csv", "--init=m.bin", "--model=n.bin").stdout
+    assert "weights are leaves=1,stays=3" in hogwild("train", "table.csv", "--init=m.bin", "--model=n.bin").stdout
     assert HogwildClassifier.load("n.bin").partial_fit(X, y).score(X, y) > 0.85
 
 
