@@ -45,12 +45,19 @@ double find_max_loss_ratio(const RunSpec& spec, const Metrics& metrics) {
   return kMaxRatio + kSpareRows / static_cast<double>(metrics.rows) + new_class_allowance;
 }
 
-/// Returns true if clearly fewer predictions are right than if they were shuffled. The loss does
-/// not show that, unless the model is confident. Test: test_a_day_with_swapped_labels_is_refused.
-bool is_worse_than_chance(const Metrics& metrics) {
+/// Returns true if clearly fewer predictions are right than if they were shuffled. The limit on the
+/// loss catches that only in a confident model. `zero_loss` is the mean loss of no model.
+/// Test: test_a_day_with_swapped_labels_is_refused.
+bool is_worse_than_chance(const Metrics& metrics, double zero_loss) {
   constexpr double kMaxShareOfChance = 0.8;
   constexpr double kMinStandardErrors = 5;
   if (metrics.is_regression() || metrics.is_multilabel) return false;
+
+  // A model of rows without a signal has tiny random weights, which may oppose a real signal, but
+  // which claim nothing. The weakest model that this rule is for claims 60 % and gets 40 %, so its
+  // loss is −(0.4·ln 0.6 + 0.6·ln 0.4)/ln 2 times that of no model.
+  constexpr double kMinLossRatio = 1.088;
+  if (metrics.mean_loss < kMinLossRatio * zero_loss) return false;
 
   // Shuffled predictions have the accuracy Σ P(actual = k)·P(predicted = k).
   double chance = 0.0;
@@ -145,7 +152,8 @@ bool contradicts_model(const RunSpec& spec, const TrainingSums& sums) {
   // The negation also catches a loss that is NaN.
   const bool is_loss_absurd =
       baseline > 0 && !(metrics.mean_loss <= find_max_loss_ratio(spec, metrics) * baseline);
-  return is_loss_absurd || is_worse_than_chance(metrics) || are_targets_absurd(spec, metrics);
+  return is_loss_absurd || is_worse_than_chance(metrics, zero_loss) ||
+         are_targets_absurd(spec, metrics);
 }
 
 UpdateTest judge_update(const RunSpec& spec, const TrainingSums& sums) {

@@ -148,6 +148,14 @@ def test_ordinary_days_and_single_rows_are_accepted(swarm, loss):
     assert read_model(update(swarm, days, "--loss", loss))["rows"] == sum(sizes)
 
 
+def test_a_model_without_a_signal_refuses_neither_direction_of_a_real_one(swarm):
+    rng = random.Random(1)
+    old = update(swarm, [write(swarm, "noise", "x,label", [(rng.gauss(0, 1), i % 2) for i in range(300)])])
+    for sign in 1, -1:
+        day = write(swarm, "day", "x,label", [(sign * rng.gauss(2 * (i % 2) - 1, 1), i % 2) for i in range(2000)])
+        assert trained(day, "--init", old)["result"]["train_accuracy"] > 0.8
+
+
 def test_the_guessed_rows_of_an_exported_model_are_no_evidence_about_lambda(swarm, waits):
     exported = swarm.directory / "exported.model"
     hogwild("export", waits, exported)
