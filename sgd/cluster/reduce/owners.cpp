@@ -10,7 +10,7 @@ namespace {
 
 /// Returns how many members should share a pass over rows that all of them have. With k members, a
 /// pass takes at most computing/k + k·sending, which is the time in a tree of one level.
-/// That time is shortest at k = √(computing / sending).
+/// This bound is smallest at k = √(computing / sending).
 std::size_t count_useful_members(const ProblemSize& size) {
   // The costs are in multiplications, each of which takes about a nanosecond.
   // They are rough estimates.

@@ -69,8 +69,8 @@ struct RowBatch {
   std::vector<std::uint32_t> group{};
   /// For each term of a recipe, the features that it gave to each row. Null unless requested.
   std::shared_ptr<const std::vector<EntryLists>> term_entries{};
-  /// The same rows as the --init model would encode them for prediction. Set only when that model
-  /// is updated, and only if they may differ from `rows`.
+  /// Holds the features that the --init model would give these rows in prediction. It is set only
+  /// in a run with --init, and only if these features may differ from `rows`.
   std::optional<RowMatrix> rows_as_predicted{};
   bool has_clamped_outliers = false;  ///< True if `rows_as_predicted` hides an extreme value.
 

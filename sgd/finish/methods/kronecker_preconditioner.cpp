@@ -120,7 +120,7 @@ PartialSvd compute_partial_svd(const Eigen::MatrixXd& matrix) {
   return {std::move(whitened.rows), std::move(whitened.eigenvalues)};
 }
 
-/// What one pass over a sample of the rows x reveals of C = mean(x·xᵀ) − mean(x)·mean(x)ᵀ.
+/// Holds the results of one pass over sampled rows x, for C = mean(x·xᵀ) − mean(x)·mean(x)ᵀ.
 struct CovarianceProbe {
   Eigen::MatrixXd column_means;  ///< (features, 1); 0 for a model without an intercept
   Eigen::ArrayXd column_variances;
@@ -156,7 +156,7 @@ Eigen::MatrixXd make_random_directions(Eigen::Index features) {
 ///
 ///     (variance_j − Σ_k U_kj²·Λ_k) / (1 − Σ_k U_kj²)
 ///
-/// That is its unexplained variance, divided by the share of its axis that is orthogonal to U.
+/// The unexplained variance of column j is divided by the share of its axis orthogonal to U.
 void fit_remainder(const Eigen::ArrayXd& column_variances, ColumnCovariance& covariance) {
   constexpr double kMinShare = 0.05;  // A smaller share would magnify the error of the estimate.
   const Eigen::MatrixXd squares = covariance.directions.array().square();
