@@ -16,7 +16,7 @@ from pathlib import Path
 
 import numpy as np
 import pandas as pd
-from sklearn.linear_model import Lasso, LogisticRegression, Ridge
+from sklearn.linear_model import Lasso, Ridge
 from threadpoolctl import threadpool_limits
 
 from bench.data.catalog import DEVELOPMENT_TABLES
@@ -31,6 +31,7 @@ from bench.harness import (
     take_turns,
     time_command,
 )
+from bench.peers.scikit_learn import make_logistic_regression
 
 MAX_WEIGHT_DISTANCE = 0.01
 MAX_TRAIN_TIME_MS = 15
@@ -88,7 +89,7 @@ def solve_exactly(table: Table, rows: pd.DataFrame, option: str, strength: float
     elif table.loss == "squared":
         model = Ridge(strength * len(rows), solver="svd")
     else:
-        model = LogisticRegression(C=1 / (strength * len(rows)), solver="newton-cholesky", tol=1e-10)
+        model = make_logistic_regression(strength * len(rows), solver="newton-cholesky", tol=1e-10)
     units = x.apply(find_unit)
     weights = np.atleast_2d(model.fit((x - x.mean()) / units, y).coef_)
     outputs = [table.label] if table.loss == "squared" else model.classes_[-len(weights) :]

@@ -23,7 +23,7 @@ from pathlib import Path
 
 import numpy as np
 from sklearn.datasets import load_svmlight_file
-from sklearn.linear_model import LogisticRegression, SGDClassifier
+from sklearn.linear_model import SGDClassifier
 
 from bench.harness import (
     RunError,
@@ -35,6 +35,7 @@ from bench.harness import (
     time_call,
     time_command,
 )
+from bench.peers.scikit_learn import make_logistic_regression
 
 # Each case is (name, loss, l2, l1, class weight, LIBLINEAR solver or None).
 CASES = [
@@ -134,10 +135,10 @@ def train_sklearn(rows, loss, l2, l1, weights, epochs):
     """Trains with scikit-learn. Returns the weights and the elapsed seconds."""
     if l1 and l2 and loss == "logistic":
         total = l1 + l2
-        model = LogisticRegression(
+        model = make_logistic_regression(
+            total * rows.x.shape[0],
             solver="saga",
             l1_ratio=l1 / total,
-            C=1 / (total * rows.x.shape[0]),
             tol=1e-4,
             fit_intercept=False,
             class_weight=weights,
