@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cmath>
 #include <new>
 #include <numeric>
@@ -67,18 +68,36 @@ sgd::Result<sgd::ConvertedChunk> parse_request_rows(
   return converted;
 }
 
+/// Returns `body` without a byte order mark and leading white space.
+std::string_view skip_to_content(std::string_view body) {
+  if (body.starts_with(sgd::kByteOrderMark)) body.remove_prefix(sgd::kByteOrderMark.size());
+  return body.substr(std::min(body.find_first_not_of(" \t\r\n"), body.size()));
+}
+
 /// Returns true if `body` starts like a JSON array or object.
 bool starts_like_json(std::string_view body) {
-  const std::size_t start = body.find_first_not_of(" \t\r\n");
-  return start != std::string_view::npos && (body[start] == '[' || body[start] == '{');
+  const std::string_view content = skip_to_content(body);
+  return content.starts_with('[') || content.starts_with('{');
+}
+
+/// Returns true if `body` starts with the name of a column of the training table.
+bool starts_with_column_name(std::string_view body, const sgd::Recipe& recipe) {
+  const auto is_first = [content = skip_to_content(body)](const std::string& name) {
+    return !name.empty() && content.starts_with(name);
+  };
+  return is_first(recipe.label_column) ||
+         std::ranges::any_of(recipe.columns, is_first, &sgd::Column::name);
 }
 
 /// Returns the format of a `body` whose request names none: JSON, or the format of the rows that
 /// `model` was trained on. A line of text may start with any character, so it never counts as JSON.
 RowFormat infer_row_format(std::string_view body, const sgd::LinearModel& model) {
-  if (model.recipe && model.recipe->format == sgd::InputFormat::kText) return RowFormat::kText;
-  if (starts_like_json(body)) return RowFormat::kJson;
-  return model.recipe ? RowFormat::kCsv : RowFormat::kSvmlight;
+  if (!model.recipe) return starts_like_json(body) ? RowFormat::kJson : RowFormat::kSvmlight;
+  if (model.recipe->format == sgd::InputFormat::kText) return RowFormat::kText;
+
+  // A header can start with a bracket too, as in "[Order Date],[Price]".
+  const bool is_json = starts_like_json(body) && !starts_with_column_name(body, *model.recipe);
+  return is_json ? RowFormat::kJson : RowFormat::kCsv;
 }
 
 /// Returns advice on how to send `body`, which could not be parsed, or an empty string.
@@ -87,7 +106,8 @@ std::string suggest_request(std::string_view body) {
     return "; for JSON, send Content-Type: application/json, as curl --json does";
   }
   if (http::trim_ascii(body).empty() || body.contains('\n')) return {};
-  return "; the body has no line breaks, which curl -d removes: use curl --data-binary";
+  return "; the body has no line breaks, which curl -d removes from a file: use curl --data-binary "
+         "@FILE, or send JSON";
 }
 
 }  // namespace
@@ -187,7 +207,12 @@ http::ExportResult ServedModel::weight_table() const {
 ServedModel::Answer ServedModel::predict_json(const http::PredictionQuery& query,
                                               InputCounters& counters) const {
   const auto rows = parse_json_rows(query.rows);
-  if (!rows) return std::unexpected(rows.error());
+  if (!rows) {
+    // A colon after a quote ends a key, so such a body was meant as JSON.
+    const bool may_be_csv = !query.from && model_.recipe && !query.rows.contains("\":");
+    return std::unexpected(rows.error() +
+                           (may_be_csv ? "; if the body is CSV, add ?from=csv" : ""));
+  }
   if (const auto valid = validate_row_count(rows->size(), query); !valid) {
     return std::unexpected(valid.error());
   }
@@ -217,6 +242,9 @@ ServedModel::Answer ServedModel::predict_lines(const http::PredictionQuery& quer
   }
   if (const auto valid = sgd::validate_text_prefix(query.rows); !valid) {
     return std::unexpected("body: " + valid.error());
+  }
+  if (from == RowFormat::kCsv && skip_to_content(query.rows).empty()) {
+    return std::unexpected("body: no rows to predict");
   }
 
   const auto input = parse_request_rows(sgd::TextBuffer::copy_of(query.rows), converter_,

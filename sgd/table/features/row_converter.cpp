@@ -99,16 +99,32 @@ class RowConverter::Conversion {
   /// Returns the error for the absent column `name`. An `explanation` replaces the usual advice.
   [[nodiscard]] Result<void> missing_column_error(const std::string& name,
                                                   std::string_view explanation) const {
+    const std::string advice =
+        explanation.empty() ? explain_missing_column(name) : std::string(explanation);
+    return error_at(file_.name, {}, fmt::format(R"(no column "{}", {})", name, advice));
+  }
+
+  /// Returns why the column `name` is needed, and what the user can do about it.
+  [[nodiscard]] std::string explain_missing_column(const std::string& name) const {
     const std::string names = format_column_names(file_.names, name);
-    const std::string usual =
-        is_fitting() ? "which the first file has; the header has " + names
-                     : fmt::format(
-                           "which the model was trained with; the header has {}; add it, "
-                           "even empty, or train a new model with --columns '{}=ignored'",
-                           names, name);
-    return error_at(
-        file_.name, {},
-        fmt::format(R"(no column "{}", {})", name, explanation.empty() ? usual : explanation));
+    if (is_fitting()) return "which the first file has; the header has " + names;
+
+    // A first line without any known name is probably a row of values.
+    const auto is_present = [&](const std::string& each) {
+      return !each.empty() && file_.find_field(each) != kNoField;
+    };
+    const bool has_known_name = is_present(recipe_.label_column) ||
+                                std::ranges::any_of(recipe_.columns, is_present, &Column::name);
+    if (!has_known_name) {
+      return "nor any other that the model was trained with; the first line must name the "
+             "columns, but it has " +
+             names;
+    }
+
+    return fmt::format(
+        "which the model was trained with; the header has {}; add it, even empty, or train a new "
+        "model with --columns '{}=ignored'",
+        names, name);
   }
 
   /// Returns the place in the file of the value in `row` of the current column.

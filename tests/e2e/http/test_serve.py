@@ -45,6 +45,23 @@ def test_the_printed_command_gets_a_prediction_and_only_the_http_port_is_open(sw
     wait_until(has_one_socket, "only the listening socket is open")
 
 
+def test_brackets_in_a_header_and_a_byte_order_mark_do_not_mislead_the_choice_of_the_format(swarm, model):
+    table = swarm.write("t.csv", "[size],{kind}\n" + "1,small\n9,large\n" * 20)
+    hogwild("train", table, "--label", "{kind}", "--model", model)
+    server = swarm.serve(model)
+
+    def ask(body, status=200):
+        return server.text("/v1/predict", "POST", body.encode(), status=status)
+
+    for mark in "", "\ufeff":
+        assert ask(mark + "[size]\n9\n").endswith("\n9,large\n")
+        assert ask(mark + "{kind},[size]\n,1\n").endswith("\n,1,small\n")
+        assert json.loads(ask(mark + '[{"[size]": 9}]'))["predictions"][0]["label"] == "large"
+    assert "?from=csv" in ask("[new],[size]\n1,9\n", status=400)
+    assert "?from=csv" not in ask('{"[size]": 9', status=400)
+    assert "no rows" in ask("\n", status=400)
+
+
 def test_errors_at_the_start_have_exit_codes(swarm, model):
     assert "MODEL" in hogwild("serve", code=2).stderr
     assert "both or neither" in hogwild("serve", model, "--http-key", model, code=2).stderr
