@@ -72,8 +72,26 @@ void print_prediction_metrics(const NodeReport& report, std::uint64_t unknown_la
   print_prose(stderr, format_details(report));
 }
 
-/// Prints the metrics of the labelled rows on standard error, and writes them to `file` unless that
-/// is null. Returns the exit code.
+/// Returns the line of JSON for --json and --report. `report` has the metrics of `labelled_rows`.
+std::string format_prediction_json(const Options& options, const sgd::Predictor& predictor,
+                                   const sgd::PredictionStats& stats, std::uint64_t labelled_rows,
+                                   const NodeReport& report) {
+  boost::json::object fields = {{"version", report.version},
+                                {"model", options.model.string()},
+                                {"data", options.data},
+                                {"rows", stats.rows},
+                                {"labelled_rows", labelled_rows},
+                                {"accuracy", http::to_json(report.result.test_accuracy)},
+                                {"unknown_labels", stats.unknown_labels},
+                                {"measures", http::to_json(report.result.measures)}};
+  if (options.contributions) {
+    fields["contributions"] = http::to_json(predictor.contribution_names());
+  }
+  return http::format_json_value(fields) + "\n";
+}
+
+/// Prints the metrics of the labelled rows, and writes them to `file` unless that is null. Returns
+/// the exit code.
 int report_metrics(const Options& options, const sgd::Predictor& predictor,
                    sgd::PredictionStats stats, const std::vector<std::string>& classes,
                    OutputFile* file) {
@@ -82,8 +100,14 @@ int report_metrics(const Options& options, const sgd::Predictor& predictor,
           ? sgd::compute_metrics(std::move(stats.metrics), predictor.model().positive_index())
           : sgd::Metrics();
   const NodeReport report = make_prediction_report(options, predictor, metrics, classes);
+  const std::string json = format_prediction_json(options, predictor, stats, metrics.rows, report);
 
-  if (metrics.rows > 0 && !use_json_errors) print_prediction_metrics(report, stats.unknown_labels);
+  if (options.format == OutputFormat::kJson) {
+    const bool is_printed_as_report = file != nullptr && is_standard_output(options.report);
+    if (!is_printed_as_report) print_to(stdout, "{}", json);
+  } else if (metrics.rows > 0 && !use_json_errors) {
+    print_prediction_metrics(report, stats.unknown_labels);
+  }
   const std::string label = options.learn.job.table.label.value_or("");
   if (!label.empty() && metrics.rows == 0) {
     report_data_warning(fmt::format("--label: no row has a value in a column \"{}\"", label));
@@ -96,19 +120,7 @@ int report_metrics(const Options& options, const sgd::Predictor& predictor,
     return report_error("predict", "--report: no row has a label, which the page needs; use .json",
                         kBadData);
   }
-  boost::json::object fields = {{"version", report.version},
-                                {"model", options.model.string()},
-                                {"data", options.data},
-                                {"rows", stats.rows},
-                                {"labelled_rows", metrics.rows},
-                                {"accuracy", http::to_json(report.result.test_accuracy)},
-                                {"unknown_labels", stats.unknown_labels},
-                                {"measures", http::to_json(report.result.measures)}};
-  if (options.contributions) {
-    fields["contributions"] = http::to_json(predictor.contribution_names());
-  }
-  const auto written = file->commit(is_page ? render_report(options.report, report)
-                                            : http::format_json_value(fields) + "\n");
+  const auto written = file->commit(is_page ? render_report(options.report, report) : json);
   return written ? kDone : report_error("predict", written.error(), kFailed);
 }
 

@@ -391,9 +391,10 @@ constexpr OptionSpec kOptions[] = {
     {"fault", "SPEC", kNodes, {}, "none",
      "Disturb incoming datagrams, for testing. An example is `drop=.1,dup=.05,reorder=.1,seed=7`.",
      hidden_target<parse_fault, &Options::fault>()},
-    {"json", {}, kInfoCommand | kDataInfoCommand | kClients | kReportCommand | kEventPrinters, {}, "text",
+    {"json", {}, kInfoCommand | kDataInfoCommand | kClients | kReportCommand | kPredictCommand | kEventPrinters, {}, "text",
      "Print JSON instead of text. `train`, `node` and `serve` print one object for each event, as "
-     "with --log-format json. The other commands print one object.",
+     "with --log-format json. The other commands print one object. For `predict`, that is "
+     "the report with the metrics, and the predictions go to --output.",
      parsed_target<parse_json_switch, &Options::format>()},
     {"reason", "TEXT", kStopCommand, {}, "requested",
      "Stop reason for the reports, at most 200 bytes.",

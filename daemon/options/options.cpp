@@ -457,6 +457,10 @@ void validate_combinations(const Options& options, UsageErrors& errors) {
   errors.add_if(
       uploads_report && options.format == OutputFormat::kJson,
       "--json cannot be combined with --upload; upload first, and --json then shows the links");
+  errors.add_if(options.command == kPredictCommand && options.format == OutputFormat::kJson &&
+                    is_standard_output(options.output),
+                "--json prints the metrics, so the predictions need a file: add --output FILE. "
+                "For predictions as JSON, use hogwild serve");
 }
 
 /// Sets the defaults of `local` and `demo`, which train on generated data unless they get others.
@@ -622,6 +626,11 @@ std::expected<Options, std::string> parse_options(std::span<const std::string> a
     return make_print_command(format_markdown_manual());
   }
   if (arguments[0] == "version" || arguments[0] == "--version" || arguments[0] == "-V") {
+    if (arguments.size() > 1 && !wants_help) {
+      const std::string error = fmt::format("'{}': hogwild version takes no arguments",
+                                            sanitize_for_message(arguments[1]));
+      return usage_error(std::array{error}, /*command=*/"");
+    }
     const std::string built_from = git_commit().empty() ? "" : fmt::format(" ({})", git_commit());
     return make_print_command(fmt::format("hogwild {}{}\n", version(), built_from));
   }

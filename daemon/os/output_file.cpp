@@ -105,8 +105,7 @@ int open_anonymous_file(const fs::path& directory, mode_t mode) {
 
 std::expected<std::unique_ptr<OutputFile>, std::string> OutputFile::open(
     const fs::path& path, CompressionMode compression, mode_t mode) {
-  std::unique_ptr<OutputFile> file(
-      new OutputFile(path.empty() || path == "/dev/stdout" ? "-" : path));
+  std::unique_ptr<OutputFile> file(new OutputFile(is_standard_output(path) ? "-" : path));
   if (auto opened = file->open_descriptor(mode); !opened) {
     return std::unexpected(std::move(opened.error()));
   }
@@ -290,8 +289,12 @@ std::expected<void, std::string> write_file(const fs::path& path, std::string_vi
 }
 
 bool is_terminal(const std::filesystem::path& path) {
-  const bool is_stdout = path.empty() || path == "-" || path == "/dev/stdout";
-  return is_stdout ? ::isatty(STDOUT_FILENO) != 0 : path == "/dev/tty" || path == "/dev/stderr";
+  if (is_standard_output(path)) return ::isatty(STDOUT_FILENO) != 0;
+  return path == "/dev/tty" || path == "/dev/stderr";
+}
+
+bool is_standard_output(const fs::path& path) {
+  return path.empty() || path == "-" || path == "/dev/stdout";
 }
 
 std::optional<std::string> read_file(const fs::path& path) {

@@ -87,6 +87,9 @@ class OutputFile {
 /// Returns the contents of the file at `path`, or nullopt if it cannot be read.
 [[nodiscard]] std::optional<std::string> read_file(const std::filesystem::path& path);
 
+/// Returns true if OutputFile writes `path` to standard output.
+[[nodiscard]] bool is_standard_output(const std::filesystem::path& path);
+
 /// Follows `path` through symlinks that this user or root owns, and returns the final path. It
 /// stops at a link of another user, and returns that link. Returns an empty path if it leads into
 /// /proc, as /dev/fd/3 does.

@@ -188,6 +188,8 @@ $ train a.svm --label y
 --label: applies only to CSV or text input; add --from text or --from csv
 $ data convert --recipe r --model f in out.svm
 --model: --recipe already defines this; use only one of them
+$ predict m d --json
+--json prints the metrics, so the predictions need a file: add --output FILE. For predictions as JSON, use hogwild serve
 $ predict d --model m --scores --probabilities
 --scores and --probabilities: use only one of them
 $ node --gossip 10.0.0.1:7420
