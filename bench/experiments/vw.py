@@ -6,6 +6,7 @@ Only then is a run with that many passes timed, because saving takes time.
 """
 
 import contextlib
+import copy
 import functools
 import itertools
 import math
@@ -109,11 +110,13 @@ class Cluster:
 
     def run_commands(self, commands: list[Command]) -> float:
         """Run each command on a machine, and return the elapsed time."""
-        # The parser's thread and the learner's need twice the CPU time if they run on different cores.
+        # The parser's thread and the learner's need the least CPU time if they share a core, and seldom take turns.
+        # With the batch policy, a thread that wakes up does not interrupt the other.
+        pin = "chrt", "--batch", 0, "taskset", "--cpu-list"
         host_cores = itertools.cycle(os.sched_getaffinity(0))
         with contextlib.ExitStack() as resources:
             commands = [
-                [*resources.enter_context(limit_cpu(self.cores)), "taskset", "--cpu-list", core, *command]
+                [*resources.enter_context(limit_cpu(self.cores)), *pin, core, *command]
                 for core, command in zip(host_cores, commands)
             ]
             group = resources.enter_context(ProcessGroup(commands, Path()))
@@ -147,8 +150,12 @@ class Cluster:
 
     def find_passes(self, target_loss: float) -> int:
         """Return the fewest passes that come within LOSS_TOLERANCE of `target_loss`, or else of their own best loss."""
-        self.train_online(cache=True)
-        self.train_bfgs(MAX_PASSES, "--save_per_pass")
+        # These runs are not timed, so each machine may use a whole core.
+        unlimited = copy.copy(self)
+        unlimited.cores = 1
+        unlimited.train_online(cache=True)
+        unlimited.train_bfgs(MAX_PASSES, "--save_per_pass")
+
         saved = {1 + int(path.suffix[1:]): path for path in Path().glob("model.*[0-9]")}
         models = {1: "online"} | {passes: path for passes, path in saved.items() if passes >= 3}  # L-BFGS needs two
         losses = {passes: self.measure_test_loss(model) for passes, model in sorted(models.items())}
