@@ -69,12 +69,6 @@ def measure_online_pass(store: Store) -> list[float]:
     return [store.median(VW, "online_seconds"), store.median(VW, "online_test_loss")]
 
 
-def list_speed_data(store: Store) -> list[str]:
-    """Return the data sets of the speed tables. Results that predate "kddb" have the job "wide" in its place."""
-    has_wide = any(result["run"].data == "wide" for result in store.results)
-    return ["wide" if has_wide and data == "kddb" else data for data in SPEED_DATA]
-
-
 def format_speed(store: Store) -> str:
     def make_row(data: str) -> list:
         one, many = Run(data, "train"), Run(data)
@@ -90,7 +84,7 @@ def format_speed(store: Store) -> str:
         ]
 
     names = ["", "weights", "`train`, s", f"{MACHINES} nodes, s", "speed-up", "in CPU time", "passes", "test losses"]
-    return format_table(names, map(make_row, list_speed_data(store)))
+    return format_table(names, map(make_row, SPEED_DATA))
 
 
 def format_resources(store: Store) -> str:
@@ -104,7 +98,7 @@ def format_resources(store: Store) -> str:
         return [data, *(f"{figure:,.0f}" for figure in figures)]
 
     names = ["", "peak MiB of `train`", "of the median node", "of the largest node", "busiest link, MB"]
-    return format_table(names, map(make_row, list_speed_data(store)))
+    return format_table(names, map(make_row, SPEED_DATA))
 
 
 def format_peer(store: Store) -> str:
