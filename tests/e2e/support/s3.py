@@ -11,7 +11,7 @@ needs_s3 = pytest.mark.skipif(not importlib.util.find_spec("moto"), reason="need
 
 @contextlib.contextmanager
 def s3_server(is_away=lambda headers: False):
-    """Runs a server with the bucket `lake`, points the environment at it, and yields boto3's Bucket.
+    """Runs a server with the empty bucket `lake`, points the environment at it, and yields boto3's Bucket.
 
     The server answers 503 if `is_away` returns true for the headers of a request.
     """
@@ -35,6 +35,10 @@ def s3_server(is_away=lambda headers: False):
             patch.setenv("AWS_REGION", "us-east-1")
             patch.setenv("AWS_ACCESS_KEY_ID", "test")
             patch.setenv("AWS_SECRET_ACCESS_KEY", "test")
-            yield boto3.resource("s3").create_bucket(Bucket="lake")
+
+            # All servers of a process share moto's storage, so the bucket may hold the files of an earlier test.
+            bucket = boto3.resource("s3").create_bucket(Bucket="lake")
+            bucket.objects.all().delete()
+            yield bucket
     finally:
         server.shutdown()
