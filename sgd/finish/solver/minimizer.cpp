@@ -44,9 +44,13 @@ bool Minimizer::minimize(const Tolerance& tolerance) {
 bool Minimizer::descend(const Tolerance& tolerance, Descent& descent) {
   record_point(descent);
   while (true) {
-    // Give up a trial of λ that will not beat the best trial.
+    // Give up a trial of λ that will not beat the best trial. But while the validation rows ask for
+    // smaller scores, a larger λ may still win, even if its first steps have raised their loss.
+    // Test: a_larger_lambda_is_not_given_up_while_its_model_is_overconfident.
     const std::optional<double> best_loss = tolerance.best_validation_loss;
-    if (best_loss && has_trial_lost(descent.validation_losses, *best_loss)) return false;
+    const bool is_behind = best_loss && has_trial_lost(descent.validation_losses, *best_loss);
+    const bool may_catch_up = tolerance.shrinks_weights && point_.is_overconfident;
+    if (is_behind && !may_catch_up) return false;
 
     // If the caller insists on a first step, only the strictest tolerance may prevent that step.
     const bool is_first_step = descent.objectives.size() == 1;

@@ -41,6 +41,8 @@ struct Tolerance {
   bool forces_step = false;
   /// If set, stop once the validation loss is unlikely to beat this value; see has_trial_lost().
   std::optional<double> best_validation_loss{};
+  /// True if λ is larger than that of the best trial, so that the steps will shrink the weights.
+  bool shrinks_weights = false;
 };
 
 /// All decisions about how to solve a Problem that depend on its size.

@@ -462,6 +462,7 @@ class Solver {
     const bool is_long_probe = step + 1 < lowest_step;
     if (plan_.ends_lost_trials && !is_long_probe) {
       tolerance.best_validation_loss = find_best_validation_loss();
+      tolerance.shrinks_weights = step > review_trials().best_step();
     }
     return tolerance;
   }

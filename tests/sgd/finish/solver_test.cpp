@@ -536,6 +536,23 @@ BOOST_AUTO_TEST_CASE(a_trial_that_has_lost_ends_after_two_steps) {
   BOOST_TEST(direction->pairs().size() == 2U);
 }
 
+BOOST_AUTO_TEST_CASE(a_larger_lambda_is_not_given_up_while_its_model_is_overconfident) {
+  // No trial can reach the loss 0. With a tiny λ, a model of random labels is overconfident.
+  const auto runs_to_its_end = [](double label_noise, double l2, bool shrinks_weights) {
+    LocalProblem local(toy_rows(4'000, 800, label_noise), make_rule(Loss::kLogistic, l2));
+    local.loss.set_function({.validation = Validation::kByContent});
+    const auto direction = make_direction(local);
+    Minimizer minimizer(local.problem, local.plan, local.loss, *direction, l2);
+    minimizer.move_to(local.loss.evaluate(local.first_request.parameters));
+    return minimizer.minimize(
+        {.max_passes = 200, .best_validation_loss = 0.0, .shrinks_weights = shrinks_weights});
+  };
+
+  BOOST_TEST(runs_to_its_end(/*label_noise=*/0.5, /*l2=*/1e-4, /*shrinks_weights=*/true));
+  BOOST_TEST(!runs_to_its_end(/*label_noise=*/0.5, /*l2=*/1e-4, /*shrinks_weights=*/false));
+  BOOST_TEST(!runs_to_its_end(/*label_noise=*/0.0, /*l2=*/1e-3, /*shrinks_weights=*/true));
+}
+
 BOOST_AUTO_TEST_CASE(the_search_finds_a_minimum_on_either_side_and_beyond_a_flat_stretch) {
   using Trial = LambdaTrial;
   const auto near = boost::test_tools::tolerance(1e-9);
