@@ -518,6 +518,14 @@ void apply_dependent_defaults(Options& options) {
     options.sources["log-format"] = options.sources.at("json");
   }
 
+  // HOGWILD_JSON and a configuration file apply to many commands, so they must not take the
+  // standard output away from the predictions. Only the flag itself conflicts with them.
+  const bool prints_predictions =
+      options.command == kPredictCommand && is_standard_output(options.output);
+  if (prints_predictions && options.option_source("json") != "--json") {
+    options.format = OutputFormat::kText;
+  }
+
   if (options.command == kLocalCommand || options.command == kDemoCommand) {
     apply_local_cluster_defaults(options);
   }
