@@ -207,7 +207,8 @@ class LocalCluster {
     auto inputs = load_job_inputs(options_.learn);
     if (!inputs) return std::unexpected(inputs.error());
     RowLoader loader(options_.learn, *inputs, {display.progress()});
-    if (const auto opened = loader.open(); !opened) return std::unexpected(opened.error());
+    const auto spec = loader.open();
+    if (!spec) return std::unexpected(spec.error());
     display.finish();
 
     const auto data = std::make_shared<TrainingData>(loader.take_data());
@@ -224,16 +225,13 @@ class LocalCluster {
     // start_nodes() hands the --init model and the rows to every node.
     inputs_ = {.initial = inputs->initial, .loaded = data};
     ::malloc_trim(0);  // Each node would otherwise inherit the loader's free buffers.
-    return validate_cluster_memory(*data);
+    return validate_cluster_memory(spec->value().model_shape());
   }
 
-  /// Checks that all nodes together have enough memory for their models of the shared `data`.
-  DataResult<void> validate_cluster_memory(const TrainingData& data) const {
+  /// Checks that all nodes together have enough memory for their copies of the `model`.
+  DataResult<void> validate_cluster_memory(const sgd::ModelShape& model) const {
     constexpr std::uint64_t kBaseBytes = 12U << 20U;  // An allowance for a node without a model.
-    const std::uint32_t features = data.train->feature_count();
-    const sgd::ModelShape model{.layout = {features, data.train->output_count()},
-                                .has_recipe = data.description.recipe != nullptr,
-                                .is_update = inputs_.initial != nullptr};
+    const std::uint32_t features = model.layout.features();
     const std::uint64_t bytes_per_node = kBaseBytes + sgd::estimate_joining_bytes(model) +
                                          sgd::estimate_learner_bytes(model, thread_count(0)) +
                                          sgd::estimate_file_bytes(model, options_.optional_files());

@@ -181,11 +181,10 @@ DataResult<std::optional<sgd::RunSpec>> RowLoader::open() {
   if (divides || settings_.is_sharded) return std::nullopt;
 
   // This process has all rows, so it can derive the constants of the run and encode at once.
+  description_.names = std::make_shared<const sgd::HashedNames>(std::exchange(feature_names_, {}));
   auto spec = derive_own_spec();
   if (!spec) return std::unexpected(spec.error());
   if (const auto done = encode(*spec); !done) return std::unexpected(done.error());
-  description_.names = std::exchange(feature_names_, {});
-  spec->feature_names = description_.names;
   spec->update_test = description_.update_test;
 
   if (is_node) add_note_on_split(*spec);

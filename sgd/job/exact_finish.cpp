@@ -155,11 +155,14 @@ std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
   const bool has_several_terms = spec.recipe && spec.recipe->term_count() > 1;
   const std::uint64_t tuning_bytes = has_several_terms ? kTuningVectors * sizeof(double) : 0;
 
-  // Add the solver itself and the state of SGD. The names of the features need no room here,
-  // because they are built only after the solver has freed its memory.
+  // A coordinator may have received the names with the run, and sends them to each new member. The
+  // FeatureInfo needs no room here, because it is built only after the solver has freed its memory.
+  const std::uint64_t name_bytes = is_cluster ? 2 * spec.feature_names->size_bytes() : 0;
+
+  // Add the solver itself and the state of SGD.
   const std::uint64_t bytes_per_parameter = message_bytes + prior_bytes + tuning_bytes;
   return estimate_solver_bytes(problem) + bytes_per_parameter * size.parameters() +
-         estimate_learner_bytes({spec.layout()}, /*threads=*/1);
+         estimate_learner_bytes({spec.layout()}, /*threads=*/1) + name_bytes;
 }
 
 std::string describe_finish(const RunSpec& spec, const Solution& solution) {

@@ -231,11 +231,13 @@ LinearModel to_linear_model(ModelState state, const RunSpec& spec, const UpdateR
 }
 
 FeatureInfo make_feature_info(const LinearModel& model, const RunSpec& spec) {
-  FeatureInfo info = make_feature_info(model, spec.feature_names);
+  FeatureInfo info = make_feature_info(model, *spec.feature_names);
   if (info.features.empty()) return info;
 
   const RunConstants& constants = spec.constants;
   const auto order = FeatureIndex::make_compact(constants.feature_ids);
+  info.spread.reserve(model.feature.size());
+  info.frequency.reserve(model.feature.size());
   for (std::size_t i = 0; i < model.feature.size(); ++i) {
     const std::uint32_t index = order.to_index(model.feature[i]);
     if (index == FeatureIndex::kNoIndex) return make_feature_info(model);  // A forged spec.

@@ -26,7 +26,8 @@ struct LocalData {
   std::uint64_t encoding_key = 0;           ///< The rows' hash_encoding(), or 0.
   std::shared_ptr<const InitialModel> initial{};  ///< Null without --init.
   SharedRecipe recipe{};  ///< RunSpec::recipe for a run that this process creates.
-  HashedNames names{};    ///< RunSpec::feature_names for a run that this process creates.
+  /// RunSpec::feature_names for a run that this process creates.
+  SharedNames names = std::make_shared<const HashedNames>();
   /// The given loss, or else the default for the training rows. Unset while `guesses_task`.
   std::optional<Loss> loss{};
   /// True if the labels of all partitions together decide between classes and numbers.

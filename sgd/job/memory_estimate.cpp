@@ -9,6 +9,21 @@ std::uint64_t estimate_initial_model_bytes(const ModelShape& model) {
   return model.is_update ? kBytesPerWeight * model.layout.sum_count() : 0;
 }
 
+/// Returns the working memory to write or to read the recipe, most of which are its categories.
+std::uint64_t estimate_recipe_bytes(const NameSizes& names) {
+  // The text is in a copy of the recipe, in a JSON tree, and in the serialized JSON. The last takes
+  // up to three times its size while it grows.
+  constexpr std::uint64_t kCopies = 5;
+  // Each category is a std::string (32 bytes) and a JSON value (24), with their heap blocks.
+  constexpr std::uint64_t kBytesPerCategory = 96;
+  return kCopies * names.categories + kBytesPerCategory * names.category_count;
+}
+
+/// Returns the memory for the names while a snapshot of the run is encoded or decoded.
+std::uint64_t estimate_snapshot_name_bytes(const NameSizes& names) {
+  return names.hashed + names.categories + estimate_recipe_bytes(names);
+}
+
 }  // namespace
 
 // test_a_member_that_passes_the_memory_check_finishes checks these constants on real processes.
@@ -24,8 +39,11 @@ std::uint64_t estimate_learner_bytes(const ModelShape& model, std::uint64_t thre
 
   const std::uint64_t features = model.layout.features();
   const std::uint64_t weights = features * model.layout.outputs();
+
+  // The FeatureInfo has the text of all names, and the file has the recipe.
+  const std::uint64_t name_bytes = model.names.features() + estimate_recipe_bytes(model.names);
   return weights * (kBytesPerWeight + kBytesPerWeightAndThread * threads) +
-         (model.has_recipe ? features * kBytesPerNamedFeature : 0);
+         (model.has_recipe ? features * kBytesPerNamedFeature : 0) + name_bytes;
 }
 
 std::uint64_t estimate_file_bytes(const ModelShape& model, OptionalFiles files) {
@@ -35,19 +53,23 @@ std::uint64_t estimate_file_bytes(const ModelShape& model, OptionalFiles files) 
   // A checkpoint has four constants per feature. Per weight, it has the sum and up to four floats
   // of the finished model, and is made from a copy of the sums and of the weights.
   // The initial model of an update is serialized first, and then copied into it.
-  const std::uint64_t checkpoint_bytes =
-      sizeof(float) * (4 * features + 7 * weights) + 2 * estimate_initial_model_bytes(model);
+  const std::uint64_t checkpoint_bytes = sizeof(float) * (4 * features + 7 * weights) +
+                                         2 * estimate_initial_model_bytes(model) +
+                                         estimate_snapshot_name_bytes(model.names);
 
-  // A line of the CSV file has an id and a weight. With a recipe, it also has a name and an effect.
-  const std::uint64_t csv_bytes = (model.has_recipe ? 96 : 36) * weights;
+  // A line of the CSV file has an id and a weight. With a recipe, it also has an effect, and the
+  // names of its feature and of its class.
+  const std::uint64_t csv_bytes = (model.has_recipe ? 96 : 36) * weights +
+                                  model.layout.outputs() * model.names.features() +
+                                  features * model.names.classes;
   return (files.has_checkpoints ? checkpoint_bytes : 0) + (files.has_weights_csv ? csv_bytes : 0);
 }
 
 // The RunConstants have four numbers per feature, and the UpdateRule has up to five. The replica
-// has one per weight.
+// has one per weight. The node also receives a snapshot, or sends one to the other members.
 std::uint64_t estimate_joining_bytes(const ModelShape& model) {
   return sizeof(float) * model.layout.features() * (4 + 5 + model.layout.outputs()) +
-         estimate_initial_model_bytes(model);
+         estimate_initial_model_bytes(model) + estimate_snapshot_name_bytes(model.names);
 }
 
 }  // namespace hogwild::sgd

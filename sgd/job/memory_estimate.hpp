@@ -7,6 +7,7 @@
 #include <cstdint>
 
 #include "sgd/learn/rule/sums_layout.hpp"
+#include "sgd/table/features/feature_names.hpp"
 
 namespace hogwild::sgd {
 
@@ -15,6 +16,7 @@ struct ModelShape {
   SumsLayout layout;
   bool has_recipe = false;  ///< True for tables and text, whose features get names in the reports.
   bool is_update = false;   ///< True if the run holds the model of --init as well.
+  NameSizes names{};
 };
 
 /// The optional files of a process that grow with the model. Each is built in memory.

@@ -54,6 +54,14 @@ std::vector<Partition> RunSpec::partitions() const {
   return partitions;
 }
 
+ModelShape RunSpec::model_shape() const {
+  return {.layout = layout(),
+          .has_recipe = recipe != nullptr,
+          .is_update = !settings.init.empty(),
+          .names =
+              recipe ? measure_names(*recipe, constants.feature_ids, *feature_names) : NameSizes()};
+}
+
 std::uint64_t RunSpec::block_count() const {
   return settings.divides_rows() ? PartitionSampler::count_blocks(partitions())
                                  : BlockSampler::count_blocks(constants.rows);
@@ -319,6 +327,14 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.check([&] { return is_valid(constants); });
 }
 
+static void code(Codec& codec, SharedNames& shared) {
+  if (codec.is_reading()) shared = std::make_shared<HashedNames>();
+  auto& names = const_cast<HashedNames&>(*shared);  // A writing Codec only reads it.
+  codec.array(names.features, kMaxFeatures);
+  codec.raw(names.terms, names.features.size());
+  codec.array(names.joined, Codec::kAnySize);
+}
+
 void code(Codec& codec, RunSpec& spec) {
   codec.fixed(spec.id);
   codec.fixed(spec.creator_start_time);
@@ -328,11 +344,7 @@ void code(Codec& codec, RunSpec& spec) {
   codec.counter(spec.nonzeros, spec.reading_time_ms);
   codec.array(spec.initial_members, kMaxInitialMembers);
   code(codec, spec.recipe);
-
-  HashedNames& names = spec.feature_names;
-  codec.array(names.features, kMaxFeatures);
-  codec.raw(names.terms, names.features.size());
-  codec.array(names.joined, Codec::kAnySize);
+  code(codec, spec.feature_names);
 
   code(codec, spec.initial);
   if (spec.initial) code(codec, spec.update_test);

@@ -167,7 +167,7 @@ struct RunSpec {
   /// Turns CSV or text input into features. Null for other input.
   SharedRecipe recipe{};
   /// The names of hashed features, if known. They are used in reports, and never stored in a model.
-  HashedNames feature_names{};
+  SharedNames feature_names = std::make_shared<const HashedNames>();
   std::shared_ptr<const InitialModel> initial{};  ///< Null without --init.
   /// When the node that created the run started, as Unix time in milliseconds. No older file can
   /// hold a result of this run.
@@ -224,9 +224,8 @@ struct RunSpec {
     return {static_cast<std::uint32_t>(constants.preconditioner.size()),
             constants.labels.output_count()};
   }
-  [[nodiscard]] ModelShape model_shape() const {
-    return {layout(), recipe != nullptr, !settings.init.empty()};
-  }
+  /// Takes O(features) time.
+  [[nodiscard]] ModelShape model_shape() const;
   /// Returns the weights of the positive and negative rows of each output. An empty result means
   /// that all weights are 1.
   [[nodiscard]] std::vector<ClassWeight> class_weights() const;

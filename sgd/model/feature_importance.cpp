@@ -219,6 +219,7 @@ std::vector<FeatureImportance> list_largest_effects(const LinearModel& model,
 
     // Collect the features that favour this label. Negating their effects sorts the largest first.
     std::vector<std::pair<double, std::size_t>> found;
+    found.reserve(info.features.size());
     for (std::size_t i = 0; i < info.features.size(); ++i) {
       if (role && info.features[i].role != role) continue;
       // A low number can favour a class too. With a single output, that would only repeat the high
@@ -254,8 +255,7 @@ class WeightsCsvFormatter {
 
   std::string run() && {
     // Reserve the text at once, because growing it would double the memory.
-    const std::size_t typical_line_bytes = is_named_ ? 72 : 36;
-    out_.reserve(typical_line_bytes * model_.nonzero_weights());
+    out_.reserve(estimate_bytes());
 
     out_ += header();
     if (!model_.intercept.empty()) append({.id = 0, .weights = model_.intercept.data()});
@@ -281,6 +281,20 @@ class WeightsCsvFormatter {
     const double* effects = nullptr;  ///< One per output, or null if unknown.
     const Column* number = nullptr;   ///< Set if the feature is this column's standardized value.
   };
+
+  /// Returns a generous estimate of the size of the text. Untouched pages cost no memory.
+  [[nodiscard]] std::size_t estimate_bytes() const {
+    const std::size_t number_bytes = is_named_ ? 72 : 36;  // For one line.
+    std::size_t bytes = 0;
+    for (std::size_t i = 0; i < model_.feature.size(); ++i) {
+      const std::size_t name_bytes = is_named_ ? info_.features[i].name.size() : 0;
+      for (std::size_t c = 0; c < outputs_; ++c) {
+        const bool has_line = model_.weight[i * outputs_ + c] != 0.0;
+        if (has_line) bytes += number_bytes + name_bytes + label_fields_[c].size();
+      }
+    }
+    return bytes;
+  }
 
   [[nodiscard]] const char* header() const {
     if (is_named_) return "id,weight,name,label,effect,mean,deviation\n";
@@ -329,6 +343,7 @@ class WeightsCsvFormatter {
   void append_features_by_effect() {
     const EffectMatrix effects(model_, info_);
     std::vector<std::pair<double, std::size_t>> order;
+    order.reserve(model_.feature.size());
     for (std::size_t i = 0; i < model_.feature.size(); ++i) {
       double largest = 0.0;
       for (const double effect : effects.row(i)) largest = std::max(largest, std::abs(effect));

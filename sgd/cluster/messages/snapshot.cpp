@@ -528,15 +528,16 @@ void code(Codec& codec, Snapshot& snapshot) {
 
 Bytes encode_snapshot(const RunSpec& spec, const StateSnapshot& state, const SumsSnapshot& sums) {
   // Reserve the estimated size, because growing the buffer would hold the snapshot in memory twice.
-  // A snapshot has four constants per feature, and several vectors of the size of the model. The
-  // sums are one, a finished model adds about four, and a saved pass adds its weights and two per
-  // L-BFGS pair.
+  // A snapshot has the names, four constants per feature, and several vectors of the size of the
+  // model. The sums are one, a finished model adds about four, and a saved pass adds its weights
+  // and two per L-BFGS pair.
   std::size_t vectors = state.finish || state.final_record ? 5 : 1;
   if (state.finish && state.finish->pass) vectors = 2 + 2 * state.finish->pass->pairs.size();
   if (spec.initial) vectors += 6;  // The --init file has a finished model and two feature lists.
   Bytes bytes;
   ByteWriter(bytes).reserve(
-      sizeof(float) * (4 * std::size_t{spec.layout().features()} + vectors * sums.sums.size()));
+      sizeof(float) * (4 * std::size_t{spec.layout().features()} + vectors * sums.sums.size()) +
+      spec.feature_names->size_bytes());
 
   if (!encode_into(bytes, spec) || !encode_into(bytes, state, spec) ||
       !encode_into(bytes, sums, spec, state.replica.digest)) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -24,8 +25,15 @@ struct HashedNames {
   std::vector<std::uint32_t> terms{};  ///< The column or the cross of each of `features`.
   std::string joined{};  ///< The name of each of `features`, terminated by a zero byte.
 
+  [[nodiscard]] std::size_t size_bytes() const {
+    return sizeof(std::uint32_t) * (features.size() + terms.size()) + joined.size();
+  }
+
   friend bool operator==(const HashedNames&, const HashedNames&) = default;
 };
+
+/// The names can be larger than the model, so the objects of a process share them. Never null.
+using SharedNames = std::shared_ptr<const HashedNames>;
 
 /// Identifies the state of the files of an input.
 struct InputVersion {

@@ -9,6 +9,7 @@
 #include <cmath>
 #include <cstring>
 #include <limits>
+#include <utility>
 
 #include "sgd/base/array.hpp"
 #include "sgd/base/decimal.hpp"
@@ -126,8 +127,12 @@ Archive::Archive(std::string_view file)
 Archive::~Archive() = default;
 
 std::string Archive::to_file() && {
-  std::string file = fmt::format("{}{}\n", kArchiveFirstLine, boost::json::serialize(tree_->root));
-  reserve_large(file, file.size() + copied_bytes_ + kCrcBytes);
+  // The header can list megabytes of categories, so its tree is freed before its text is copied.
+  std::string file = boost::json::serialize(std::exchange(tree_->root, nullptr));
+  reserve_large(file, kArchiveFirstLine.size() + file.size() + 1 + copied_bytes_ + kCrcBytes);
+  file.insert(0, kArchiveFirstLine);
+  file += '\n';
+
   // Moving each array into a temporary frees its memory as soon as it is copied.
   for (std::string& array : written_arrays_) file += std::string(std::move(array));
   file += compute_crc(file);

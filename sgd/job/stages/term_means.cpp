@@ -36,7 +36,7 @@ std::vector<std::uint32_t> find_feature_terms(const RunSpec& spec, const TermLay
   }
 
   // For those remaining features, use the terms that were recorded with their names.
-  const HashedNames& names = spec.feature_names;
+  const HashedNames& names = *spec.feature_names;
   if (hashed_terms.size() < 2 || names.features.empty()) return terms;
   const FeatureIndex order = FeatureIndex::make_compact(spec.constants.feature_ids);
   for (std::size_t i = 0; i < names.features.size(); ++i) {

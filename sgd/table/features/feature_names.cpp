@@ -26,6 +26,30 @@ std::string_view truncate_name(std::string_view name) {
   return name.substr(0, end);
 }
 
+/// Returns the index of the cross that has the listed cell `feature`.
+std::size_t find_cross(const FeatureLayout& layout, std::uint32_t feature) {
+  const auto next = std::ranges::upper_bound(layout.crosses, feature, {}, &CrossFeatures::first);
+  return static_cast<std::size_t>(next - layout.crosses.begin() - 1);
+}
+
+/// Returns the total length of the names `COLUMN=LEVEL`.
+std::uint64_t measure_levels(const Column& column, std::span<const std::string> levels) {
+  std::uint64_t bytes = 0;
+  for (const std::string& level : levels) bytes += column.name.size() + 1 + level.size();
+  return bytes;
+}
+
+/// Returns the mean length of the name of a cell, which joins one level of each factor of `cross`.
+std::uint64_t measure_cell_name(const Cross& cross, std::span<const Column> columns) {
+  std::uint64_t bytes = 0;
+  for (const Factor& factor : cross.factors) {
+    const Column& column = columns[factor.column];
+    const std::vector<std::string> levels = factor.list_levels(column);
+    if (!levels.empty()) bytes += 1 + measure_levels(column, levels) / levels.size();
+  }
+  return bytes;
+}
+
 }  // namespace
 
 std::vector<FeatureDescription> list_column_features(const Recipe& recipe) {
@@ -72,10 +96,7 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
     if (features[i] < layout.first_cell) {
       described[i] = column_features[features[i]];
     } else if (features[i] < layout.first_hashed) {
-      const auto next =
-          std::ranges::upper_bound(layout.crosses, features[i], {}, &CrossFeatures::first);
-      const auto cross = static_cast<std::size_t>(next - layout.crosses.begin() - 1);
-      described[i] = crosses[cross].describe(features[i]);
+      described[i] = crosses[find_cross(layout, features[i])].describe(features[i]);
     } else if (!names.features.empty()) {
       positions[features[i]] = i;
     }
@@ -93,6 +114,29 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
         std::string(name), recipe.find_hashed_role(term).value_or(FeatureRole::kWord), term};
   }
   return described;
+}
+
+NameSizes measure_names(const Recipe& recipe, std::span<const std::uint32_t> features,
+                        const HashedNames& names) {
+  NameSizes sizes{.hashed = names.size_bytes()};
+  for (const std::string& name : recipe.classes) sizes.classes += name.size();
+  for (const Column& column : recipe.columns) {
+    const std::vector<std::string> levels = column.list_levels();
+    sizes.categories += measure_levels(column, levels);
+    sizes.category_count += levels.size();
+  }
+
+  // Most cells of a cross may never occur, so count only those among `features`.
+  std::vector<std::uint64_t> bytes_per_cell;
+  for (const Cross& cross : recipe.crosses) {
+    bytes_per_cell.push_back(measure_cell_name(cross, recipe.columns));
+  }
+  const FeatureLayout layout(recipe);
+  for (const std::uint32_t feature : features) {
+    const bool is_cell = feature >= layout.first_cell && feature < layout.first_hashed;
+    if (is_cell) sizes.cells += bytes_per_cell[find_cross(layout, feature)];
+  }
+  return sizes;
 }
 
 FeatureNames::FeatureNames(const Recipe& recipe)

@@ -20,6 +20,21 @@ namespace hogwild::sgd {
 [[nodiscard]] std::vector<FeatureDescription> describe_features(
     const Recipe& recipe, std::span<const std::uint32_t> features, const HashedNames& names = {});
 
+/// The total lengths in bytes of the names in a model, by the place that they come from.
+struct NameSizes {
+  std::uint64_t hashed = 0;      ///< HashedNames::size_bytes().
+  std::uint64_t categories = 0;  ///< The listed categories, which are a part of the recipe.
+  std::uint64_t cells = 0;       ///< The listed cells of crosses, which are named on demand.
+  std::uint64_t classes = 0;
+  std::uint64_t category_count = 0;  ///< The number of names in `categories`.
+
+  [[nodiscard]] std::uint64_t features() const { return hashed + categories + cells; }
+};
+
+/// Estimates the lengths of the names that describe_features() would return, without building them.
+[[nodiscard]] NameSizes measure_names(const Recipe& recipe, std::span<const std::uint32_t> features,
+                                      const HashedNames& names);
+
 /// Finds readable names for the hashed features while the training rows are converted:
 /// `COLUMN=VALUE`, `COLUMN:term`, `term`, or `A:B=VALUE` for a cross.
 ///

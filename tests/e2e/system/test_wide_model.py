@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import http.client
 import pathlib
+import random
 import re
 import threading
 import time
@@ -17,6 +18,8 @@ ROW_ENTRIES = 128
 MAX_WAIT_SECONDS = 0.1
 MODEL_BYTES = (72 + 16) * FEATURES  # for one thread
 FIXED_BYTES = 128 << 20  # the log of deltas, buffers and the program
+WORDS = ["--from", "text", "--hash", 22, "--ngrams", 1]
+LONG_PREFIX = "w" * 60
 
 
 def peak_memory(node):
@@ -90,14 +93,14 @@ def test_evaluations_joins_downloads_and_predictions_do_not_stall_a_node(swarm):
     assert max(map(peak_memory, [first, second])) < MODEL_BYTES + FIXED_BYTES + row_file.stat().st_size
 
 
-def write_rare_features(swarm, features, classes=2, is_text=False, spacing=1):
-    """Writes rows with one feature that names the class, and 50 that occur nowhere else."""
+def write_rare_features(swarm, features, classes=2, word_prefix=None, spacing=1):
+    """Writes rows with one feature that names the class, and 50 that occur nowhere else. A prefix makes them text."""
     lines = []
     for row in range(features // 50):
         ids = [row % classes + 1, *range(classes + 50 * row + 1, classes + 50 * row + 51)]
-        entries = (f"w{number}" if is_text else f"{spacing * number}:1" for number in ids)
+        entries = (f"{word_prefix}{number}" if word_prefix else f"{spacing * number}:1" for number in ids)
         lines.append(f"{row % classes}\t{' '.join(entries)}\n")
-    return swarm.write("rows.txt" if is_text else "rows.svm", lines)
+    return swarm.write("rows.txt" if word_prefix else "rows.svm", lines)
 
 
 @pytest.mark.timing
@@ -120,15 +123,36 @@ def test_the_exact_finish_and_the_final_model_do_not_stall_a_node(swarm):
         pytest.param({"features": 700_000, "spacing": 30}, ["--split"], [], id="scattered"),
         pytest.param({"features": 700_000}, ["--split", "--init"], ["--state"], id="update"),
         pytest.param({"features": 50_000, "classes": 20}, ["--split", "--threads", 2], [], id="classes"),
+        pytest.param({"features": 1_000_000, "word_prefix": "w"}, WORDS, [], id="text"),
+        pytest.param({"features": 500_000, "word_prefix": LONG_PREFIX}, WORDS, [], id="long-words"),
         pytest.param(
-            {"features": 1_000_000, "is_text": True}, ["--from", "text", "--hash", 22, "--ngrams", 1], [], id="text"
+            {"features": 500_000, "word_prefix": LONG_PREFIX}, WORDS, ["--state", "--weights-csv"], id="words-in-files"
         ),
     ],
 )
 def test_a_member_that_passes_the_memory_check_finishes(swarm, shape, job, files):
-    """Raises the limit of one member until the check lets it train."""
-    common = [write_rare_features(swarm, **shape), "--loss", "logistic", "--lambda", 1e-3, "--epochs", 1]
-    if job[-1] == "--init":
+    assert_smallest_member_finishes(swarm, write_rare_features(swarm, **shape), job, files)
+
+
+@pytest.mark.parametrize(
+    ("rows", "columns", "categories", "job", "files"),
+    [
+        pytest.param(25_000, 40, 5_000, [], ["--state"], id="categories"),
+        pytest.param(300_000, 3, 480, ["--cross", "c0:c1", "--cross", "c0:c2", "--cross", "c1:c2"], [], id="crosses"),
+    ],
+)
+def test_the_memory_check_allows_for_long_categories(swarm, rows, columns, categories, job, files):
+    values = [f"{LONG_PREFIX}{number}" for number in range(categories)]
+    choose = random.Random(1).choices
+    lines = [f"label,{','.join(f'c{column}' for column in range(columns))}\n"]
+    lines += [f"{row % 2},{','.join(choose(values, k=columns))}\n" for row in range(rows)]
+    assert_smallest_member_finishes(swarm, swarm.write("rows.csv", lines), job, files)
+
+
+def assert_smallest_member_finishes(swarm, data, job, files):
+    """Raises the limit of one member until the memory check lets it train. That member also writes `files`."""
+    common = [data, "--loss", "logistic", "--lambda", 1e-3, "--epochs", 1]
+    if job[-1:] == ["--init"]:
         job = [*job, swarm.directory / "initial.bin"]
         hogwild("train", *common, "--model", job[-1])
     job = [*common, *job, "--expect", 2, "--log-level", 2]

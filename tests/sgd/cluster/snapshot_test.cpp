@@ -28,7 +28,8 @@ Snapshot full_snapshot() {
   snapshot.spec.recipe =
       std::make_shared<Recipe>(Recipe{.format = InputFormat::kTable, .document_count = 3});
   snapshot.spec.settings.recipe = hash_recipe(snapshot.spec.recipe);
-  snapshot.spec.feature_names = {{4, 9}, {0, 1}, std::string("note:a\0town=Ulm\0", 16)};
+  snapshot.spec.feature_names = std::make_shared<HashedNames>(
+      HashedNames{{4, 9}, {0, 1}, std::string("note:a\0town=Ulm\0", 16)});
   snapshot.spec.settings.holdout = 0.1;
   snapshot.spec.constants.rows = 100;
   snapshot.spec.constants.scale_exponent = -3;
@@ -338,7 +339,7 @@ BOOST_AUTO_TEST_CASE(a_snapshot_round_trips) {
   BOOST_CHECK(got.spec.constants == sent.spec.constants);
   BOOST_TEST(got.spec.initial_members == sent.spec.initial_members);
   BOOST_TEST(hash_recipe(got.spec.recipe) == hash_recipe(sent.spec.recipe));
-  BOOST_TEST((got.spec.feature_names == sent.spec.feature_names));
+  BOOST_TEST((*got.spec.feature_names == *sent.spec.feature_names));
   BOOST_TEST(got.state.elapsed_s == 1.5);
   BOOST_TEST((got.state.stop == sent.state.stop));
   BOOST_TEST(got.state.replica.sums.sums == sent.state.replica.sums.sums);
