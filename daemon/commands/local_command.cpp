@@ -225,6 +225,8 @@ class LocalCluster {
     // start_nodes() hands the --init model and the rows to every node.
     inputs_ = {.initial = inputs->initial, .loaded = data};
     ::malloc_trim(0);  // Each node would otherwise inherit the loader's free buffers.
+
+    // A loader that belongs to no node reads all rows, so it has derived a spec.
     return validate_cluster_memory(spec->value().model_shape());
   }
 

@@ -394,7 +394,8 @@ constexpr OptionSpec kOptions[] = {
     {"json", {}, kInfoCommand | kDataInfoCommand | kClients | kReportCommand | kPredictCommand | kEventPrinters, {}, "text",
      "Print JSON instead of text. `train`, `node` and `serve` print one object for each event, as "
      "with --log-format json. The other commands print one object. For `predict`, that is "
-     "the report with the metrics, and the predictions go to --output.",
+     "the report with the metrics, and the predictions go to --output. Without --output, "
+     "`predict` ignores this setting in the environment and in a configuration file.",
      parsed_target<parse_json_switch, &Options::format>()},
     {"reason", "TEXT", kStopCommand, {}, "requested",
      "Stop reason for the reports, at most 200 bytes.",

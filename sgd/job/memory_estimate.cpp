@@ -9,19 +9,19 @@ std::uint64_t estimate_initial_model_bytes(const ModelShape& model) {
   return model.is_update ? kBytesPerWeight * model.layout.sum_count() : 0;
 }
 
-/// Returns the working memory to write or to read the recipe, most of which are its categories.
+/// Returns the working memory to write or to read the categories of the recipe.
 std::uint64_t estimate_recipe_bytes(const NameSizes& names) {
   // The text is in a copy of the recipe, in a JSON tree, and in the serialized JSON. The last takes
   // up to three times its size while it grows.
   constexpr std::uint64_t kCopies = 5;
   // Each category is a std::string (32 bytes) and a JSON value (24), with their heap blocks.
   constexpr std::uint64_t kBytesPerCategory = 96;
-  return kCopies * names.categories + kBytesPerCategory * names.category_count;
+  return kCopies * names.category_bytes + kBytesPerCategory * names.category_count;
 }
 
 /// Returns the memory for the names while a snapshot of the run is encoded or decoded.
 std::uint64_t estimate_snapshot_name_bytes(const NameSizes& names) {
-  return names.hashed + names.categories + estimate_recipe_bytes(names);
+  return names.hashed_bytes + names.category_bytes + estimate_recipe_bytes(names);
 }
 
 }  // namespace
@@ -41,7 +41,7 @@ std::uint64_t estimate_learner_bytes(const ModelShape& model, std::uint64_t thre
   const std::uint64_t weights = features * model.layout.outputs();
 
   // The FeatureInfo has the text of all names, and the file has the recipe.
-  const std::uint64_t name_bytes = model.names.features() + estimate_recipe_bytes(model.names);
+  const std::uint64_t name_bytes = model.names.feature_bytes + estimate_recipe_bytes(model.names);
   return weights * (kBytesPerWeight + kBytesPerWeightAndThread * threads) +
          (model.has_recipe ? features * kBytesPerNamedFeature : 0) + name_bytes;
 }
@@ -60,8 +60,8 @@ std::uint64_t estimate_file_bytes(const ModelShape& model, OptionalFiles files) 
   // A line of the CSV file has an id and a weight. With a recipe, it also has an effect, and the
   // names of its feature and of its class.
   const std::uint64_t csv_bytes = (model.has_recipe ? 96 : 36) * weights +
-                                  model.layout.outputs() * model.names.features() +
-                                  features * model.names.classes;
+                                  model.layout.outputs() * model.names.feature_bytes +
+                                  features * model.names.class_bytes;
   return (files.has_checkpoints ? checkpoint_bytes : 0) + (files.has_weights_csv ? csv_bytes : 0);
 }
 

@@ -224,7 +224,7 @@ struct RunSpec {
     return {static_cast<std::uint32_t>(constants.preconditioner.size()),
             constants.labels.output_count()};
   }
-  /// Takes O(features) time.
+  /// Returns the sizes that determine the memory of the model. It reads all names and feature ids.
   [[nodiscard]] ModelShape model_shape() const;
   /// Returns the weights of the positive and negative rows of each output. An empty result means
   /// that all weights are 1.

@@ -287,7 +287,8 @@ class WeightsCsvFormatter {
     const std::size_t number_bytes = is_named_ ? 72 : 36;  // For one line.
     std::size_t bytes = 0;
     for (std::size_t i = 0; i < model_.feature.size(); ++i) {
-      const std::size_t name_bytes = is_named_ ? info_.features[i].name.size() : 0;
+      // Quoting can double the length of a name.
+      const std::size_t name_bytes = is_named_ ? 2 * info_.features[i].name.size() : 0;
       for (std::size_t c = 0; c < outputs_; ++c) {
         const bool has_line = model_.weight[i * outputs_ + c] != 0.0;
         if (has_line) bytes += number_bytes + name_bytes + label_fields_[c].size();

@@ -1,5 +1,7 @@
 #include "sgd/table/columns/categorical_column.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -204,7 +206,9 @@ void CategoricalColumn::archive(Archive& archive) {
 void CategoricalColumn::describe_features(const std::string& name, const ColumnFeatures& first,
                                           std::span<FeatureDescription> features) const {
   for (std::size_t i = 0; i < categories.size(); ++i) {
-    features[first.listed + i] = {name + '=' + categories[i], FeatureRole::kCategory};
+    // Concatenation with + could allocate twice the length, which the memory check does not allow.
+    features[first.listed + i] = {fmt::format("{}={}", name, categories[i]),
+                                  FeatureRole::kCategory};
   }
 }
 

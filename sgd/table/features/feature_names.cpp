@@ -32,10 +32,17 @@ std::size_t find_cross(const FeatureLayout& layout, std::uint32_t feature) {
   return static_cast<std::size_t>(next - layout.crosses.begin() - 1);
 }
 
-/// Returns the total length of the names `COLUMN=LEVEL`.
-std::uint64_t measure_levels(const Column& column, std::span<const std::string> levels) {
+/// Returns a bound on the total length of the UTF-8 `texts` in a model file or in a CSV file.
+std::uint64_t measure_escaped(std::span<const std::string> texts) {
   std::uint64_t bytes = 0;
-  for (const std::string& level : levels) bytes += column.name.size() + 1 + level.size();
+  for (const std::string& text : texts) {
+    bytes += text.size();
+    for (const char c : text) {
+      if (c == '"' || c == '\\') bytes += 1;
+      if (c == '%') bytes += 2;                             // An Archive writes %25.
+      if (static_cast<unsigned char>(c) < ' ') bytes += 5;  // JSON writes four hexadecimal digits.
+    }
+  }
   return bytes;
 }
 
@@ -45,7 +52,8 @@ std::uint64_t measure_cell_name(const Cross& cross, std::span<const Column> colu
   for (const Factor& factor : cross.factors) {
     const Column& column = columns[factor.column];
     const std::vector<std::string> levels = factor.list_levels(column);
-    if (!levels.empty()) bytes += 1 + measure_levels(column, levels) / levels.size();
+    bytes += column.name.size() + 2;  // With two separators.
+    if (!levels.empty()) bytes += measure_escaped(levels) / levels.size();
   }
   return bytes;
 }
@@ -84,7 +92,7 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
   for (std::size_t i = 0; i < recipe.crosses.size(); ++i) {
     crosses.emplace_back(recipe.crosses[i], recipe.columns, layout.crosses[i], recipe.hash_bits);
   }
-  const std::vector<FeatureDescription> column_features = list_column_features(recipe);
+  std::vector<FeatureDescription> column_features = list_column_features(recipe);
 
   // Feature ids form three ranges: those of single columns, those of crosses from `first_cell` on,
   // and hash buckets from `first_hashed` on. The recipe describes the first two. For a bucket, only
@@ -94,7 +102,7 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
   std::vector<FeatureDescription> described(features.size());
   for (std::uint32_t i = 0; i < features.size(); ++i) {
     if (features[i] < layout.first_cell) {
-      described[i] = column_features[features[i]];
+      described[i] = std::move(column_features[features[i]]);
     } else if (features[i] < layout.first_hashed) {
       described[i] = crosses[find_cross(layout, features[i])].describe(features[i]);
     } else if (!names.features.empty()) {
@@ -118,11 +126,17 @@ std::vector<FeatureDescription> describe_features(const Recipe& recipe,
 
 NameSizes measure_names(const Recipe& recipe, std::span<const std::uint32_t> features,
                         const HashedNames& names) {
-  NameSizes sizes{.hashed = names.size_bytes()};
-  for (const std::string& name : recipe.classes) sizes.classes += name.size();
+  const auto quotes = static_cast<std::uint64_t>(std::ranges::count(names.joined, '"'));
+  NameSizes sizes{.feature_bytes = names.size_bytes() + quotes,
+                  .hashed_bytes = names.size_bytes(),
+                  .class_bytes = measure_escaped(recipe.classes)};
+
+  // The name of a category's feature is COLUMN=CATEGORY.
   for (const Column& column : recipe.columns) {
     const std::vector<std::string> levels = column.list_levels();
-    sizes.categories += measure_levels(column, levels);
+    const std::uint64_t bytes = measure_escaped(levels);
+    sizes.feature_bytes += (column.name.size() + 1) * levels.size() + bytes;
+    sizes.category_bytes += bytes;
     sizes.category_count += levels.size();
   }
 
@@ -134,7 +148,7 @@ NameSizes measure_names(const Recipe& recipe, std::span<const std::uint32_t> fea
   const FeatureLayout layout(recipe);
   for (const std::uint32_t feature : features) {
     const bool is_cell = feature >= layout.first_cell && feature < layout.first_hashed;
-    if (is_cell) sizes.cells += bytes_per_cell[find_cross(layout, feature)];
+    if (is_cell) sizes.feature_bytes += bytes_per_cell[find_cross(layout, feature)];
   }
   return sizes;
 }

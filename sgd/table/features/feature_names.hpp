@@ -15,23 +15,21 @@ namespace hogwild::sgd {
 /// Describes the features below FeatureLayout::first_cell, in order.
 [[nodiscard]] std::vector<FeatureDescription> list_column_features(const Recipe& recipe);
 
-/// Describes each of `features`, which may have any order. A hashed feature has a name and a term
-/// if it is among `names`, which may come from an untrusted source.
+/// Describes the distinct `features`, which may have any order. A hashed feature has a name and a
+/// term if it is among `names`, which may come from an untrusted source.
 [[nodiscard]] std::vector<FeatureDescription> describe_features(
     const Recipe& recipe, std::span<const std::uint32_t> features, const HashedNames& names = {});
 
-/// The total lengths in bytes of the names in a model, by the place that they come from.
+/// The amount of text that belongs to a model, including the escapes of JSON and CSV.
 struct NameSizes {
-  std::uint64_t hashed = 0;      ///< HashedNames::size_bytes().
-  std::uint64_t categories = 0;  ///< The listed categories, which are a part of the recipe.
-  std::uint64_t cells = 0;       ///< The listed cells of crosses, which are named on demand.
-  std::uint64_t classes = 0;
-  std::uint64_t category_count = 0;  ///< The number of names in `categories`.
-
-  [[nodiscard]] std::uint64_t features() const { return hashed + categories + cells; }
+  std::uint64_t feature_bytes = 0;   ///< The names of all features.
+  std::uint64_t hashed_bytes = 0;    ///< The size of the HashedNames.
+  std::uint64_t class_bytes = 0;     ///< The names of the classes.
+  std::uint64_t category_bytes = 0;  ///< The categories that the recipe lists.
+  std::uint64_t category_count = 0;
 };
 
-/// Estimates the lengths of the names that describe_features() would return, without building them.
+/// Estimates the text of a model with `recipe`, the ids `features` and the hashed `names`.
 [[nodiscard]] NameSizes measure_names(const Recipe& recipe, std::span<const std::uint32_t> features,
                                       const HashedNames& names);
 

@@ -149,6 +149,13 @@ def test_the_memory_check_allows_for_long_categories(swarm, rows, columns, categ
     assert_smallest_member_finishes(swarm, swarm.write("rows.csv", lines), job, files)
 
 
+def test_the_memory_check_allows_for_quotes_in_a_weight_table(swarm):
+    quotes = '""a' * 20
+    lines = [f'class{row % 20},"{quotes}{row % 9_001}","{quotes}{row % 8_999}"\n' for row in range(50_000)]
+    data = swarm.write("rows.csv", ["label,a,b\n", *lines])
+    assert_smallest_member_finishes(swarm, data, ["--columns", "a=categorical,b=categorical"], ["--weights-csv"])
+
+
 def assert_smallest_member_finishes(swarm, data, job, files):
     """Raises the limit of one member until the memory check lets it train. That member also writes `files`."""
     common = [data, "--loss", "logistic", "--lambda", 1e-3, "--epochs", 1]
