@@ -148,6 +148,7 @@ void NodeCore::on_run_datagram(Endpoint from, const DecryptedMessage& message,
 
     // A receipt says how many datagrams were sent and how many arrived. Prepare the receipt that
     // goes back to the peer, and record the peer's receipt for the datagrams of this node.
+    if (trailer.receipt.arrived > 0) peer.is_reached = true;
     peer.receipt = {.sent = trailer.sent,
                     .arrived = static_cast<std::uint32_t>(peer.datagrams_received_total)};
     peer.delivery.on_receipt(trailer.receipt);
@@ -196,6 +197,7 @@ sgd::RpcMessage NodeCore::on_tcp_request(Endpoint from, std::span<const std::byt
   if (channel == Channel::kReplication) {
     response.rpc_stream = run_.on_request(sgd::PeerId(sender), payload, now);
   } else {
+    record_tcp_contact(from, sender);
     response.head = swim_.on_tcp_request(from, sender, payload, now);
     route_membership(now);
     if (response.head.empty()) return {};
@@ -232,7 +234,21 @@ std::expected<std::span<const std::byte>, membership::TcpFailure> NodeCore::open
   // The peer accepts this node, so an earlier refusal is outdated, and the cluster name is right.
   forget_refusal(request.to);
   if (envelope->sender != self_ && !request.asks_for_name) freeze_cluster_name(now);
+  if (request.swim_token != 0) record_tcp_contact(request.to, envelope->sender);
   return payload;
+}
+
+/// Records that the process `id`, whose actual address is `peer`, has sent a membership message.
+void NodeCore::record_tcp_contact(Endpoint peer, std::uint64_t id) {
+  if (id == self_) return;
+  if (on_contact_) on_contact_(peer);
+
+  // A process that announces this node's address is taken for a dead predecessor. This one lives.
+  const membership::Tombstone* tombstone = swim_.view().tombstones().find(id);
+  if (tombstone != nullptr && tombstone->had_address_conflict &&
+      tombstone->gossip == swim_.members().self().profile.gossip) {
+    address_rival_ = peer;
+  }
 }
 
 bool NodeCore::on_tcp_response(

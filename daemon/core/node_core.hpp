@@ -141,6 +141,7 @@ struct PeerTraffic {
   Instant last_received{};
   DeliveryReceipt receipt;   ///< Reports to the peer how many of its datagrams arrived here.
   DeliveryTracker delivery;  ///< Measures how many of this node's datagrams reach the peer.
+  bool is_reached = false;   ///< True once the peer has reported that any datagram arrived.
 };
 
 /// Counters of a node's traffic since it started. The delta_ fields count all UDP datagrams of the
@@ -199,6 +200,12 @@ class NodeCore {
   /// happens only with `adopts_cluster_name`, and only until this node has accepted a message from
   /// another node or has a run. After that, a seed with another name refuses this node as usual.
   void join_and_adopt_name(Endpoint seed, Instant now);
+  /// Calls `handler` with the actual address of the other process, before each TCP message of the
+  /// membership protocol is handled. Refused messages do not count. The handler may call
+  /// call_swim().
+  void set_contact_handler(std::function<void(const Endpoint&)> handler) {
+    on_contact_ = std::move(handler);
+  }
   /// Turns on or off the recording of sent and accepted messages in NodeOutbox::traces.
   void set_tracing(bool is_tracing) { is_tracing_ = is_tracing; }
   void set_keys(KeyRing keys) { channel_.set_keys(std::move(keys)); }
@@ -253,6 +260,9 @@ class NodeCore {
   [[nodiscard]] const SecureChannel& channel() const { return channel_; }
   /// Returns up to 16 nodes that reported refusing this node in the last minute, oldest first.
   [[nodiscard]] const std::vector<RefusalEvent>& refused_by() const { return refused_by_; }
+  /// Returns the actual address of a live process that advertises the same address as this node, if
+  /// this node has met one. Neither can admit the other.
+  [[nodiscard]] const std::optional<Endpoint>& address_rival() const { return address_rival_; }
   /// Returns the statistics of the run's UDP traffic with each peer, by short id.
   [[nodiscard]] const std::map<std::uint64_t, PeerTraffic>& peer_traffic() const { return peers_; }
 
@@ -267,6 +277,7 @@ class NodeCore {
 
   void on_run_datagram(Endpoint from, const DecryptedMessage& message, std::size_t datagram_bytes,
                        Instant now);
+  void record_tcp_contact(Endpoint peer, std::uint64_t id);
   void route_membership(Instant now);
   void on_member_changed(const membership::Member& member);
   void route(sgd::RunOutbox& actions, Instant now);
@@ -331,6 +342,8 @@ class NodeCore {
   std::size_t flushes_ = 0;  ///< Counts the broadcasts, to rotate the order of their recipients.
   NodeTraffic traffic_;
   std::vector<RefusalEvent> refused_by_;
+  std::function<void(const Endpoint&)> on_contact_;
+  std::optional<Endpoint> address_rival_;
   /// Time of the last RefusalEvent, indexed by is_remote and then by RefusalReason.
   std::array<std::array<std::optional<Instant>, kRefusalReasonCount>, 2> last_reported_{};
   /// Limits the rate of hints, so that many misconfigured senders cause little work.

@@ -41,6 +41,15 @@ std::optional<IpAddress> local_address_toward(const IpAddress& peer, bool is_v6)
   return local.is_unspecified() ? std::nullopt : std::optional(local);
 }
 
+bool is_on_other_machine(const IpAddress& address) {
+  const IpAddress plain = to_address(to_endpoint(address, 0));  // Not v4-mapped.
+  if (plain.is_loopback() || plain.is_unspecified()) return false;
+
+  // The route to a local address starts at that address, or on the loopback interface.
+  const std::optional<IpAddress> source = local_address_toward(plain, plain.is_v6());
+  return !source || (*source != plain && !source->is_loopback());
+}
+
 // Guesses the address at which other machines reach this one. `is_v6` allows IPv6 besides IPv4.
 IpAddress guess_local_address(bool is_v6) {
   // These addresses are reserved for documentation, so they select the default route.

@@ -49,6 +49,8 @@ bool set_socket_option(auto& socket, int level, int name, const auto& value) {
 /// sockets are IPv6. Returns nullopt if there is no route, if `peer` is a loopback address, or if
 /// `peer` is IPv6 and the sockets are not.
 [[nodiscard]] std::optional<IpAddress> local_address_toward(const IpAddress& peer, bool is_v6);
+/// Returns true unless `address` belongs to an interface of this machine.
+[[nodiscard]] bool is_on_other_machine(const IpAddress& address);
 /// Returns an address at which other hosts can probably reach this host: the source address of the
 /// default route, or else the address of any interface that is up, or else 127.0.0.1. Returns an
 /// IPv6 address only if `is_v6` is true.

@@ -61,6 +61,7 @@ class EventHandler {
     const bool has_finished = has_left && !failure && context_.run().final_record();
     backend_.publish_member(event, has_finished ? "finished" : to_string(event.type));
     services_.seeds.save_members();
+    services_.transport.on_member_changed(event.member);
 
     // Remember whether the latest member to go has found its data invalid. If no member with data
     // remains, the handler of DataMissing reports that as the cause.

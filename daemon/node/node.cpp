@@ -175,6 +175,7 @@ int Node::run() {
   log_start();
   services_.transport.start();
   services_.seeds.start();
+  services_.address_monitor.start();
   services_.wait_monitor.start();
   services_.loader.start();
   wait_for_signal();  // Asynchronous: it only installs the handler.

@@ -213,9 +213,10 @@ constexpr OptionSpec kOptions[] = {
      parsed_target<parse_name, &Options::name>()},
     {"gossip", "[HOST:]PORT", kNodeCommand, "7420", {},
      "Address for other nodes, TCP and UDP. Port 0 picks a free port. The default host is 0.0.0.0 "
-     "with --key-file or --insecure, and otherwise 127.0.0.1, which only this machine can reach.",
+     "with --key-file or --insecure, or [::] on an IPv6 network. Otherwise it is 127.0.0.1, which only "
+     "this machine can reach.",
      member_target<&Options::gossip>()},
-    {"advertise", "HOST[:PORT]", kNodeCommand, {}, "the address of the network interface",
+    {"advertise", "HOST[:PORT]", kNodeCommand, {}, "the address on the route to the other nodes",
      "Address at which other nodes reach this one. Set it if it differs from --gossip, as behind NAT.",
      parsed_target<parse_advertised_address, &Options::advertise>()},
     {"http", "[HOST:]PORT", kNodeCommand | kServeCommand, {}, "7421 for node, 8080 for serve",

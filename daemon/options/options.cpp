@@ -495,6 +495,7 @@ void apply_address_defaults(Options& options) {
           "only nodes on this machine can join (127.0.0.1); use --key-file to admit other "
           "machines");
     }
+    options.may_listen_on_ipv6 = options.gossip.is_any_address();
   }
 
   // `leave` does not search for a node: which node exits must not depend on which others are up.

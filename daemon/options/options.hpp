@@ -126,6 +126,8 @@ struct NodeOptions {
 
   std::string name;  ///< If empty, default_node_name() is used once the port is known.
   HostPort gossip;   ///< The listen address for other nodes, TCP and UDP.
+  /// True if the host of `gossip` is the default 0.0.0.0, which gives way to [::] where needed.
+  bool may_listen_on_ipv6 = false;
   std::optional<HostPort> advertise;  ///< Port 0 means the port that `gossip` is bound to.
   /// The listen address of the HTTP API.
   HostPort http;
@@ -142,7 +144,8 @@ struct NodeOptions {
   std::optional<double> rate;
   std::optional<std::uint64_t> bandwidth_bits_per_second;
   std::optional<Duration> join_timeout;
-  /// How long the node waits for a response from a seed before it warns that it cannot join.
+  /// How long the node waits for the first response of a seed or a member, at least, before it
+  /// warns.
   std::chrono::seconds join_warning_delay{1};
 
   OnFinish on_finish = OnFinish::kExit;

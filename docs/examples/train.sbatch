@@ -29,7 +29,7 @@ export SRUN_CPUS_PER_TASK="${SLURM_CPUS_PER_TASK:-1}"
 srun --no-kill --kill-on-bad-exit=0 --wait=0 sh -c '
   trap : TERM
   hogwild node --state "$0/state-$SLURM_PROCID" --out "$0/node-$SLURM_PROCID" "$@" && touch "$0/finished"
-' "$run" --key-file "$run/key" --gossip "0.0.0.0:$port" --http 127.0.0.1:0 --join "$seeds" \
+' "$run" --key-file "$run/key" --gossip "$port" --http 127.0.0.1:0 --join "$seeds" \
   --expect "$SLURM_JOB_NUM_NODES" --join-timeout 10m --model "$run/model.bin" "$@" || true
 
 # A node exits with 0 only if the whole job was done, so one such node is enough.

@@ -106,8 +106,9 @@ def train(
 def _make_node_command(join: str, key_file: str | os.PathLike | None, directory: str, is_table: bool) -> list[str]:
     """Return the arguments for a node that brings a job to the cluster at `join`, and writes to `directory`."""
     command = ["node", f"--join={join}", "--expect=1", f"--join-timeout={JOIN_TIMEOUT_S}s"]
-    command += [f"--out={directory}", "--http=127.0.0.1:0", "--log-level=2"]
-    command += [f"--key-file={key_file}", "--gossip=0.0.0.0:0"] if key_file else ["--gossip=127.0.0.1:0"]
+    command += [f"--out={directory}", "--gossip=0", "--http=127.0.0.1:0", "--log-level=2"]
+    if key_file:
+        command.append(f"--key-file={key_file}")
     if is_table:
         command.append(f"--weights-csv={directory}/weights.csv")
     return command

@@ -6,6 +6,7 @@
 //                       and the helper threads; every component holds a reference to it
 //   Transport           the UDP and TCP sockets to other nodes, and the cluster keys
 //   SeedJoiner          resolves the seed addresses and joins the cluster through them
+//   AddressMonitor      warns of advertised addresses that do not work
 //   FailureReport       tells the other members why this node has failed
 //   make_run_options()  converts the command line to the options of a run
 //

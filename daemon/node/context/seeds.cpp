@@ -55,31 +55,31 @@ std::expected<std::vector<HostPort>, std::string> read_saved_members(
   return members;
 }
 
-/// Returns true unless `address` belongs to an interface of this machine.
-bool is_on_other_machine(const IpAddress& address) {
-  const IpAddress plain = to_address(to_endpoint(address, 0));  // Not v4-mapped.
-  if (plain.is_loopback() || plain.is_unspecified()) return false;
-
-  // The route to a local address starts at that address, or on the loopback interface.
-  const std::optional<IpAddress> source = local_address_toward(plain, plain.is_v6());
-  return !source || (*source != plain && !source->is_loopback());
-}
-
 /// Returns the gossip address of the node whose HTTP port is `server`, or nullopt if it is no such
-/// port. Blocks for up to three seconds. The response is not authenticated, but the join is.
+/// port. Blocks for a few seconds. The response is not authenticated, but the join is.
 std::optional<HostPort> fetch_gossip_address(const Endpoint& server) {
   const HostPort http_address = to_host_port(server);
-  const auto status = http::fetch_json({.server = http_address, .target = "/v1/status"},
-                                       {.connect_timeout = milliseconds(1000),
-                                        .request_timeout = milliseconds(2000),
-                                        .max_response_bytes = 1U << 20U});
+  const auto fetch = [&](const char* target) {
+    return http::fetch_json({.server = http_address, .target = target},
+                            {.connect_timeout = milliseconds(1000),
+                             .request_timeout = milliseconds(2000),
+                             .max_response_bytes = 1U << 20U});
+  };
 
+  const auto status = fetch("/v1/status");
   auto gossip = http::parse_destination(
       http::to_display(http::get_member(http::get_member(status, "node"), "gossip")));
   if (!gossip || !gossip->is_address()) return std::nullopt;
+  if (http_address.is_loopback()) return *gossip;
 
-  // A loopback address in the response of another machine means that machine.
-  if (gossip->is_loopback() && !http_address.is_loopback()) gossip->host = http_address.host;
+  // A loopback address in the response of another machine means that machine. A node that listens
+  // on all interfaces may have guessed the wrong one, whereas the host of `server` is reachable.
+  const auto config = fetch("/v1/config");
+  const auto& settings = http::get_member(config, "settings");
+  const auto bound = parse_host_port(http::to_display(http::get_member(settings, "gossip")));
+  const bool may_be_guessed =
+      bound && bound->is_any_address() && http::get_member(settings, "advertise").is_null();
+  if (gossip->is_loopback() || may_be_guessed) gossip->host = http_address.host;
   return *gossip;
 }
 
@@ -147,17 +147,30 @@ void SeedJoiner::on_resolved(Seed& seed, const http::ResolveResult& found) {
   if (!found) return;
 
   seed.endpoints.clear();
-  for (const auto& endpoint : *found) {
-    seed.endpoints.push_back(to_endpoint(endpoint));
-    join_through(seed, to_endpoint(endpoint));
+  for (const auto& endpoint : *found) seed.endpoints.push_back(to_endpoint(endpoint));
+
+  // By default, nodes listen on 127.0.0.1 only. The name of their machine usually has another
+  // address, such as Debian's 127.0.1.1.
+  if (seed.address.host == host_name() && context_.options.gossip.host == "127.0.0.1") {
+    seed.endpoints.push_back(
+        to_endpoint(boost::asio::ip::address_v4::loopback(), seed.address.port));
   }
+
+  if (!transport_.gossip_socket().is_v6() &&
+      std::ranges::none_of(seed.endpoints, &Endpoint::is_v4)) {
+    error_ =
+        "it has only an IPv6 address, and this node listens on IPv4; give all nodes --gossip "
+        "'[::]:7420'";
+    return;
+  }
+  for (const Endpoint& endpoint : seed.endpoints) join_through(seed, endpoint);
 }
 
 // All nodes may be started with the same --join, so a seed may be this node itself. From the facts
 // recorded here, is_first_node() decides whether this node may start the cluster alone.
 void SeedJoiner::record_whether_seed_is_self(Seed& seed, const http::ResolveResult& found) const {
   const auto is_own_address = [this](const auto& endpoint) {
-    return to_endpoint(endpoint) == context_.members().self().profile.gossip;
+    return transport_.is_own_address(to_endpoint(endpoint));
   };
   const bool is_self =
       is_local_name(seed.address) || (found && std::ranges::all_of(*found, is_own_address));

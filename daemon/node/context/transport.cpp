@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "daemon/core/member_meta.hpp"
@@ -20,12 +21,21 @@ constexpr int kReceiveBufferBytes = 8 << 20;
 /// all_logs.txt must not slow down twenty nodes on one machine.
 constexpr std::chrono::milliseconds kTrafficTotalsInterval{20};
 
+/// Returns true if the node must listen on IPv6: because this machine's network has no IPv4, or
+/// because the user has named an IPv6 address.
+bool needs_ipv6(const NodeOptions& options) {
+  const auto is_v6 = [](const HostPort& address) { return address.host.contains(':'); };
+  if (options.advertise && options.advertise->is_address()) return is_v6(*options.advertise);
+  return std::ranges::any_of(options.join, is_v6) || guess_local_address(/*is_v6=*/true).is_v6();
+}
+
 }  // namespace
 
 // TCP and UDP share one port number. If the system picks a free TCP port whose UDP twin is in use,
 // another port is tried.
 void Transport::open() {
   HostPort& address = context_.options.gossip;
+  if (context_.options.may_listen_on_ipv6 && needs_ipv6(context_.options)) address.host = "::";
   const ip::address host = resolve(address, "gossip");
   const int max_attempts = address.port == 0 ? kMaxPortAttempts : 1;
   for (int attempt = 1; attempt <= max_attempts; ++attempt) {
@@ -37,7 +47,11 @@ void Transport::open() {
       const auto text = fmt::format("--gossip {}: cannot listen there: {}", address.text(),
                                     error.code().message());
       if (error.code() == asio::error::address_in_use) throw PortInUse("gossip", text);
-      throw std::runtime_error(text);
+      const bool is_foreign = error.code() == boost::system::errc::address_not_available;
+      throw std::runtime_error(is_foreign ? text +
+                                                "; give --gossip an address of this machine, and "
+                                                "--advertise the address of a router in front of it"
+                                          : text);
     }
   }
 
@@ -62,8 +76,8 @@ void Transport::bind_sockets(const ip::address& host, std::uint16_t port) {
   data_socket_.emplace(context_.io, udp, kReceiveBufferBytes);
 }
 
-// A node that is bound to all interfaces advertises the interface that routes to a seed. Seeds that
-// are host names are resolved later, so that startup never waits for DNS.
+// Chooses the address with which the node starts. Seeds that are host names play no part, so that
+// startup never waits for DNS.
 void Transport::find_advertised_address() {
   const NodeOptions& options = context_.options;
   const bool is_v6 = gossip_socket_->is_v6();
@@ -74,15 +88,83 @@ void Transport::find_advertised_address() {
   }
 
   IpAddress local = resolve(options.gossip, "gossip");
+  if (local.is_unspecified()) address_source_ = AddressSource::kGuess;
   for (const HostPort& seed : options.join) {
     if (!local.is_unspecified() || !seed.is_address()) continue;
     local = local_address_toward(ip::make_address(seed.host), is_v6).value_or(local);
   }
+  if (local.is_unspecified()) local = guess_local_address(is_v6);
+  address_ = to_endpoint(local, options.gossip.port);
+}
 
-  // Without a route, guess the address. join() corrects it once a seed has been resolved.
-  is_address_guessed_ = local.is_unspecified();
-  address_ =
-      to_endpoint(is_address_guessed_ ? guess_local_address(is_v6) : local, options.gossip.port);
+// A host name often resolves to a loopback address on its own machine, and to the real address
+// everywhere else.
+void Transport::warn_of_loopback_name() const {
+  const NodeOptions& options = context_.options;
+  const HostPort& given = options.advertise ? *options.advertise : options.gossip;
+  if (given.is_loopback() || given.is_address() || !to_address(address_).is_loopback()) return;
+
+  const char* const option = options.advertise ? "--advertise" : "--gossip";
+  context_.log.warning(
+      "address_unreachable",
+      {{"reason", fmt::format("{} resolves to {} here, which other machines cannot reach",
+                              given.host, to_host_port(address_).host)},
+       {"hint", fmt::format("leave out {}, or give it the IP address of this machine", option)}});
+}
+
+bool Transport::is_own_address(const Endpoint& endpoint) const {
+  if (endpoint == address_) return true;
+  return address_source_ != AddressSource::kOption && endpoint.port == address_.port &&
+         !is_on_other_machine(to_address(endpoint));
+}
+
+// The core calls this before it handles the message of `peer`, so the member list that it sends
+// next already has the new address.
+void Transport::on_contact(const Endpoint& peer) {
+  if (address_source_ == AddressSource::kOption) return;
+  if (const auto address = choose_address_for(peer)) advertise(*address);
+}
+
+// Only a route that differs from the guess is evidence. The member's address may itself be a wrong
+// guess that is about to change, and the default route leads to any address.
+void Transport::on_member_changed(const membership::Member& member) {
+  if (address_source_ != AddressSource::kGuess || !member.is_live()) return;
+  const auto address = choose_address_for(member.profile.gossip);
+  if (address && *address != address_) advertise(*address);
+}
+
+// Returns this node's address on the route to `peer`. Returns nullopt if `peer` is on this machine,
+// or if a member on another machine relies on the current address.
+std::optional<Endpoint> Transport::choose_address_for(const Endpoint& peer) const {
+  const auto is_remote = [this](const Endpoint& other) {
+    return other.address != address_.address && is_on_other_machine(to_address(other));
+  };
+  const auto relies_on_address = [&](const membership::Member& member) {
+    return member.is_live() && member.last_contact != Instant() && is_remote(member.profile.gossip);
+  };
+  if (!is_remote(peer) || std::ranges::any_of(context_.members().all(), relies_on_address)) {
+    return std::nullopt;
+  }
+
+  const auto local = local_address_toward(to_address(peer), gossip_socket_->is_v6());
+  if (!local) return std::nullopt;
+  return to_endpoint(*local, address_.port);
+}
+
+// Announces `address`, which lies on the route to a node on another machine.
+void Transport::advertise(const Endpoint& address) {
+  address_source_ = AddressSource::kRoute;
+  if (address == address_ || context_.is_leaving) return;
+
+  context_.log.event(
+      LogLevel::kEvaluations, "address_changed",
+      {{"gossip", to_host_port(address).text()},
+       {"was", to_host_port(address_).text()},
+       {"hint", "the cluster is on that network; use --advertise to choose another"}});
+  address_ = address;
+  membership::Profile self = context_.members().self().profile;
+  self.gossip = address;
+  context_.core->call_swim(Clock::now(), &membership::Swim::set_profile, self);
 }
 
 Bytes Transport::member_meta(const KeyRing& keys) const {
@@ -99,6 +181,9 @@ Bytes Transport::member_meta(const KeyRing& keys) const {
 }
 
 void Transport::start() {
+  warn_of_loopback_name();
+  context_.core->set_contact_handler([this](const Endpoint& peer) { on_contact(peer); });
+
   // Both UDP sockets share one port. Steer the training traffic away from the membership probes.
   if (!gossip_socket_->divert_to_second_socket()) {
     context_.log.event(LogLevel::kMembership, "notice",
@@ -133,18 +218,6 @@ void Transport::start() {
 void Transport::join(const Endpoint& seed, bool may_adopt_name) {
   if (context_.is_leaving) return;
   const Instant now = Clock::now();
-
-  // If the advertised address was only a guess, replace it by the address that routes to the seed.
-  const auto local = is_address_guessed_
-                         ? local_address_toward(to_address(seed), gossip_socket_->is_v6())
-                         : std::nullopt;
-  if (local) {
-    is_address_guessed_ = false;
-    membership::Profile self = context_.members().self().profile;
-    self.gossip = to_endpoint(*local, address_.port);
-    context_.core->call_swim(now, &membership::Swim::set_profile, self);
-  }
-
   if (may_adopt_name) {
     context_.core->join_and_adopt_name(seed, now);
   } else {

@@ -29,6 +29,10 @@ struct PortInUse : std::runtime_error {
 /// UDP sockets share the port, so that a flood of deltas fills other buffers than those
 /// of the probes.
 ///
+/// A node that listens on all interfaces must tell the other members one address. It starts with a
+/// guess, and then takes its address on the route to a node of its cluster on another machine. That
+/// address stays for as long as a member on another machine is alive.
+///
 /// Thread safety: network thread only.
 class Transport {
  public:
@@ -42,6 +46,9 @@ class Transport {
   /// Sends a join request to the node at `seed`. Does nothing if this node is leaving.
   /// With `may_adopt_name`, a node without --cluster takes the cluster name of `seed`.
   void join(const Endpoint& seed, bool may_adopt_name);
+  /// Corrects a guessed address if `member` is on another network. That is the only evidence for a
+  /// node that has joined through its own machine.
+  void on_member_changed(const membership::Member& member);
   /// Calls `handler` with the destination of each membership request that fails without being
   /// refused or timing out, as it does at a port that speaks another protocol.
   void set_broken_request_handler(std::function<void(const Endpoint&)> handler) {
@@ -59,8 +66,10 @@ class Transport {
   /// Closes all sockets.
   void close();
 
-  /// Returns the gossip address that open() chose to advertise. join() may advertise a better one.
+  /// Returns the gossip address that this node advertises.
   [[nodiscard]] const Endpoint& address() const { return address_; }
+  /// Returns true if a connection to `endpoint` is known to lead to this node.
+  [[nodiscard]] bool is_own_address(const Endpoint& endpoint) const;
   /// Returns the encoded metadata that this node gossips: its HTTP address, its version and the
   /// ids of `keys`.
   [[nodiscard]] Bytes member_meta(const KeyRing& keys) const;
@@ -71,6 +80,13 @@ class Transport {
   [[nodiscard]] const UdpSocket& data_socket() const { return *data_socket_; }
 
  private:
+  /// The origin of the advertised address.
+  enum class AddressSource {
+    kOption,  ///< --advertise or --gossip names it, so it never changes.
+    kGuess,   ///< It is the address of the default route, or of the route to an untried seed.
+    kRoute,   ///< It lies on the route to a node of this cluster on another machine.
+  };
+
   /// Counts the datagrams in one direction since the last log line. Logging each datagram would
   /// cost more than sending it.
   struct TrafficTotals {
@@ -86,6 +102,10 @@ class Transport {
   void bind_sockets(const boost::asio::ip::address& host, std::uint16_t port);
   void log_trace(const MessageTrace& trace);
   void find_advertised_address();
+  void warn_of_loopback_name() const;
+  void on_contact(const Endpoint& peer);
+  [[nodiscard]] std::optional<Endpoint> choose_address_for(const Endpoint& peer) const;
+  void advertise(const Endpoint& address);
   void watch_key_file();
 
   NodeContext& context_;
@@ -94,7 +114,7 @@ class Transport {
   std::optional<UdpSocket> data_socket_;
   std::function<void(const Endpoint&)> on_broken_request_;
   Endpoint address_;
-  bool is_address_guessed_ = false;  ///< True until a route to a seed reveals the right interface.
+  AddressSource address_source_ = AddressSource::kOption;
   std::filesystem::file_time_type key_file_mtime_;
   TrafficTotals sent_;
   TrafficTotals received_;

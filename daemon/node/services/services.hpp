@@ -17,6 +17,7 @@
 //
 // Call the services only on the network thread. They move slow work to other threads themselves.
 
+#include "daemon/node/context/address_monitor.hpp"
 #include "daemon/node/context/seeds.hpp"
 #include "daemon/node/context/transport.hpp"
 #include "daemon/node/services/checkpoints.hpp"
@@ -33,6 +34,7 @@ struct NodeServices {
   NodeContext& context;
   Transport transport{context};
   SeedJoiner seeds{context, transport};
+  AddressMonitor address_monitor{context};
   DataLoader loader;
   WaitMonitor wait_monitor{context, seeds, loader};
   Trainer trainer{context, transport};

@@ -59,7 +59,12 @@ std::string WaitMonitor::describe_join_failure() const {
   if (seed.is_loopback()) {
     return "no response; run hogwild members to list the gossip addresses of live nodes";
   }
-  return "no response; it may be down, behind a firewall, or listen on 127.0.0.1 only because it "
+  if (!context_.members().self().profile.gossip.is_v4()) {
+    return "no response; it may be down, behind a firewall, or need --key-file and --gossip "
+           "'[::]:7420' to listen on IPv6";
+  }
+  return "no response; it may be down, on another network, behind a firewall, or listen on "
+         "127.0.0.1 only because it "
          "has no --key-file";
 }
 

@@ -50,8 +50,9 @@ Wait with_timer(Wait wait, Instant now) {
 std::optional<Wait> find_wait_for_heartbeats(const Peers& peers) {
   const auto silent = peers.filter([](const Peer& peer) { return !peer.has_heartbeat; });
   if (silent.empty()) return std::nullopt;
-  return Wait{Wait::Reason::kPeers, "a heartbeat from " + peers.format_names(silent) +
-                                        ", which needs UDP on the gossip ports"};
+  return Wait{Wait::Reason::kPeers,
+              "a heartbeat from " + peers.format_names(silent) +
+                  ", which needs UDP to reach this node's address (see --advertise)"};
 }
 
 /// Returns true if segments should be handed out in batches, so that fast `readers` parse more of
