@@ -69,6 +69,14 @@ std::string shorten_path(const std::string& path) {
   return !error && path.starts_with(prefix) ? path.substr(prefix.size()) : path;
 }
 
+/// Puts sudo before `command` if this process has become root through sudo. Only the user of the
+/// nodes can join or kill them.
+std::string as_this_user(const std::string& command) {
+  const std::string_view caller = http::get_env("SUDO_UID");
+  const bool has_used_sudo = ::geteuid() == 0 && !caller.empty() && caller != "0";
+  return has_used_sudo ? "sudo " + command : command;
+}
+
 /// Prints a shell command for the user to paste. If it is too wide for the terminal, its `end` goes
 /// on a continuation line.
 void suggest_command(std::string_view label, std::string_view start, std::string_view end) {
@@ -298,6 +306,7 @@ class LocalCluster {
     // This process prints the progress and the result, so the nodes leave those out.
     node.log.is_watched = node.log.has_viewer = true;
     node.log.prefix = node.name + " | ";
+    node.warns_without_user_key = index == 0;
 
     // Each node takes two adjacent ports. Port 0 lets the system choose.
     const unsigned first = options_.first_port;
@@ -363,7 +372,9 @@ class LocalCluster {
       suggest_command("Classify text:", curl + " -d 'a bird'", url + "/v1/predict");
     }
     suggest_join(survivor);
-    if (!is_sync) suggest_command("Kill a node:", "kill -9", std::to_string(nodes_.back().pid));
+    if (!is_sync) {
+      suggest_command("Kill a node:", as_this_user("kill -9"), std::to_string(nodes_.back().pid));
+    }
   }
 
   /// Returns true if only a time limit ends the run, and leaves the user time to paste a command.
@@ -385,8 +396,9 @@ class LocalCluster {
     std::error_code error;
     const auto program = std::filesystem::read_symlink("/proc/self/exe", error);
     const std::string address = fmt::format("127.0.0.1:{}", seed.facts->gossip_port.load());
-    suggest_command("Add a node:", http::shell_quote(error ? "hogwild" : program.string()),
-                    format_join_arguments(joiner, address));
+    suggest_command(
+        "Add a node:", as_this_user(http::shell_quote(error ? "hogwild" : program.string())),
+        format_join_arguments(joiner, address));
   }
 
   /// Suggests killing the coordinator `name`, unless the other suggestions depend on that node.
@@ -394,7 +406,7 @@ class LocalCluster {
     if (!options_.rate) return;
     for (std::size_t i = 0; i + 1 < nodes_.size(); ++i) {
       if (format_node_name(i) == name) {
-        suggest_command("Kill it:", "kill -9", std::to_string(nodes_[i].pid));
+        suggest_command("Kill it:", as_this_user("kill -9"), std::to_string(nodes_[i].pid));
       }
     }
   }

@@ -17,6 +17,7 @@
 #include "daemon/log/errors.hpp"
 #include "daemon/node/context/join_command.hpp"
 #include "daemon/node/context/run_options.hpp"
+#include "daemon/node/context/user_key.hpp"
 #include "daemon/node/node.hpp"
 #include "daemon/node/services/checkpoint_file.hpp"
 #include "daemon/os/exit_code.hpp"
@@ -135,7 +136,7 @@ class TerminalView {
     const bool is_address_default = !started.sources.contains("gossip");
     if (!started.advertise->is_loopback()) {
       if (!started.key_file.empty()) print_to(stdout, "On another machine, copy the key first.\n");
-    } else if (is_address_default && !started.insecure && started.key_file.empty()) {
+    } else if (is_address_default && started.wants_user_key()) {
       print_prose(stdout, "To add other machines, start all nodes with the same --key-file.");
     }
 
@@ -156,15 +157,34 @@ class TerminalView {
   std::filesystem::path directory_;
 };
 
+/// Returns the keys of --key-file, no key with --insecure, and otherwise the key of this user.
+std::expected<KeyRing, std::string> load_cluster_keys(const NodeOptions& options, Logging& log) {
+  if (!options.key_file.empty()) return read_key_file(options.key_file);
+  if (options.insecure) return KeyRing();
+
+  if (const auto file = provide_user_key_file()) {
+    if (auto keys = read_key_file(*file)) return keys;
+    return std::unexpected(fmt::format(
+        "your key {} is damaged, or other users may access it; remove the file to get a new key",
+        file->string()));
+  }
+
+  if (options.warns_without_user_key) {
+    log.warning(
+        "key_missing",
+        {{"reason",
+          "no directory can hold a private key, so every user of this machine can join, read "
+          "the rows and stop the run"},
+         {"hint", "set HOME to a directory of yours, or give all nodes the same --key-file"}});
+  }
+  return KeyRing();
+}
+
 /// Runs a node until it has left the cluster, and returns the exit code.
 /// REQUIRES: SIGHUP is blocked.
 int run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
-  KeyRing keys;
-  if (!options.key_file.empty()) {
-    auto read = read_key_file(options.key_file);
-    if (!read) return report_error("node", read.error(), kUsage);
-    keys = std::move(*read);
-  }
+  auto keys = load_cluster_keys(options, log);
+  if (!keys) return report_error("node", keys.error(), kUsage);
 
   auto checkpoint = load_checkpoint(options);
   if (!checkpoint) {
@@ -174,7 +194,7 @@ int run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
 
   std::unique_ptr<Node> node;
   try {
-    node = std::make_unique<Node>(options, std::move(keys), std::move(*checkpoint), log,
+    node = std::make_unique<Node>(options, std::move(*keys), std::move(*checkpoint), log,
                                   std::move(inputs));
   } catch (const std::invalid_argument& error) {
     return report_error("node", error.what(), kUsage);

@@ -120,7 +120,7 @@ class EventHandler {
     const auto from = to_host_port(refusal.from).text();
     if (refusal.is_remote) {
       const std::string reason(to_string(refusal.reason));
-      const std::string meaning = describe_refusal(refusal.reason, refusal.version);
+      const std::string meaning = describe_refusal(refusal, context_.options);
       const LogField fields[] = {{"peer", from}, {"reason", reason}, {"means", meaning}};
       const bool is_joining = !context_.options.join.empty() && !context_.has_joined_run();
       // The progress display on this terminal already says why the join fails, so do not

@@ -239,12 +239,12 @@ constexpr OptionSpec kOptions[] = {
      "Cluster name. A node only joins nodes with the same name. Without this option, a node with "
      "--join adopts the name of the node that it joins.",
      parsed_target<parse_name, &Options::cluster>()},
-    {"key-file", kFileValue, kNodes, {}, "none",
+    {"key-file", kFileValue, kNodes, {}, "a private key that admits only your nodes on this machine",
      "Key from `hogwild keygen`; needed between machines. The first key encrypts the traffic, and any "
      "key can decrypt. The file must not be readable by other users.",
      member_target<&Options::key_file>()},
     {"insecure", {}, kNodeCommand, {}, "off",
-     "Let other machines join without a key. Use it only on a trusted network.",
+     "Let other users and machines join without a key. Give it to all nodes, and only on a trusted network.",
      member_target<&Options::insecure>()},
     {"mode", "MODE", kNodes, "async", {},
      "Mode: async, sync or idle. async: nodes train without waiting for each other. sync: nodes train "

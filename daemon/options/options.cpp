@@ -280,7 +280,7 @@ void validate_files(const std::vector<RawOption>& raw_options, const Options& op
 
 /// Returns true if other machines could join without a key, and --insecure was not given.
 bool is_exposed(const Options& options) {
-  return options.key_file.empty() && !options.insecure && !options.gossip.is_loopback();
+  return options.wants_user_key() && !options.gossip.is_loopback();
 }
 
 bool is_table_or_text(const std::string& data, const LearnOptions& learn) {

@@ -136,8 +136,12 @@ struct NodeOptions {
   std::string cluster;
   /// True if `cluster` is only a default, which gives way to the name of a seed in `join`.
   bool adopts_cluster_name = false;
-  std::filesystem::path key_file;  ///< If empty, traffic between nodes is not encrypted.
-  bool insecure = false;           ///< True to let other machines join without a key.
+  std::filesystem::path key_file;  ///< The file with the cluster's keys; may be empty.
+  bool insecure = false;           ///< True to let other users and machines join without a key.
+  /// Returns true if the node takes the private key of its user, and so admits only that user.
+  [[nodiscard]] bool wants_user_key() const { return key_file.empty() && !insecure; }
+  /// False for all nodes of `hogwild local` but the first, which would repeat its warning.
+  bool warns_without_user_key = true;
 
   NodeMode mode = NodeMode::kAsync;
   /// The maximum number of rows that this node trains on per second.

@@ -12,6 +12,7 @@
 #include <fstream>
 #include <stdexcept>
 
+#include "daemon/os/private_directory.hpp"
 #include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
@@ -31,34 +32,19 @@ std::string new_token(std::uint16_t http_port) {
   return token;
 }
 
-/// Returns true if `directory` exists, belongs to this user, and is inaccessible to others.
-bool is_private(const std::filesystem::path& directory) {
-  struct stat status {};
-  return ::lstat(directory.c_str(), &status) == 0 && S_ISDIR(status.st_mode) &&
-         status.st_uid == ::geteuid() && (status.st_mode & kGroupAndOtherBits) == 0;
-}
-
-/// Creates `directory` if it is missing, and returns it if only this user can access it.
-std::optional<std::filesystem::path> make_private_token_directory(
-    const std::filesystem::path& directory) {
-  static_cast<void>(::mkdir(directory.c_str(), S_IRWXU));
-  if (!is_private(directory)) return std::nullopt;
-  return directory;
-}
-
 /// Returns a private directory for this user's runtime files, and creates it if necessary.
 std::optional<std::filesystem::path> runtime_directory() {
   const std::string configured(http::get_env("XDG_RUNTIME_DIR"));
   const std::filesystem::path runtime =
       configured.starts_with('/') ? configured : fmt::format("/run/user/{}", ::geteuid());
-  if (is_private(runtime)) {
-    if (auto directory = make_private_token_directory(runtime / "hogwild")) return directory;
+  if (is_private_directory(runtime) && make_private_directory(runtime / "hogwild")) {
+    return runtime / "hogwild";
   }
 
   std::error_code error;
   const auto temporary = std::filesystem::temp_directory_path(error);
   if (error) return std::nullopt;
-  return make_private_token_directory(temporary / fmt::format("hogwild-{}", ::geteuid()));
+  return make_user_directory_in(temporary);
 }
 
 /// Removes the token files left by killed processes. A live process holds a lock on its file.

@@ -13,7 +13,7 @@ from ._messages import describe_event, warn
 
 # The program reads options from HOGWILD_* variables, which could change a model unnoticed. Only these two are forwarded:
 # they are needed to reach a cluster, and do not affect the model.
-_FORWARDED_VARIABLES = ("HOGWILD_CLUSTER", "HOGWILD_ADVERTISE")
+_FORWARDED_VARIABLES = ("HOGWILD_CLUSTER", "HOGWILD_ADVERTISE", "HOGWILD_INSECURE")
 _INVALID_INPUT_CODES = (2, 3)
 # The events that warn of the data or the model, and not of the cluster.
 _WARNING_EVENTS = ("data_warning", "features_badly_scaled")

@@ -62,7 +62,7 @@ def train(
     join : str, default=None
         ``HOST:PORT`` of a node of the cluster to train with. None trains on this machine alone.
     key_file : str or path-like, default=None
-        Key file of that cluster. Without a key, the node listens on loopback only.
+        Key file of that cluster. Without it, the node joins only this user's nodes on this machine.
     verbose : bool, default=False
         Whether to print the progress.
     columns : sequence of str, default=()

@@ -382,7 +382,7 @@ http::MemberList NodeBackend::members() const {
   for (const RefusalEvent& refused : context_.core->refused_by()) {
     list.refused_by.push_back(
         {to_host_port(refused.from).text(), std::string(to_string(refused.reason)),
-         describe_refusal(refused.reason, refused.version), to_wall_time(refused.time)});
+         describe_refusal(refused, context_.options), to_wall_time(refused.time)});
   }
   return list;
 }

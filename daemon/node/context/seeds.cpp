@@ -184,11 +184,11 @@ void SeedJoiner::join_through(const Seed& seed, const Endpoint& endpoint) {
   // Without any of these options, this node listens only on the loopback interface. Even if a seed
   // on another machine accepted this node, that seed could never connect back.
   const NodeOptions& options = context_.options;
-  const bool listens_only_locally =
-      options.key_file.empty() && !options.insecure && !options.advertise;
+  const bool listens_only_locally = options.wants_user_key() && !options.advertise;
   if (listens_only_locally && is_on_other_machine(to_address(endpoint))) {
     error_ =
-        "it is on another machine, and this node has no key; give all nodes the same --key-file "
+        "it is on another machine, and this node has no shared key; give all nodes the same "
+        "--key-file "
         "(see hogwild keygen -h), or --insecure if you trust the network";
     return;
   }

@@ -25,22 +25,30 @@ std::chrono::nanoseconds cpu_time_of_other_threads() {
 
 }  // namespace
 
-std::string describe_refusal(RefusalReason reason, std::uint8_t version) {
-  switch (reason) {
+std::string describe_refusal(const RefusalEvent& refusal, const NodeOptions& options) {
+  switch (refusal.reason) {
     case RefusalReason::kOtherVersion:
-      return fmt::format("it speaks version {} of the protocol, this node version {}", version,
-                         protocol_version());
+      return fmt::format("it speaks version {} of the protocol, this node version {}",
+                         refusal.version, protocol_version());
     case RefusalReason::kOtherCluster:
       return "it belongs to another cluster, so set --cluster to the name that hogwild status "
              "shows there";
     case RefusalReason::kNotEncrypted:
-      return "its cluster has a key and this node has none, see --key-file";
+      return "its cluster has a key and this node has none; give all nodes the same --key-file, or "
+             "all --insecure";
     case RefusalReason::kEncrypted:
-      return "its cluster has no key and this node has one, see --key-file";
+      return "its cluster has no key and this node has one; give all nodes the same --key-file, or "
+             "all --insecure";
     case RefusalReason::kUnknownKey:
-      return "it does not have the key that this node encrypts with, see --key-file";
+      if (options.wants_user_key()) {
+        return "it belongs to another user, or has a --key-file; start this node as the same user "
+               "(with sudo if the run was started with sudo), or give all nodes the same "
+               "--key-file";
+      }
+      return "it does not have the key that this node encrypts with; give all nodes the same "
+             "--key-file";
     default:
-      return fmt::format("it refuses messages from this node: {}", to_string(reason));
+      return fmt::format("it refuses messages from this node: {}", to_string(refusal.reason));
   }
 }
 
@@ -51,7 +59,7 @@ void WaitMonitor::start() {
 // Returns the most specific known reason why this node has not joined its cluster.
 std::string WaitMonitor::describe_join_failure() const {
   if (const auto& refused_by = context_.core->refused_by(); !refused_by.empty()) {
-    return describe_refusal(refused_by.back().reason, refused_by.back().version);
+    return describe_refusal(refused_by.back(), context_.options);
   }
   if (!seeds_.error().empty()) return seeds_.error();
 

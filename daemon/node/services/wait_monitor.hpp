@@ -56,8 +56,7 @@ class WaitMonitor {
   Instant logged_at_{};
 };
 
-/// Returns a human-readable explanation of why a peer rejects this node's messages.
-/// `version` is the peer's protocol version.
-[[nodiscard]] std::string describe_refusal(RefusalReason reason, std::uint8_t version);
+/// Says why a peer refuses the messages of a node with these `options`, and what to do about it.
+[[nodiscard]] std::string describe_refusal(const RefusalEvent& refusal, const NodeOptions& options);
 
 }  // namespace hogwild::daemon

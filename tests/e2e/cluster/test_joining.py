@@ -70,5 +70,5 @@ def test_a_joiner_without_a_key_is_told_so(swarm):
     seed = swarm.start("seed", *IDLE, "--key-file", key)
     near = swarm.start("near", *IDLE, "--join", seed.gossip, env=UNNAMED)
     far = swarm.start("far", *IDLE, "--join", "203.0.113.1")  # reserved for documentation, and never contacted
-    near.await_log("event=join_fails .*its cluster has a key and this node has none")
-    far.await_log("event=join_fails .*on another machine, and this node has no key; .*--key-file")
+    near.await_log("event=join_fails .*belongs to another user, or has a --key-file")
+    far.await_log("event=join_fails .*on another machine, and this node has no shared key; .*--key-file")

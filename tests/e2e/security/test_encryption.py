@@ -88,10 +88,10 @@ def test_a_key_file_replaced_by_a_pipe_is_ignored(swarm):
 
 def test_refused_nodes_exit_with_4_and_log_why_and_members_count_the_refusals(swarm):
     key, other = (["--key-file", key_file(swarm, name, new_key()[0])] for name in ["all", "other"])
-    encrypted, plaintext = swarm.start_idle(2, *key), swarm.start_idle(2)
+    encrypted, plaintext = swarm.start_idle(2, *key), swarm.start_idle(2, "--insecure")
     cases = [
         (encrypted, other, "other_key", "does not have the key"),
-        (encrypted, [], "not_sealed", "this node has none"),
+        (encrypted, ["--insecure"], "not_sealed", "this node has none"),
         (plaintext, other, "sealed", "has no key"),
         (encrypted, [*key, "--cluster", "other"], "other_cluster", "another cluster, so set --cluster"),
     ]

@@ -13,7 +13,7 @@ SETTINGS = re.compile(
       TRAIN | TEST | OUT | UPLOAD | TARGET | BINARY | TOOLCHAIN                        # run.sh
     | IMAGE | NAMESPACE | KUBECTL | DATA_CLAIM | ROLLOUT_TIMEOUT                       # manifests/deploy.sh
     | HOGWILD_.* | AWS_.* | (?i:.*_proxy)                                              # the program
-    | NOTIFY_SOCKET | WATCHDOG_.* | JOB_COMPLETION_INDEX                               # supervisors
+    | NOTIFY_SOCKET | WATCHDOG_.* | JOB_COMPLETION_INDEX | SUDO_UID                    # supervisors
     | LANG | LANGUAGE | LC_.* | TZ | TERM | NO_COLOR | FORCE_COLOR | COLUMNS | LINES   # formats
     | CDPATH | BASH_ENV | POSIXLY_CORRECT | PYTHONWARNINGS | PYTHONIOENCODING          # interpreters
     """,
