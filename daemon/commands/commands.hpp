@@ -23,6 +23,7 @@
 #include <stop_token>
 
 #include "daemon/options/options.hpp"
+#include "http/api/types.hpp"
 
 namespace hogwild::daemon {
 
@@ -54,18 +55,33 @@ int run_node(Options options, const JobInputs* loaded = nullptr);
 /// Runs `hogwild keygen`, which prints a new key or rotates a key file. Returns the exit code.
 int run_keygen(const Options& options);
 
-using CoordinatorHandler = std::function<void(const std::string& name)>;
+/// Connects watch_own_nodes() to the command that has started the nodes.
+struct WatchControl {
+  /// Ends the watch. The last events of a node that has exited are still printed.
+  std::stop_token stop{};
+  /// Is called with the name of each coordinator that the watcher announces. May be empty.
+  std::function<void(const std::string& name)> on_coordinator{};
+  /// Returns true if the node with this index has exited, so that its port may belong to another
+  /// process. May be empty.
+  std::function<bool(std::size_t node)> has_exited{};
+  /// The evaluations that an earlier watch of the same run has seen, which are not printed again.
+  std::vector<http::HistoryRow> history{};
+};
+
+/// What a watcher has seen of a run.
+struct WatchOutcome {
+  /// The exit code for the result that was printed. It is nullopt if the nodes exited without a
+  /// result, or if the watch was stopped.
+  std::optional<int> exit_code;
+  std::vector<http::MemberStatus> live_members;  ///< As the last node that responded saw them.
+  std::vector<http::HistoryRow> history;
+};
 
 /// Starts a thread that prints the progress of a run, as `hogwild watch` does. `nodes` are the HTTP
-/// addresses of nodes that this program started with `options`. Trusts their --http-cert. Calls
-/// `on_coordinator` with the name of each coordinator that it announces.
-///
-/// The future has the exit code for the result that was printed. It is nullopt if the nodes exited
-/// without a result, or if `stop` was requested. The last events of a node that has exited are
-/// still printed.
-[[nodiscard]] std::future<std::optional<int>> watch_own_nodes(
-    Options options, std::vector<HostPort> nodes, std::stop_token stop,
-    CoordinatorHandler on_coordinator = {});
+/// addresses of nodes that this program started with `options`. Trusts their --http-cert.
+[[nodiscard]] std::future<WatchOutcome> watch_own_nodes(Options options,
+                                                        std::vector<HostPort> nodes,
+                                                        WatchControl control);
 
 /// The hint appended to a client command's error if no node is listening at the address.
 inline constexpr const char* kNoNodeHint =

@@ -1,10 +1,12 @@
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <malloc.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <csignal>
@@ -27,6 +29,7 @@
 #include "daemon/os/process.hpp"
 #include "daemon/report/run_files.hpp"
 #include "http/util/strings.hpp"
+#include "sgd/cluster/member/local_member.hpp"
 #include "sgd/job/options/settings.hpp"
 #include "sgd/learn/rule/sums_layout.hpp"
 
@@ -49,9 +52,11 @@ std::shared_ptr<T> share_with_children() {
 
 /// The facts that a node tells the process that has forked it.
 struct NodeFacts {
+  std::array<char, 64> id;  ///< The member id, as text that ends with a zero byte.
   std::atomic<std::uint16_t> http_port;
   std::atomic<std::uint16_t> gossip_port;  ///< Set last, when the node has started.
   std::atomic<bool> has_result;            ///< Set when the node exits.
+  std::atomic<bool> has_exited;            ///< Set by the parent, for its watcher thread.
 };
 
 /// Returns the word that tells the user which termination `signal` has arrived.
@@ -59,8 +64,6 @@ const char* describe_termination(int signal) {
   if (signal == SIGINT) return "Interrupted";
   return signal == SIGHUP ? "Hung up" : "Terminated";
 }
-
-std::string format_node_name(std::size_t index) { return fmt::format("node-{}", index + 1); }
 
 /// Returns `path` relative to the working directory if it lies in there, and otherwise unchanged.
 std::string shorten_path(const std::string& path) {
@@ -90,9 +93,15 @@ void suggest_command(std::string_view label, std::string_view start, std::string
 
 /// Implements `hogwild local` and `demo`: loads the data once, forks the nodes,
 /// prints their progress, and waits for them to exit.
+///
+/// Nodes that the user has added may outlive all of these. They know nothing of --out, --model and
+/// --upload, and their HTTP ports may be out of reach. So this process then forks an observer, an
+/// idle member that receives the result like any other, and delivers it.
 class LocalCluster {
  public:
-  explicit LocalCluster(const Options& options) : options_(options), nodes_(options.node_count) {}
+  explicit LocalCluster(const Options& options) : options_(options), nodes_(options.node_count) {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) nodes_[i].name = fmt::format("node-{}", i + 1);
+  }
 
   /// Runs the cluster until all nodes have exited or a signal arrives. Returns the exit code.
   int run() {
@@ -110,8 +119,8 @@ class LocalCluster {
     if (start_code == kDone && !has_termination_signal()) {
       print_nodes();
       if (options_.log.level > 0) print_suggestions();
-      start_watcher();
-      while (!has_termination_signal() && is_any_running()) wait(seconds(1));
+      follow_nodes();
+      if (needs_observer() && start_observer()) follow_nodes();
     }
 
     const int received_signal = stop_nodes();  // 0 if no termination signal has arrived.
@@ -120,6 +129,7 @@ class LocalCluster {
 
  private:
   struct NodeProcess {
+    std::string name;
     pid_t pid = 0;
     std::optional<int> exit_code;  ///< As in a shell: 128 + N if killed by signal N.
     std::shared_ptr<NodeFacts> facts = share_with_children<NodeFacts>();
@@ -258,18 +268,13 @@ class LocalCluster {
   /// Starts the first node, then all the others, which join through it. Returns an exit code.
   int start_nodes() {
     // From here on, wait() receives these signals.
-    sigset_t previous_mask;
     ::sigemptyset(&signals_);
     for (const int signal : {SIGCHLD, SIGINT, SIGTERM, SIGHUP}) ::sigaddset(&signals_, signal);
-    ::sigprocmask(SIG_BLOCK, &signals_, &previous_mask);
+    ::sigprocmask(SIG_BLOCK, &signals_, &previous_mask_);
 
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       if (has_termination_signal()) break;
-      nodes_[i].pid = start_child([&] {
-        ::sigprocmask(SIG_SETMASK, &previous_mask, nullptr);
-        return run_node(make_node_options(i), &inputs_);
-      });
-      if (nodes_[i].pid < 0) {
+      if (!fork_node(nodes_[i], make_node_options(i), inputs_)) {
         return report_error("local", "cannot start another process; use fewer nodes", kFailed);
       }
 
@@ -281,6 +286,16 @@ class LocalCluster {
       }
     }
     return kDone;
+  }
+
+  /// Starts the process of `node`, and returns true if that has worked.
+  /// REQUIRES: this process has no other thread.
+  bool fork_node(NodeProcess& node, const Options& options, const JobInputs& inputs) {
+    node.pid = start_child([&] {
+      ::sigprocmask(SIG_SETMASK, &previous_mask_, nullptr);
+      return run_node(options, &inputs);
+    });
+    return node.pid > 0;
   }
 
   /// Waits until the first `count` nodes listen, or a termination signal arrives. If a node exits
@@ -298,7 +313,7 @@ class LocalCluster {
   /// Returns the options of the node `index`, with its own name, directories and ports.
   [[nodiscard]] Options make_node_options(std::size_t index) const {
     Options node = options_;
-    node.name = format_node_name(index);
+    node.name = nodes_[index].name;
     node.out = options_.out / node.name;
     if (!options_.state.empty()) node.state = options_.state / node.name;
     node.learn.threads = thread_count(index);
@@ -319,7 +334,8 @@ class LocalCluster {
 
     // The node communicates with this process through shared memory.
     const auto facts = nodes_[index].facts;
-    node.on_start = [facts](const NodeOptions& started) {
+    node.on_start = [facts](const NodeOptions& started, std::string_view id) {
+      id.copy(facts->id.data(), facts->id.size() - 1);
       facts->http_port = started.http.port;
       facts->gossip_port = started.gossip.port;
     };
@@ -347,9 +363,14 @@ class LocalCluster {
         print_to(stdout, "...\n");
         i = count - 1;
       }
-      print_to(stdout, "{}  {}  process {}\n", format_node_name(i), format_url(nodes_[i]),
+      print_to(stdout, "{}  {}  process {}\n", nodes_[i].name, format_url(nodes_[i]),
                nodes_[i].pid);
     }
+  }
+
+  /// Returns the node that the suggested commands address.
+  [[nodiscard]] const NodeProcess& suggested_node() const {
+    return nodes_[options_.mode == NodeMode::kSync ? options_.node_count - 1 : 0];
   }
 
   /// Prints commands that interact with the run. They address a node that survives the suggested
@@ -357,7 +378,7 @@ class LocalCluster {
   /// oldest node.
   void print_suggestions() const {
     const bool is_sync = options_.mode == NodeMode::kSync;
-    const NodeProcess& survivor = is_sync ? nodes_.back() : nodes_.front();
+    const NodeProcess& survivor = suggested_node();
     if (!options_.rate) {
       if (has_time_for_joiners()) suggest_join(survivor);
       return;
@@ -405,20 +426,92 @@ class LocalCluster {
   void suggest_election(const std::string& name) const {
     if (!options_.rate) return;
     for (std::size_t i = 0; i + 1 < nodes_.size(); ++i) {
-      if (format_node_name(i) == name) {
+      if (nodes_[i].name == name && !nodes_[i].facts->has_exited) {
         suggest_command("Kill it:", as_this_user("kill -9"), std::to_string(nodes_[i].pid));
       }
     }
   }
 
-  /// Starts the thread that prints the progress of the run.
-  void start_watcher() {
+  // ── Following the run ──
+
+  /// Prints the progress of the run until all nodes have exited, or a termination signal arrives.
+  void follow_nodes() {
     std::vector<HostPort> endpoints;
     for (const NodeProcess& node : nodes_) {
       endpoints.push_back({"127.0.0.1", node.facts->http_port});
     }
-    watcher_ = watch_own_nodes(options_, endpoints, stop_watcher_.get_token(),
-                               [this](const std::string& name) { suggest_election(name); });
+    stop_watcher_ = {};
+    watcher_ = watch_own_nodes(
+        options_, endpoints,
+        {.stop = stop_watcher_.get_token(),
+         .on_coordinator = [this](const std::string& name) { suggest_election(name); },
+         .has_exited = [this](std::size_t node) { return nodes_[node].facts->has_exited.load(); },
+         .history = watched_.history});
+
+    while (!has_termination_signal() && is_any_running()) wait(seconds(1));
+    if (!has_termination_signal()) join_watcher();
+  }
+
+  /// Ends the watcher thread if there is one, and keeps its outcome in watched_.
+  void join_watcher() {
+    stop_watcher_.request_stop();
+    if (watcher_.valid()) watched_ = watcher_.get();
+  }
+
+  /// Returns the members that were live at the end of the watch, and that are no children of this
+  /// process.
+  [[nodiscard]] std::vector<http::MemberStatus> list_added_members() const {
+    std::vector<http::MemberStatus> members = watched_.live_members;
+    for (const NodeProcess& node : nodes_) {
+      // A user may give a new node the name and the port of a dead one, so only the id tells.
+      std::erase_if(members, [&](const http::MemberStatus& member) {
+        return member.id == node.facts->id.data();
+      });
+    }
+    return members;
+  }
+
+  /// Returns true if all nodes of this process have gone without a result, but others remain.
+  [[nodiscard]] bool needs_observer() const {
+    const auto has_result = [](const NodeProcess& node) { return node.facts->has_result.load(); };
+    return !has_termination_signal() && !watched_.exit_code &&
+           std::ranges::none_of(nodes_, has_result) && !list_added_members().empty();
+  }
+
+  /// Starts the observer as the last of nodes_. Returns true once it listens.
+  bool start_observer() {
+    std::vector<std::string> names;
+    std::vector<HostPort> seeds;
+    for (const http::MemberStatus& member : list_added_members()) {
+      names.push_back(member.name);
+      if (const auto address = http::parse_destination(member.gossip)) seeds.push_back(*address);
+    }
+    print_prose(stdout,
+                fmt::format("The original nodes are gone, and the run is left to {}. The "
+                            "node \"observer\" joins to fetch the result; it does not train.",
+                            fmt::join(names, ", ")));
+
+    nodes_.emplace_back().name = "observer";
+    if (!fork_node(nodes_.back(), make_observer_options(std::move(seeds)), JobInputs())) {
+      return false;
+    }
+    return !wait_until_started(nodes_.size()) && !has_termination_signal();
+  }
+
+  /// Returns the options of the observer, which joins through `seeds` and takes the job from them.
+  [[nodiscard]] Options make_observer_options(std::vector<HostPort> seeds) const {
+    Options observer = make_node_options(nodes_.size() - 1);
+    observer.mode = NodeMode::kIdle;
+    observer.is_observer = true;
+    observer.learn.job = {};
+    observer.state.clear();
+    observer.join = std::move(seeds);
+    observer.join_timeout = sgd::kDefaultJoinTimeout;  // A spare node would wait for ever.
+
+    // With these ports, the suggested commands and an open web page work again.
+    observer.gossip.port = suggested_node().facts->gossip_port;
+    observer.http.port = suggested_node().facts->http_port;
+    return observer;
   }
 
   // ── Shutdown ──
@@ -443,19 +536,30 @@ class LocalCluster {
 
   /// Records the exit code of each node that has exited, and prints unexpected exits.
   void reap_exited_nodes() {
-    for (std::size_t i = 0; i < nodes_.size(); ++i) {
-      NodeProcess& node = nodes_[i];
+    for (NodeProcess& node : nodes_) {
       int status = 0;
       if (!node.is_running() || ::waitpid(node.pid, &status, WNOHANG) <= 0) continue;
       node.exit_code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+      node.facts->has_exited = true;
 
       const bool is_run_under_way = !*is_stopping_ && watcher_.valid();
       if (node.facts->has_result || !is_run_under_way) continue;
-      // The watcher reports a killed node when the other nodes notice its death.
+
+      // The watcher reports a killed node when the other nodes notice its death. The last node has
+      // to wait for finalize(), because added nodes may yet complete the run.
       const bool was_killed = node.exit_code > 128;
-      if (was_killed && options_.log.level > 0 && is_any_running()) continue;
-      print_to(stdout, "node-{} ended without a result, exit code {}\n", i + 1, *node.exit_code);
+      if (was_killed && !is_any_running()) {
+        last_killed_ = node;
+      } else if (!was_killed || options_.log.level == 0) {
+        print_early_exit(node);
+      }
     }
+  }
+
+  /// Prints that `node` has exited without a result, in place of a terminal's live line.
+  static void print_early_exit(const NodeProcess& node) {
+    if (terminal_width(STDOUT_FILENO)) redraw_line(stdout);
+    print_to(stdout, "{} ended without a result, exit code {}\n", node.name, *node.exit_code);
   }
 
   /// Makes the remaining nodes leave, and kills them after a timeout or a second signal. Returns
@@ -463,7 +567,11 @@ class LocalCluster {
   int stop_nodes() {
     stop_watcher_.request_stop();
     const int signal = std::exchange(signal_, 0);
-    if (signal != 0) {
+    const bool has_observer = nodes_.size() > options_.node_count;
+    if (signal != 0 && has_observer) {
+      print_to(stdout, "\n{}: leaving the run to the nodes that you have added\n",
+               describe_termination(signal));
+    } else if (signal != 0) {
       print_to(stdout, "\n{}: stopping the nodes; an unfinished run saves the model so far\n",
                describe_termination(signal));
     }
@@ -497,7 +605,8 @@ class LocalCluster {
   /// single node, SIGTERM after the end of the run is not a failure.
   int finalize(int signal) {
     // The watcher returns an exit code only if it has seen and printed the result.
-    const std::optional<int> watched_code = watcher_.valid() ? watcher_.get() : std::nullopt;
+    join_watcher();
+    const std::optional<int> watched_code = watched_.exit_code;
 
     // The most successful node has a result, and among those nodes the lowest exit code.
     const auto best = std::ranges::min_element(nodes_, {}, [](const NodeProcess& node) {
@@ -506,7 +615,7 @@ class LocalCluster {
     const bool has_result = best->facts->has_result;
     if (has_result && !watched_code) {
       Options report;
-      report.out = options_.out / format_node_name(static_cast<std::size_t>(best - nodes_.begin()));
+      report.out = options_.out / best->name;
       static_cast<void>(run_report(report));
     }
 
@@ -515,19 +624,26 @@ class LocalCluster {
     // If only the watcher has seen a result, the nodes were killed while they served that result,
     // and their exit codes say nothing about the run.
     if (!has_result && watched_code) return *watched_code;
-    return best->exit_code.value_or(kFailed);
+    if (has_result) return best->exit_code.value_or(kFailed);
+
+    if (last_killed_) print_early_exit(*last_killed_);
+    // An idle node exits with 0 when it is told to leave, but without a result that is no success.
+    return best->exit_code > kDone ? *best->exit_code : kFailed;
   }
 
   Options options_;
   JobInputs inputs_;
   std::optional<DirectoryLock> out_lock_;
   std::vector<NodeProcess> nodes_;
+  std::optional<NodeProcess> last_killed_;  ///< The last running node, if a signal has ended it.
   unsigned cpus_ = 0;  ///< The CPUs to divide among the nodes; 0 if --threads was given.
   sigset_t signals_{};
-  int signal_ = 0;  ///< The termination signal that has arrived, or 0.
+  sigset_t previous_mask_{};  ///< The blocked signals with which the nodes start.
+  int signal_ = 0;            ///< The termination signal that has arrived, or 0.
   std::shared_ptr<std::atomic<bool>> is_stopping_ = share_with_children<std::atomic<bool>>();
   std::stop_source stop_watcher_;
-  std::future<std::optional<int>> watcher_;
+  std::future<WatchOutcome> watcher_;
+  WatchOutcome watched_;  ///< The outcome of the last watch that has ended.
 };
 
 }  // namespace

@@ -89,7 +89,7 @@ class TerminalView {
     options.log.is_watched = true;
 
     options.on_end = [this](const http::NodeStatus& status) { last_status_ = status; };
-    options.on_start = [this, &options](const NodeOptions& started) {
+    options.on_start = [this, &options](const NodeOptions& started, std::string_view /*id*/) {
       on_node_started(options, started);
     };
   }
@@ -98,7 +98,7 @@ class TerminalView {
   void finish(int exit_code) {
     stop_.request_stop();
     if (!watcher_.valid()) return;
-    const bool has_printed_result = watcher_.get().has_value();
+    const bool has_printed_result = watcher_.get().exit_code.has_value();
     if (has_printed_result) return;
 
     if (last_status_.result) {
@@ -124,7 +124,7 @@ class TerminalView {
     if (started.mode != NodeMode::kIdle) directory_ = started.out;
     HostPort node = started.http;
     if (node.is_any_address()) node.host = "127.0.0.1";
-    watcher_ = watch_own_nodes(options, {node}, stop_.get_token());
+    watcher_ = watch_own_nodes(options, {node}, {.stop = stop_.get_token()});
   }
 
   /// Prints the URL of the node, and how other nodes can join it.
@@ -152,7 +152,7 @@ class TerminalView {
   }
 
   std::stop_source stop_;
-  std::future<std::optional<int>> watcher_;
+  std::future<WatchOutcome> watcher_;
   http::NodeStatus last_status_;
   std::filesystem::path directory_;
 };

@@ -5,17 +5,19 @@
 #include <algorithm>
 #include <boost/json.hpp>
 #include <chrono>
+#include <condition_variable>
 #include <cstdio>
 #include <map>
+#include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "daemon/commands/commands.hpp"
 #include "daemon/log/console.hpp"
 #include "daemon/log/errors.hpp"
 #include "daemon/log/load_display.hpp"
+#include "daemon/net/addresses.hpp"
 #include "daemon/os/clocks.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
@@ -46,9 +48,11 @@ constexpr std::size_t kMaxRowsOnScreen = 3;
 std::optional<HostPort> reachable_http_address(const http::MemberStatus& member) {
   auto http = http::parse_destination(member.http.value_or(""));
   const auto gossip = http::parse_destination(member.gossip);
-  if (!http || !gossip) return std::nullopt;
+  if (!http || !gossip || !gossip->is_address()) return std::nullopt;
   if (http->is_any_address()) http->host = gossip->host;
-  if (http->is_loopback() && !gossip->is_loopback()) return std::nullopt;
+  if (http->is_loopback() && is_on_other_machine(boost::asio::ip::make_address(gossip->host))) {
+    return std::nullopt;
+  }
   return *http;
 }
 
@@ -82,18 +86,23 @@ std::string format_live_line(const http::NodeStatus& status,
   return text;
 }
 
+void sleep_unless_stopped(std::chrono::milliseconds time, const std::stop_token& stop) {
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any().wait_for(lock, stop, time, [] { return false; });
+}
+
 // ── Following a run ──
 
 /// Follows a run through the event stream of one node, and fails over to the other nodes. Prints
 /// each event once, whichever node reports it.
 class RunWatcher {
  public:
-  RunWatcher(const Options& options, std::vector<HostPort> nodes, std::stop_token stop = {},
-             CoordinatorHandler on_coordinator = {})
+  RunWatcher(const Options& options, std::vector<HostPort> nodes, WatchControl control = {})
       : options_(options),
         nodes_(std::move(nodes)),
-        stop_(std::move(stop)),
-        on_coordinator_(std::move(on_coordinator)) {
+        control_(std::move(control)),
+        history_(control_.history) {
     if (nodes_.empty()) nodes_.push_back(find_local_node());
   }
 
@@ -106,7 +115,8 @@ class RunWatcher {
       bool is_any_node_up = false;
       std::string reason;
       for (std::size_t i = 0; i < nodes_.size(); ++i) {
-        if (stop_.stop_requested()) break;
+        if (control_.stop.stop_requested()) break;
+        if (control_.has_exited && control_.has_exited(i)) continue;
         has_responded_ = false;  // follow() sets it when the first event arrives.
         const http::FetchError failure = follow(HostPort(nodes_[i]));
         if (has_run_ended()) {
@@ -129,9 +139,20 @@ class RunWatcher {
         return std::unexpected(reason + (is_any_node_up ? "" : kNoNodeHint));
       }
       if (is_lost) return std::unexpected("no node of the run can be reached any more: " + reason);
-      std::this_thread::sleep_for(std::chrono::milliseconds(200));
+      sleep_unless_stopped(std::chrono::milliseconds(200), control_.stop);
     }
   }
+
+  /// Returns the members that were alive or suspect when a node last reported on them.
+  [[nodiscard]] std::vector<http::MemberStatus> list_live_members() const {
+    std::vector<http::MemberStatus> live;
+    for (const auto& [id, member] : members_) {
+      if (is_live_member(member)) live.push_back(member);
+    }
+    return live;
+  }
+
+  [[nodiscard]] const std::vector<http::HistoryRow>& history() const { return history_; }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -197,7 +218,7 @@ class RunWatcher {
   void on_stream_event(const HostPort& node, std::string_view type, const json::value& event) {
     // A request to stop ends the stream only if the node still runs. The remaining events of a
     // node that has exited are read, because they may contain the result.
-    if (!has_run_ended() && stop_.stop_requested() && passes_check(node, "/livez")) {
+    if (!has_run_ended() && control_.stop.stop_requested() && passes_check(node, "/livez")) {
       is_stream_done_ = true;
     }
     if (event.is_null() || is_stream_done_) return;
@@ -435,7 +456,7 @@ class RunWatcher {
     if (previous == coordinator->id) return;
     print_to(stdout, "{} {} the coordinator\n", coordinator->name,
              previous.empty() ? "is" : "became");
-    if (on_coordinator_) on_coordinator_(coordinator->name);
+    if (control_.on_coordinator) control_.on_coordinator(coordinator->name);
   }
 
   /// Prints the result without waiting for its upload. The end may be reported several times: the
@@ -473,9 +494,8 @@ class RunWatcher {
   const Options& options_;
   const Clock::time_point started_ = Clock::now();
   std::vector<HostPort> nodes_;  ///< The endpoints to try, in order.
-  std::stop_token stop_;
+  WatchControl control_;
   std::map<std::string, http::MemberStatus> members_;  ///< The known members, by id.
-  CoordinatorHandler on_coordinator_;
   std::string coordinator_id_;  ///< The id of the last coordinator that was announced.
   bool has_run_ = false;
   bool has_announced_resumption_ = false;
@@ -500,14 +520,16 @@ int run_watch(const Options& options) {
   return code ? *code : report_error("watch", code.error(), kFailed);
 }
 
-std::future<std::optional<int>> watch_own_nodes(Options options, std::vector<HostPort> nodes,
-                                                std::stop_token stop,
-                                                CoordinatorHandler on_coordinator) {
+std::future<WatchOutcome> watch_own_nodes(Options options, std::vector<HostPort> nodes,
+                                          WatchControl control) {
   options.is_tls = !options.http_cert.empty();
   options.ca_file = options.http_cert;
   return std::async(std::launch::async, [=] {
-    const auto code = RunWatcher(options, nodes, stop, on_coordinator).run();
-    return code ? std::optional(*code) : std::nullopt;
+    RunWatcher watcher(options, nodes, control);
+    const auto code = watcher.run();
+    return WatchOutcome{.exit_code = code ? std::optional(*code) : std::nullopt,
+                        .live_members = watcher.list_live_members(),
+                        .history = watcher.history()};
   });
 }
 

@@ -301,6 +301,7 @@ class EventHandler {
     log_run_entered(notice);
     services_.timeline.start();
     services_.results.on_run_entered();
+    if (context_.options.writes_results()) services_.results.open();
     if (context_.options.mode == NodeMode::kIdle) return;
 
     if (const auto limit = context_.run_status().rate_limit; limit && !context_.options.rate) {
@@ -308,7 +309,6 @@ class EventHandler {
           LogLevel::kEvaluations, "rate_inherited",
           {{"rate", *limit}, {"hint", "use --rate to give this node its own limit"}});
     }
-    services_.results.open();
     services_.loader.exchange_rows();
   }
 

@@ -124,7 +124,7 @@ void Node::init_name_and_directories() {
     if (!lock) throw std::runtime_error("--state " + lock.error().message);
     state_lock_.emplace(std::move(*lock));
   }
-  if (options.mode != NodeMode::kIdle) {  // An idle node locks --out only if it has to write.
+  if (options.writes_results()) {  // Any other node locks --out only if it has to write.
     if (const auto locked = services_.results.lock_directory(); !locked) {
       context_.log.warning("out_unusable",
                            {{"reason", locked.error()}, {"hint", "give this node another --out"}});
@@ -207,7 +207,7 @@ void Node::log_start() {
   if (context_.options.on_start) {
     NodeOptions started = context_.options;
     started.advertise = to_host_port(self.gossip);
-    context_.options.on_start(started);
+    context_.options.on_start(started, membership::to_string(context_.id));
   }
 
   context_.log.event(

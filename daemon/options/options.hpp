@@ -144,6 +144,11 @@ struct NodeOptions {
   bool warns_without_user_key = true;
 
   NodeMode mode = NodeMode::kAsync;
+  /// True for the idle node through which `hogwild local` follows a run after its other nodes have
+  /// gone. It writes and uploads the results in their place, and leaves if no other member remains.
+  bool is_observer = false;
+  /// Returns true if the node writes the results of a run, even if other members do so too.
+  [[nodiscard]] bool writes_results() const { return mode != NodeMode::kIdle || is_observer; }
   /// The maximum number of rows that this node trains on per second.
   std::optional<double> rate;
   std::optional<std::uint64_t> bandwidth_bits_per_second;
@@ -191,8 +196,9 @@ struct NodeOptions {
   /// Messages about defaults that were chosen automatically. The node logs them at startup.
   std::vector<std::string> notices;
 
-  /// Called once the node is listening, with its actual name, ports and `advertise` filled in.
-  std::function<void(const NodeOptions&)> on_start{};
+  /// Called once the node is listening, with its actual name, ports and `advertise` filled in, and
+  /// with its member id.
+  std::function<void(const NodeOptions&, std::string_view id)> on_start{};
   /// Called with the node's last status, when all its files are written.
   std::function<void(const http::NodeStatus&)> on_end{};
   /// Polled in each turn of the event loop. If it returns true, the node leaves as after SIGTERM.

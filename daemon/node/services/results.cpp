@@ -175,7 +175,8 @@ void RunResults::open() {
 // Only a node that joins late must ask the clock whether an existing file is already too new.
 void RunResults::on_run_entered() {
   const sgd::RunContext& run = *context_.run().joined();
-  is_result_old_ = context_.run().final_record().has_value();
+  // An observer stands in for nodes that have trained, however late it arrives.
+  is_result_old_ = context_.run().final_record() && !context_.options.is_observer;
 
   const bool is_late = run.updates() > 0 &&
                        !std::ranges::binary_search(run.spec().initial_members, run.local().id());

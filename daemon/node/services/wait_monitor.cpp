@@ -144,12 +144,24 @@ void WaitMonitor::poll() {
   context_.schedule(kPollInterval, [this] { poll(); });
   report_progress(now);
 
+  if (context_.options.is_observer && has_nothing_to_observe(now)) {
+    context_.leave(kIncomplete, "no node is left to continue the run");
+    return;
+  }
+
   // If the seeds lead only to this node, there is no cluster to wait for.
   if (is_joining() && seeds_.is_first_node()) {
     context_.run().allow_start(now);
   } else {
     log_wait_if_due(now);
   }
+}
+
+// Returns true if all other members have gone before the end of the run, or none has responded.
+bool WaitMonitor::has_nothing_to_observe(Instant now) const {
+  if (!context_.is_alone() || context_.run().final_record()) return false;
+  // A join takes two requests.
+  return context_.has_joined_run() || now - context_.started_at > 2 * membership::kPushPullTimeout;
 }
 
 // Logs what the node waits for, if that has changed, or if kWaitLogInterval has passed.

@@ -43,6 +43,7 @@ class WaitMonitor {
  private:
   void poll();
   void report_progress(Instant now);
+  [[nodiscard]] bool has_nothing_to_observe(Instant now) const;
   void log_wait_if_due(Instant now);
   void log_join_failure() const;
   [[nodiscard]] std::string describe_join_failure() const;

@@ -320,6 +320,65 @@ def test_in_sync_mode_the_suggested_kill_causes_an_election_and_the_suggested_ur
     assert local.end() == 0, local.screen
 
 
+def replace_all_nodes(swarm, local, count):
+    """Adds a node to the `count` nodes of `local`, and kills these. Returns the new node once it is observed."""
+    seed = local.await_text(r"Add a node: .* --join (\S+)")[1]
+    added = swarm.start("added", "--join", seed, env={"HOGWILD_CLUSTER": ""})
+    added.await_own_updates()
+    for number in range(1, count + 1):
+        os.kill(int(local.await_text(rf"node-{number} .* process (\d+)\n")[1]), SIGKILL)
+    local.await_text(r"the run is left to added\.")
+    wait_until((swarm.directory / "out/observer/all_logs.txt").exists, "the observer has entered the run")
+    return added
+
+
+@pytest.mark.extended(except_for=["async-1"])
+@pytest.mark.parametrize(("mode", "count"), [("async", 1), ("sync", 2)])
+def test_the_result_is_delivered_after_added_nodes_have_replaced_all_others(swarm, mode, count):
+    target = swarm.enter(Target())
+    model = swarm.directory / "my.model"
+    outputs = ["--model", model, "--upload", target.url, "--first-port", 0]
+    local = start_in_background(swarm, "local", mode, count, *PENGUINS, *ENDLESS, *outputs, train=None, test=None)
+    added = replace_all_nodes(swarm, local, count)
+    added.stop_run()
+
+    assert local.end() == 0, local.screen
+    added.assert_ends()
+    assert f"identical on both nodes ({added.digest()[:8]})" in local.screen
+    assert "without a result" not in local.screen
+    assert model.read_bytes() == (added.out / "model.bin").read_bytes()
+    assert sorted(re.findall(rf"{target.url}/link/(\S+)", local.screen)) == SENT_FILES
+
+
+@pytest.mark.extended
+def test_ctrl_c_leaves_the_run_to_the_added_nodes(swarm):
+    local = start_in_background(swarm, "local", "async", 1, *ENDLESS, "--first-port", 0)
+    added = replace_all_nodes(swarm, local, 1)
+    local.process.send_signal(SIGINT)
+    assert local.end() == 130, local.screen
+    added.stop_run()
+    added.assert_ends()
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("number", [SIGKILL, SIGINT])
+def test_the_result_is_incomplete_if_the_added_nodes_go_too(swarm, number):
+    local = start_in_background(swarm, "local", "async", 1, *ENDLESS, "--first-port", 0)
+    replace_all_nodes(swarm, local, 1).signal(number)
+    assert local.end() == 5, local.screen
+    assert "observer/model.bin" in local.screen
+
+
+def test_killing_all_nodes_is_a_failure(swarm):
+    local = start_in_background(swarm, "local", "async", 2, *ENDLESS)
+    local.await_text(ROW)
+    for pid in re.findall(r" process (\d+)\n", local.screen):
+        os.kill(int(pid), SIGKILL)
+    assert local.end() == 137
+    assert re.search(r"\nnode-\d ended without a result, exit code 137\n$", local.screen)
+    assert "observer" not in local.screen
+
+
 def test_watch_fails_over_to_another_node_when_the_watched_node_dies(swarm):
     nodes = swarm.start_swarm(3, *ENDLESS, "--loss-interval", "500ms")
     nodes[0].await_training()
