@@ -95,7 +95,7 @@ void suggest_command(std::string_view label, std::string_view start, std::string
 /// prints their progress, and waits for them to exit.
 ///
 /// Nodes that the user has added may outlive all of these. They know nothing of --out, --model and
-/// --upload, and their HTTP ports may be out of reach. So this process then forks an observer, an
+/// --upload. So this process then forks an observer, an
 /// idle member that receives the result like any other, and delivers it.
 class LocalCluster {
  public:
@@ -491,6 +491,7 @@ class LocalCluster {
                             "node \"observer\" joins to fetch the result; it does not train.",
                             fmt::join(names, ", ")));
 
+    last_killed_.reset();
     nodes_.emplace_back().name = "observer";
     if (!fork_node(nodes_.back(), make_observer_options(std::move(seeds)), JobInputs())) {
       return false;

@@ -197,7 +197,7 @@ sgd::RpcMessage NodeCore::on_tcp_request(Endpoint from, std::span<const std::byt
   if (channel == Channel::kReplication) {
     response.rpc_stream = run_.on_request(sgd::PeerId(sender), payload, now);
   } else {
-    record_tcp_contact(from, sender);
+    record_tcp_contact(from, sender, /*is_inbound=*/true);
     response.head = swim_.on_tcp_request(from, sender, payload, now);
     route_membership(now);
     if (response.head.empty()) return {};
@@ -234,14 +234,16 @@ std::expected<std::span<const std::byte>, membership::TcpFailure> NodeCore::open
   // The peer accepts this node, so an earlier refusal is outdated, and the cluster name is right.
   forget_refusal(request.to);
   if (envelope->sender != self_ && !request.asks_for_name) freeze_cluster_name(now);
-  if (request.swim_token != 0) record_tcp_contact(request.to, envelope->sender);
+  if (request.swim_token != 0) {
+    record_tcp_contact(request.to, envelope->sender, /*is_inbound=*/false);
+  }
   return payload;
 }
 
 /// Records that the process `id`, whose actual address is `peer`, has sent a membership message.
-void NodeCore::record_tcp_contact(Endpoint peer, std::uint64_t id) {
+void NodeCore::record_tcp_contact(Endpoint peer, std::uint64_t id, bool is_inbound) {
   if (id == self_) return;
-  if (on_contact_) on_contact_(peer);
+  if (on_contact_) on_contact_(peer, is_inbound);
 
   // A process that announces this node's address is taken for a dead predecessor. This one lives.
   const membership::Tombstone* tombstone = swim_.view().tombstones().find(id);

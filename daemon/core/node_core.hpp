@@ -200,12 +200,12 @@ class NodeCore {
   /// happens only with `adopts_cluster_name`, and only until this node has accepted a message from
   /// another node or has a run. After that, a seed with another name refuses this node as usual.
   void join_and_adopt_name(Endpoint seed, Instant now);
-  /// Calls `handler` with the actual address of the other process, before each TCP message of the
-  /// membership protocol is handled. Refused messages do not count. The handler may call
-  /// call_swim().
-  void set_contact_handler(std::function<void(const Endpoint&)> handler) {
-    on_contact_ = std::move(handler);
-  }
+  /// Receives the actual address of another process, and whether that process has connected to
+  /// this node or the other way round.
+  using ContactHandler = std::function<void(const Endpoint& peer, bool is_inbound)>;
+  /// Calls `handler` before each TCP message of the membership protocol is handled. Refused
+  /// messages do not count. The handler may call call_swim().
+  void set_contact_handler(ContactHandler handler) { on_contact_ = std::move(handler); }
   /// Turns on or off the recording of sent and accepted messages in NodeOutbox::traces.
   void set_tracing(bool is_tracing) { is_tracing_ = is_tracing; }
   void set_keys(KeyRing keys) { channel_.set_keys(std::move(keys)); }
@@ -277,7 +277,7 @@ class NodeCore {
 
   void on_run_datagram(Endpoint from, const DecryptedMessage& message, std::size_t datagram_bytes,
                        Instant now);
-  void record_tcp_contact(Endpoint peer, std::uint64_t id);
+  void record_tcp_contact(Endpoint peer, std::uint64_t id, bool is_inbound);
   void route_membership(Instant now);
   void on_member_changed(const membership::Member& member);
   void route(sgd::RunOutbox& actions, Instant now);
@@ -342,7 +342,7 @@ class NodeCore {
   std::size_t flushes_ = 0;  ///< Counts the broadcasts, to rotate the order of their recipients.
   NodeTraffic traffic_;
   std::vector<RefusalEvent> refused_by_;
-  std::function<void(const Endpoint&)> on_contact_;
+  ContactHandler on_contact_;
   std::optional<Endpoint> address_rival_;
   /// Time of the last RefusalEvent, indexed by is_remote and then by RefusalReason.
   std::array<std::array<std::optional<Instant>, kRefusalReasonCount>, 2> last_reported_{};

@@ -345,6 +345,13 @@ class EventHandler {
   void handle(const sgd::notice::DataMissing& notice) {
     const sgd::Run& run = context_.run();
 
+    if (context_.options.is_observer) {
+      context_.log.warning("data_missing",
+                           {{"reason", "none of the remaining nodes has the rows"}});
+      context_.leave(kIncomplete, "no node is left to continue the run");
+      return;
+    }
+
     // A node with rows of its own (--shard) is gone, and the run waits for its return.
     if (context_.run_status().rows_missing && run.wait()) {
       context_.log.warning("data_missing",

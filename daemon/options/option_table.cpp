@@ -213,7 +213,7 @@ constexpr OptionSpec kOptions[] = {
      parsed_target<parse_name, &Options::name>()},
     {"gossip", "[HOST:]PORT", kNodeCommand, "7420", {},
      "Address for other nodes, TCP and UDP. Port 0 picks a free port. The default host is 0.0.0.0 "
-     "with --key-file or --insecure, or [::] on an IPv6 network. Otherwise it is 127.0.0.1, which only "
+     "with --key-file or --insecure, or [::] on a machine without IPv4. Otherwise it is 127.0.0.1, which only "
      "this machine can reach.",
      member_target<&Options::gossip>()},
     {"advertise", "HOST[:PORT]", kNodeCommand, {}, "the address on the route to the other nodes",

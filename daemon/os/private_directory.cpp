@@ -23,6 +23,15 @@ bool make_private_directory(const std::filesystem::path& directory) {
 
 std::optional<std::filesystem::path> make_user_directory_in(const std::filesystem::path& parent) {
   const std::string first = parent / fmt::format("hogwild-{}", ::geteuid());
+  if (is_private_directory(first)) return first;
+
+  // An earlier call may have skipped names that are free by now.
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator(parent, error)) {
+    const std::filesystem::path& path = entry.path();
+    if (path.native().starts_with(first + '-') && is_private_directory(path)) return path;
+  }
+
   for (std::size_t number = 1;; ++number) {
     const std::string directory = number == 1 ? first : fmt::format("{}-{}", first, number);
     const bool is_new = ::mkdir(directory.c_str(), S_IRWXU) == 0;

@@ -120,9 +120,14 @@ bool Transport::is_own_address(const Endpoint& endpoint) const {
 
 // The core calls this before it handles the message of `peer`, so the member list that it sends
 // next already has the new address.
-void Transport::on_contact(const Endpoint& peer) {
-  if (address_source_ == AddressSource::kOption) return;
-  if (const auto address = choose_address_for(peer)) advertise(*address);
+void Transport::on_contact(const Endpoint& peer, bool is_inbound) {
+  // A seed shows which network the user means. A node that arrives over another network must not
+  // cut this node off from that seed.
+  const bool has_remote_seed = address_source_ == AddressSource::kSeed;
+  if (address_source_ == AddressSource::kOption || (is_inbound && has_remote_seed)) return;
+
+  const auto address = choose_address_for(peer);
+  if (address) advertise(*address, has_remote_seed ? AddressSource::kSeed : AddressSource::kPeer);
 }
 
 // Only a route that differs from the guess is evidence. The member's address may itself be a wrong
@@ -130,7 +135,7 @@ void Transport::on_contact(const Endpoint& peer) {
 void Transport::on_member_changed(const membership::Member& member) {
   if (address_source_ != AddressSource::kGuess || !member.is_live()) return;
   const auto address = choose_address_for(member.profile.gossip);
-  if (address && *address != address_) advertise(*address);
+  if (address && *address != address_) advertise(*address, AddressSource::kPeer);
 }
 
 // Returns this node's address on the route to `peer`. Returns nullopt if `peer` is on this machine,
@@ -152,8 +157,8 @@ std::optional<Endpoint> Transport::choose_address_for(const Endpoint& peer) cons
 }
 
 // Announces `address`, which lies on the route to a node on another machine.
-void Transport::advertise(const Endpoint& address) {
-  address_source_ = AddressSource::kRoute;
+void Transport::advertise(const Endpoint& address, AddressSource source) {
+  address_source_ = source;
   if (address == address_ || context_.is_leaving) return;
 
   context_.log.event(
@@ -181,7 +186,8 @@ Bytes Transport::member_meta(const KeyRing& keys) const {
 
 void Transport::start() {
   warn_of_loopback_name();
-  context_.core->set_contact_handler([this](const Endpoint& peer) { on_contact(peer); });
+  context_.core->set_contact_handler(
+      [this](const Endpoint& peer, bool is_inbound) { on_contact(peer, is_inbound); });
 
   // Both UDP sockets share one port. Steer the training traffic away from the membership probes.
   if (!gossip_socket_->divert_to_second_socket()) {
@@ -217,6 +223,11 @@ void Transport::start() {
 void Transport::join(const Endpoint& seed, bool may_adopt_name) {
   if (context_.is_leaving) return;
   const Instant now = Clock::now();
+
+  if (address_source_ == AddressSource::kGuess) {
+    if (const auto address = choose_address_for(seed)) advertise(*address, AddressSource::kSeed);
+  }
+
   if (may_adopt_name) {
     context_.core->join_and_adopt_name(seed, now);
   } else {

@@ -83,8 +83,9 @@ class Transport {
   /// The origin of the advertised address.
   enum class AddressSource {
     kOption,  ///< --advertise or --gossip names it, so it never changes.
-    kGuess,   ///< It is the address of the default route, or of the route to an untried seed.
-    kRoute,   ///< It lies on the route to a node of this cluster on another machine.
+    kGuess,   ///< No other machine is known yet. It is usually the address of the default route.
+    kPeer,    ///< It lies on the route to a node of this cluster on another machine.
+    kSeed,    ///< It lies on the route to a seed on another machine, which may not be up yet.
   };
 
   /// Counts the datagrams in one direction since the last log line. Logging each datagram would
@@ -103,9 +104,9 @@ class Transport {
   void log_trace(const MessageTrace& trace);
   void find_advertised_address();
   void warn_of_loopback_name() const;
-  void on_contact(const Endpoint& peer);
+  void on_contact(const Endpoint& peer, bool is_inbound);
   [[nodiscard]] std::optional<Endpoint> choose_address_for(const Endpoint& peer) const;
-  void advertise(const Endpoint& address);
+  void advertise(const Endpoint& address, AddressSource source);
   void watch_key_file();
 
   NodeContext& context_;

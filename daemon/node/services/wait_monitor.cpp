@@ -72,8 +72,7 @@ std::string WaitMonitor::describe_join_failure() const {
            "'[::]:7420' to listen on IPv6";
   }
   return "no response; it may be down, on another network, behind a firewall, or listen on "
-         "127.0.0.1 only because it "
-         "has no --key-file";
+         "127.0.0.1 only because it has no --key-file or belongs to hogwild local";
 }
 
 // Returns what this node is waiting for, if anything. The text continues "waits for …". The run

@@ -369,6 +369,17 @@ def test_the_result_is_incomplete_if_the_added_nodes_go_too(swarm, number):
     assert "observer/model.bin" in local.screen
 
 
+@pytest.mark.extended
+def test_a_run_that_is_left_to_idle_nodes_is_not_awaited(swarm):
+    local = start_in_background(swarm, "local", "async", 1, *ENDLESS, "--first-port", 0)
+    seed = local.await_text(r"Add a node: .* --join (\S+)")[1]
+    local.await_text(ROW)
+    swarm.start("idle", "--mode", "idle", "--join", seed, env={"HOGWILD_CLUSTER": ""}).await_training()
+    os.kill(int(local.await_text(r" process (\d+)\n")[1]), SIGKILL)
+    assert local.end() == 5, local.screen
+    assert "none of the remaining nodes has the rows" in local.screen
+
+
 def test_killing_all_nodes_is_a_failure(swarm):
     local = start_in_background(swarm, "local", "async", 2, *ENDLESS)
     local.await_text(ROW)
