@@ -1,6 +1,10 @@
 #include "http/tls_context.hpp"
 
+#include <algorithm>
+#include <array>
 #include <boost/asio/ssl/context.hpp>
+
+#include "http/util/strings.hpp"
 
 namespace hogwild::http {
 namespace {
@@ -15,6 +19,45 @@ TlsContext make_context(ssl::context::method method) {
   return context;
 }
 
+/// Trusts the first usable bundle of root certificates. Returns false if the system has none.
+bool load_root_bundle(ssl::context& context) {
+  // A static OpenSSL has the default path of the system that built it, so try the others too.
+  const std::array bundles = {
+      X509_get_default_cert_file(),
+      "/etc/ssl/certs/ca-certificates.crt",                 // Debian, Arch, the container image
+      "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",  // Red Hat
+      "/etc/pki/tls/certs/ca-bundle.crt",                   // older Red Hat
+      "/etc/ssl/ca-bundle.pem",                             // SUSE
+      "/etc/ssl/cert.pem",                                  // Alpine
+  };
+  for (const char* bundle : bundles) {
+    boost::system::error_code error;
+    context.load_verify_file(bundle, error);
+    if (!error) return true;
+  }
+  return false;
+}
+
+/// Returns true if `directory` has a certificate under the name by which OpenSSL finds it: HASH.0.
+bool has_hashed_certificates(const char* directory) {
+  std::error_code ignored;
+  const std::filesystem::directory_iterator files(directory, ignored);
+  return std::any_of(begin(files), end(files),
+                     [](const auto& file) { return file.path().extension() == ".0"; });
+}
+
+/// Trusts the root certificates of the system. Returns false if it has none.
+bool load_system_roots(ssl::context& context) {
+  bool has_roots = load_root_bundle(context);
+  for (const char* directory : {X509_get_default_cert_dir(), "/etc/ssl/certs"}) {
+    if (!has_hashed_certificates(directory)) continue;
+    boost::system::error_code error;
+    context.add_verify_path(directory, error);
+    if (!error) has_roots = true;
+  }
+  return has_roots;
+}
+
 }  // namespace
 
 std::expected<TlsContext, std::string> make_client_tls(const std::filesystem::path& ca_file) {
@@ -25,10 +68,14 @@ std::expected<TlsContext, std::string> make_client_tls(const std::filesystem::pa
                               X509_V_FLAG_PARTIAL_CHAIN);
 
   boost::system::error_code error;
-  if (ca_file.empty()) {
-    context->set_default_verify_paths(error);
-  } else {
+  if (!ca_file.empty()) {
     context->load_verify_file(ca_file.string(), error);
+  } else if (!get_env("SSL_CERT_FILE").empty() || !get_env("SSL_CERT_DIR").empty()) {
+    context->set_default_verify_paths(error);  // OpenSSL reads these variables.
+  } else if (!load_system_roots(*context)) {
+    return std::unexpected(
+        "this system has no root certificates for HTTPS; install the package ca-certificates, or "
+        "name a file of certificates with --ca-file");
   }
   if (!error) return context;
 

@@ -4,6 +4,7 @@
 #   kubelab.sh install                  download Kubernetes, etcd, containerd and runc into the work directory
 #   kubelab.sh up [NODES]               start the cluster, or keep the one that runs; print the settings for kubectl
 #   kubelab.sh image PROGRAM NAME:TAG   load an image of a program into all nodes
+#   kubelab.sh network                  print the path of a network namespace that the pods can reach
 #   kubelab.sh down                     stop the cluster and remove its state
 #
 # Exit code 77 means that this machine cannot run the cluster. KUBELAB_DIR names the work directory.
@@ -331,6 +332,11 @@ load_image() {
   rm "$run/image.tar"
 }
 
+print_network() {
+  is_up || die 1 "the cluster is not running; run: $0 up"
+  say "/proc/$(cat "$run/1/pid")/ns/net"
+}
+
 usage() {
   sed -n '2,/^set/{s/^# \{0,1\}//p}' "$0" >&2
   exit 2
@@ -341,6 +347,7 @@ case "${1:-}:$#" in
   install:1) action=install_tools ;;
   up:[12]) action=up && set -- up "${2:-1}" ;;
   image:3) action=load_image ;;
+  network:1) action=print_network ;;
   down:1) action=down ;;
   run_init:* | run_node:*)
     "$@"

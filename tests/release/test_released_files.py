@@ -14,6 +14,7 @@ from release_support import assert_trains, check_output, create_venv
 
 from support import REPOSITORY
 from support.markdown import parse_sections
+from support.upload_server import Target, make_server_tls
 
 BUNDLED_PACKAGES = [
     "libabsl-dev",
@@ -44,10 +45,16 @@ def test_the_program_trains_in_an_empty_root(program, tmp_path):
     assert_trains("chroot", tmp_path, "/hogwild")
 
 
-def test_the_image_trains(release, tmp_path):
+@pytest.fixture
+def buildah(release, tmp_path):
+    """The command for buildah, with a private store in which the container `test` has the released image."""
     (archive,) = release.glob("hogwild-*-image-*.tar")
     buildah = ["buildah", "--storage-driver=vfs", f"--root={tmp_path}/images", f"--runroot={tmp_path}/run"]
     check_output(*buildah, "from", "--name=test", f"docker-archive:{archive}")
+    return buildah
+
+
+def test_the_image_trains(buildah, tmp_path):
     config = json.loads(check_output(*buildah, "--log-level=error", "inspect", "test"))["OCIv1"]["config"]
     assert config["User"] == "65532:65532"
     assert_trains(*buildah, "run", "--isolation=chroot", "test", "--", *config["Entrypoint"])
@@ -55,6 +62,21 @@ def test_the_image_trains(release, tmp_path):
     check_output(*buildah, "copy", "test", tmp_path / "t.csv", "/")
     train = ["/hogwild", "train", "/t.csv", "--columns=t=date@Europe/Rome"]
     check_output(*buildah, "run", "--isolation=chroot", "test", "--", *train)
+
+
+def test_the_image_uploads_over_https_only_to_a_server_that_its_roots_cover(buildah, swarm):
+    certificate, key = swarm.certificate()
+    target = swarm.enter(Target(tls=make_server_tls(certificate, key)))
+    program = [*buildah, "run", "--isolation=chroot", "--env=no_proxy=127.0.0.1", "test", "--", "/hogwild"]
+    upload = [*program, "train", "synth:rcv1?n=500", "--out=out", f"--upload={target.url}"]
+
+    # If the program did not find the image's own roots, the error would be another.
+    assert "certificate that is not trusted" in check_output(*upload)
+    assert target.requests == []
+
+    check_output(*buildah, "copy", "test", certificate, "/etc/ssl/certs/ca-certificates.crt")
+    output = check_output(*upload)
+    assert "report.json" in target.stored, output
 
 
 def test_the_debian_package_installs_upgrades_and_purges(release):

@@ -4,7 +4,6 @@ import json
 import os
 import re
 import signal
-import ssl
 
 import pytest
 
@@ -24,7 +23,7 @@ from support import (
     wait_until,
 )
 from support.terminal import Terminal, strip_ansi_escapes
-from support.upload_server import SENT_FILES, Target
+from support.upload_server import SENT_FILES, Target, make_server_tls
 
 TABLE_HEADING = r" +seconds +epoch +rows .* test_loss +accuracy +passes\n"
 
@@ -100,10 +99,8 @@ def test_a_proxy_from_the_environment_is_used_and_reported(swarm):
 @needs_tool("openssl")
 def test_https_requires_a_trusted_certificate(swarm):
     certificate, key = swarm.certificate()
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(certificate, key)
-    with Target(tls=context) as target:
-        url = target.url.replace("http:", "https:")
+    with Target(tls=make_server_tls(certificate, key)) as target:
+        url = target.url
         node = train(swarm, "--upload", url, "--upload-model", "--ca-file", certificate)
         assert sorted(target.stored) == FILES, node.log
         target.stored.clear()

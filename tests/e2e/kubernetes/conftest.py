@@ -11,6 +11,7 @@ import pytest
 
 from support import HOGWILD, REPOSITORY
 from support.environment import get_caller_setting, outside_access
+from support.host import other_network
 
 KUBELAB = REPOSITORY / "tests" / "kubelab" / "kubelab.sh"
 KUBELAB_IMAGE = "hogwild:test"
@@ -24,6 +25,11 @@ class Cluster:
     kubeconfig: str  # the text of a self-contained file
     path: str  # a PATH with kubectl
     image: str  # an image of the program under test
+    network: str | None  # a network namespace that the pods can reach, if they cannot reach that of the tests
+
+    def reachable_network(self):
+        """Returns a context in which the test can open a socket for the pods to connect to."""
+        return other_network(self.network) if self.network else contextlib.nullcontext()
 
 
 def check_output(*command):
@@ -35,11 +41,11 @@ def check_output(*command):
     return result.stdout
 
 
-def connect(image, settings=""):
+def connect(image, settings="", network=None):
     """Returns the cluster that kubectl uses after the shell commands `settings`."""
     script = f'{settings}\necho "$PATH"\nkubectl config view --flatten --minify'
     path, kubeconfig = check_output("sh", "-ec", script).split("\n", 1)
-    return Cluster(kubeconfig, path, image)
+    return Cluster(kubeconfig, path, image, network)
 
 
 @contextlib.contextmanager
@@ -50,7 +56,7 @@ def shared_kubelab():
         settings = check_output(KUBELAB, "up", "2")
         try:
             check_output(KUBELAB, "image", HOGWILD, KUBELAB_IMAGE)
-            yield connect(KUBELAB_IMAGE, settings)
+            yield connect(KUBELAB_IMAGE, settings, check_output(KUBELAB, "network").strip())
         finally:
             fcntl.flock(lock, fcntl.LOCK_UN)
             with contextlib.suppress(BlockingIOError):

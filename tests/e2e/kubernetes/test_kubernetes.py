@@ -12,6 +12,7 @@ import pathlib
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import tempfile
 import uuid
@@ -20,6 +21,7 @@ import pytest
 
 from support import REPOSITORY, clean_environment, free_port, wait_until
 from support.markdown import parse_examples, parse_sections, shows
+from support.upload_server import SENT_FILES, Target, make_server_tls
 
 REFERENCE = "docs/reference/deployment.md"
 SECTIONS = parse_sections(REFERENCE) | parse_sections("docs/how-to/kubernetes.md")
@@ -213,6 +215,23 @@ def provide_volumes(namespace, count):
         namespace.add_cleanup(f"kubectl delete persistentvolume {name} --wait=false")
 
 
+def run_pod(namespace, name, containers, volumes):
+    """Runs a restricted pod whose containers have the image under test, and waits until it has succeeded."""
+    common = {
+        "image": namespace.image,
+        "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+    }
+    pod = {
+        "restartPolicy": "Never",
+        "containers": [common | container for container in containers],
+        "volumes": volumes,
+        "securityContext": {"runAsNonRoot": True, "fsGroup": POD_USER, "seccompProfile": {"type": "RuntimeDefault"}},
+    }
+    namespace.shell("until kubectl get serviceaccount default; do sleep 1; done")
+    namespace.create("Pod", name, pod)
+    namespace.shell(f"{WAIT} --for=jsonpath={{.status.phase}}=Succeeded pod/{name}")
+
+
 def create_data_claim(namespace):
     """Creates the claim `data`, and runs a pod that writes train.svm and test.svm to it."""
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
@@ -220,22 +239,19 @@ def create_data_claim(namespace):
     containers = [
         {
             "name": split,
-            "image": namespace.image,
             "args": ["data", "convert", SETTINGS[f"HOGWILD_{split.upper()}"], f"/data/{split}.svm"],
             "volumeMounts": [{"name": "data", "mountPath": "/data"}],
-            "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
         }
         for split in ["train", "test"]
     ]
-    pod = {
-        "restartPolicy": "Never",
-        "containers": containers,
-        "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}],
-        "securityContext": {"runAsNonRoot": True, "fsGroup": POD_USER, "seccompProfile": {"type": "RuntimeDefault"}},
-    }
-    namespace.shell("until kubectl get serviceaccount default; do sleep 1; done")
-    namespace.create("Pod", "writer", pod)
-    namespace.shell(f"{WAIT} --for=jsonpath={{.status.phase}}=Succeeded pod/writer")
+    run_pod(namespace, "writer", containers, [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}])
+
+
+def find_own_address(peer):
+    """Returns the IPv4 address from which this thread reaches the address `peer`."""
+    with socket.socket(type=socket.SOCK_DGRAM) as probe:
+        probe.connect((peer, 9))  # only chooses a route, and sends nothing
+        return probe.getsockname()[0]
 
 
 # ---- Tests ----------------------------------------------------------------------------------------------------------
@@ -336,6 +352,35 @@ def test_a_job_replaces_evicted_pods_and_ends_with_a_result(namespace):
         {STOP.replace("statefulset", "job")}
         {WAIT} --for=condition=complete job/hogwild
         {JOB_RESULT}""")
+
+
+def test_a_pod_uploads_over_https_only_to_a_server_that_its_roots_cover(cluster, namespace, swarm):
+    def upload(name, roots):
+        """Runs a node that has the file `roots` in place of the image's certificates, and returns its log."""
+        namespace.shell(f"kubectl create configmap {name} --from-file=ca-certificates.crt={roots}")
+        container = {
+            "name": "hogwild",
+            "args": ["node", SETTINGS["HOGWILD_TRAIN"], "--out=/out", f"--upload={target.url}"],
+            "volumeMounts": [{"name": "roots", "mountPath": "/etc/ssl/certs"}, {"name": "out", "mountPath": "/out"}],
+        }
+        volumes = [{"name": "roots", "configMap": {"name": name}}, {"name": "out", "emptyDir": {}}]
+        run_pod(namespace, name, [container], volumes)
+        return namespace.shell(f"kubectl logs {name}")
+
+    query = '{.items[0].status.addresses[?(@.type=="InternalIP")].address}'
+    node_address = namespace.shell(f"kubectl get nodes -o 'jsonpath={query}'").split()[0]
+    with cluster.reachable_network():
+        address = find_own_address(node_address)
+        certificate, key = swarm.certificate(address)
+        target = swarm.enter(Target(tls=make_server_tls(certificate, key), host=address))
+
+    log = upload("trusting", certificate)
+    assert sorted(target.stored) == SENT_FILES, log
+
+    target.stored.clear()
+    other_certificate, _ = swarm.certificate(address)
+    assert "certificate that is not trusted" in upload("distrusting", other_certificate)
+    assert target.stored == {}
 
 
 def test_every_manifest_variant_is_valid_under_the_restricted_policy(namespace):

@@ -88,10 +88,15 @@ def own_network(*addresses):
         yield
 
 
-@contextlib.contextmanager
 def named_network(name):
-    """Moves the calling thread and its future children into a namespace of `ip netns`, until the context ends."""
-    with _restore_namespaces(), open(f"/run/netns/{name}") as namespace:
+    """Returns other_network() for a namespace of `ip netns`."""
+    return other_network(f"/run/netns/{name}")
+
+
+@contextlib.contextmanager
+def other_network(path):
+    """Moves the calling thread and its future children into the network namespace `path`, until the context ends."""
+    with _restore_namespaces(), open(path) as namespace:
         _libc("setns", namespace.fileno(), CLONE_NEWNET)
         yield
 

@@ -239,12 +239,12 @@ class Swarm:
         path.write_bytes(content if isinstance(content, bytes) else "".join(content).encode())
         return path
 
-    def certificate(self):
-        """Creates a self-signed certificate for 127.0.0.1. Returns the paths of the certificate and its key."""
+    def certificate(self, address="127.0.0.1"):
+        """Creates a self-signed certificate for an IP address. Returns the paths of the certificate and its key."""
         certificate, key = self.directory / "certificate.pem", self.directory / "key.pem"
         shell(
             "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=t "
-            f"-addext subjectAltName=IP:127.0.0.1 -keyout {key} -out {certificate}"
+            f"-addext subjectAltName=IP:{address} -keyout {key} -out {certificate}"
         )
         return certificate, key
 

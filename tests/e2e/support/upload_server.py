@@ -1,6 +1,7 @@
 """An HTTP server that receives the uploads of a run."""
 
 import http.server
+import ssl
 import threading
 
 # The files that are uploaded without --upload-model.
@@ -13,8 +14,15 @@ SENT_FILES = [
 ]
 
 
+def make_server_tls(certificate, key):
+    """Returns the `tls` of a Target, from the paths of two PEM files."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate, key)
+    return context
+
+
 class Target(http.server.ThreadingHTTPServer):
-    """An upload server on a free loopback port. It keeps each file in `stored`, and each path in `requests`.
+    """An upload server on a free port of `host`. It keeps each file in `stored`, and each path in `requests`.
 
     Each of the first requests consumes one entry of `faults`. An entry is either an HTTP error status, or "stall",
     which sets `stalled` and blocks until `released` is set. `tls` is an optional ssl.SSLContext.
@@ -22,14 +30,14 @@ class Target(http.server.ThreadingHTTPServer):
 
     daemon_threads = True
 
-    def __init__(self, faults=(), tls=None):
-        super().__init__(("127.0.0.1", 0), Handler)
+    def __init__(self, faults=(), tls=None, host="127.0.0.1"):
+        super().__init__((host, 0), Handler)
         self.socket = tls.wrap_socket(self.socket, server_side=True) if tls else self.socket
         self.faults = list(faults)
         self.stored = {}
         self.requests = []
         self.stalled, self.released = threading.Event(), threading.Event()
-        self.url = f"http://127.0.0.1:{self.server_address[1]}"
+        self.url = f"{'https' if tls else 'http'}://{host}:{self.server_address[1]}"
         threading.Thread(target=self.serve_forever, kwargs={"poll_interval": 0.02}, daemon=True).start()
 
     def __exit__(self, *_):
