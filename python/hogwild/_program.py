@@ -1,8 +1,10 @@
 """Runs the ``hogwild`` program as a subprocess."""
 
+import ctypes
 import json
 import os
 import shutil
+import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from subprocess import DEVNULL, PIPE, STDOUT, Popen
@@ -19,6 +21,9 @@ _INVALID_INPUT_CODES = (2, 3)
 _WARNING_EVENTS = ("data_warning", "features_badly_scaled")
 _FAILURE_EVENTS = ("error", "failed", "data_unusable", "diverged", "result_incomplete")
 
+_LIBC = ctypes.CDLL(None)
+_MFD_CLOEXEC = 1  # <sys/mman.h>
+
 
 def find_program() -> str:
     """Return the path of the program in this package. A checkout has none, and uses the one on PATH."""
@@ -32,10 +37,20 @@ def find_program() -> str:
 
 def create_memory_file(content: bytes = b"") -> BinaryIO:
     """Create a file in memory that ends with its last descriptor. A subprocess can inherit it; see get_path()."""
-    file = open(os.memfd_create("hogwild"), "w+b")  # noqa: SIM115
+    file = _open_anonymous_file()
     file.write(content)
     file.flush()
     return file
+
+
+def _open_anonymous_file() -> BinaryIO:
+    """Open an empty file without a name: in memory, or in the temporary directory if the system does not allow that."""
+    # A Python that was built for an old glibc, such as conda-forge's, has no os.memfd_create, so call the C library.
+    # That has the function since glibc 2.27.
+    fd = _LIBC.memfd_create(b"hogwild", _MFD_CLOEXEC) if hasattr(_LIBC, "memfd_create") else -1
+    if fd < 0:
+        return tempfile.TemporaryFile(prefix="hogwild-")
+    return open(fd, "w+b")
 
 
 def get_path(file: BinaryIO) -> str:

@@ -14,6 +14,7 @@ from array import array
 
 import pytest
 
+from hogwild._program import create_memory_file
 from support import (
     ANY_PORTS,
     HOGWILD,
@@ -196,8 +197,7 @@ def test_a_row_file_from_another_program_is_equivalent_to_text(swarm):
     text, binary, model = swarm.write("t.svm", lines), swarm.write("t.hwd", content), swarm.directory / "m"
     training = ["--seed", 1, "--threads", 1, *SGD, "--epochs", 2, "--model"]
     hogwild("train", text, "--test", text, *training, model)
-    with open(os.memfd_create("rows"), "w+b", 0) as rows:
-        rows.write(content)
+    with create_memory_file(content) as rows:
         source = f"/dev/fd/{rows.fileno()}"
         assert (
             hogwild("train", source, "--test", source, *training, "-", pass_fds=[rows.fileno()], text=False).stdout

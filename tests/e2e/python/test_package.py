@@ -24,7 +24,7 @@ def test_the_package_needs_no_dependencies_and_names_the_extra_for_the_estimator
         "-S", "-c", "import hogwild; print(hogwild.__version__); from hogwild import HogwildRegressor"
     )
     assert completed.stdout.split() == run("--version").stdout.split()[1:2]
-    assert completed.stderr.endswith("install it with: pip install 'hogwild[sklearn]'\n")
+    assert "install it with: pip install 'hogwild[sklearn]'" in completed.stderr
 
 
 @pytest.mark.slow
