@@ -48,7 +48,7 @@ int run_watch(const Options& options);
 /// Runs `hogwild local` or `demo`, which fork a cluster on this machine. Returns the exit code.
 int run_local(const Options& options);
 /// Runs `hogwild report`, which prints or uploads a finished run's files. Returns the exit code.
-int run_report(const Options& options);
+int run_report(Options options);
 /// Runs `hogwild node`, a cluster member, until it shuts down. Returns the exit code.
 /// `hogwild local` passes the inputs that it has `loaded`.
 int run_node(Options options, const JobInputs* loaded = nullptr);

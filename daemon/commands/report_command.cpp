@@ -42,9 +42,28 @@ int upload_saved_run(const Options& options, NodeReport& report) {
   return outcome.first_error.empty() ? code : kFailed;
 }
 
+/// Returns `out` if it has a report. In a cluster, each node writes to a directory of its own below
+/// `out`, so otherwise returns the subdirectory with the newest report, if there is one.
+std::filesystem::path find_report_directory(const std::filesystem::path& out) {
+  std::error_code error;
+  if (exists(out / "report.json", error)) return out;
+
+  std::filesystem::path newest = out;
+  auto newest_time = std::filesystem::file_time_type::min();
+  for (const auto& node : std::filesystem::directory_iterator(out, error)) {
+    if (node.path().filename() == "earlier") continue;  // See archive_earlier_files().
+    const auto time = last_write_time(node.path() / "report.json", error);
+    if (error || time <= newest_time) continue;
+    newest = node.path();
+    newest_time = time;
+  }
+  return newest;
+}
+
 }  // namespace
 
-int run_report(const Options& options) {
+int run_report(Options options) {
+  options.out = find_report_directory(options.out);
   const std::string file = options.out / "report.json";
   const auto text = read_file(file);
   if (!text) {

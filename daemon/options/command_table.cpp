@@ -47,8 +47,10 @@ constexpr OptionSpec kServeArguments[] = {
     positional({"MODEL", ValueKind::kFile}, "Model file; may be compressed. SIGHUP reloads it.",
                member_target<&Options::model>(), kServeCommand)};
 constexpr OptionSpec kReportArguments[] = {
-    positional("DIR", "The --out directory of a finished run.", member_target<&Options::out>(),
-               kReportCommand)};
+    positional("DIR",
+               "The --out directory of a finished run. If it has a directory for each node, the "
+               "newest report is used.",
+               member_target<&Options::out>(), kReportCommand)};
 constexpr OptionSpec kClientArguments[] = {
     positional("HOST:PORT", "HTTP address or port of a node [one on this machine].", {add_node})};
 constexpr OptionSpec kLeaveArguments[] = {
