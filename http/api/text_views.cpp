@@ -194,7 +194,7 @@ void add_training(std::string& summary, const RunOverview& run, const TrainingIn
 
   if (const auto& sampling = training.sampling) {
     add_row(summary, "sampling",
-            {format_display("{} epochs of {} blocks", sampling->epochs, sampling->blocks),
+            {format_display("{} blocks per epoch", sampling->blocks),
              format_display("{} missed", sampling->missed_blocks),
              format_display("{} repeated", sampling->repeated_blocks)});
   }

@@ -26,14 +26,17 @@ function findOtherPages(members) {
   return new Map(others.map((each) => [each.id, `${location.protocol}//${getHttpAddress(each)}/`]));
 }
 
-function describeMember({ state, since, self, roles, updates_per_second: rate }) {
+function describeMember({ state, since, self, roles, updates_per_second: rate }, isFinished) {
   let activity = rate ? "training" : "alive";
+  // The members exit together after a run, so the last response still lists them as alive.
+  if (isFinished) activity = "finished";
   if (state !== "alive") activity = `${state} since ${formatTime(since)}`;
   return [activity, self && "this node", ...roles].filter(Boolean).join(", ");
 }
 
 /// Shows `members`, as in GET /v1/members, with their colours in the chart of `timeline`.
-function renderMembers(members, timeline) {
+/// `isFinished` is true if the run has ended.
+function renderMembers(members, timeline, isFinished) {
   const pages = findOtherPages(members);
   const colours = findNodeColours(timeline);
 
@@ -42,7 +45,11 @@ function renderMembers(members, timeline) {
     pages.has(id) ? element("a", { href: pages.get(id) }, name) : name,
   ];
   const createStatus = (member) =>
-    element("span", { class: kMemberStates[member.state], title: member.evidence ?? "" }, describeMember(member));
+    element(
+      "span",
+      { class: kMemberStates[member.state], title: member.evidence ?? "" },
+      describeMember(member, isFinished),
+    );
   const ifAlive = (getText) => (member) => (member.state === "alive" ? getText(member) : "–");
   const columns = [
     { title: "Node", cell: createName },

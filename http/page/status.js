@@ -171,7 +171,7 @@ function renderNode({ status, members, history, timeline, model, report, finalRe
   for (const id of ["tiles", "charts", "accuracy", "events-card"]) $(id).hidden = !hasRun;
   if (hasRun) renderSummary(summary);
   renderProblems(findProblems(status, members, timeline));
-  renderMembers(members.members, timeline);
+  renderMembers(members.members, timeline, summary.isFinished);
 
   // The model.
   renderPredictForm(model);

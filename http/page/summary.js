@@ -149,11 +149,8 @@ function renderSummary(run) {
 
 /// Returns the tile on the nodes of a finished run. `result` is that of the status or of report.json.
 function describeFinalNodes({ nodes, lost }) {
-  const missing = lost.length;
-  return {
-    value: missing > 0 ? `${nodes} of ${nodes + missing}` : `${nodes}`,
-    note: nodes > 1 ? "have the same model" : "has the model",
-  };
+  const agreement = nodes > 1 ? "finished with the same model" : "finished with the model";
+  return { value: `${nodes}`, note: lost.length > 0 ? `${agreement}; ${lost.length} lost` : agreement };
 }
 
 /// Returns the warnings about a finished run, as sentences.

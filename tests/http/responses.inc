@@ -287,7 +287,7 @@ run       hinge, lambda 0.0001, 200000 rows, 47236 features,
 progress  epoch 1.50, round 3, 300000 updates (75000 here), 1.00 M rows/s,
           8.5 s left
 loss      train 0.31000, test 0.22000, best 0.21000, RMSE 12.5
-sampling  2 epochs of 782 blocks, 3 missed, 4 repeated
+sampling  782 blocks per epoch, 3 missed, 4 repeated
 limit     25.00 % of the time workers wait for the network,
           so more nodes will not help
 network   1 B sent, 2 B received, 3 lost, 4 repaired, 5 rejected

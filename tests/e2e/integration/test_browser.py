@@ -202,6 +202,19 @@ def test_the_page_shows_a_death_and_a_join_also_after_moving_to_the_new_node(swa
     save_screenshots(page, "gone")
 
 
+def test_a_finished_page_counts_a_lost_node_apart_and_calls_no_node_alive(swarm, browser):
+    nodes = swarm.start_swarm(3, *ENDLESS, "--on-finish", "serve")
+    nodes[2].await_own_updates()
+    nodes[2].signal(SIGKILL)
+    nodes[0].await_members(dead=1)
+    nodes[0].stop_run()
+    nodes[0].await_finished()
+
+    page = open_tab(browser, f"http://{nodes[0].http}/")
+    page.wait_for_text("#nodes-tile", "finished with the same model; 1 lost")
+    assert "alive" not in page.text("#members")
+
+
 def test_a_large_cluster_is_shown_in_groups(browser, finished_url):
     timeline = {
         "interval_seconds": 1,
