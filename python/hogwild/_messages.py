@@ -33,6 +33,7 @@ _PARAMETERS = {
     "seed": "random_state",
     "solver": "solver",
     "splines": "splines",
+    "test": "a test set",
     "threads": "n_jobs",
 }
 _LOSSES = {

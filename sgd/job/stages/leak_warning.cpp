@@ -116,10 +116,14 @@ std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel&
   if (spec.recipe) features.clear();  // The ids of a recipe's features mean nothing to the user.
   const bool may_have_groups =
       spec.recipe && spec.recipe->format == InputFormat::kTable && !spec.constants.has_groups;
+
+  // Classes that are easy to separate also fit their training rows perfectly.
+  const char* const first_step =
+      has_test_rows ? "" : "first try the model on unseen rows (--test); if it is as good there, ";
   return fmt::format(
-      "the labels are predicted almost perfectly{}; check for a leak, and leave out any input that "
-      "is unknown at prediction time{}{}",
-      name_sources(model.column_shares, features),
+      "the labels are predicted almost perfectly{}; {}check for a leak, and leave out any input "
+      "that is unknown at prediction time{}{}",
+      name_sources(model.column_shares, features), first_step,
       model.column_shares.empty() ? "" : " (--columns NAME=ignored)",
       may_have_groups ? "; if several rows are from one subject, name it with --columns NAME=group"
                       : "");
