@@ -11,6 +11,7 @@
 #include <cstring>
 #include <future>
 #include <memory>
+#include <system_error>
 #include <thread>
 
 namespace hogwild::http {
@@ -86,7 +87,11 @@ asio::awaitable<ResolveResult> resolve(HostPort server, std::chrono::millisecond
 
   std::packaged_task<ResolveResult()> lookup([server] { return call_getaddrinfo(server); });
   std::future<ResolveResult> result = lookup.get_future();
-  std::thread(std::move(lookup)).detach();
+  try {
+    std::thread(std::move(lookup)).detach();
+  } catch (const std::system_error&) {
+    co_return resolve_error(server, "cannot start a thread; raise ulimit -u or pids.max");
+  }
 
   asio::steady_timer timer(co_await asio::this_coro::executor);
   auto interval = kMinPollInterval;

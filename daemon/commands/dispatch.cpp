@@ -8,7 +8,6 @@
 #include <csignal>
 #include <cstdio>
 #include <cstring>
-#include <exception>
 #include <optional>
 #include <string>
 #include <vector>
@@ -204,12 +203,8 @@ int run_command_line(int count, char** arguments) {
 int run_program(int count, char** arguments) {
   reserve_standard_streams();
   install_signal_handlers();
-  try {
-    return run_command_line(count, arguments);
-  } catch (const std::exception& error) {
-    print_to(stderr, "hogwild: {}\n", describe_exception(error));
-  }
-  return kFailed;
+  exit_on_uncaught_shortage();
+  return run_or_report([&] { return run_command_line(count, arguments); });
 }
 
 }  // namespace hogwild::daemon

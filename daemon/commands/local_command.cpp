@@ -275,7 +275,10 @@ class LocalCluster {
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       if (has_termination_signal()) break;
       if (!fork_node(nodes_[i], make_node_options(i), inputs_)) {
-        return report_error("local", "cannot start another process; use fewer nodes", kFailed);
+        return report_error("local",
+                            "cannot start another process; use fewer nodes, or raise the limit on "
+                            "processes (ulimit -u or pids.max)",
+                            kFailed);
       }
 
       // Wait for the first node, because the others need its port. Those then start in parallel,
@@ -293,7 +296,7 @@ class LocalCluster {
   bool fork_node(NodeProcess& node, const Options& options, const JobInputs& inputs) {
     node.pid = start_child([&] {
       ::sigprocmask(SIG_SETMASK, &previous_mask_, nullptr);
-      return run_node(options, &inputs);
+      return run_or_report([&] { return run_node(options, &inputs); });
     });
     return node.pid > 0;
   }

@@ -180,6 +180,17 @@ std::expected<KeyRing, std::string> load_cluster_keys(const NodeOptions& options
   return KeyRing();
 }
 
+/// Runs `node`, and returns its exit code. An exception ends the process at once, because other
+/// threads may still be using the node.
+int run_event_loop(Node& node, Logging& log) {
+  try {
+    return node.run();
+  } catch (const std::exception& error) {
+    log.drain();
+    ::_exit(report_error("node", describe_exception(error), kFailed));
+  }
+}
+
 /// Runs a node until it has left the cluster, and returns the exit code.
 /// REQUIRES: SIGHUP is blocked.
 int run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
@@ -200,12 +211,12 @@ int run_job(NodeOptions& options, Logging& log, JobInputs inputs) {
     return report_error("node", error.what(), kUsage);
   } catch (const std::exception& error) {
     log.drain();
-    return report_error("node", error.what(), kFailed);
+    return report_error("node", describe_exception(error), kFailed);
   }
 
   // SIGHUP has a handler only while the node exists.
   set_sighup_blocked(false);
-  const int exit_code = node->run();
+  const int exit_code = run_event_loop(*node, log);
   set_sighup_blocked(true);
   return exit_code;
 }

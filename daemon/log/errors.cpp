@@ -1,12 +1,47 @@
 #include "daemon/log/errors.hpp"
 
+#include <unistd.h>
+
+#include <boost/system/system_error.hpp>
 #include <new>
+#include <system_error>
 
 #include "daemon/log/console.hpp"
 #include "daemon/os/clocks.hpp"
+#include "daemon/os/exit_code.hpp"
 #include "daemon/os/messages.hpp"
 
 namespace hogwild::daemon {
+namespace {
+
+bool is_memory_shortage(const std::exception& error) {
+  return dynamic_cast<const std::bad_alloc*>(&error) != nullptr;
+}
+
+/// Returns true for EAGAIN, by which std::thread and Asio report that a thread could not start.
+bool is_thread_shortage(const std::exception& error) {
+  if (const auto* standard = dynamic_cast<const std::system_error*>(&error)) {
+    return standard->code() == std::errc::resource_unavailable_try_again;
+  }
+  const auto* from_asio = dynamic_cast<const boost::system::system_error*>(&error);
+  return from_asio != nullptr &&
+         from_asio->code() == boost::system::errc::resource_unavailable_try_again;
+}
+
+/// Ends the process with a message if `exception` stands for a lack of memory or of threads.
+void exit_if_shortage(const std::exception_ptr& exception) {
+  try {
+    std::rethrow_exception(exception);
+  } catch (const std::exception& error) {
+    if (!is_memory_shortage(error) && !is_thread_shortage(error)) return;
+    std::fprintf(stderr, "hogwild: %s\n", describe_exception(error));  // Allocates no memory.
+    ::_exit(kFailed);
+  } catch (...) {
+    return;
+  }
+}
+
+}  // namespace
 
 void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
                       const std::vector<LogField>& fields) {
@@ -17,7 +52,31 @@ void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
 }
 
 const char* describe_exception(const std::exception& error) {
-  return dynamic_cast<const std::bad_alloc*>(&error) != nullptr ? "out of memory" : error.what();
+  if (is_memory_shortage(error)) {
+    return "out of memory; add memory, or raise any limit on virtual memory (ulimit -v or -d)";
+  }
+  if (is_thread_shortage(error)) {
+    return "cannot start a thread; raise the limit on processes (ulimit -u or pids.max) or on "
+           "virtual memory (ulimit -v or -d)";
+  }
+  return error.what();
+}
+
+int run_or_report(const std::function<int()>& command) {
+  try {
+    return command();
+  } catch (const std::exception& error) {
+    print_to(stderr, "hogwild: {}\n", describe_exception(error));
+    return kFailed;
+  }
+}
+
+void exit_on_uncaught_shortage() {
+  static const std::terminate_handler abort_with_message = std::get_terminate();
+  std::set_terminate([] {
+    if (const auto exception = std::current_exception()) exit_if_shortage(exception);
+    abort_with_message();
+  });
 }
 
 void report_data_warning(std::string_view message) {

@@ -2,6 +2,7 @@
 
 #include <cstdio>
 #include <exception>
+#include <functional>
 #include <string_view>
 #include <vector>
 
@@ -15,6 +16,13 @@ void print_json_event(std::FILE* stream, LogLevel level, std::string_view event,
 
 /// Returns the message for the user that stands for `error`.
 [[nodiscard]] const char* describe_exception(const std::exception& error);
+
+/// Returns the exit code of `command`. If that function throws, prints the error and returns 1.
+[[nodiscard]] int run_or_report(const std::function<int()>& command);
+
+/// Makes the process print an error and exit with code 1 if any thread fails to catch an exception
+/// for a lack of memory or of threads. Other uncaught exceptions are bugs, and still abort.
+void exit_on_uncaught_shortage();
 
 /// True if report_error() prints JSON (`--log-format json`). It is set before a command runs.
 inline bool use_json_errors = false;

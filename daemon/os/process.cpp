@@ -11,10 +11,8 @@
 #include <csignal>
 #include <cstddef>
 #include <cstdio>
-#include <exception>
 
 #include "daemon/os/exit_code.hpp"
-#include "daemon/os/messages.hpp"
 #include "http/util/format.hpp"
 #include "http/util/strings.hpp"
 
@@ -34,12 +32,8 @@ pid_t start_child(const std::function<int()>& work) {
   if (::getppid() != parent) ::_exit(kTerminated);
   ::setpgid(0, 0);  // Ctrl-C should reach only the parent, which stops its children.
 
-  int exit_code = kFailed;
-  try {
-    exit_code = work();
-  } catch (const std::exception& error) {
-    print_to(stderr, "hogwild: {}\n", error.what());
-  }
+  // An exception must not unwind the frames that the child has inherited from its parent.
+  const int exit_code = [&]() noexcept { return work(); }();
   std::fflush(nullptr);
   ::_exit(exit_code);
 }

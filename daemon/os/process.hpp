@@ -31,7 +31,7 @@ namespace hogwild::daemon {
 
 /// Forks a child that runs `work` and exits with its result. The child gets its own process group,
 /// and is killed when this process exits. Returns the child's pid, or -1 if fork() fails.
-/// REQUIRES: this process is single-threaded.
+/// REQUIRES: this process is single-threaded, and `work` does not throw.
 [[nodiscard]] pid_t start_child(const std::function<int()>& work);
 
 /// Asks the kernel to send SIGTERM to this process when its parent exits or is killed.

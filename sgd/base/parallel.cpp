@@ -2,6 +2,7 @@
 
 #include <exception>
 #include <mutex>
+#include <system_error>
 #include <thread>
 
 namespace hogwild::sgd {
@@ -105,7 +106,11 @@ void parallel_for(std::size_t task_count, unsigned threads,
   {
     std::vector<std::jthread> helpers;
     const std::size_t thread_count = std::min<std::size_t>(threads, task_count);
-    for (std::size_t i = 1; i < thread_count; ++i) helpers.emplace_back(run_tasks);
+    try {
+      for (std::size_t i = 1; i < thread_count; ++i) helpers.emplace_back(run_tasks);
+    } catch (const std::system_error&) {
+      // The system allows no more threads. The threads that have started take all tasks.
+    }
     run_tasks();
   }
 
