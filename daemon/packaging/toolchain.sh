@@ -10,6 +10,7 @@
 
 : "${repository:?}"
 build=$repository/build
+system_root= # the parent of etc/, proc/ and sys/, which tests replace
 
 say() { printf '%s\n' "$*"; }
 
@@ -34,7 +35,8 @@ has_command() { command -v "$1" >/dev/null; }
 require_linux() {
   [ "$(uname -s)" = Linux ] || die 1 "hogwild runs on Linux only, and this system is $(uname -s).
 Start a container in the checkout, with docker or podman, and run 'sh run.sh' in it:
-  docker run --rm -it -v \"\$PWD:/hogwild\" -w /hogwild debian:13"
+  docker run --rm -it --name hogwild -p 127.0.0.1:8080:8080 -v \"\$PWD:/hogwild\" -w /hogwild debian:13
+docs/how-to/install.md shows how to open a second shell and the web page."
 }
 
 # ---- Debian's packages ----------------------------------------------------------------------------------------------
@@ -145,6 +147,12 @@ list_missing_packages() {
   has_boost || say "$boost_packages"
 }
 
+# Prints Debian's names of the missing packages that the README's commands and the upload need, but the build does not.
+list_missing_extras() {
+  has_command curl || say curl
+  [ -s "$system_root/etc/ssl/certs/ca-certificates.crt" ] || say ca-certificates
+}
+
 # check_offer PACKAGE MIN_VERSION: fails with a message if apt's package lists have only an older version.
 check_offer() {
   # By default, apt reads an unknown name as a regular expression, and g++ then matches dpkg.
@@ -182,20 +190,20 @@ check_versions() {
   done
 }
 
-# Installs the packages in $missing, unless that would not be enough. Unpacks Boost if it cannot be installed: on
-# Debian 12, Boost 1.81 conflicts with the headers of 1.74, which python3-scipy and python3-sklearn depend on.
+# Installs the packages in $missing and $extras, unless that would not be enough. Unpacks Boost if it cannot be installed:
+# on Debian 12, Boost 1.81 conflicts with the headers of 1.74, which python3-scipy and python3-sklearn depend on.
 # shellcheck disable=SC2086 # lists of names
 provide_missing_packages() {
   check_versions $missing || return 1
   all_but_boost=${missing%"$boost_packages"}
 
-  if prepare_apt $missing; then
+  if prepare_apt $missing $extras; then
     check_versions $missing || return 1 # a new system had no package lists until now
     if apt-get install --simulate --no-remove $missing >/dev/null 2>&1; then
-      apt_install $missing
+      apt_install $missing $extras
       return
     fi
-    apt_install $all_but_boost || return 1
+    apt_install $all_but_boost $extras || return 1
   elif [ -n "$all_but_boost" ]; then
     return 1
   fi
@@ -209,9 +217,13 @@ provide_missing_packages() {
 # Completes the system's toolchain with Debian's packages. On failure, $missing lists the packages that are still missing.
 prepare_system_toolchain() {
   missing=$(list_missing_packages | xargs)
+  extras=$(list_missing_extras | xargs)
   if [ -n "$missing" ]; then
     provide_missing_packages || :
     missing=$(list_missing_packages | xargs)
+  elif ! [ -f "$build/build.ninja" ]; then # only the first build asks for root just for these
+    # shellcheck disable=SC2086 # a list of names
+    install_packages $extras || :
   fi
   [ -z "$missing" ] || return 1
 
@@ -267,8 +279,6 @@ hogwild needs g++ 12, Meson 1.0 and Boost 1.81, or newer ones. Do one of these, 
 }
 
 # ---- Memory and CPUs ------------------------------------------------------------------------------------------------
-
-system_root= # the parent of proc/ and sys/, which tests replace
 
 # list_cgroups CONTROLLER: prints the directories of this process's control groups and their ancestors, for cgroups v1 and
 # v2. In a container, the top directory is the container's group, and the others may not exist.

@@ -256,7 +256,7 @@ def debian(swarm):
 def test_it_names_all_packages_before_sudo_asks_for_a_password(debian):
     before, after = debian.run().split("\nsudo ", 1)
     announced = re.search(r"will install .*: (.*)", before)[1]
-    assert {"g++", "libabsl-dev", "libboost-json-dev"} <= set(announced.split())
+    assert {"g++", "libabsl-dev", "libboost-json-dev", "curl"} <= set(announced.split())
     assert re.findall(r"(?m)^sudo .*apt-get install .*-o \S+ (.*)", after) == [announced]
 
 
@@ -337,6 +337,20 @@ def test_the_number_of_compilers_respects_the_limits_of_a_container(swarm, tmp_p
     is_memory_short = GB in files.values()
     unit_size = 16 if is_memory_short else {8: 40}.get(jobs, 200)
     assert (completed.stdout, completed.stderr) == (f"{jobs}\n{unit_size}\n", "")
+
+
+def test_the_first_build_installs_curl_and_certificates_even_if_it_has_all_libraries(swarm, tmp_path):
+    script = """
+        repository=$2
+        . "$1/daemon/packaging/toolchain.sh"
+        system_root=$2
+        has_command() { false; }
+        list_missing_packages() { :; }
+        install_packages() { echo "$@"; }
+        prepare_system_toolchain
+    """
+    completed = run_script(swarm, REPOSITORY, tmp_path, script=swarm.write("extras.sh", script))
+    assert completed.stdout == "curl ca-certificates\n"
 
 
 def test_a_package_that_apt_does_not_list_is_not_taken_for_another_one():
