@@ -24,6 +24,7 @@
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/process.hpp"
+#include "daemon/os/thread_limits.hpp"
 #include "http/tls_context.hpp"
 #include "http/util/strings.hpp"
 
@@ -93,6 +94,25 @@ void warn_of_unused_options(const Options& options) {
     report_data_warning(
         fmt::format("--{} has no effect with --init, which runs exact passes and no SGD", name));
   }
+}
+
+/// Reduces --threads to the number that the host can afford. Says so if the user has set the
+/// option.
+void apply_thread_limits(Options& options) {
+  const bool is_local_cluster = options.command == kLocalCommand || options.command == kDemoCommand;
+  const unsigned processes = is_local_cluster ? options.node_count : 1;
+  const Headroom headroom = measure_headroom(processes);
+  const ThreadCount per_process = fit_threads_to_host(options.learn.threads, headroom);
+
+  // A given number applies to each node of a local cluster, whereas the nodes divide the default.
+  unsigned& threads = options.learn.threads;
+  if (options.sources.contains("threads")) {
+    threads = per_process.count();
+    if (per_process.is_reduced()) report_data_warning(per_process.describe_reduction());
+  } else {
+    threads = std::min(threads, per_process.count() * processes);
+  }
+  limit_malloc_arenas(threads, headroom);
 }
 
 /// Runs the command that `options` name, and returns its exit code.
@@ -184,7 +204,7 @@ int run_command_line(int count, char** arguments) {
   // ends a node in that case. A slow pipe cannot trigger it, because parsing reads no data pipes.
   std::optional<StartupWatchdog> watchdog;
   if (!args.empty() && args.front() == command_name(kNodeCommand)) watchdog.emplace();
-  const auto options = parse_options(args, environment, available_cpu_count());
+  auto options = parse_options(args, environment, available_cpu_count());
   watchdog.reset();
   if (!options) {
     const std::string& message = options.error();
@@ -194,6 +214,7 @@ int run_command_line(int count, char** arguments) {
   }
 
   use_json_errors = options->log.format == LogFormat::kJson;
+  apply_thread_limits(*options);
   const int exit_code = run(*options);
   return flush_command_output(options->command, exit_code);
 }

@@ -27,11 +27,11 @@
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/process.hpp"
+#include "daemon/os/thread_limits.hpp"
 #include "daemon/report/run_files.hpp"
 #include "http/util/strings.hpp"
 #include "sgd/cluster/member/local_member.hpp"
 #include "sgd/job/options/settings.hpp"
-#include "sgd/learn/rule/sums_layout.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -113,6 +113,11 @@ class LocalCluster {
 
     if (const auto loaded = load_rows(); !loaded) {
       return report_error("local", loaded.error().message, loaded.error().exit_code);
+    }
+
+    // If only some nodes could start their threads, they would wait for the other nodes forever.
+    if (const auto valid = validate_node_tasks(options_.node_count); !valid) {
+      return report_error("local", valid.error(), kFailed);
     }
 
     const int start_code = start_nodes();
@@ -224,7 +229,10 @@ class LocalCluster {
     LoadDisplay display;
     auto inputs = load_job_inputs(options_.learn);
     if (!inputs) return std::unexpected(inputs.error());
-    RowLoader loader(options_.learn, *inputs, {display.progress()});
+    RowLoader loader(options_.learn, *inputs,
+                     {.progress = display.progress(),
+                      .files = options_.optional_files(),
+                      .local_nodes = LocalNodes{options_.node_count, thread_count(0)}});
     const auto spec = loader.open();
     if (!spec) return std::unexpected(spec.error());
     display.finish();
@@ -243,23 +251,6 @@ class LocalCluster {
     // start_nodes() hands the --init model and the rows to every node.
     inputs_ = {.initial = inputs->initial, .loaded = data};
     ::malloc_trim(0);  // Each node would otherwise inherit the loader's free buffers.
-
-    // A loader that belongs to no node reads all rows, so it has derived a spec.
-    return validate_cluster_memory(spec->value().model_shape());
-  }
-
-  /// Checks that all nodes together have enough memory for their copies of the `model`.
-  DataResult<void> validate_cluster_memory(const sgd::ModelShape& model) const {
-    constexpr std::uint64_t kBaseBytes = 12U << 20U;  // An allowance for a node without a model.
-    const std::uint32_t features = model.layout.features();
-    const std::uint64_t bytes_per_node = kBaseBytes + sgd::estimate_joining_bytes(model) +
-                                         sgd::estimate_learner_bytes(model, thread_count(0)) +
-                                         sgd::estimate_file_bytes(model, options_.optional_files());
-
-    const auto valid = validate_memory(
-        fmt::format("{} with {} features", format_count(nodes_.size(), "node"), features),
-        nodes_.size() * bytes_per_node, available_memory_bytes());
-    if (!valid) return data_failure(kFailed, valid.error());
     return {};
   }
 

@@ -126,7 +126,7 @@ struct TrainJob {
 
   const Options& options;
   ProgressFormat progress_format = select_progress_format(options);
-  LearnOptions learn = options.learn;  ///< Updated from the --init model.
+  LearnOptions learn = options.learn;  ///< Adapted to the --init model and to the memory.
   std::optional<sgd::Fold> fold{};     ///< Set if the job is one part of --cv.
   double max_row_norm = 0;             ///< In the units of the input.
   std::unique_ptr<Logging> log{};      ///< Null without --log-file, and for a fold.
@@ -321,6 +321,7 @@ StageResult load_data(TrainJob& job) {
 
   job.spec = std::move(spec->value());
   job.data = loader.take_data();
+  job.learn.threads = job.data.limit_threads(job.learn.threads);
   job.max_row_norm = job.data.description.summary->columns.max_norm;
   job.data.description = {};  // Free this memory for training.
   return {};
@@ -435,6 +436,7 @@ StageResult cross_validate(TrainJob& job) {
       return data_failure(result.error().exit_code, name + ": " + result.error().message.text);
     }
     results.push_back(std::move(*result));
+    ::malloc_trim(0);  // The next training must find this fold's memory available.
   }
 
   job.cross_validation = summarize_folds(results);

@@ -1,6 +1,7 @@
 #include "daemon/load/training_data.hpp"
 
 #include <fmt/core.h>
+#include <malloc.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -10,9 +11,13 @@
 #include <expected>
 
 #include "daemon/options/feature_options.hpp"
+#include "daemon/os/messages.hpp"
+#include "daemon/os/thread_limits.hpp"
 #include "sgd/base/block_hash.hpp"
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/input/formats/row_file.hpp"
+#include "sgd/job/defaults.hpp"
+#include "sgd/job/exact_finish.hpp"
 #include "sgd/job/outlier_warning.hpp"
 #include "sgd/job/stages/advice.hpp"
 #include "sgd/job/stages/initial_model_tester.hpp"
@@ -85,20 +90,22 @@ sgd::Result<void> validate_known_labels(const sgd::Batches& batches,
                   sgd::kRegressionHint));
 }
 
-/// Returns the memory that this process will need for the run `spec`, beside its rows.
-std::uint64_t estimate_model_bytes(const sgd::RunSpec& spec, unsigned threads,
-                                   const LoadContext& context) {
+/// Returns the memory that each training process will need for the run `spec`, beside its rows.
+ModelMemory estimate_model_memory(const sgd::RunSpec& spec, const LoadContext& context) {
+  constexpr std::uint64_t kNewNodeBytes = 12U << 20U;  // An allowance for a node without a model.
   const sgd::ModelShape model = spec.model_shape();
-  // A node with all rows encodes them by a spec of its own, before there is a run.
-  const bool is_node_without_run = context.handlers && spec.id == 0;
-  return sgd::estimate_learner_bytes(model, threads) +
-         sgd::estimate_file_bytes(model, context.files) +
-         (is_node_without_run ? sgd::estimate_joining_bytes(model) : 0);
-}
+  const bool is_node = context.handlers || context.local_nodes;
 
-/// Returns the free memory that remains for rows if `model_bytes` are reserved for the model.
-std::uint64_t find_spare_memory(std::uint64_t model_bytes) {
-  return std::max(available_memory_bytes(), model_bytes) - model_bytes;
+  // A node with all rows encodes them by a spec of its own, before there is a run.
+  std::uint64_t startup_bytes = context.local_nodes ? kNewNodeBytes : 0;
+  if (is_node && spec.id == 0) startup_bytes += sgd::estimate_joining_bytes(model);
+
+  const std::uint64_t learner_bytes = sgd::estimate_learner_bytes(model, /*threads=*/1);
+  const bool is_cluster = spec.settings.expect > 1 || spec.initial_members.size() > 1;
+  return {
+      .base_bytes = startup_bytes + learner_bytes + sgd::estimate_file_bytes(model, context.files),
+      .finish_bytes = sgd::estimate_finish_bytes(spec, sgd::choose_finish(spec), is_cluster),
+      .thread_bytes = sgd::estimate_learner_bytes(model, /*threads=*/2) - learner_bytes};
 }
 
 /// Checks that the labels of the test rows `batches` suit the classes and the loss of `spec`.
@@ -619,6 +626,9 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
   expected_schema_ = {.array_columns = constants.array_columns,
                       .feature_count = data_.encoding->index.id_count()};
 
+  // Segments that are read on demand get the memory that the threads leave. Other rows come first.
+  if (reads_segments_on_demand()) choose_threads(spec);
+
   // Encode the rows that this process has, and note in the description which kinds these are.
   const bool has_read_training_rows = description_.summary != nullptr;
   if (reads_segments_on_demand() || has_read_training_rows) {
@@ -634,12 +644,8 @@ DataResult<void> RowLoader::encode(const sgd::RunSpec& spec) {
   // them, unless the rows are divided among the nodes.
   const bool will_train = data_.train || !spec.is_read_in_parts();
   if (will_train) {
-    const std::size_t features = constants.feature_ids.size();
-    const auto fits = validate_memory(
-        fmt::format("training on {} with {} features and {} threads",
-                    data_.train ? options_.train : "the run's data", features, options_.threads),
-        estimate_model_bytes(spec, options_.threads, context_), available_memory_bytes());
-    if (!fits) return data_failure(kFailed, fits.error() + "; use fewer threads or features");
+    if (!reads_segments_on_demand()) choose_threads(spec);
+    if (auto fits = validate_model_memory(spec); !fits) return fits;
   }
 
   description_.encoding_key = key;
@@ -684,10 +690,9 @@ DataResult<sgd::EncodedRows> RowLoader::encode_own_rows(const sgd::RunSpec& spec
   // Segments are encoded on their first use, and other rows now.
   sgd::RowStore store(limits_);
   const auto holdout = find_holdout(spec.settings);
-  const std::uint64_t model_bytes = estimate_model_bytes(spec, options_.threads, context_);
   auto encoded =
       reads_segments_on_demand()
-          ? segments_->encode(spec, data_.encoding, find_spare_memory(model_bytes))
+          ? segments_->encode(spec, data_.encoding, find_memory_for_rows(spec))
           : sgd::encode_rows(
                 std::exchange(raw_train_, {}), *data_.encoding, store,
                 {.holdout = holdout, .threads = options_.threads, .progress = context_.progress});
@@ -787,8 +792,7 @@ DataResult<void> RowLoader::add_download(const std::string& path, sgd::DataSplit
                          make_download_id(constants, sgd::hash_encoding(constants), split));
   if (!source) return bad_data(source.error());
 
-  const std::uint64_t spare_bytes =
-      find_spare_memory(estimate_model_bytes(spec, options_.threads, context_));
+  const std::uint64_t spare_bytes = find_memory_for_rows(spec);
   sgd::RowStore store =
       sgd::RowStore(limits_).limit_to(spare_bytes).share(choose_memory_share(split));
   auto batches = sgd::read_all_rows(**source, path, store, {options_.threads, context_.progress});
@@ -818,6 +822,51 @@ DataResult<void> RowLoader::add_download(const std::string& path, sgd::DataSplit
     description_.has_test = true;
   }
   return {};
+}
+
+// ── Memory for the model ──
+
+/// Sets TrainingData::max_threads for the run `spec`, and warns if not all threads fit into memory.
+void RowLoader::choose_threads(const sgd::RunSpec& spec) {
+  const auto [processes, requested] =
+      context_.local_nodes.value_or(LocalNodes{.threads = options_.threads});
+  const ModelMemory model = estimate_model_memory(spec, context_);
+
+  // The heap keeps the buffers of the reading threads for reuse, so they do not count as available.
+  // Releasing them costs time, which pays only if the model takes a large part of the memory.
+  const std::uint64_t peak_bytes =
+      std::max(model.base_bytes, model.finish_bytes) + requested * model.thread_bytes;
+  if (processes * peak_bytes > available_memory_bytes() / 2) ::malloc_trim(0);
+
+  const ThreadCount threads = fit_threads_to_model(requested, model, measure_headroom(processes));
+  data_.max_threads.reset();
+  if (threads.is_reduced()) {
+    data_.max_threads = threads.count();
+    add_warning(threads.describe_reduction());
+  }
+}
+
+/// Fails if the model of the run `spec` does not fit into memory even with one thread.
+DataResult<void> RowLoader::validate_model_memory(const sgd::RunSpec& spec) const {
+  const unsigned processes = context_.local_nodes ? context_.local_nodes->count : 1;
+  std::string purpose = fmt::format("training on {} with {} features",
+                                    data_.train ? options_.train : "the run's data",
+                                    spec.constants.feature_ids.size());
+  if (processes > 1) purpose += " and " + format_count(processes, "node");
+
+  const std::uint64_t needed_bytes = processes * estimate_model_memory(spec, context_).base_bytes;
+  const auto fits = validate_memory(purpose, needed_bytes, available_memory_bytes());
+  if (fits) return {};
+  return data_failure(kFailed, fmt::format("{}; add memory, or use fewer {}", fits.error(),
+                                           processes > 1 ? "nodes or features" : "features"));
+}
+
+/// Returns the free memory that remains beside the model of the run `spec` and its threads.
+std::uint64_t RowLoader::find_memory_for_rows(const sgd::RunSpec& spec) const {
+  const ModelMemory model = estimate_model_memory(spec, context_);
+  const unsigned further_threads = data_.limit_threads(options_.threads) - 1;
+  const std::uint64_t model_bytes = model.base_bytes + further_threads * model.thread_bytes;
+  return std::max(available_memory_bytes(), model_bytes) - model_bytes;
 }
 
 }  // namespace hogwild::daemon

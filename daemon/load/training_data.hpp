@@ -12,6 +12,7 @@
 // The formats are in sgd/input/ and sgd/table/. Here, input.hpp opens them with the retries of
 // read_retry.hpp, segments.hpp holds the rows of --split, and warm_start.hpp loads an --init model.
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -38,6 +39,8 @@ struct TrainingData {
   std::optional<sgd::TrainingRows> train{};
   std::optional<sgd::TrainingRows> test{};
   double reading_s = 0;  ///< The time that `hogwild local` took to load them.
+  /// The number of threads whose copies of the model fit into memory, if that is below --threads.
+  std::optional<unsigned> max_threads{};
 
   // What the last step of the RowLoader has to tell the user.
   std::vector<SensitiveText> notes{};
@@ -48,6 +51,10 @@ struct TrainingData {
   SensitiveText feature_warning{};
   std::uint64_t unknown_test_entries = 0;  ///< Test values of features that no training row has.
 
+  /// Returns how many of the `requested` threads may train on these rows.
+  [[nodiscard]] unsigned limit_threads(unsigned requested) const {
+    return std::min(requested, max_threads.value_or(requested));
+  }
   /// Returns the number of test labels that no training row has.
   [[nodiscard]] std::uint64_t count_unknown_test_labels() const {
     return test ? test->labels().unseen_count() : 0;
@@ -64,6 +71,12 @@ struct TrainingData {
 [[nodiscard]] std::uint64_t make_download_id(const sgd::RunConstants& constants,
                                              std::uint64_t encoding_key, sgd::DataSplit split);
 
+/// The nodes that `hogwild local` starts after loading. They share the rows, but not the model.
+struct LocalNodes {
+  unsigned count = 1;
+  unsigned threads = 1;  ///< The most threads that any of the nodes asks for.
+};
+
 /// Holds the parameters of a RowLoader that do not belong to the job.
 struct LoadContext {
   sgd::LoadProgress* progress = nullptr;
@@ -72,6 +85,8 @@ struct LoadContext {
   std::optional<sgd::Fold> fold{};  ///< If set, these are the test rows, whatever --test says.
   bool needs_fingerprint = true;    ///< False if no other process will compare its rows with these.
   sgd::OptionalFiles files{};       ///< The memory check leaves room for these.
+  /// If set, these nodes train in place of this process, and the memory check covers all of them.
+  std::optional<LocalNodes> local_nodes{};
 };
 
 /// Takes the rows that a command line names from their source to the learner.
@@ -159,6 +174,11 @@ class RowLoader {
   [[nodiscard]] DataResult<sgd::EncodedRows> encode_own_rows(const sgd::RunSpec& spec);
   [[nodiscard]] DataResult<void> encode_training_rows(const sgd::RunSpec& spec);
   [[nodiscard]] DataResult<void> encode_test_rows(const sgd::RunSpec& spec);
+
+  // Memory for the model.
+  void choose_threads(const sgd::RunSpec& spec);
+  [[nodiscard]] DataResult<void> validate_model_memory(const sgd::RunSpec& spec) const;
+  [[nodiscard]] std::uint64_t find_memory_for_rows(const sgd::RunSpec& spec) const;
 
   const LearnOptions options_;
   const sgd::RunSettings settings_ = options_.settings();

@@ -167,7 +167,8 @@ class EventHandler {
   /// Returns the threads and the buffers that a pass over the rows may use.
   sgd::PassResources finish_resources() const {
     const LearnOptions& learn = context_.options.learn;
-    return {.threads = learn.threads,
+    const auto data = encoded_data();
+    return {.threads = data ? data->limit_threads(learn.threads) : learn.threads,
             .instruction_set = learn.instructions,
             .is_cancelled = [&flag = context_.cancels_finish] { return flag.load(); },
             .pool = context_.run().joined()->pass_vectors()};

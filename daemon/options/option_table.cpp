@@ -176,7 +176,8 @@ constexpr OptionSpec kOptions[] = {
      member_target<&Options::folds>(), ValueRange{2, 1000}},
     {"threads", "T", kThreaded, {}, "the available CPUs (affinity mask, cgroup quota)",
      "Maximum number of worker threads. Small data sets and small requests use one, and SGD uses "
-     "fewer if more would make the model worse. Using more threads than CPUs is slower.",
+     "fewer if more would make the model worse. Fewer are also used if memory is short, or if the "
+     "system limits threads. Using more threads than CPUs is slower.",
      member_target<&Options::learn, &LearnOptions::threads>(), ValueRange{1, 1024}},
     {"instructions", "SET", kLearning, "auto", {},
      "Instruction set: auto, portable or avx2. auto uses the fastest set that the CPU supports. Runs "

@@ -38,4 +38,10 @@ std::vector<std::filesystem::path> cgroup_directories(const std::filesystem::pat
   return groups;
 }
 
+std::optional<std::uint64_t> read_cgroup_number(const std::filesystem::path& path) {
+  std::ifstream file(path);
+  std::uint64_t number = 0;
+  return file >> number ? std::optional(number) : std::nullopt;
+}
+
 }  // namespace hogwild::daemon

@@ -37,19 +37,13 @@ std::uint64_t read_mem_available(const std::filesystem::path& meminfo) {
   return kUnlimited;
 }
 
-std::optional<std::uint64_t> read_number(const std::filesystem::path& path) {
-  std::ifstream file(path);
-  std::uint64_t number = 0;
-  return file >> number ? std::optional(number) : std::nullopt;
-}
-
 /// Returns a cgroup's memory limit minus its usage. The page cache counts as free.
 std::uint64_t cgroup_available_bytes(const std::filesystem::path& group) {
-  auto limit = read_number(group / "memory.max");  // Nullopt for "max".
-  auto used = read_number(group / "memory.current");
+  auto limit = read_cgroup_number(group / "memory.max");
+  auto used = read_cgroup_number(group / "memory.current");
   if (!used) {  // cgroup v1
-    limit = read_number(group / "memory.limit_in_bytes");
-    used = read_number(group / "memory.usage_in_bytes");
+    limit = read_cgroup_number(group / "memory.limit_in_bytes");
+    used = read_cgroup_number(group / "memory.usage_in_bytes");
   }
   if (!limit) return kUnlimited;
 

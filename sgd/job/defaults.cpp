@@ -31,17 +31,6 @@ double mean_squared_norm(const RunSpec& spec) {
   return sum;
 }
 
-/// Decides whether an exact finish follows SGD, and whether that finish also chooses λ.
-Finish choose_finish(const RunSpec& spec) {
-  const RunSettings& settings = spec.settings;
-  if (settings.solver == SolverKind::kSgd || (spec.nonzeros == 0 && !spec.initial)) {
-    return Finish::kNone;
-  }
-  if (spec.initial && !can_revise_lambda(spec)) return Finish::kExact;
-  return settings.is_lambda_automatic && settings.l1 == 0 ? Finish::kExactWithLambda
-                                                          : Finish::kExact;
-}
-
 /// Returns the minimum number of epochs of a run without a finish. Dense rows get more epochs,
 /// because these are cheap, and because SGD converges slowly on their usually correlated columns.
 double min_epochs(const ProblemSize& size) {
@@ -120,6 +109,16 @@ double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs) {
   constexpr double kWorkBudget = 5e7;  // multiplications
   const double work_per_epoch = std::max(static_cast<double>(nonzeros) * outputs, 1.0);
   return std::clamp(std::round(kWorkBudget / work_per_epoch), kMinDefaultEpochs, 1000.0);
+}
+
+Finish choose_finish(const RunSpec& spec) {
+  const RunSettings& settings = spec.settings;
+  if (settings.solver == SolverKind::kSgd || (spec.nonzeros == 0 && !spec.initial)) {
+    return Finish::kNone;
+  }
+  if (spec.initial && !can_revise_lambda(spec)) return Finish::kExact;
+  return settings.is_lambda_automatic && settings.l1 == 0 ? Finish::kExactWithLambda
+                                                          : Finish::kExact;
 }
 
 void apply_defaults(RunSpec& spec) {

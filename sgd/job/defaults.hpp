@@ -36,6 +36,9 @@ inline constexpr double kMinDefaultEpochs = 5;
 /// nonzeros and model outputs, but between kMinDefaultEpochs and 1,000.
 [[nodiscard]] double default_epochs(std::uint64_t nonzeros, std::uint32_t outputs);
 
+/// Decides whether an exact finish follows SGD, and whether that finish also chooses λ.
+[[nodiscard]] Finish choose_finish(const RunSpec& spec);
+
 /// Completes spec.settings: λ, the finish and the length of SGD.
 /// REQUIRES: the constants, the nonzeros and the recipe of `spec` are set.
 void apply_defaults(RunSpec& spec);

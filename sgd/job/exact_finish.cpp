@@ -130,19 +130,22 @@ std::vector<double> choose_first_scales(const RunSpec& spec) {
 }
 
 std::uint64_t estimate_finish_bytes(const RunSpec& spec) {
+  return estimate_finish_bytes(spec, spec.settings.finish, spec.initial_members.size() > 1);
+}
+
+std::uint64_t estimate_finish_bytes(const RunSpec& spec, Finish finish, bool is_cluster) {
   // Estimate the peak memory, apart from the rows, of the process that runs the exact solver.
-  if (spec.settings.finish == Finish::kNone) return 0;
+  if (finish == Finish::kNone) return 0;
   const ProblemSize size = measure_problem(spec);
   const Problem problem{.size = size,
                         .loss = spec.settings.loss,
                         .l1 = spec.settings.l1,
-                        .chooses_l2 = spec.settings.finish == Finish::kExactWithLambda};
+                        .chooses_l2 = finish == Finish::kExactWithLambda};
 
   // In a cluster, the coordinator holds some answers of other members, and four more messages: the
   // encoded request, the saved request, its own answer, and an answer that it is decoding. Each
   // message has up to two floats per parameter.
   constexpr std::size_t kMessages = kMaxHeldAnswers + 4;
-  const bool is_cluster = spec.initial_members.size() > 1;
   const std::uint64_t message_bytes = is_cluster ? kMessages * 2 * sizeof(float) : 0;
 
   // With --init, a LaplacePrior has four doubles per parameter (origin, slopes, diagonal and

@@ -42,6 +42,10 @@ inline constexpr std::size_t kMaxHeldAnswers = 3;
 /// Returns the peak memory of the process that leads the finish of `spec`, beside its rows, or 0
 /// if there is no finish.
 [[nodiscard]] std::uint64_t estimate_finish_bytes(const RunSpec& spec);
+/// Returns the peak memory of the process that leads `finish`, alone or in a cluster. This overload
+/// serves a `spec` that is not planned yet, and so has neither a finish nor members.
+[[nodiscard]] std::uint64_t estimate_finish_bytes(const RunSpec& spec, Finish finish,
+                                                  bool is_cluster);
 
 /// Returns one line for the user that says how the finish of `spec` ended, and with which λ.
 [[nodiscard]] std::string describe_finish(const RunSpec& spec, const Solution& solution);

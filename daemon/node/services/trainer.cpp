@@ -53,7 +53,8 @@ void Trainer::start(std::shared_ptr<const TrainingData> data) {
       [](const sgd::Peer& peer) { return peer.heartbeat.rows != sgd::RowState::kNone; });
   // Some initial members may still be unknown, and other members may have joined since.
   const std::size_t nodes = std::max(spec.initial_members.size(), peers_with_rows.size() + 1);
-  const unsigned workers = sgd::choose_worker_count(*data_->train, spec, nodes, learn.threads);
+  const unsigned threads = data_->limit_threads(learn.threads);
+  const unsigned workers = sgd::choose_worker_count(*data_->train, spec, nodes, threads);
 
   // The workers' state is as large as the model, so another thread allocates it.
   context_.run_on(

@@ -7,6 +7,7 @@
 
 #include "daemon/os/cpu_limits.hpp"
 #include "daemon/os/memory_limits.hpp"
+#include "daemon/os/thread_limits.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 namespace hogwild::daemon {
@@ -99,6 +100,28 @@ BOOST_AUTO_TEST_CASE(memory_error_states_needed_and_available_sizes) {
   BOOST_TEST(validate_memory("x", 10, 10).has_value());
   BOOST_TEST(validate_memory("training", 3UL << 30U, 1UL << 20U).error() ==
              "training needs 3072 MiB of memory, and 1 MiB are available");
+}
+
+BOOST_AUTO_TEST_CASE(the_tightest_limit_of_the_host_decides_the_threads) {
+  BOOST_TEST(!fit_threads_to_host(1024, Headroom()).is_reduced());
+  BOOST_TEST(!fit_threads_to_host(1, {.memory_bytes = 0}).is_reduced());
+  BOOST_TEST(fit_threads_to_host(64, {.tasks = 0}).count() == 1U);
+  BOOST_TEST(fit_threads_to_host(64, {.memory_bytes = 1U << 30U, .tasks = 20}).count() == 4U);
+  BOOST_TEST(
+      fit_threads_to_host(64, {.memory_bytes = 1U << 30U, .tasks = 99}).describe_reduction() ==
+      "using at most 16 threads instead of 64, to stay within the available memory");
+}
+
+BOOST_AUTO_TEST_CASE(threads_leave_room_for_the_exact_passes_if_those_fit) {
+  const auto count_threads = [](std::uint64_t memory_bytes) {
+    const ModelMemory model{.base_bytes = 100, .finish_bytes = 300, .thread_bytes = 10};
+    return fit_threads_to_model(64, model, {.memory_bytes = memory_bytes}).count();
+  };
+  BOOST_TEST(count_threads(50) == 1U);
+  BOOST_TEST(count_threads(200) == 6U);
+  BOOST_TEST(count_threads(300) == 1U);
+  BOOST_TEST(count_threads(400) == 6U);
+  BOOST_TEST(count_threads(UINT64_MAX) == 64U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()
