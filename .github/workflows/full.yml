@@ -26,11 +26,16 @@ jobs:
         run: |
           kind create cluster --config tests/e2e/kubernetes/kind.yaml --wait 5m
           kind load docker-image "$IMAGE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
       # The tests create namespaces, mounts and control groups, and need a PID 1 that reaps orphans.
       - name: Test
         run: |
           docker run --rm --init --privileged --cgroupns=host --shm-size=1g --network host \
             --env E2E_USER=nobody --env CI --env IMAGE --env KUBECONFIG \
             --volume "$PWD:$PWD" --workdir "$PWD" --volume "$(command -v kubectl):/usr/local/bin/kubectl:ro" \
+            --volume "$RUNNER_TEMP/bin/micromamba:/usr/local/bin/micromamba:ro" \
             debian:12 sh -ec 'apt-get update; apt-get install -y ca-certificates git
               git config --system --add safe.directory "$PWD"; sh tests/run.sh full'

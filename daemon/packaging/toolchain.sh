@@ -235,17 +235,23 @@ prepare_system_toolchain() {
   fi
 }
 
+# create_conda_environment DIRECTORY FILE: creates the environment that FILE describes, unless DIRECTORY is up to date.
+# Fails if there is no micromamba, mamba or conda.
+create_conda_environment() {
+  if cmp -s "$2" "$1/environment.yml"; then return 0; fi
+  conda=$(command -v micromamba || command -v mamba || command -v conda) || return 1
+
+  explain "Creating a conda-forge environment in $1 with $conda"
+  rm -rf -- "$1"
+  CONDA_ALWAYS_YES=true MAMBA_ALWAYS_YES=true "$conda" env create --quiet --prefix "$1" --file "$2" </dev/null ||
+    die 1 "$conda could not create the environment of $2"
+  cp "$2" "$1/environment.yml" # marks the environment as complete
+}
+
 # Creates the environment in build/conda unless it is up to date, and puts it on PATH.
 prepare_conda_toolchain() {
   environment=$build/conda
-  if ! cmp -s "$repository/environment.yml" "$environment/environment.yml"; then
-    conda=$(command -v micromamba || command -v mamba || command -v conda) || return 1
-    explain "Creating a conda-forge environment in $environment with $conda"
-    rm -rf -- "$environment"
-    CONDA_ALWAYS_YES=true MAMBA_ALWAYS_YES=true "$conda" env create --quiet --prefix "$environment" \
-      --file "$repository/environment.yml" </dev/null || die 1 "$conda could not create the environment of environment.yml"
-    cp "$repository/environment.yml" "$environment/" # marks the environment as complete
-  fi
+  create_conda_environment "$environment" "$repository/environment.yml" || return 1
 
   export PATH="$environment/bin:$PATH"
   unset CXX # the libraries belong to the environment's compiler
