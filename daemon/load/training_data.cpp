@@ -834,9 +834,11 @@ void RowLoader::choose_threads(const sgd::RunSpec& spec) {
 
   // The heap keeps the buffers of the reading threads for reuse, so they do not count as available.
   // Releasing them costs time, which pays only if the model takes a large part of the memory.
+  // A node keeps them: its estimate has been measured with these gaps in the heap as a reserve.
+  const bool is_node = context_.handlers.has_value();
   const std::uint64_t peak_bytes =
       std::max(model.base_bytes, model.finish_bytes) + requested * model.thread_bytes;
-  if (processes * peak_bytes > available_memory_bytes() / 2) ::malloc_trim(0);
+  if (!is_node && processes * peak_bytes > available_memory_bytes() / 2) ::malloc_trim(0);
 
   const ThreadCount threads = fit_threads_to_model(requested, model, measure_headroom(processes));
   data_.max_threads.reset();

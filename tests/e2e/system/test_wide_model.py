@@ -122,7 +122,7 @@ def test_the_exact_finish_and_the_final_model_do_not_stall_a_node(swarm):
         pytest.param({"features": 1_000_000}, ["--split"], ["--state", "--weights-csv"], id="files"),
         pytest.param({"features": 700_000, "spacing": 30}, ["--split"], [], id="scattered"),
         pytest.param({"features": 700_000}, ["--split", "--init"], ["--state"], id="update"),
-        pytest.param({"features": 50_000, "classes": 20}, ["--split", "--threads", 2], [], id="classes"),
+        pytest.param({"features": 70_000, "classes": 20}, ["--split", "--threads", 2], [], id="classes"),
         pytest.param({"features": 1_000_000, "word_prefix": "w"}, WORDS, [], id="text"),
         pytest.param({"features": 500_000, "word_prefix": LONG_PREFIX}, WORDS, [], id="long-words"),
         pytest.param(
