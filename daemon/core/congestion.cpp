@@ -11,7 +11,7 @@ namespace hogwild::daemon {
 namespace {
 
 // The thresholds and factors in this file are heuristics. They are checked on simulated links, in
-// tests/daemon/core/congestion_test.cpp.
+// tests/daemon/core/congestion_test.cpp and tests/sim/congestion_sim_test.cpp.
 
 /// The rate never falls below this value, so that heartbeats to a few peers always fit.
 constexpr double kMinBytesPerSecond = 20e3;
@@ -38,6 +38,15 @@ constexpr double kBackgroundLossDecay = 0.995;
 constexpr double kToleratedDatagramLoss = 0.1;
 /// A backoff sets the rate to this fraction of the delivered rate, so that the queues drain.
 constexpr double kBackoffRateFraction = 0.7;
+/// A limit of more than this multiple of the actual traffic has not been tested on the path.
+constexpr double kMaxHeadroom = 4;
+/// With less loss than this, on top of the background loss, the path shows no sign of being full.
+constexpr double kNegligibleDatagramLoss = 0.02;
+/// The proven rate decays by the factor e in this many ack windows, so it outlasts a brief loss.
+constexpr double kProvenRateLifetimeWindows = 4;
+/// The shortest time over which a delivery rate is measured. Even a slow link may pass a few
+/// datagrams at once.
+constexpr double kMinDeliverySeconds = 0.1;
 
 double compute_lost_fraction(DeliveryReceipt sample) {
   return 1 - static_cast<double>(sample.arrived) / sample.sent;
@@ -50,12 +59,39 @@ void DeliveryTracker::restart_after(std::uint32_t sent) {
   newest_ = {.sent = sent};
 }
 
-void DeliveryTracker::on_receipt(DeliveryReceipt receipt) {
-  // Ignore a receipt from before restart_after(), or one that arrives out of order.
-  if (static_cast<std::int32_t>(receipt.sent - newest_.sent) < 0) return;
-  if (receipt.arrived == 0) return;  // The peer does not know this node yet.
-  if (!first_) first_ = receipt;
-  newest_ = receipt;
+void DeliveryTracker::on_sent(std::size_t datagrams, std::size_t bytes) {
+  unreported_datagrams_ += datagrams;
+  unreported_bytes_ += static_cast<double>(bytes);
+}
+
+double DeliveryTracker::on_receipt(DeliveryReceipt receipt) {
+  if (receipt.arrived == 0) return 0;  // The peer does not know this node yet.
+
+  // A sample excludes a receipt from before restart_after(), or one that arrives out of order.
+  if (static_cast<std::int32_t>(receipt.sent - newest_.sent) >= 0) {
+    if (!first_) first_ = receipt;
+    newest_ = receipt;
+  }
+  return confirm_bytes(receipt);
+}
+
+/// Removes the datagrams that `receipt` covers from the unreported traffic, and returns how many of
+/// their bytes have arrived.
+double DeliveryTracker::confirm_bytes(DeliveryReceipt receipt) {
+  // For an outdated receipt, the difference wraps around to a huge number.
+  const std::uint32_t covered = receipt.sent - reported_.sent;
+  if (covered == 0 || covered > unreported_datagrams_) return 0;
+  const std::uint32_t lost = covered - std::min(covered, receipt.arrived - reported_.arrived);
+  reported_ = receipt;
+
+  // Receipts count only datagrams, so assume that the covered datagrams have the mean size.
+  const double covered_bytes =
+      unreported_bytes_ * covered / static_cast<double>(unreported_datagrams_);
+  unreported_datagrams_ -= covered;
+  unreported_bytes_ -= covered_bytes;
+
+  // A nearly full queue still accepts small datagrams, so assume that the lost datagrams were full.
+  return std::max(0.0, covered_bytes - lost * kFullDatagramBytes);
 }
 
 DeliveryReceipt DeliveryTracker::sample() const {
@@ -66,6 +102,21 @@ DeliveryReceipt DeliveryTracker::sample() const {
   return {sent, std::min(sent, arrived)};
 }
 
+void ProvenRate::update(Instant now, double window_seconds) {
+  const double seconds = sgd::seconds_between(updated_at_, now);
+  const double windows = seconds / window_seconds;
+  updated_at_ = now;
+
+  // Receipts arrive in clusters, so average over a window: sum = sum · exp(−Δt / window) + new.
+  const double decay = std::exp(-windows);
+  recent_bytes_ = recent_bytes_ * decay + new_bytes_;
+  recent_seconds_ = recent_seconds_ * decay + seconds;
+  new_bytes_ = 0;
+
+  const double mean_rate = recent_bytes_ / std::max(recent_seconds_, kMinDeliverySeconds);
+  peak_rate_ = std::max(mean_rate, peak_rate_ * std::exp(-windows / kProvenRateLifetimeWindows));
+}
+
 CongestionControl::CongestionControl(double max_bytes_per_second, Instant now)
     : max_rate_(max_bytes_per_second),
       rate_(std::min(max_rate_, kInitialBytesPerSecond)),
@@ -74,7 +125,8 @@ CongestionControl::CongestionControl(double max_bytes_per_second, Instant now)
       repairs_{.burst_seconds = 0.1, .refilled_at = now},
       control_{.burst_seconds = 0.1, .refilled_at = now},
       adapted_at_(now),
-      capacity_(max_rate_) {
+      window_seconds_(kMinDeliverySeconds),
+      proven_rate_(now) {
   assert(max_bytes_per_second > 0);
 }
 
@@ -98,11 +150,15 @@ void CongestionControl::on_control_sent(std::size_t bytes, Instant now) {
 }
 
 bool CongestionControl::is_slow_start(Instant now) const {
-  return capacity_ == max_rate_ && first_send_at_ && now - *first_send_at_ < kSlowStartDuration;
+  return !capacity_ && first_send_at_ && now - *first_send_at_ < kSlowStartDuration;
 }
 
 bool CongestionControl::can_send(Instant now, double unacked_bytes, double window_seconds) {
-  if (!first_send_at_) first_send_at_ = now;
+  if (!first_send_at_) {
+    first_send_at_ = now;
+    proven_rate_ = ProvenRate(now);  // The idle time before training would lower the mean.
+  }
+  window_seconds_ = window_seconds;
   if (is_slow_start(now)) window_seconds = kSlowStartWindowSeconds;
 
   new_data_.refill(rate_, now);
@@ -130,12 +186,11 @@ CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt 
   used_bytes_ = 0;
   was_throttled_ = false;
   adapted_at_ = now;
+  proven_rate_.update(now, window_seconds_);
 
-  // A limit far above the used rate has not been tested on the path. Lower it to four times the
-  // used rate, but not below the initial limit.
-  if (!has_demand && used_rate < rate_ / 4) {
-    const double lowest_rate = std::min(rate_, kInitialBytesPerSecond);
-    rate_ = std::max(4 * used_rate, lowest_rate);
+  // A node that uses little of its limit keeps only the tested part.
+  if (!has_demand && used_rate < rate_ / kMaxHeadroom) {
+    rate_ = tested_limit(used_rate);
     return Change::kNoBackoff;
   }
 
@@ -163,7 +218,9 @@ CongestionControl::Change CongestionControl::adapt(Instant now, DeliveryReceipt 
   // The path is not congested.
   backoff_.reset();
   background_loss_ *= kBackgroundLossDecay;
-  if (has_demand) speed_up(used_rate, now);
+  // A small sample cannot show that the loss is negligible, so count one more datagram as lost.
+  const double possible_loss = loss + 1.0 / sample.sent;
+  if (has_demand) speed_up(possible_loss, used_rate, now);
   return Change::kNoBackoff;
 }
 
@@ -189,14 +246,25 @@ bool CongestionControl::has_backoff_failed(DeliveryReceipt sample) const {
   return loss + 2 * standard_error >= 0.75 * backoff_->loss;
 }
 
+/// Returns the limit, reduced to kMaxHeadroom times the proven rate, but not below `used_rate` or
+/// the initial limit. `used_rate` alone would not do, because it is nearly 0 between two bursts.
+double CongestionControl::tested_limit(double used_rate) const {
+  const double plausible_rate = kMaxHeadroom * proven_rate_.bytes_per_second();
+  return std::min(rate_, std::max({plausible_rate, used_rate, kInitialBytesPerSecond}));
+}
+
 /// Lowers the rate to below the delivered rate, as the next step of the series in backoff_.
 void CongestionControl::back_off(double loss, double used_rate) {
   backoff_->loss = std::max(backoff_->loss, loss);
   ++backoff_->count;
 
   constexpr double kMinDeliveredFraction = 0.02;
-  capacity_ = std::min(rate_, used_rate) * std::max(1 - loss, kMinDeliveredFraction);
-  rate_ = std::clamp(kBackoffRateFraction * capacity_, std::min(kMinBytesPerSecond, max_rate_),
+  double capacity = tested_limit(used_rate) * std::max(1 - loss, kMinDeliveredFraction);
+  // One bad sample may be a brief loss. Only a second one shows that the path has become slower.
+  if (backoff_->count == 1) capacity = std::max(capacity, proven_rate_.bytes_per_second());
+
+  capacity_ = capacity;
+  rate_ = std::clamp(kBackoffRateFraction * capacity, std::min(kMinBytesPerSecond, max_rate_),
                      max_rate_);
 }
 
@@ -209,18 +277,27 @@ void CongestionControl::undo_backoffs(double loss) {
   backoff_.reset();
 }
 
-/// Raises the rate: quickly while it is far below the last known capacity,
-/// and otherwise cautiously.
-void CongestionControl::speed_up(double used_rate, Instant now) {
-  double growth = 1.1;
-  if (is_slow_start(now)) {
-    growth = 2;
-  } else if (rate_ < kBackoffRateFraction * capacity_) {
-    growth = 1.5;
-  }
+/// Raises the rate after a sample without congestion.
+void CongestionControl::speed_up(double loss, double used_rate, Instant now) {
+  // Once a loss has ended, resume from the rate that the path delivered before.
+  const double base_rate = std::max(rate_, kBackoffRateFraction * proven_rate_.bytes_per_second());
+  const double grown_rate = base_rate * choose_growth(loss, now);
 
   // A large model sends bursts far above the limit. If they arrived, the path has more capacity.
-  rate_ = std::min(std::max(rate_ * growth, used_rate / 2), max_rate_);
+  rate_ = std::min(std::max(grown_rate, used_rate / 2), max_rate_);
+}
+
+/// Returns the factor by which the rate grows. It is small only near the last known capacity.
+double CongestionControl::choose_growth(double loss, Instant now) const {
+  constexpr double kMinGrowth = 1.1;
+  constexpr double kSearchGrowth = 1.5;
+  constexpr double kMaxGrowth = 2;
+  if (is_slow_start(now)) return kMaxGrowth;
+  if (!capacity_ || rate_ < kBackoffRateFraction * *capacity_) return kSearchGrowth;
+  if (loss >= background_loss_ + kNegligibleDatagramLoss) return kMinGrowth;
+
+  // The further the rate exceeds the estimate without loss, the less that estimate deserves trust.
+  return std::clamp(rate_ / *capacity_, kMinGrowth, kMaxGrowth);
 }
 
 }  // namespace hogwild::daemon

@@ -24,16 +24,52 @@ class DeliveryTracker {
   /// Starts a new measurement of delivered datagrams that excludes the first `sent` datagrams that
   /// this node has sent to the peer.
   void restart_after(std::uint32_t sent);
+  /// Records that `datagrams` with a total of `bytes` were sent to the peer.
+  void on_sent(std::size_t datagrams, std::size_t bytes);
   /// Records the peer's cumulative report of how many datagrams arrived. Ignores a report that is
-  /// older than the newest one.
-  void on_receipt(DeliveryReceipt receipt);
+  /// older than the newest one. Returns an estimate of the bytes whose arrival it newly confirms.
+  double on_receipt(DeliveryReceipt receipt);
   /// Returns the numbers of datagrams that were sent and that arrived between the peer's first and
   /// newest delivery report since the last restart.
   [[nodiscard]] DeliveryReceipt sample() const;
 
  private:
+  [[nodiscard]] double confirm_bytes(DeliveryReceipt receipt);
+
+  // The bounds of the current sample.
   std::optional<DeliveryReceipt> first_;
   DeliveryReceipt newest_;
+
+  // The newest receipt, whether or not a sample includes it, and the traffic that came after it.
+  DeliveryReceipt reported_;
+  std::size_t unreported_datagrams_ = 0;
+  double unreported_bytes_ = 0;
+};
+
+/// Tracks the highest rate at which the network has recently delivered this node's bytes. The path
+/// can carry at least this rate, however many other datagrams it has lost.
+///
+/// Source: the maximum filter on the delivery rate in BBR (Cardwell et al. 2016).
+class ProvenRate {
+ public:
+  using Instant = std::chrono::steady_clock::time_point;
+
+  /// Starts to measure at `now`, with a rate of 0.
+  explicit ProvenRate(Instant now) : updated_at_(now) {}
+
+  /// Records the arrival of `bytes`, for the next update().
+  void add(double bytes) { new_bytes_ += bytes; }
+  /// Updates the rate. `window_seconds` is the time that a receipt may take.
+  void update(Instant now, double window_seconds);
+  [[nodiscard]] double bytes_per_second() const { return peak_rate_; }
+
+ private:
+  Instant updated_at_;
+  double new_bytes_ = 0;  ///< Bytes added since updated_at_.
+  // Exponentially weighted sums, whose quotient is the mean delivery rate.
+  double recent_bytes_ = 0;
+  double recent_seconds_ = 0;
+  double peak_rate_ = 0;  ///< The decaying maximum of that quotient.
 };
 
 /// Limits this node's total send rate to what its network delivers, and to a configured maximum.
@@ -43,8 +79,13 @@ class DeliveryTracker {
 /// does not reduce the loss, the cause is not congestion (it may be a radio link or a bad cable).
 /// The previous rate is then restored, and retransmission handles the loss.
 ///
+/// Loss alone says little about the capacity. An update of a large model leaves as one burst, which
+/// can overflow a small buffer at any limit, and the loss is reported in the pause that follows.
+/// The limit therefore stays near the ProvenRate or above it, unless the loss persists.
+///
 /// The class reads no clock, and is not thread-safe.
-/// Source: token buckets; slow start and congestion avoidance (Jacobson 1988).
+/// Source: token buckets; slow start and congestion avoidance (Jacobson 1988); growth that
+/// accelerates beyond the last known capacity, as in CUBIC (RFC 9438).
 class CongestionControl {
  public:
   using Instant = std::chrono::steady_clock::time_point;
@@ -70,6 +111,8 @@ class CongestionControl {
   [[nodiscard]] std::size_t repair_budget(Instant now);
   /// Charges a retransmission against repair_budget(). Call on_deltas_sent() for it as well.
   void on_repair_sent(std::size_t bytes) { repairs_.bytes -= static_cast<double>(bytes); }
+  /// Records that a peer has confirmed the arrival of `bytes`.
+  void on_delivered(double bytes) { proven_rate_.add(bytes); }
 
   /// The result of adapt().
   enum class Change : std::uint8_t {
@@ -95,7 +138,9 @@ class CongestionControl {
   [[nodiscard]] bool has_backoff_failed(DeliveryReceipt sample) const;
   void back_off(double loss, double used_rate);
   void undo_backoffs(double loss);
-  void speed_up(double used_rate, Instant now);
+  void speed_up(double loss, double used_rate, Instant now);
+  [[nodiscard]] double choose_growth(double loss, Instant now) const;
+  [[nodiscard]] double tested_limit(double used_rate) const;
 
   /// A token bucket of bytes whose balance can become negative.
   struct SendCredit {
@@ -115,12 +160,14 @@ class CongestionControl {
   bool was_throttled_ = false;  ///< True if can_send() has returned false since adapted_at_.
   Instant adapted_at_;
   std::optional<Instant> first_send_at_;
-  double capacity_;             ///< Delivered bytes per second at the last backoff.
-  double background_loss_ = 0;  ///< Fraction of datagrams that is lost at any rate.
+  double window_seconds_;  ///< The time that an ack may take, as last passed to can_send().
+  ProvenRate proven_rate_;
+  std::optional<double> capacity_;  ///< Bytes per second, as estimated at the last backoff.
+  double background_loss_ = 0;      ///< Fraction of datagrams that is lost at any rate.
   /// The state before the current series of backoffs, which is restored if they do not help.
   struct BackoffState {
     double rate;
-    double capacity;
+    std::optional<double> capacity;
     double loss;  ///< The highest loss fraction in the series.
     int count;    ///< Number of backoffs in the series.
   };

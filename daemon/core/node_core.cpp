@@ -151,7 +151,8 @@ void NodeCore::on_run_datagram(Endpoint from, const DecryptedMessage& message,
     if (trailer.receipt.arrived > 0) peer.is_reached = true;
     peer.receipt = {.sent = trailer.sent,
                     .arrived = static_cast<std::uint32_t>(peer.datagrams_received_total)};
-    peer.delivery.on_receipt(trailer.receipt);
+    const double delivered_bytes = peer.delivery.on_receipt(trailer.receipt);
+    congestion_.on_delivered(delivered_bytes);
   }
 
   trace(Direction::kReceived, sender, Channel::kReplication, Carrier::kDatagram, payload);
@@ -559,6 +560,7 @@ void NodeCore::send_to_peer(sgd::PeerId peer, OutgoingDatagrams datagrams) {
   const std::size_t count =
       (datagrams.size + datagrams.segment_bytes - 1) / datagrams.segment_bytes;
   traffic.datagrams_sent_total += count;
+  traffic.delivery.on_sent(count, datagrams.size);
   traffic_.delta_datagrams_sent_total += count;
   traffic_.delta_bytes_sent_total += datagrams.size;
 

@@ -1,5 +1,6 @@
 sim_tests = files(
   'checkpoint_sim_test.cpp',
+  'congestion_sim_test.cpp',
   'faults_sim_test.cpp',
   'healing_sim_test.cpp',
   'isolation_sim_test.cpp',

@@ -63,7 +63,8 @@ struct SimOptions {
   std::size_t nodes_with_test_data = 1000;  ///< Nodes from this index on have no test data.
   /// True to learn from the rows. Otherwise workers add random gradients, which is cheaper.
   bool is_learning = false;
-  SimTask task = SimTask::kText;  ///< The data to learn from.
+  double gradients_per_row = 0.25;  ///< The number of random gradients, which sets a delta's size.
+  SimTask task = SimTask::kText;    ///< The data to learn from.
   /// If set, is called last to change the options of each node, such as the loss.
   std::function<void(sgd::JobOptions&)> configure{};
   /// Selects the training data. Nodes with different values have different rows.

@@ -22,10 +22,11 @@ namespace hogwild::sim {
 class SimSession {
  public:
   /// `run`, `rows` and `random` must outlive the session. `rows` may be null. `wake` requests a
-  /// turn of the network thread.
-  SimSession(const sgd::RunContext& run, const sgd::TrainingRows* rows, std::mt19937_64& random,
-             const std::function<void()>& wake)
+  /// turn of the network thread. See SimOptions for `gradients_per_row`.
+  SimSession(const sgd::RunContext& run, const sgd::TrainingRows* rows, double gradients_per_row,
+             std::mt19937_64& random, const std::function<void()>& wake)
       : channel(run.spec().layout(), /*workers=*/1, run.spec().settings.is_sync(), wake),
+        gradients_per_row_(gradients_per_row),
         random_(random) {
     if (rows == nullptr) return;
     // The portable kernels give the same bits on every processor.
@@ -113,7 +114,8 @@ class SimSession {
   void add_random_work(std::uint32_t rows) {
     channel.pending.add_scalar(sgd::SumsLayout::kUpdatesCell, rows);
     channel.pending.add_scalar(sgd::SumsLayout::gradient_norm_cell(0), rows * 100);
-    for (std::uint32_t i = 0; i < rows / 4; ++i) {
+    const auto gradients = static_cast<std::uint32_t>(rows * gradients_per_row_);
+    for (std::uint32_t i = 0; i < gradients; ++i) {
       const auto index =
           static_cast<std::uint32_t>(random_() % channel.pending.layout().features());
       const auto stripe = index / sgd::PendingDelta::kStripeSize;
@@ -125,6 +127,7 @@ class SimSession {
     }
   }
 
+  double gradients_per_row_;
   std::mt19937_64& random_;
   std::optional<sgd::Worker> learner_;
   /// Taken by the last step, and trained on by the next step.

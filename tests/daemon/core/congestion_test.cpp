@@ -29,6 +29,7 @@ struct Path {
 class Sender {
  public:
   explicit Sender(const Path& to, double max_rate = 125e6) : path(to), rate(max_rate, Instant()) {
+    delivery_.on_sent(total_sent_, 0);
     delivery_.on_receipt({total_sent_, total_arrived_});
   }
 
@@ -71,7 +72,7 @@ class Sender {
       receipts_.push_back({now_ + 2 * path.delay, {total_sent_, total_arrived_}});
     }
     while (!receipts_.empty() && receipts_.front().first <= now_) {
-      delivery_.on_receipt(receipts_.front().second);
+      rate.on_delivered(delivery_.on_receipt(receipts_.front().second));
       receipts_.pop_front();
     }
     switch (rate.adapt(now_, delivery_.sample())) {
@@ -88,6 +89,7 @@ class Sender {
   }
   void send() {
     rate.on_deltas_sent(static_cast<std::size_t>(kDatagram));
+    delivery_.on_sent(1, static_cast<std::size_t>(kDatagram));
     ++total_sent_;
     ++sent_;
     const bool overflows = queue_ + kDatagram > path.buffer_bytes;
@@ -163,6 +165,40 @@ BOOST_AUTO_TEST_CASE(rate_follows_changes_of_the_path_capacity) {
   BOOST_TEST(sender.arrived_bytes() > 0.7 * 5 * 2.5e6);
 }
 
+BOOST_AUTO_TEST_CASE(throughput_returns_within_a_second_of_a_brief_loss) {
+  for (const double loss : {0.33, 0.9}) {
+    for (const auto duration : {100ms, 300ms}) {
+      Sender sender({.buffer_bytes = 1e6, .flush_bytes = 100e3}, 5e6);
+      sender.run(3s);
+      sender.path.loss = loss;
+      sender.run(duration);
+      sender.path.loss = 0;
+      sender.run(1s);
+      sender.run(1s);
+      BOOST_TEST(sender.arrived_bytes() > 0.9 * 5e6, loss << " for " << duration.count() << " ms");
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_loss_at_the_start_does_not_prevent_the_ramp_up) {
+  Sender sender({.buffer_bytes = 1e6, .loss = 0.33, .flush_bytes = 400e3});
+  sender.run(100ms);
+  sender.path.loss = 0;
+  sender.run(2s);
+  sender.run(1s);
+  BOOST_TEST(sender.arrived_bytes() > 60e6);
+}
+
+BOOST_AUTO_TEST_CASE(an_unused_limit_survives_a_brief_pause_but_not_a_long_one) {
+  Sender sender({.buffer_bytes = 1e6, .flush_bytes = 400e3}, 20e6);
+  sender.run(3s);
+  sender.path.demand = 200e3;
+  sender.run(500ms);
+  BOOST_TEST(sender.rate.bytes_per_second() == 20e6);
+  sender.run(10s);
+  BOOST_TEST(sender.rate.bytes_per_second() < 2e6);
+}
+
 BOOST_AUTO_TEST_CASE(rate_stays_below_the_configured_maximum) {
   Sender sender({}, 1e6);
   sender.run(10s);
@@ -198,6 +234,17 @@ BOOST_AUTO_TEST_CASE(delivery_sample_begins_at_the_restart_and_handles_wraparoun
   delivery.on_receipt({last + 20, 310});  // Out of order.
   BOOST_TEST(delivery.sample().sent == 50U);
   BOOST_TEST(delivery.sample().arrived == 40U);
+}
+
+BOOST_AUTO_TEST_CASE(receipts_confirm_each_byte_once_and_only_if_it_was_sent) {
+  DeliveryTracker delivery;
+  delivery.on_sent(100, 120'000);
+  delivery.restart_after(100);
+  BOOST_TEST(delivery.on_receipt({50, 40}) == 40 * kDatagram);
+  BOOST_TEST(delivery.on_receipt({50, 40}) == 0);
+  BOOST_TEST(delivery.on_receipt({20, 20}) == 0);
+  BOOST_TEST(delivery.on_receipt({101, 91}) == 0);
+  BOOST_TEST(delivery.on_receipt({100, 500}) == 50 * kDatagram);
 }
 
 BOOST_AUTO_TEST_SUITE_END()
