@@ -176,6 +176,13 @@ UdpSocket::UdpSocket(boost::asio::io_context& context, const ip::udp::endpoint& 
 
 UdpSocket::~UdpSocket() = default;
 
+int UdpSocket::receive_buffer_bytes() const {
+  // Linux doubles a request to allow for its bookkeeping, and Asio undoes that.
+  ip::udp::socket::receive_buffer_size size;
+  socket_.get_option(size);
+  return size.value();
+}
+
 // Two sockets share one port, and this socket is the first. Makes the kernel deliver the training
 // traffic to the second socket, so that membership probes do not queue behind that traffic.
 bool UdpSocket::divert_to_second_socket() {

@@ -83,6 +83,8 @@ class UdpSocket {
   /// Returns true for an IPv6 socket, which can also send to IPv4 addresses. An IPv4 socket cannot
   /// send to IPv6 addresses.
   [[nodiscard]] bool is_v6() const { return is_v6_; }
+  /// Returns the size of the receive buffer that the kernel has granted, in the units of a request.
+  [[nodiscard]] int receive_buffer_bytes() const;
   [[nodiscard]] const UdpCounters& counters() const { return counters_; }
 
  private:

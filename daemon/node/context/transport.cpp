@@ -29,6 +29,19 @@ bool needs_ipv6(const NodeOptions& options) {
   return std::ranges::any_of(options.join, is_v6) || guess_local_address(/*is_v6=*/true).is_v6();
 }
 
+/// Names the system's limit if it has reduced the receive buffer of `socket`. The line is not a
+/// warning, because most hosts have such a limit, and only large models on many nodes notice it.
+void log_if_buffer_is_small(const UdpSocket& socket, Logging& log) {
+  const int granted_bytes = socket.receive_buffer_bytes();
+  if (granted_bytes >= kReceiveBufferBytes) return;
+
+  const std::string hint = fmt::format(
+      "large deltas may need retransmission; to avoid that, run: sysctl -w net.core.rmem_max={}",
+      kReceiveBufferBytes);
+  log.event(LogLevel::kMembership, "receive_buffer_small",
+            {{"bytes", granted_bytes}, {"hint", hint}});
+}
+
 }  // namespace
 
 // TCP and UDP share one port number. If the system picks a free TCP port whose UDP twin is in use,
@@ -194,6 +207,7 @@ void Transport::start() {
     context_.log.event(LogLevel::kMembership, "notice",
                        {{"text", "this kernel cannot give probes a receive queue of their own"}});
   }
+  log_if_buffer_is_small(*data_socket_, context_.log);
   context_.core->set_tracing(context_.log.is_enabled(LogLevel::kTraffic));
 
   // Both UDP sockets pass their datagrams and errors to the core.
