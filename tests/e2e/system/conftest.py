@@ -26,10 +26,10 @@ class Lab:
         """Runs `netlab COMMAND`, and returns its output."""
         return shell(f"NETLAB_NAME={self._name} {NETLAB} {command}")
 
-    def start(self, host, *arguments, address=None):
-        """Starts a node on a host, and returns it. It joins through host 1."""
+    def start(self, host, *arguments, address=None, seed="10.77.0.1"):
+        """Starts a node on a host, and returns it. It joins through host 1, whose address is `seed`."""
         gossip = ["--gossip", f"{address or f'10.77.0.{host}'}:7420"]
-        join = [] if host == 1 else ["--join", "10.77.0.1:7420"]
+        join = [] if host == 1 else ["--join", f"{seed}:7420"]
         with self._network(host):
             self.nodes[host] = self._swarm.start(
                 f"h{host}", *gossip, *join, "--key-file", self._key, "--log-level", 2, *arguments
