@@ -30,7 +30,7 @@ class Lab:
         """Starts a node on a host, and returns it. It joins through host 1, whose address is `seed`."""
         gossip = ["--gossip", f"{address or f'10.77.0.{host}'}:7420"]
         join = [] if host == 1 else ["--join", f"{seed}:7420"]
-        with self._network(host):
+        with self.network(host):
             self.nodes[host] = self._swarm.start(
                 f"h{host}", *gossip, *join, "--key-file", self._key, "--log-level", 2, *arguments
             )
@@ -39,10 +39,11 @@ class Lab:
     @contextlib.contextmanager
     def on(self, host):
         """Moves the test to a host, from where it can send requests to that host's node. Yields the node."""
-        with self._network(host):
+        with self.network(host):
             yield self.nodes[host]
 
-    def _network(self, host):
+    def network(self, host):
+        """Returns a context that moves the test and the processes that it starts to a host."""
         return named_network(f"netlab-{self._name}-{host}")
 
 
