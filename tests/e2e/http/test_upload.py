@@ -77,7 +77,7 @@ def test_the_report_command_retries_a_failed_upload(swarm):
     with Target([403] * len(FILES)) as target:
         completed = hogwild("report", node.out, "--upload", target.url, "--upload-model", code=1)
         assert "model.bin was not sent" in completed.stderr
-    hogwild("report", swarm.directory, code=3)
+    hogwild("report", swarm.directory / "absent", code=3)
     hogwild("report", swarm.write("report.json", "{}").parent, code=3)
 
 
