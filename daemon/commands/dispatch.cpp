@@ -20,11 +20,11 @@
 #include "daemon/options/options.hpp"
 #include "daemon/os/cpu_limits.hpp"
 #include "daemon/os/exit_code.hpp"
-#include "daemon/os/http_token.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/process.hpp"
 #include "daemon/os/thread_limits.hpp"
+#include "daemon/secrets/http_token.hpp"
 #include "http/tls_context.hpp"
 #include "http/util/strings.hpp"
 

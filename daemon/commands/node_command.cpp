@@ -17,13 +17,13 @@
 #include "daemon/log/errors.hpp"
 #include "daemon/node/context/join_command.hpp"
 #include "daemon/node/context/run_options.hpp"
-#include "daemon/node/context/user_key.hpp"
 #include "daemon/node/node.hpp"
 #include "daemon/node/services/checkpoint_file.hpp"
 #include "daemon/os/exit_code.hpp"
 #include "daemon/os/memory_limits.hpp"
 #include "daemon/os/messages.hpp"
 #include "daemon/os/process.hpp"
+#include "daemon/secrets/user_key.hpp"
 
 namespace hogwild::daemon {
 namespace {

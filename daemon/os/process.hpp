@@ -9,7 +9,7 @@
 //   memory_limits.hpp        the available memory; the out-of-memory watchdog
 //   cgroups.hpp              the cgroup directories from which both limits are read
 //   output_file.hpp          atomic file replacement, used for models, reports and checkpoints
-//   http_token.hpp           the private file that holds a node's HTTP bearer token
+//   thread_limits.hpp        how many threads fit into the memory and the limits of the host
 //   messages.hpp             printing that ignores write errors; formatting of file errors
 //   coroutine.hpp            a sequence of steps that the event loop polls
 //   task.hpp                 a function that one thread hands to another

@@ -7,8 +7,8 @@
 
 #include "daemon/options/option_table.hpp"
 #include "daemon/os/clocks.hpp"
-#include "daemon/os/http_token.hpp"
 #include "daemon/report/run_files.hpp"
+#include "daemon/secrets/http_token.hpp"
 #include "http/util/json.hpp"
 #include "sgd/job/export_model.hpp"
 #include "sgd/job/stages/stop_rule.hpp"

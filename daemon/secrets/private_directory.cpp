@@ -1,4 +1,4 @@
-#include "daemon/os/private_directory.hpp"
+#include "daemon/secrets/private_directory.hpp"
 
 #include <fmt/format.h>
 #include <pwd.h>

@@ -1,4 +1,4 @@
-#include "daemon/os/http_token.hpp"
+#include "daemon/secrets/http_token.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -12,7 +12,7 @@
 #include <fstream>
 #include <stdexcept>
 
-#include "daemon/os/private_directory.hpp"
+#include "daemon/secrets/private_directory.hpp"
 #include "http/util/strings.hpp"
 
 namespace hogwild::daemon {

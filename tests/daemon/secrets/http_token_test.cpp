@@ -1,4 +1,4 @@
-#include "daemon/os/http_token.hpp"
+#include "daemon/secrets/http_token.hpp"
 
 #include <sys/stat.h>
 
@@ -39,7 +39,8 @@ BOOST_AUTO_TEST_CASE(
   BOOST_TEST(third.parent_path() == path() / ("hogwild-" + std::to_string(::geteuid())));
   BOOST_TEST(permission_bits(third) == 0600U);
   ::chmod(third.parent_path().c_str(), 0777);  // As if another user had created it.
-  BOOST_TEST(create_token_file({}, 7421).value().parent_path() == third.parent_path().string() + "-2");
+  BOOST_TEST(create_token_file({}, 7421).value().parent_path() ==
+             third.parent_path().string() + "-2");
   ::setenv("TMPDIR", "/proc", 1);
   BOOST_TEST(!create_token_file({}, 7421));
   ::setenv("TMPDIR", temporary.c_str(), 1);

@@ -1,4 +1,4 @@
-#include "daemon/node/context/user_key.hpp"
+#include "daemon/secrets/user_key.hpp"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "daemon/core/cluster_key.hpp"
-#include "daemon/os/private_directory.hpp"
+#include "daemon/secrets/private_directory.hpp"
 #include "http/util/strings.hpp"
 
 namespace hogwild::daemon {
