@@ -40,8 +40,8 @@ def root(request, program, tmp_path):
 
 @pytest.fixture
 def peer(tmp_path):
-    """An idle node outside the root."""
-    node = Node("peer", tmp_path / "peer", IDLE)
+    """An idle node outside the root. It has no key, because the root has another user key."""
+    node = Node("peer", tmp_path / "peer", [*IDLE, "--insecure"])
     try:
         yield node.await_started()
     finally:
@@ -50,7 +50,7 @@ def peer(tmp_path):
 
 
 def test_a_node_joins_by_a_name_in_etc_hosts(root, peer, tmp_path):
-    join = ["--join", peer.gossip.replace("127.0.0.1", "somehost")]
+    join = ["--join", peer.gossip.replace("127.0.0.1", "somehost"), "--insecure"]
     node = Node("joiner", tmp_path / "joiner", [*IDLE, *join], program=["chroot", root, "/hogwild"])
     try:
         node.await_started().await_status(lambda status: status["cluster"]["members"]["alive"] == 2, "two members")
