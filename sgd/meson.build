@@ -231,6 +231,7 @@ sgd_control_sources = files(
   'model/feature_importance.cpp',
   'model/liblinear.cpp',
   'model/model_file.cpp',
+  'model/positive_class.cpp',
   'model/prediction_table.cpp',
   'model/term_charts.cpp',
   'replica/nack_timer.cpp',

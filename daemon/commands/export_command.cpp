@@ -9,6 +9,7 @@
 #include "sgd/model/feature_importance.hpp"
 #include "sgd/model/liblinear.hpp"
 #include "sgd/model/model_file.hpp"
+#include "sgd/model/positive_class.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -42,11 +43,9 @@ int run_export(const Options& options) {
   auto model = read_with_retries([&] { return sgd::load_model(options.model.string()); });
   if (!model) return report_error("export", model.error().message(), to_exit_code(model.error()));
 
-  if (options.learn.job.threshold) {
-    if (!model->can_have_threshold()) {
-      return report_error("export", sgd::kThresholdRequirement, kBadData);
-    }
-    model->threshold = options.learn.job.threshold;
+  const sgd::JobOptions& job = options.learn.job;
+  if (const auto set = sgd::set_decision(job.positive, job.threshold, *model); !set) {
+    return report_error("export", set.error(), kBadData);
   }
   if (!options.keeps_state) model->drop_training_state();
 

@@ -101,6 +101,7 @@ http::Summary summarize_model(const sgd::LinearModel& model, const http::ModelSu
   if (interface.positive_class) {
     std::string text = fmt::format("\"{}\"", http::to_printable(*interface.positive_class));
     if (model.threshold) text += fmt::format(", if its probability exceeds {}", *model.threshold);
+    if (model.is_positive_guessed) text += ", by a guess; --threshold also needs --positive";
     summary.push_back({"positive", text});
   }
   summary.push_back({"input", describe_expected_input(model, interface)});

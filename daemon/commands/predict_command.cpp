@@ -25,6 +25,7 @@
 #include "sgd/data/io/file_type.hpp"
 #include "sgd/data/io/input_file.hpp"
 #include "sgd/input/data_source.hpp"
+#include "sgd/model/positive_class.hpp"
 #include "sgd/model/prediction_table.hpp"
 #include "sgd/model/predictor.hpp"
 #include "sgd/table/recipe/recipe.hpp"
@@ -209,7 +210,7 @@ std::string describe_swapped_arguments(const Options& options) {
   return is_data ? "; the model comes first: hogwild predict MODEL DATA" : "";
 }
 
-/// Loads the model, and applies --threshold to it.
+/// Loads the model, and applies --positive and --threshold to it.
 DataResult<sgd::LinearModel> load_prediction_model(const Options& options) {
   auto model = read_with_retries([&] { return sgd::load_model(options.model.string()); });
   if (!model) {
@@ -217,11 +218,9 @@ DataResult<sgd::LinearModel> load_prediction_model(const Options& options) {
                         model.error().message() + describe_swapped_arguments(options));
   }
 
-  if (options.learn.job.threshold) {
-    if (!model->can_have_threshold()) {
-      return data_failure(kBadData, std::string(sgd::kThresholdRequirement));
-    }
-    model->threshold = options.learn.job.threshold;
+  const sgd::JobOptions& job = options.learn.job;
+  if (const auto set = sgd::set_decision(job.positive, job.threshold, *model); !set) {
+    return data_failure(kBadData, set.error());
   }
   return std::move(*model);
 }

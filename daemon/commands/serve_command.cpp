@@ -22,7 +22,8 @@ int run_serve(const Options& options) {
   const auto log = Logging::open(options.log);
   if (!log) return report_error("serve", log.error(), kUsage);
 
-  auto model = read_with_retries([&] { return load_served_model(options.model); });
+  auto model =
+      read_with_retries([&] { return load_served_model(options.model, options.learn.job); });
   if (!model) return report_error("serve", model.error().message(), to_exit_code(model.error()));
 
   warn_if_not_private(options.http_key, **log);

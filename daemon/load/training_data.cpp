@@ -732,9 +732,8 @@ void RowLoader::add_notes_on_run(const sgd::RunSpec& spec) {
   // The second class is positive by default. If the first is, and neither --positive nor the names
   // of the classes have chosen it, then it was chosen for being rarer.
   const std::vector<std::string> classes = sgd::list_class_names(spec.recipe);
-  const bool is_positive_guessed = spec.constants.positive == 0 && !options_.job.positive &&
-                                   !sgd::find_positive_by_name(classes);
-  if (is_positive_guessed) {
+  const bool is_new_guess = spec.constants.is_positive_guessed && spec.settings.init.empty();
+  if (is_new_guess && spec.constants.positive == 0 && !classes.empty()) {
     data_.notes.emplace_back(
         fmt::format("\"{}\" is the positive class, because it is rarer; use --positive to choose "
                     "the other class",

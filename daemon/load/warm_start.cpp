@@ -30,7 +30,8 @@ std::expected<sgd::JobOptions, std::string> continue_options(const sgd::JobOptio
       .loss = model.loss, .bias = !model.intercept.empty(), .threshold = model.threshold};
   if (!model.is_regression()) kept.labels = model.ascending_labels();
 
-  if (model.is_binary()) {
+  // A guessed class must not pass for a given one. The run takes it from the model instead.
+  if (model.is_binary() && !model.is_positive_guessed) {
     const std::vector<std::string> names = sgd::list_class_names(model.recipe);
     kept.positive = sgd::format_label(model.labels[0], names);
     // The threshold is a probability of the positive class,

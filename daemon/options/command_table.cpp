@@ -136,7 +136,7 @@ constexpr CommandSpec kCommands[] = {
      "hogwild export my.model public.model  # without its training state\n"
      "hogwild export my.model my.liblinear\n"
      "hogwild export my.model weights.csv\n"
-     "hogwild export my.model strict.model --threshold 0.9\n"},
+     "hogwild export my.model strict.model --positive spam --threshold 0.9\n"},
     {kDataInfoCommand,
      "data info",
      "Describe a data set",

@@ -165,10 +165,11 @@ constexpr OptionSpec kOptions[] = {
      "Allowed labels. Set them if later data may have labels that the training data does not. Any "
      "other label is an error.",
      {set_labels}},
-    {"positive", "CLASS", kLearning, {}, "the larger number, yes, true or positive, or else the clearly rarer class",
+    {"positive", "CLASS", kLearning | kPredictCommand | kExportCommand | kServeCommand, {},
+     "the model's; for a new model, the larger number, yes, true or positive, or else the clearly rarer class",
      "The positive one of two classes. Scores, --threshold, precision and recall refer to it. The "
-     "model stores it. A new model with --threshold needs this option, unless the names of the "
-     "classes decide.",
+     "model stores it. --threshold needs this option if the class would otherwise be a guess. You "
+     "can name either class after training, too.",
      job_target<&JobOptions::positive>()},
     {"cv", "K", kTrainCommand, {}, "off",
      "Estimate the quality by K-fold cross-validation. This repeats the whole job K times before it "
@@ -349,7 +350,7 @@ constexpr OptionSpec kOptions[] = {
      "Write only the scores, as binary doubles. They are little-endian, and have no header. There is "
      "one per row, or one per class for a multiclass model. Any --contributions follow in each row.",
      member_target<&Options::binary_scores>()},
-    {"threshold", "P", kLearning | kPredictCommand | kExportCommand, {}, "the model's, or 0.5",
+    {"threshold", "P", kLearning | kPredictCommand | kExportCommand | kServeCommand, {}, "the model's, or 0.5",
      "Predict the positive class above probability P. Lower P to find more of that class, or "
      "raise it for the other. The model stores it, and needs the logistic loss.",
      job_target<&JobOptions::threshold>(), ValueRange{0, 1, /*is_min_exclusive=*/true}},

@@ -16,6 +16,7 @@
 #include "daemon/os/task.hpp"
 #include "daemon/os/version.hpp"
 #include "sgd/model/model_file.hpp"
+#include "sgd/model/positive_class.hpp"
 
 namespace hogwild::daemon {
 namespace {
@@ -45,13 +46,14 @@ double to_unix_seconds(http::WallTime time) {
 }
 
 /// Loads the model again. Unlike the first load, it must neither block forever nor end the process.
-sgd::Result<LoadedModel> reload_served_model(const std::filesystem::path& path) {
+sgd::Result<LoadedModel> reload_served_model(const std::filesystem::path& path,
+                                             const sgd::JobOptions& job) {
   std::error_code error;
   if (path == "-" || is_other(path, error)) {
     return sgd::file_error(path.string(), "only a regular file can be reloaded");
   }
   try {
-    return load_served_model(path);
+    return load_served_model(path, job);
   } catch (const std::bad_alloc&) {
     return sgd::file_error(path.string(), "not enough memory for the old and the new model");
   }
@@ -59,9 +61,14 @@ sgd::Result<LoadedModel> reload_served_model(const std::filesystem::path& path) 
 
 }  // namespace
 
-sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path) {
+sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path,
+                                           const sgd::JobOptions& job) {
   auto read = sgd::load_model(path.string());
   if (!read) return std::unexpected(std::move(read.error()));
+  if (const auto set = sgd::set_decision(job.positive, job.threshold, *read); !set) {
+    return sgd::file_error(path.string(), set.error());
+  }
+
   auto served = std::make_shared<const ServedModel>(std::move(*read));
   const sgd::LinearModel& model = served->model();
   http::ModelSummary summary = describe_model_file(model, path);
@@ -202,8 +209,8 @@ void ModelServer::start_model_reload() {
   if (is_reloading_) return;
 
   is_reloading_ = true;
-  post_task(loader_, [this, path = options_.model] {
-    post_task(io_, [this, loaded = reload_served_model(path)]() mutable {
+  post_task(loader_, [this, path = options_.model, job = options_.learn.job] {
+    post_task(io_, [this, loaded = reload_served_model(path, job)]() mutable {
       finish_model_reload(std::move(loaded));
     });
   });

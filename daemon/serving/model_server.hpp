@@ -26,8 +26,10 @@ struct LoadedModel {
   http::ModelSummary summary;
 };
 
-/// Loads and prepares the model in `path`. Fails if the file is unreadable or not a valid model.
-[[nodiscard]] sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path);
+/// Loads and prepares the model in `path`, with the --positive and --threshold of `job`.
+/// Fails if the file is unreadable or not a valid model, or if these options do not suit it.
+[[nodiscard]] sgd::Result<LoadedModel> load_served_model(const std::filesystem::path& path,
+                                                         const sgd::JobOptions& job);
 
 /// The process of `hogwild serve`: answers HTTP requests with the model in one file, and reloads
 /// that file on SIGHUP. It is no member of any cluster.

@@ -183,6 +183,9 @@ class HogwildClassifier(ClassifierMixin, LinearModel):
         # The parameter `threshold` replaces the threshold of the initial model, even if the parameter is None.
         if initial_model is not None and initial_model.threshold:
             initial_model = initial_model.with_fields(threshold=None)
+        # The parameter is always for classes_[1] and is converted, so it does not depend on a guess of the program.
+        if initial_model is not None and self.threshold is not None:
+            initial_model = initial_model.with_fields(is_positive_guessed=False)
 
         labels, totals = self._encoding.encode_and_count(y, rows.sample_weights)
         options = [*options, *make_class_options(self, self._encoding, totals, initial_model)]

@@ -173,15 +173,12 @@ LinearModel to_linear_model(const Weights& weights, const RunSpec& spec, const F
   // In training, a positive score favours the larger label.
   // In a model, it favours the positive class.
   const bool is_smaller_label_positive = constants.positive == 0;
-  if (is_smaller_label_positive) {
-    for (auto* numbers : {&model.weight, &model.intercept, &model.term_means}) {
-      std::ranges::transform(*numbers, numbers->begin(), std::negate());
-    }
-  }
+  if (is_smaller_label_positive) model.negate_scores();
   if (spec.settings.bias) model.intercept[0] += constants.labels.offset;
 
   // Add the settings that prediction needs.
   model.threshold = spec.settings.threshold;
+  model.is_positive_guessed = constants.is_positive_guessed;
   model.recipe = spec.recipe;
   if (model.recipe) {
     model.recipe = list_unweighted_features(model, constants, terms.unseen_features);

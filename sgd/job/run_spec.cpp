@@ -294,7 +294,7 @@ static void code(Codec& codec, RunConstants& constants) {
   codec.bounded(constants.rows, kMaxRunRows);
   codec.zigzag(constants.scale_exponent, kMaxScaleExponent);
   codec.fixed(constants.train_fingerprint, constants.test_fingerprint);
-  codec.flags(constants.labels.is_multilabel, constants.has_groups);
+  codec.flags(constants.labels.is_multilabel, constants.has_groups, constants.is_positive_guessed);
 
   // The labels and the sample weights.
   codec.bounded(constants.positive, 1);

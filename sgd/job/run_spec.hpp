@@ -73,7 +73,8 @@ struct RunConstants {
   /// The index of the class that the model, its metrics and its threshold treat as positive, if
   /// there are two, and otherwise 1. Training itself always favours the larger label.
   std::uint32_t positive = 1;
-  bool has_groups = false;  ///< true if the rows have groups; see RowBatch::group
+  bool is_positive_guessed = false;  ///< see LinearModel::is_positive_guessed
+  bool has_groups = false;           ///< true if the rows have groups; see RowBatch::group
   /// For each output, the share of the total sample weight that its positive rows have.
   std::vector<double> positive_shares;
   TargetStats target_stats{};  ///< location and spread of regression targets

@@ -12,6 +12,7 @@
 #include "sgd/base/strings.hpp"
 #include "sgd/job/continuation.hpp"
 #include "sgd/job/data_summary.hpp"
+#include "sgd/model/positive_class.hpp"
 #include "sgd/table/recipe/input_schema.hpp"
 #include "sgd/table/recipe/recipe.hpp"
 
@@ -147,34 +148,37 @@ std::uint32_t guess_positive(const RunConstants& constants) {
   return first_share < kMaxRareShare ? 0 : 1;
 }
 
-/// Returns the index of the positive class among the two classes in `constants`, which have these
-/// `names`. Any task that is not binary gets 1.
-std::expected<std::uint32_t, std::string> choose_positive(const RunSettings& settings,
-                                                          const RunConstants& constants,
-                                                          std::span<const std::string> names) {
+/// Sets the positive class in `constants`, if it has two classes, which have these `names`.
+/// `initial` is the model of --init, or null.
+std::expected<void, std::string> choose_positive(const RunSettings& settings,
+                                                 std::span<const std::string> names,
+                                                 const InitialModel* initial,
+                                                 RunConstants& constants) {
   const std::string& given = settings.positive;
   const LabelEncoding& encoding = constants.labels;
   if (!encoding.is_binary()) {
-    if (given.empty()) return 1;
-    return std::unexpected("--positive: expected two classes, and one label in each row");
+    if (given.empty()) return {};
+    return std::unexpected(std::string(kPositiveRequirement));
   }
 
-  if (given.empty()) {
-    if (const auto named = find_positive_by_name(names)) return *named;
-    // The guess may flip with other rows.
-    // That is harmless, unless a threshold applies to the class.
-    if (!settings.threshold) return guess_positive(constants);
-    return std::unexpected(fmt::format(
-        "--threshold needs to know which class it is for; add --positive '{}' or --positive '{}'",
-        names[0], names[1]));
+  if (!given.empty()) {
+    const auto index = find_given_positive(given, encoding.labels, names);
+    if (!index) return std::unexpected(index.error());
+    constants.positive = *index;
+  } else if (initial != nullptr) {
+    constants.positive = static_cast<std::uint32_t>(initial->model.positive_index());
+    constants.is_positive_guessed = initial->model.is_positive_guessed;
+  } else if (const auto named = find_positive_by_name(names)) {
+    constants.positive = *named;
+  } else {
+    constants.positive = guess_positive(constants);
+    constants.is_positive_guessed = true;
   }
 
-  for (const std::uint32_t index : {0U, 1U}) {
-    if (is_label(given, encoding.labels[index], names)) return index;
+  if (settings.threshold && constants.is_positive_guessed) {
+    return std::unexpected(describe_ambiguous_threshold(encoding.labels, names));
   }
-  return std::unexpected(fmt::format("--positive {}: expected {} or {}", given,
-                                     format_label(encoding.labels[0], names),
-                                     format_label(encoding.labels[1], names)));
+  return {};
 }
 
 /// Checks that the rows of `all` have the groups that `recipe` declares, and enough of them.
@@ -388,9 +392,8 @@ std::expected<RunConstants, std::string> merge_summaries(
 
   set_distributions(all, *encoding, settings, recipe, constants);
   if (!constants.has_valid_scales()) return impossible;
-  const auto positive = choose_positive(settings, constants, list_class_names(recipe));
-  if (!positive) return std::unexpected(positive.error());
-  constants.positive = *positive;
+  valid = choose_positive(settings, list_class_names(recipe), initial, constants);
+  if (!valid) return std::unexpected(valid.error());
 
   // Record how the rows are divided.
   if (settings.holdout > 0 && !constants.segments.empty()) {

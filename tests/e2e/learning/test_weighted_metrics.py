@@ -161,7 +161,8 @@ def test_the_rare_class_is_named_and_the_advised_threshold_finds_it(swarm, commo
     path, model = write_frauds(swarm, common), swarm.directory / "model.bin"
     result = trained(path, "--label", "y", "--test", path, "--model", model)["result"]
     before = result["measures"]
-    after = predict(swarm, model, path, *re.search(r"--threshold \S+", result["advice"])[0].split())[1]["measures"]
+    threshold = re.search(r"--threshold \S+", result["advice"])[0].split()
+    after = predict(swarm, model, path, *threshold, "--positive", "fraud")[1]["measures"]
     assert before["positive_class"] == after["positive_class"] == "fraud"
     assert before["average_precision"] < 0.2
     assert before["recall"] == 0

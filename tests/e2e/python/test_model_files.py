@@ -278,3 +278,16 @@ def test_the_lines_in_the_guide_read_a_model():
     variables = {}
     exec((REPOSITORY / "docs/reference/formats.md").read_text().split("```python\n")[1].split("```")[0], variables)
     assert variables["model"]["weights"].tolist() == fitted.coef_.tolist()
+
+
+def test_a_threshold_is_for_the_second_class_even_if_the_program_has_guessed_the_first():
+    rows = pd.DataFrame({"size": MATRIX[:, 0]})
+    findings = np.where(MATRIX[:, 0] + MATRIX[:, 1] > -0.7, "malignant", "benign")
+    rows.assign(label=findings).to_csv("rows.csv", index=False)
+    hogwild("train", "rows.csv", "--model", "guessed.model")
+
+    HogwildClassifier.load("guessed.model").partial_fit(rows, findings).save("updated.model")
+    assert '"benign", by a guess' in hogwild("info", "updated.model").stdout
+
+    model = HogwildClassifier.load("guessed.model").set_params(threshold=0.1).partial_fit(rows, findings)
+    assert np.array_equal(model.predict(rows) == "malignant", model.predict_proba(rows)[:, 1] > 0.1)
