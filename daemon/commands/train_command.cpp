@@ -397,6 +397,8 @@ DataResult<sgd::EvaluationReport> evaluate_fold(const TrainJob& job, sgd::Fold f
     return data_failure(kFailed, std::string(sgd::kDivergedWarning));
   }
 
+  // Each fold may have subtracted another offset from its targets.
+  trained->evaluation.metrics.regression.mean_target += fold_job.spec.constants.labels.offset;
   trained->evaluation.solution.reset();  // Frees the weights.
   return std::move(trained->evaluation);
 }
@@ -471,6 +473,12 @@ NodeReport make_train_report(const TrainJob& job, const sgd::TrainedModel& train
   report.result.outcome = outcome.name();
   report.result.outcome_reason = outcome.reason();
   report.result.reading_seconds = job.reading_s;
+
+  if (job.cross_validation && job.cross_validation->warning) {
+    auto& advice = report.result.advice;
+    const std::string warning = "on the folds, " + *job.cross_validation->warning;
+    advice = advice ? *advice + "; " + warning : warning;
+  }
   return report;
 }
 

@@ -3,6 +3,7 @@
 #include <boost/describe/class.hpp>
 #include <optional>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "sgd/learn/metrics/evaluation_report.hpp"
@@ -14,8 +15,9 @@ struct FoldScores {
   double pooled = 0;  ///< The value for the test rows of all folds together.
   double stddev = 0;  ///< The standard deviation between the folds.
   std::vector<double> folds{};
+  std::optional<double> baseline{};  ///< The value of the best constant on all these rows.
 };
-BOOST_DESCRIBE_STRUCT(FoldScores, (), (pooled, stddev, folds))
+BOOST_DESCRIBE_STRUCT(FoldScores, (), (pooled, stddev, folds, baseline))
 
 /// The result of --cv.
 struct CrossValidationReport {
@@ -23,10 +25,14 @@ struct CrossValidationReport {
   std::optional<FoldScores> accuracy{};  ///< Only for classes.
   std::optional<FoldScores> rmse{};      ///< Only for regression.
   std::optional<FoldScores> deviance{};  ///< Only under the log link.
+  std::optional<FoldScores> log_loss{};  ///< Only with probabilities.
+  std::optional<std::string> warning{};  ///< Names the figures that do not beat their baseline.
 };
-BOOST_DESCRIBE_STRUCT(CrossValidationReport, (), (loss, accuracy, rmse, deviance))
+BOOST_DESCRIBE_STRUCT(CrossValidationReport, (),
+                      (loss, accuracy, rmse, deviance, log_loss, warning))
 
 /// Summarizes the final evaluations of two or more folds.
+/// REQUIRES: the mean targets of all folds are relative to the same offset.
 [[nodiscard]] CrossValidationReport summarize_folds(std::span<const sgd::EvaluationReport> folds);
 
 }  // namespace hogwild::daemon

@@ -143,6 +143,7 @@ std::optional<http::MetricsReport> make_metrics_report(const sgd::Metrics& metri
   }
 
   report.log_loss = metrics.log_loss;
+  report.null_log_loss = metrics.constant_log_loss();
   report.macro_precision = metrics.macro_precision();
   report.macro_recall = metrics.macro_recall();
   report.macro_f1 = metrics.macro_f1();

@@ -81,9 +81,14 @@ void add_test_metrics(const NodeReport& report, http::Summary& summary) {
     text += fmt::format("; micro-F1 {}, macro-F1 {}", format_fixed(measures.micro_f1, 4),
                         format_fixed(measures.macro_f1, 4));
   }
-  const bool has_log_loss = measures.log_loss >= 0.0;  // False if it is unset or NaN.
-  if (has_log_loss) text += "; log loss " + format_fixed(measures.log_loss, 4);
   summary.push_back({"accuracy", text});
+
+  const bool has_log_loss = measures.log_loss >= 0.0;  // False if it is unset or NaN.
+  if (has_log_loss) {
+    summary.push_back(
+        {"log loss", fmt::format("{} (best constant: {})", format_fixed(measures.log_loss, 4),
+                                 format_fixed(measures.null_log_loss, 4))});
+  }
 
   // With two classes, the positive class gets a row of its own.
   if (!measures.positive) return;
@@ -121,10 +126,34 @@ std::string describe_update_test(const NodeReport& report) {
   return text;
 }
 
-/// Returns the scores of the main metric of a cross-validation, or nullopt if there was none.
-std::optional<FoldScores> find_main_fold_scores(const CrossValidationReport& folds) {
-  if (folds.deviance) return folds.deviance;
-  return folds.rmse ? folds.rmse : folds.accuracy;
+/// Describes one metric of a cross-validation beside its baseline, which is called `constant`.
+std::string describe_fold_scores(const FoldScores& scores, std::string_view constant,
+                                 std::string (*format_score)(double)) {
+  std::string text =
+      fmt::format("{} on {} folds", format_score(scores.pooled), scores.folds.size());
+  if (scores.baseline) text += fmt::format(" ({}: {})", constant, format_score(*scores.baseline));
+  return text + "; std. dev. " + format_score(scores.stddev);
+}
+
+/// Adds the main metric and the log loss of a cross-validation to `summary`, if there was one.
+void add_fold_metrics(const CrossValidationReport& folds, http::Summary& summary) {
+  const auto as_number = [](double score) { return format_rounded(score); };
+  const auto as_percent = [](double score) { return format_percent(score); };
+  const auto as_loss = [](double score) { return format_fixed(score, 4); };
+
+  if (folds.deviance) {
+    summary.push_back(
+        {"deviance", describe_fold_scores(*folds.deviance, "always the mean", as_number)});
+  } else if (folds.rmse) {
+    summary.push_back({"RMSE", describe_fold_scores(*folds.rmse, "always the mean", as_number)});
+  } else if (folds.accuracy) {
+    summary.push_back(
+        {"accuracy", describe_fold_scores(*folds.accuracy, "best constant", as_percent)});
+  }
+  if (folds.log_loss) {
+    summary.push_back(
+        {"log loss", describe_fold_scores(*folds.log_loss, "best constant", as_loss)});
+  }
 }
 
 /// Starts `summary` with the quality of the model: on the test rows, in a cross-validation, and
@@ -136,14 +165,7 @@ void add_quality(const NodeReport& report, http::Summary& summary) {
 
   const auto folds =
       http::from_json<CrossValidationReport>(http::get_member(report.train, "cross_validation"));
-  if (const auto scores = find_main_fold_scores(folds)) {
-    const auto format = [&](double score) {
-      return folds.rmse ? format_rounded(score) : format_percent(score);
-    };
-    summary.push_back(
-        {metric, fmt::format("{} on {} folds (standard deviation {})", format(scores->pooled),
-                             scores->folds.size(), format(scores->stddev))});
-  }
+  add_fold_metrics(folds, summary);
 
   if (report.result.init_loss) {
     summary.push_back({"old model", "had " + describe_update_test(report)});

@@ -159,6 +159,7 @@ constexpr std::pair<std::string_view, std::string_view> kFieldDescriptions[] = {
     {"majority_accuracy", "Test accuracy of always predicting the largest class."},
     {"mean_rmse", "Test RMSE of always predicting the mean."},
     {"deviance", "Mean deviance of the test rows, per unit of exposure."},
+    {"null_log_loss", "Test log loss of always predicting the shares of the classes."},
     {"null_deviance", "Test deviance of always predicting the mean rate."},
     {"advice", "A warning about the model, with a suggested fix."},
     {"diverged", "True if training diverged: the model is unusable, and the run has failed."},

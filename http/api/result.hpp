@@ -59,8 +59,8 @@ struct MetricsReport {
   Omissible<std::string> positive_class;                  ///< A name; not in logs or uploads.
   Omissible<std::vector<ThresholdReport>> thresholds;     ///< In ascending order.
   Omissible<std::vector<CalibrationReport>> calibration;  ///< Only with probabilities.
-  /// Present for every classification.
-  Metric log_loss, macro_precision, macro_recall, macro_f1, micro_f1;
+  /// Present for every classification. `null_log_loss` is that of the best constant.
+  Metric log_loss, null_log_loss, macro_precision, macro_recall, macro_f1, micro_f1;
   Omissible<std::vector<LabelReport>> labels;  ///< The metrics of at most 1,000 labels.
   /// The confusion matrix: the number of test rows, indexed by [true class][predicted class].
   Omissible<std::vector<std::vector<double>>> confusion;
@@ -69,7 +69,8 @@ BOOST_DESCRIBE_STRUCT(MetricsReport, (),
                       (rows, weight, rmse, mae, r2, mean_rmse, deviance, null_deviance, majority,
                        majority_accuracy, balanced_accuracy, positive, positive_class, precision,
                        recall, f1, roc_auc, average_precision, thresholds, calibration, log_loss,
-                       macro_precision, macro_recall, macro_f1, micro_f1, labels, confusion))
+                       null_log_loss, macro_precision, macro_recall, macro_f1, micro_f1, labels,
+                       confusion))
 
 /// Statistics on how evenly the cluster covered the training data in its finished epochs. Ideally,
 /// each block of rows is trained on once per epoch.

@@ -137,6 +137,28 @@ function makeResultTiles({ measures, test_accuracy: accuracy }, quoteClass) {
   return [accuracyTile, balancedTile];
 }
 
+/// Returns the key figure on the probabilities, if the model has any.
+function makeLogLossTiles({ log_loss: logLoss, null_log_loss: baseline }) {
+  if (!isKnown(logLoss)) return [];
+  const note = `best constant: ${formatNumber(baseline, 3)}`;
+  return [{ id: "log-loss", title: "Log loss", value: formatNumber(logLoss, 3), note }];
+}
+
+/// Returns the key figures of a cross-validation, each beside that of a constant prediction.
+function makeFoldTiles(validation) {
+  const metrics = [
+    ["deviance", "Deviance", (value) => formatNumber(value, 4)],
+    ["rmse", "RMSE", (value) => formatNumber(value, 4)],
+    ["accuracy", "Accuracy", formatPercent],
+    ["log_loss", "Log loss", (value) => formatNumber(value, 3)],
+  ];
+  return metrics.filter(([key]) => validation[key]).map(([key, name, format]) => {
+    const { pooled, baseline, folds } = validation[key];
+    const note = isKnown(baseline) && `best constant: ${format(baseline)}`;
+    return { id: `folds-${key}`, title: `${name} on ${folds.length} folds`, value: format(pooled), note };
+  });
+}
+
 /// Shows how well the final model predicts, and what it has learnt.
 function renderModel(report, run) {
   const { result, settings, data } = report;
@@ -144,8 +166,11 @@ function renderModel(report, run) {
   const { measures } = result;
   const quoteClass = (value) => `“${getClassName(value, classes)}”`;
 
-  if (measures) renderTiles($("results"), makeResultTiles(result, quoteClass));
-  else if (!run.nodes) renderTiles($("results"), makeQualityTiles(run));
+  const validation = report.train?.cross_validation;
+  if (measures) renderTiles($("results"), [...makeResultTiles(result, quoteClass), ...makeLogLossTiles(measures)]);
+  else if (!run.nodes && !validation) renderTiles($("results"), makeQualityTiles(run));
+  if (validation) renderTiles($("folds"), makeFoldTiles(validation));
+
   renderClasses(measures ?? {}, classes);
   renderEffects(data, isRegressionRun(run));
   renderTermCharts(report);

@@ -192,7 +192,7 @@ static void code(Codec& codec, Metrics& metrics, const RunSpec& spec) {
 
   codec.fixed(metrics.roc_auc, metrics.average_precision, metrics.log_loss, metrics.regression.rmse,
               metrics.regression.mae, metrics.regression.r2, metrics.regression.mean_rmse,
-              metrics.weight, metrics.correct, metrics.mean_loss);
+              metrics.regression.mean_target, metrics.weight, metrics.correct, metrics.mean_loss);
   if (traits(spec.settings.loss).has_log_link()) {
     Deviance deviance = metrics.regression.deviance.value_or(Deviance());
     codec.fixed(deviance.model, deviance.baseline);

@@ -82,6 +82,20 @@ std::string suggest_for_rare_classes(const RunSpec& spec, const Metrics& metrics
                      metrics.labels[metrics.positive].actual / metrics.weight, decimals);
 }
 
+/// Returns true if constant probabilities are as good as those of the model. Rows of a single class
+/// prove nothing, because their constant has no loss at all.
+bool has_poor_log_loss(const Metrics& metrics) {
+  const double constant = metrics.constant_log_loss();
+  return constant > 0 && metrics.log_loss >= constant;
+}
+
+/// Returns a hint on the setting that may have spoilt the probabilities, or "".
+std::string suggest_for_log_loss(const RunSettings& settings) {
+  if (!settings.class_weight.empty()) return "--class-weight distorts the probabilities";
+  const bool is_penalty_given = !settings.is_lambda_automatic || settings.l1 > 0;
+  return is_penalty_given ? "a larger --lambda may give better probabilities" : "";
+}
+
 /// Returns the remedy for a run that --max-time has cut short.
 std::string suggest_more_time(const RunSpec& spec) {
   std::string remedy = "--max-time cut training short: more time may give a better model";
@@ -96,6 +110,22 @@ std::string suggest_more_time(const RunSpec& spec) {
 
 bool is_far_from_optimum(const EvaluationReport& result) {
   return result.solution && !result.solution->has_converged;
+}
+
+std::optional<std::string> describe_poor_figures(const Metrics& metrics) {
+  if (!metrics.is_no_better_than_guessing()) {
+    if (!has_poor_log_loss(metrics)) return std::nullopt;
+    return "the log loss is no better than that of the best constant";
+  }
+
+  if (metrics.is_regression()) {
+    return fmt::format("the {} is no better than that of always predicting the mean",
+                       metrics.regression.deviance ? "deviance" : "RMSE");
+  }
+  if (has_poor_log_loss(metrics)) {
+    return "the accuracy and the log loss are no better than those of the best constant";
+  }
+  return "the accuracy is no better than that of always predicting the largest class";
 }
 
 std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& result,
@@ -134,11 +164,11 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
       spec.settings.solver == SolverKind::kAuto && reason == StopReason::kMaxTime;
   std::string remedy = is_cut_short ? suggest_more_time(spec)
                                     : diagnose_length(spec, result, history, has_reached_limit);
-  if (metrics.is_no_better_than_guessing()) {
-    add(fmt::format("the model is no better than always predicting the {}",
-                    metrics.is_regression() ? "mean" : "largest class"));
-    if (remedy.empty() && !metrics.is_regression() &&
-        metrics.majority_accuracy() > kMinDominantClassShare) {
+  if (const auto warning = describe_poor_figures(metrics)) {
+    add(*warning);
+    if (remedy.empty() && !metrics.is_no_better_than_guessing()) {
+      remedy = suggest_for_log_loss(spec.settings);
+    } else if (remedy.empty() && metrics.majority_accuracy() > kMinDominantClassShare) {
       remedy = suggest_for_rare_classes(spec, metrics);
     }
   }

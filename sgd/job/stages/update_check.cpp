@@ -101,24 +101,13 @@ bool are_targets_absurd(const RunSpec& spec, const Metrics& metrics) {
   return earlier.deviation() > 0 && metrics.regression.mae > limit * earlier.deviation();
 }
 
-/// Returns the log loss of always predicting the shares p of the labels: their entropy, −Σ p·ln p.
-double compute_label_entropy(const Metrics& metrics) {
-  const auto term = [](double share) { return share > 0 ? -share * std::log(share) : 0.0; };
-  double entropy = 0.0;
-  for (const LabelCounts& label : metrics.labels) {
-    const double share = label.actual / metrics.weight;
-    entropy += metrics.is_multilabel ? term(share) + term(1 - share) : term(share);
-  }
-  return metrics.is_multilabel ? entropy / static_cast<double>(metrics.labels.size()) : entropy;
-}
-
 /// Returns the figures in the `metrics` of a classifier, beside those of the best constant.
 UpdateTest compare_classifier(const Metrics& metrics) {
   UpdateTest test{.model = {.loss = metrics.mean_loss, .accuracy = metrics.accuracy()}};
   if (!metrics.is_multilabel) test.best_constant.accuracy = metrics.majority_accuracy();
   if (!std::isnan(metrics.log_loss)) {
     test.model.loss = metrics.log_loss;
-    test.best_constant.loss = compute_label_entropy(metrics);
+    test.best_constant.loss = metrics.constant_log_loss();
   }
   return test;
 }

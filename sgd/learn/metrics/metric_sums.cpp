@@ -157,7 +157,8 @@ RegressionScores compute_regression_scores(const MetricSums& sums) {
       .rmse = std::sqrt(sums.squared_error / sums.weight),
       .mae = sums.absolute_error / sums.weight,
       .r2 = sums.target_scatter > 0.0 ? 1.0 - sums.squared_error / sums.target_scatter : 0.0,
-      .mean_rmse = std::sqrt(sums.target_scatter / sums.weight)};
+      .mean_rmse = std::sqrt(sums.target_scatter / sums.weight),
+      .mean_target = sums.target_mean};
 
   // A deviance is twice a mean loss. Always predicting the mean target m has the mean loss
   // mean ℓ(y, 0) − ℓ(m, 0); see DevianceSum.

@@ -1,6 +1,8 @@
 #include "sgd/learn/metrics/metrics.hpp"
 
 #include <algorithm>
+#include <cmath>
+#include <span>
 
 namespace hogwild::sgd {
 namespace {
@@ -47,6 +49,21 @@ double Metrics::majority_accuracy() const {
   double max_count = 0.0;
   for (const LabelCounts& counts : labels) max_count = std::max(max_count, counts.actual);
   return ratio(max_count, weight);
+}
+
+double Metrics::constant_log_loss() const {
+  if (std::isnan(log_loss)) return log_loss;
+  const auto known = std::span(labels).first(labels.size() - unseen.size());
+  double known_weight = 0.0;
+  for (const LabelCounts& counts : known) known_weight += counts.actual;
+
+  const auto term = [](double share) { return share > 0 ? -share * std::log(share) : 0.0; };
+  double entropy = 0.0;
+  for (const LabelCounts& counts : known) {
+    const double share = ratio(counts.actual, is_multilabel ? weight : known_weight);
+    entropy += is_multilabel ? term(share) + term(1 - share) : term(share);
+  }
+  return is_multilabel ? ratio(entropy, static_cast<double>(known.size())) : entropy;
 }
 
 double Metrics::balanced_accuracy() const {

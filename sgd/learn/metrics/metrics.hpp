@@ -69,7 +69,8 @@ struct RegressionScores {
   double mae = 0.0;   ///< The mean absolute error.
   /// R² = 1 − (rmse / mean_rmse)², or 0 if the targets are constant. Predicting the mean gives 0.
   double r2 = 0.0;
-  double mean_rmse = 0.0;  ///< The RMSE of a baseline that always predicts the mean target.
+  double mean_rmse = 0.0;    ///< The RMSE of a baseline that always predicts the mean target.
+  double mean_target = 0.0;  ///< Relative to the LabelEncoding::offset of the rows.
   std::optional<Deviance> deviance{};  ///< Only under the log link.
 
   friend bool operator==(const RegressionScores&, const RegressionScores&) = default;
@@ -125,6 +126,9 @@ struct Metrics {
   }
   /// Returns the accuracy of always predicting the most frequent class. REQUIRES: !is_multilabel.
   [[nodiscard]] double majority_accuracy() const;
+  /// Returns the log loss of always predicting the shares p of the labels, which is their entropy,
+  /// −Σ p·ln p. It covers the same rows and labels as `log_loss`, and is NaN if that is.
+  [[nodiscard]] double constant_log_loss() const;
   /// Returns the mean recall of the L classes that have rows. A constant prediction scores 1/L.
   [[nodiscard]] double balanced_accuracy() const;
   /// Returns the fraction of correct rows. Returns 0 if there are no rows, and NaN for regression.
@@ -133,8 +137,9 @@ struct Metrics {
   /// 1 − R² for regression, or the ratio of the deviances if there are any. 0 is perfect.
   /// Returns 1 for multilabel data or if there are no rows.
   [[nodiscard]] double relative_error() const;
-  /// Returns true if a constant prediction is as good as the model. A model that detects a rare
-  /// class counts as better, even if its accuracy is lower. Returns false for multilabel data.
+  /// Returns true if a constant prediction is as good as the model by relative_error(). A model
+  /// that detects a rare class counts as better, even if its accuracy is lower. Returns false for
+  /// multilabel data.
   [[nodiscard]] bool is_no_better_than_guessing() const;
   /// Returns the unweighted mean precision of all classes that occur or are predicted.
   [[nodiscard]] double macro_precision() const;

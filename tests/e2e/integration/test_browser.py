@@ -284,6 +284,16 @@ def test_the_charts_of_a_poisson_model_show_factors(swarm, browser):
     assert_no_errors_or_external_requests(report, file.as_uri())
 
 
+@pytest.mark.parametrize("test", [[], ["--test", "20%"]], ids=["folds", "both"])
+def test_the_report_shows_folds_and_the_log_loss_beside_a_constant(swarm, browser, test):
+    file = swarm.directory / "rain.html"
+    hogwild("train", REPOSITORY / "docs/examples/bikes.csv", "--label", "rain", "--cv", 2, *test, "--report", file)
+    report = open_tab(browser, file.as_uri())
+    assert "best constant: 90." in report.text("#folds-accuracy-tile")
+    assert "best constant: 0.3" in report.text("#log-loss-tile" if test else "#folds-log_loss-tile")
+    assert_no_errors_or_external_requests(report, file.as_uri())
+
+
 def test_the_page_draws_pairs_for_the_chosen_class(swarm, browser):
     options = ["--train", REPOSITORY / "docs/examples/penguins.csv", "--label", "species", "--lambda", 0.01]
     node = swarm.start("node-1", *options, "--cross", "island:sex,body_mass_g@8:island", "--on-finish", "serve")
