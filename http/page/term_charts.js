@@ -130,6 +130,65 @@ function arrangeCells({ axes: [first, second] }, scores) {
   return { across, down, rows };
 }
 
+// ---- Long tails
+
+/// Returns the positions [from, to] that the chart of a curve should span. The `positions` of its levels are quantiles
+/// of the training rows, so an outer segment holds only a few of the rows, however wide it is.
+function findDenseRange(positions) {
+  // These limits are judgements. With few levels, an outer segment may hold many rows.
+  const kMinLevels = 6;
+  const kMaxTailWidths = 2;
+  const kKeptTailWidths = 0.5;
+
+  const [min, max] = [positions[0], positions.at(-1)];
+  if (positions.length < kMinLevels) return [min, max];
+
+  // The quantiles of a large table come from a sample. A tail then has two segments: one to the extreme of the sample,
+  // and one to that of all rows.
+  const coreWidth = positions.length >= 2 * kMinLevels ? positions.at(-3) - positions[2] : Infinity;
+  const chooseInner = (outer, inner) => (Math.abs(outer - inner) > kMaxTailWidths * coreWidth ? inner : outer);
+  const innerMin = chooseInner(positions[1], positions[2]);
+  const innerMax = chooseInner(positions.at(-2), positions.at(-3));
+
+  const width = innerMax - innerMin;
+  return [
+    innerMin - min > kMaxTailWidths * width ? innerMin - kKeptTailWidths * width : min,
+    max - innerMax > kMaxTailWidths * width ? innerMax + kKeptTailWidths * width : max,
+  ];
+}
+
+/// Shortens each tail of the curves in `cells` that would fill their chart. Its segments are straight, so their ends
+/// describe it fully. Returns the new `cells`, and the indices of the `ends` that were cut off, from the inside out.
+function cutLongTails(cells) {
+  if (cells.across.kind !== "numbers") return { cells, ends: [] };
+  const shown = structuredClone(cells);
+  const positions = cells.across.levels.map(({ position }) => position).filter(isKnown);
+  const [from, to] = findDenseRange(positions);
+  const below = [...positions.keys()].filter((index) => positions[index] < from).reverse();
+  const above = [...positions.keys()].filter((index) => positions[index] > to);
+
+  for (const [tail, inwards, position] of [[below, 1, from], [above, -1, to]]) {
+    if (tail.length === 0) continue;
+
+    // Move all levels of the tail to the point where the curve leaves the chart.
+    const [end, inner] = [tail[0], tail[0] + inwards];
+    const keptShare = (position - positions[inner]) / (positions[end] - positions[inner]);
+    for (const { scores } of shown.rows) {
+      const hasSegment = isKnown(scores[inner]) && isKnown(scores[end]);
+      const score = hasSegment ? scores[inner] + keptShare * (scores[end] - scores[inner]) : null;
+      for (const index of tail) scores[index] = score;
+    }
+    for (const index of tail) shown.across.levels[index] = { position, name: formatNumber(position, 4) };
+  }
+  return { cells: shown, ends: [...below, ...above] };
+}
+
+/// Says where the curves in `cells` arrive at the level `end`.
+function describeTail({ across, down, rows }, end, format) {
+  const values = rows.map(({ name, scores }) => `${format(scores[end])}${down ? ` for ${name}` : ""}`);
+  return `${down ? "straight lines" : "a straight line"} to ${values.join(", ")} at ${across.levels[end].name}`;
+}
+
 // ---- The kinds of charts. Each takes the result of arrangeCells(), and a unit with the `range` to show.
 
 const chooseColour = (score) => (score < 0 ? kLoweringColour : kRaisingColour);
@@ -269,7 +328,10 @@ function drawTermChart(figure, chart, output, unit, minRange) {
   const points = across.levels.filter(({ position }) => isKnown(position)).length;
   const suitsPlot = down ? rows.length <= kMaxPairLines : isContinuous(across) || points > kMaxListedSteps;
   if (canDrawCharts && points > 1 && suitsPlot) {
-    plotRows(figure, title, cells, scale);
+    const { cells: shown, ends } = cutLongTails(cells);
+    const range = findRange([...minRange, ...shown.rows.flatMap((row) => row.scores)]);
+    plotRows(figure, title, shown, { ...scale, range });
+    figure.append(...ends.map((end) => createOmissionNote(describeTail(cells, end, format))));
   } else {
     figure.append(element("h2", {}, title), ...(down ? createHeatMap(cells, scale) : [createLevelBars(cells, scale)]));
   }

@@ -6,6 +6,7 @@ import json
 import math
 import os
 import pathlib
+import random
 import re
 import shutil
 import threading
@@ -265,6 +266,24 @@ def test_a_model_file_alone_gives_a_report_with_curves_and_a_form_with_categorie
     page.predict({})
     mass = server.predict([row])["predictions"][0]["label"]
     page.wait_for_text("#prediction .figure", f"{mass:,.6g}")
+
+
+@pytest.mark.parametrize("far_land", [400000, -400000])
+def test_a_long_tail_does_not_hide_a_curve(swarm, browser, far_land):
+    rng = random.Random(1)
+    lands = [round(rng.lognormvariate(6, 0.5)) for _ in range(5000)]
+    rows = [f"{land},{200 + 0.5 * min(land, 900) + rng.gauss(0, 40):.0f}\n" for land in lands]
+    table = swarm.write("houses.csv", ["land,label\n", *rows, f"{far_land},450\n"])
+    file = swarm.directory / "houses.html"
+    hogwild("train", table, "--splines", "--report", file)
+
+    report = open_tab(browser, file.as_uri())
+    axis = "Chart.getChart(document.querySelector('#terms canvas')).scales.x"
+    low, high = report.evaluate(f"[{axis}.min, {axis}.max]")
+    assert high - low < 5000
+    assert sum(low <= land <= high for land in lands) > 0.98 * len(lands)
+    assert re.search(rf"Not shown: a straight line to \S+ at {far_land}", report.text("#terms"))
+    assert_no_errors_or_external_requests(report, file.as_uri())
 
 
 def test_the_charts_of_a_poisson_model_show_factors(swarm, browser):
