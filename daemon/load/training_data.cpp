@@ -56,8 +56,14 @@ std::optional<std::string> describe_task(const sgd::RunSpec& spec, bool is_loss_
     return "the labels are classes, so this is a logistic regression; use --loss to choose another "
            "model";
   }
-  return "the labels are many different numbers, so this is a regression with the squared loss; "
-         "use --loss poisson for counts, prices and amounts, or --loss logistic for classes";
+
+  // Without curves, a Poisson model grows exponentially along a skewed column. Only tables have
+  // them.
+  const bool is_table = spec.recipe && spec.recipe->format == sgd::InputFormat::kTable;
+  return fmt::format(
+      "the labels are many different numbers, so this is a regression with the squared loss; "
+      "use --loss poisson {}, or --loss logistic for classes",
+      is_table ? "--splines for counts, prices and amounts" : "for counts");
 }
 
 /// Fails if the model has several outputs, and none of the labels in the test rows `batches` is

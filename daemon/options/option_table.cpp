@@ -141,7 +141,7 @@ constexpr OptionSpec kOptions[] = {
     {"min-count", "N", kLearning, {}, "1",
      "Drop features that occur in fewer than N training rows. With millions of features, 2 often "
      "halves the model and saves much time, but small data sets lose accuracy. An update keeps the "
-     "features of its --init model.",
+     "features of its --init model, but counts only the new rows, so omit the option for small updates.",
      job_target<&JobOptions::min_count>(), ValueRange{1, 1e9}},
     {"class-weight", "L=W", kLearning, {}, "1 for each class",
      "Weight the classes: balanced, or such as no=1,yes=5. The loss of label L is multiplied by W. "

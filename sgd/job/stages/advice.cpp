@@ -177,6 +177,9 @@ std::optional<std::string> advise(const RunSpec& spec, const EvaluationReport& r
 }
 
 std::optional<std::string> suggest_min_count(const RunSpec& spec) {
+  // An update counts only its new rows, so it would keep dropping features that recur across files.
+  if (!spec.settings.init.empty()) return std::nullopt;
+
   // Smaller models train quickly anyway, and their rare features are more often useful.
   constexpr std::uint64_t kManyWeights = 1'000'000;
   if (spec.layout().sum_count() <= kManyWeights) return std::nullopt;

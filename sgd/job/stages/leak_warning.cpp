@@ -124,9 +124,10 @@ std::optional<std::string> describe_leak(const RunSpec& spec, const LinearModel&
       "the labels are predicted almost perfectly{}; {}check for a leak, and leave out any input "
       "that is unknown at prediction time{}{}",
       name_sources(model.column_shares, features), first_step,
-      model.column_shares.empty() ? "" : " (--columns NAME=ignored)",
-      may_have_groups ? "; if several rows are from one subject, name it with --columns NAME=group"
-                      : "");
+      model.column_shares.empty() ? "" : " (--columns 'NAME=ignored')",
+      may_have_groups
+          ? "; if several rows are from one subject, name it with --columns 'NAME=group'"
+          : "");
 }
 
 }  // namespace hogwild::sgd

@@ -462,3 +462,10 @@ def test_a_warm_start_keeps_a_useless_column_out_of_the_model():
     warm = HogwildClassifier("log_loss", warm_start=True, random_state=0)
     before = warm.fit(rows, labels).predict_proba(rows)
     assert warm.fit(rows, labels).predict_proba(rows) == pytest.approx(before, abs=0.05)
+
+
+def test_the_warning_about_a_leak_suggests_valid_python():
+    frame = pd.DataFrame(np.random.default_rng(1).normal(size=(300, 2)), columns=["a", "b"])
+    hints = 'column_kinds={"NAME": "ignored"}.*column_kinds={"NAME": "group"}'
+    with pytest.warns(HogwildWarning, match=hints):
+        HogwildClassifier().fit(frame.assign(leak=(frame.a > 0) * 1.0), frame.a > 0)
