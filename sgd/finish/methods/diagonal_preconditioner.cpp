@@ -61,6 +61,11 @@ Eigen::VectorXd DiagonalPreconditioner::estimate_effective_shares(const LossPoin
   return shares;
 }
 
+Eigen::MatrixXd DiagonalPreconditioner::hessian_head(const LossPoint& point) {
+  if (!hessian_) measure_hessian(point);
+  return hessian_->head;
+}
+
 void DiagonalPreconditioner::restrict_to(const float* is_free, double damping) {
   is_free_ = is_free;
   damping_ = damping;

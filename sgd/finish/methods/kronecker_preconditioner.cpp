@@ -291,4 +291,11 @@ double KroneckerPreconditioner::measure_inverse(std::span<const float> vector) {
   return std::inner_product(weights, weights + weights_.size(), weights_.data(), by_intercepts);
 }
 
+// This takes a pass. It pays in a table that is wide only by its curves, crosses or categories. If
+// all features are linear terms, the head has too few of them.
+Eigen::MatrixXd KroneckerPreconditioner::hessian_head(const LossPoint& point) {
+  if (problem_.penalty_groups.empty()) return {};
+  return loss_.compute_hessian(point.parameters).head;
+}
+
 }  // namespace hogwild::sgd

@@ -41,6 +41,7 @@ class KroneckerPreconditioner final : public Preconditioner {
   void rescale(const Eigen::VectorXd& factors) override;
   [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint& point,
                                                           double l2) override;
+  [[nodiscard]] Eigen::MatrixXd hessian_head(const LossPoint& point) override;
   void solve(std::span<float> vector) override;
   [[nodiscard]] double measure_inverse(std::span<const float> vector) override;
 

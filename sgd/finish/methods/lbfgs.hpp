@@ -27,11 +27,13 @@ class Lbfgs : public SearchDirection {
   void update(const LossPoint& before, const LossPoint& after, bool was_predicted) override;
   void set_l2(double l2) override { l2_ = l2; }
   void reset() override;
+  void rescale(const Eigen::VectorXd& factors) override;
+  [[nodiscard]] Eigen::MatrixXd hessian_head(const LossPoint& point) override {
+    return preconditioner_->hessian_head(point);
+  }
   [[nodiscard]] bool predicts_minimum() const override { return false; }
   [[nodiscard]] CorrectionPairs pairs() const override { return pairs_; }
 
-  /// Converts to parameters that are divided by `factors`.
-  void rescale(const Eigen::VectorXd& factors);
   /// Returns Preconditioner::estimate_effective_shares() for the present L2 strength.
   [[nodiscard]] Eigen::VectorXd estimate_effective_shares(const LossPoint& point) {
     return preconditioner_->estimate_effective_shares(point, l2_);

@@ -25,12 +25,15 @@ class Newton final : public SearchDirection {
   void update(const LossPoint& before, const LossPoint& after, bool was_predicted) override;
   void set_l2(double l2) override;
   void reset() override;
+  /// REQUIRES: the Hessian has been measured.
+  void rescale(const Eigen::VectorXd& factors) override;
+  [[nodiscard]] Eigen::MatrixXd hessian_head(const LossPoint& point) override {
+    return hessian(point).loss_hessian();
+  }
   [[nodiscard]] bool predicts_minimum() const override { return true; }
 
   /// Returns the Hessian near `point`. Makes a pass if a new one is due.
   [[nodiscard]] const RegularizedHessian& hessian(const LossPoint& point);
-  /// Converts to parameters that are divided by `factors`. REQUIRES: hessian() has been called.
-  void rescale(const Eigen::VectorXd& factors);
   /// Forgets the steps so far, but not the Hessian.
   void forget_steps() { steps_.clear(); }
 

@@ -22,6 +22,8 @@ class Preconditioner {
   /// Estimates RegularizedHessian::measure_effective_shares() at `point`. May make a pass.
   [[nodiscard]] virtual Eigen::VectorXd estimate_effective_shares(const LossPoint& point,
                                                                   double l2) = 0;
+  /// Implements SearchDirection::hessian_head().
+  [[nodiscard]] virtual Eigen::MatrixXd hessian_head(const LossPoint& point) = 0;
 
   /// Replaces `vector` by M⁻¹·vector.
   virtual void solve(std::span<float> vector) = 0;

@@ -20,6 +20,8 @@ class RegularizedHessian {
   /// Converts to parameters that are divided by `scales`, and applies the L2 term to these.
   void rescale(const Eigen::VectorXd& scales);
 
+  /// Returns the Hessian of the loss alone.
+  [[nodiscard]] const Eigen::MatrixXd& loss_hessian() const { return loss_hessian_; }
   /// Returns H, with the damping.
   [[nodiscard]] Eigen::MatrixXd matrix() const;
   /// Returns H⁻¹·vector.

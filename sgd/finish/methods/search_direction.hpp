@@ -26,7 +26,7 @@ struct ProposedStep {
 /// Proposes steps towards the minimum of a MeanLoss plus l2/2·‖w‖² + l1·‖w‖₁, and learns about the
 /// curvature from the steps that are taken.
 ///
-/// Only propose() makes passes. Thread safety: not thread-safe.
+/// Only propose() and hessian_head() make passes. Thread safety: not thread-safe.
 class SearchDirection {
  public:
   virtual ~SearchDirection() = default;
@@ -47,6 +47,10 @@ class SearchDirection {
   virtual void set_l2(double l2) = 0;
   /// Forgets the curvature, because the loss function has changed.
   virtual void reset() = 0;
+  /// Converts to parameters that are divided by `factors`.
+  virtual void rescale(const Eigen::VectorXd& factors) = 0;
+  /// Returns LossHessian::head near `point`, or an empty matrix if this method does not measure it.
+  [[nodiscard]] virtual Eigen::MatrixXd hessian_head(const LossPoint& point) = 0;
 
   /// Returns true if −ProposedStep::slope/2 estimates how far the objective is above its minimum,
   /// as with a full Hessian. Otherwise that value predicts only the gain of the next step.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <utility>
 #include <vector>
 
 #include "sgd/finish/solver/lambda_search.hpp"
@@ -223,7 +224,123 @@ std::vector<EffectiveShareBin> bin_weights_by_share(const Problem& problem, cons
   return bins;
 }
 
+/// The quadratic approximation of the objective in the intercepts and in the linear terms of the
+/// head, while all other weights stay fixed.
+class LinearTerms {
+ public:
+  /// The minimum for one L2 strength.
+  struct Fit {
+    Eigen::VectorXd step;  ///< For all parameters of the head.
+    double gain;           ///< The fall of the mean loss.
+    double objective;      ///< Up to a constant.
+    double complexity;     ///< RegularizedHessian::measure_complexity()
+  };
+
+  LinearTerms(const Problem& problem, const LossPoint& point, const Eigen::MatrixXd& head,
+              double l2)
+      : point_(point),
+        intercepts_(static_cast<Eigen::Index>(problem.size.outputs)),
+        head_size_(head.rows()),
+        indices_(list_indices(problem, head_size_)),
+        hessian_(head(indices_, indices_), intercepts_, l2) {}
+
+  [[nodiscard]] double trace() const { return hessian_.trace(); }
+
+  [[nodiscard]] Fit fit(double l2) {
+    const Eigen::VectorXd gradient = gather(point_.gradient);
+    Eigen::VectorXd weights = gather(point_.parameters);
+    weights.head(intercepts_).setZero();
+
+    hessian_.set_l2(l2);
+    const Eigen::VectorXd step = -hessian_.solve(gradient + l2 * weights);
+    const double objective = (l2 * weights.squaredNorm() + step.dot(gradient + l2 * weights)) / 2.0;
+    const double penalty =
+        l2 / 2.0 * (weights + step).tail(step.size() - intercepts_).squaredNorm();
+
+    Eigen::VectorXd head_step = Eigen::VectorXd::Zero(head_size_);
+    head_step(indices_) = step;
+    return {.step = std::move(head_step),
+            .gain = penalty - objective,
+            .objective = objective,
+            .complexity = hessian_.measure_complexity()};
+  }
+
+ private:
+  static std::vector<std::size_t> list_indices(const Problem& problem, Eigen::Index head_size) {
+    const std::size_t outputs = problem.size.outputs;
+    const std::vector<std::uint32_t>& groups = problem.penalty_groups;
+    std::vector<std::size_t> indices;
+    for (std::size_t i = 0; std::cmp_less(i, head_size); ++i) {
+      if (i < outputs || groups.empty() || groups[i / outputs - 1] == 0) indices.push_back(i);
+    }
+    return indices;
+  }
+
+  [[nodiscard]] Eigen::VectorXd gather(const PassVector& vector) const {
+    Eigen::VectorXd part(indices_.size());
+    std::ranges::transform(indices_, part.data(), [&](std::size_t i) { return vector[i]; });
+    return part;
+  }
+
+  const LossPoint& point_;
+  Eigen::Index intercepts_;
+  Eigen::Index head_size_;
+  std::vector<std::size_t> indices_;  ///< Those of the free parameters among all parameters.
+  RegularizedHessian hessian_;
+};
+
 }  // namespace
+
+std::optional<HiddenSignal> predict_hidden_signal(const Problem& problem, const LossPoint& point,
+                                                  const Eigen::MatrixXd& head, double l2,
+                                                  double sample_size) {
+  // The ordinary searches reach an L2 strength that is less than this many times smaller.
+  constexpr double kMinFall = 64;
+  constexpr double kGridFactor = 8;
+  // A clear gain is both beyond chance, and a noticeable part of the loss.
+  constexpr double kMinGainNats = 5;
+  constexpr double kMinGainShare = 0.01;
+  if (head.size() == 0) return std::nullopt;
+
+  LinearTerms terms(problem, point, head, l2);
+  if (!(terms.trace() > kNegligibleLoss)) return std::nullopt;
+  const double nat = estimate_dispersion(problem, point, l2) / sample_size;
+  const double loss = is_regression(problem.loss) ? estimate_squared_loss(point) : point.loss;
+  const double min_gain = std::max(kMinGainNats * nat, kMinGainShare * loss);
+
+  // The cost is the negative log evidence, in units of the mean loss.
+  const LinearTerms::Fit present = terms.fit(l2);
+  double cost_to_beat = present.objective + nat * present.complexity / 2.0 - min_gain;
+
+  // Most models end here, because they would gain little even without a penalty.
+  const double min_l2 = kMinRelativeL2 * terms.trace();
+  const LinearTerms::Fit freest = terms.fit(min_l2);
+  const double max_gain = freest.gain - present.gain;
+  if (!(max_gain > min_gain)) return std::nullopt;
+
+  // No true prediction exceeds mean(ℓ′²/ℓ″)/2, which is about the loss of a regression, and ½ for
+  // each output of a classifier. Far more is predicted if columns are equal in the sample that gave
+  // the Hessian, but not in all rows.
+  constexpr double kMaxExcess = 8;
+  const double possible_gain =
+      is_regression(problem.loss)
+          ? loss
+          : problem.mean_class_weight * static_cast<double>(problem.size.outputs) / 2.0;
+  if (max_gain > kMaxExcess * possible_gain) return std::nullopt;
+
+  std::optional<HiddenSignal> best;
+  for (double smaller = l2 / kGridFactor; smaller >= min_l2; smaller /= kGridFactor) {
+    LinearTerms::Fit fit = terms.fit(smaller);
+    const double complexity_cost = nat * fit.complexity / 2.0;
+    if (freest.objective + complexity_cost > cost_to_beat) break;  // Complexity only grows.
+
+    if (fit.objective + complexity_cost < cost_to_beat) {
+      cost_to_beat = fit.objective + complexity_cost;
+      best = HiddenSignal{.l2 = smaller, .step = std::move(fit.step), .min_gain = min_gain};
+    }
+  }
+  return best && best->l2 <= l2 / kMinFall ? best : std::nullopt;
+}
 
 // Returns the L2 strength λ with the highest evidence (marginal likelihood), judged from the model
 // `point` that was fitted with `l2`. The limits of λ are multiples of the trace of the Hessian.

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <optional>
+
 #include "sgd/finish/methods/mean_loss.hpp"
 #include "sgd/finish/methods/regularized_hessian.hpp"
 
@@ -30,6 +32,24 @@ struct EvidenceEstimate {
 [[nodiscard]] EvidenceEstimate maximize_evidence(const Problem& problem, const LossPoint& point,
                                                  const RegularizedHessian& hessian, double l2,
                                                  double sample_size);
+
+/// The result of predict_hidden_signal().
+struct HiddenSignal {
+  double l2 = 0.0;         ///< The L2 strength that the linear terms need.
+  Eigen::VectorXd step{};  ///< Leads the parameters of the head to their minimum for that strength.
+  double min_gain = 0.0;   ///< The least fall of the mean loss that counts as clear.
+};
+
+/// Returns a signal in the linear terms that `l2` hides, if the quadratic approximation of the loss
+/// around `point` clearly shows one. `head` is LossHessian::head, and may be empty. Makes no pass.
+///
+/// The small difference of two similar columns, such as a start and an end, needs huge weights. It
+/// appears only at a far smaller λ, and nothing improves on the way there, so a search by small
+/// steps cannot find it.
+[[nodiscard]] std::optional<HiddenSignal> predict_hidden_signal(const Problem& problem,
+                                                                const LossPoint& point,
+                                                                const Eigen::MatrixXd& head,
+                                                                double l2, double sample_size);
 
 /// The result of revise_scales().
 struct ScaleEstimate {

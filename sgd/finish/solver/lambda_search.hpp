@@ -14,7 +14,7 @@ struct LambdaTrial {
   double loss = 0.0;              ///< The mean loss of the validation rows.
   double training_loss = 0.0;     ///< The mean loss of the other rows.
   bool is_overconfident = false;  ///< True if smaller scores would lower `loss`.
-  /// True if a far smaller λ may reveal a signal in small differences of columns.
+  /// True if a far smaller λ may reveal a signal in small differences of dense columns.
   bool may_hide_signal = false;
 };
 

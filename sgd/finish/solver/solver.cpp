@@ -195,14 +195,14 @@ class Solver {
   }
 
   /// Gives the penalty groups new `scales`, without changing the model. The solver's parameters are
-  /// weight/scale, so point() and the curvature that `method` has learned are converted too.
-  void set_scales(std::vector<double> scales, auto& method) {
+  /// weight/scale, so point() and the curvature that the method has learned are converted too.
+  void set_scales(std::vector<double> scales) {
     const Eigen::VectorXd expanded = expand_scales(problem_, scales);
     loss_.set_scales(scales.empty() ? Eigen::VectorXd() : expanded);
     const Eigen::VectorXd factors = expanded.cwiseQuotient(expand_scales(problem_, state_.scales));
     state_.scales = std::move(scales);
 
-    method.rescale(factors);
+    direction_->rescale(factors);
     minimizer_.move_to(loss_.rescale(point(), factors));
   }
 
@@ -241,6 +241,10 @@ class Solver {
       // end_selection() enters kWidth.
       case SolverStage::kCommonPenalty:
         settle_common_penalty();
+        // With groups, the next stage settles the new penalty.
+        if (reveal_hidden_signal(effective_sample_size()) && problem_.penalty_groups.empty()) {
+          settle_common_penalty();
+        }
         state_.stage = SolverStage::kGroupPenalties;
         return;
       case SolverStage::kGroupPenalties:
@@ -299,6 +303,62 @@ class Solver {
     }
   }
 
+  // ── Signals that the penalty hides ──
+
+  /// Evaluates point() with `step` added to its leading parameters.
+  [[nodiscard]] LossPoint evaluate_step(const Eigen::VectorXd& step) {
+    Eigen::VectorXd parameters = to_eigen(point().parameters);
+    parameters.head(step.size()) += step;
+    return loss_.evaluate(plan_.has_floats()
+                              ? PassVector(std::vector<float>(parameters.begin(), parameters.end()))
+                              : to_pass_vector(std::move(parameters)));
+  }
+
+  /// Returns a point on the step of `signal` that confirms it, if there is one. The whole step may
+  /// overshoot far, most of all for rare classes and for counts.
+  [[nodiscard]] std::optional<LossPoint> confirm(const HiddenSignal& signal) {
+    // A part of the step brings only a part of the gain.
+    const double loss_to_beat = point().loss - signal.min_gain / 2.0;
+
+    for (const double length : {1.0, 1.0 / 4, 1.0 / 16, 1.0 / 64}) {
+      const Eigen::VectorXd step = length * signal.step;
+      LossPoint moved = evaluate_step(step);
+      if (moved.loss < loss_to_beat && moved.validation_loss <= point().validation_loss) {
+        return moved;
+      }
+
+      // The loss is convex, so the tangent at `moved` bounds what any shorter step can reach.
+      const double slope = step.dot(to_eigen(moved.gradient).head(step.size()));
+      if (moved.loss - slope >= loss_to_beat) break;
+    }
+    return std::nullopt;
+  }
+
+  /// Looks for a signal in the difference of similar columns; see predict_hidden_signal(). If a
+  /// pass confirms one, moves towards it, weakens the penalty of the linear terms, and returns
+  /// true. Without groups, that is the penalty of all weights.
+  /// Test: test_a_signal_in_the_difference_of_two_columns_is_found.
+  bool reveal_hidden_signal(double sample_size) {
+    // No pass can confirm a long step for the earlier rows of --init, which are approximated too.
+    if (problem_.prior) return false;
+    const std::optional<HiddenSignal> signal = predict_hidden_signal(
+        problem_, point(), direction_->hessian_head(point()), state_.l2, sample_size);
+    std::optional<LossPoint> moved = signal ? confirm(*signal) : std::nullopt;
+    if (!moved) return false;
+    minimizer_.move_to(std::move(*moved));
+
+    if (problem_.penalty_groups.empty()) {
+      set_l2(signal->l2);
+    } else {
+      std::vector<double> scales = state_.scales;
+      scales.resize(std::ranges::max(problem_.penalty_groups) + 1, 1.0);
+      scales[0] = std::min(kMaxPenaltyScale, scales[0] * std::sqrt(state_.l2 / signal->l2));
+      set_scales(std::move(scales));
+    }
+    direction_->reset();
+    return true;
+  }
+
   // ── λ by the evidence ──
 
   /// Returns the search direction if it is Newton's method, as for all small models, or else null.
@@ -345,7 +405,7 @@ class Solver {
     for (int i = 0; i < kMaxRevisions; ++i) {
       const auto [scales, gain_nats] = revise_scales(problem_, point(), newton()->hessian(point()),
                                                      state_.l2, sample_size, state_.scales);
-      set_scales(scales, *newton());
+      set_scales(scales);
       rebalance_dependent_columns();
       if (gain_nats < min_gain_nats) return;
 
@@ -405,6 +465,17 @@ class Solver {
     return problem_.l2 * std::pow(LambdaSearch::kFactor, step);
   }
 
+  /// Returns the position on the grid that is nearest to `l2`, other than its ends.
+  [[nodiscard]] std::int32_t to_inner_step(double l2) const {
+    constexpr double kLimit = LambdaSearch::kMaxStep - 1;
+    const double step = std::log(l2 / problem_.l2) / std::log(LambdaSearch::kFactor);
+    return static_cast<std::int32_t>(std::round(std::clamp(step, -kLimit, kLimit)));
+  }
+
+  [[nodiscard]] std::int32_t find_lowest_step() const {
+    return std::ranges::min(state_.trials, {}, &LambdaTrial::step).step;
+  }
+
   [[nodiscard]] double find_best_validation_loss() const {
     return std::ranges::min(state_.trials, {}, &LambdaTrial::loss).loss;
   }
@@ -429,14 +500,15 @@ class Solver {
     minimizer_.move_to(best_trial_->point);
   }
 
-  /// Returns true if a trial with a far smaller λ is worth its thirty or so passes. A signal in the
-  /// difference of two similar columns needs large weights, and so shows only with such a λ.
-  /// The thresholds are heuristic. Test: test_a_signal_in_the_differences_of_many_columns_is_found.
+  /// Returns true if a trial with a far smaller λ is worth its thirty or so passes. A wide model of
+  /// dense rows has more linear terms than reveal_hidden_signal() can see, so it also tries
+  /// blindly. The thresholds are heuristic. Test:
+  /// test_a_signal_in_the_differences_of_many_columns_is_found.
   [[nodiscard]] bool should_probe_smaller_l2() const {
     constexpr double kMaxCheapPass = 1e8;  // multiplications
     constexpr double kNegligiblePenaltyShare = 0.002;
     const ProblemSize& size = problem_.size;
-    if (!size.is_dense() || size.rows <= size.features) return false;
+    if (plan_.method != Method::kKroneckerLbfgs || size.rows <= size.features) return false;
 
     const bool are_passes_cheap = size.pass_cost() < kMaxCheapPass;
     const bool is_model_poor = point().loss > estimate_zero_loss(problem_) / 2.0;
@@ -458,8 +530,7 @@ class Solver {
 
     // A trial that falls behind the best trial may end early. A jump to a far smaller λ may not,
     // because it needs many iterations before its validation loss falls.
-    const std::int32_t lowest_step = std::ranges::min(state_.trials, {}, &LambdaTrial::step).step;
-    const bool is_long_probe = step + 1 < lowest_step;
+    const bool is_long_probe = step + 1 < find_lowest_step();
     if (plan_.ends_lost_trials && !is_long_probe) {
       tolerance.best_validation_loss = find_best_validation_loss();
       tolerance.shrinks_weights = step > review_trials().best_step();
@@ -496,14 +567,45 @@ class Solver {
     set_l2(to_l2(step));
   }
 
+  /// Runs and records the trial at the grid position `step`, from the present model.
+  void add_trial(std::int32_t step) {
+    set_l2(to_l2(step));
+    state_.trials.push_back(run_trial(step));
+    if (review_trials().best_step() == step) best_trial_ = {step, point()};
+  }
+
+  /// Runs all trials that the LambdaSearch asks for.
+  void complete_trials() {
+    while (const std::optional<std::int32_t> step = choose_next_trial()) {
+      warm_start_at(*step);
+      add_trial(*step);
+    }
+  }
+
+  /// Continues a complete search if the penalty of its best trial hides a signal.
+  void search_hidden_signal() {
+    LossPoint latest = point();
+    if (best_trial_) return_to_best_trial();
+    const bool is_revealed = reveal_hidden_signal(static_cast<double>(problem_.size.rows));
+
+    const std::int32_t step = to_inner_step(state_.l2);
+    if (is_revealed && !problem_.penalty_groups.empty()) {
+      // The trials took the signal for noise, and so their λ is too large for the other groups.
+      best_trial_.reset();
+      state_.trials.clear();
+    } else if (is_revealed && step < find_lowest_step()) {
+      add_trial(step);
+    } else {
+      minimizer_.move_to(std::move(latest));
+    }
+    complete_trials();
+  }
+
   /// Tries values of λ on the present fold of validation rows. Returns the grid position with the
   /// lowest validation loss, which may lie between two trials.
   double search_fold() {
-    while (const std::optional<std::int32_t> step = choose_next_trial()) {
-      warm_start_at(*step);
-      state_.trials.push_back(run_trial(*step));
-      if (review_trials().best_step() == *step) best_trial_ = {*step, point()};
-    }
+    complete_trials();
+    search_hidden_signal();
 
     const LambdaSearch search = review_trials();
     const double best_step = search.interpolate_best_step();
@@ -576,13 +678,13 @@ class Solver {
   /// Compares the validation loss of the scales on trial with that of the `previous` scales, and
   /// restores the previous scales unless the trial has gained a nat on all validation rows
   /// together. Returns true if another trial should follow.
-  bool keep_or_revert_scales(const AcceptedScales& previous, Lbfgs& method) {
+  bool keep_or_revert_scales(const AcceptedScales& previous) {
     constexpr std::uint64_t kMaxTrials = 6;
     const double loss = point().validation_loss;
     const double min_gain = estimate_nat(loss) / point().validation_rows;
     const bool is_confirmed = loss < previous.validation_loss - min_gain;
     if (!is_confirmed) {
-      set_scales(previous.scales, method);
+      set_scales(previous.scales);
       return false;
     }
 
@@ -613,7 +715,7 @@ class Solver {
       // The first fit only measures the validation loss that the first proposal must beat.
       minimizer_.minimize(tolerance);
       if (fallback) {
-        const bool should_continue = keep_or_revert_scales(*fallback, *method);
+        const bool should_continue = keep_or_revert_scales(*fallback);
         if (!should_continue) break;
       }
 
@@ -625,7 +727,7 @@ class Solver {
                                 .validation_loss = point().validation_loss,
                                 .sample_size = proposal->sample_size,
                                 .trials = fallback ? fallback->trials + 1 : 1};
-      set_scales(std::move(proposal->scales), *method);
+      set_scales(std::move(proposal->scales));
     }
     fallback.reset();
   }

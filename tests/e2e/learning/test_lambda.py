@@ -1,5 +1,6 @@
 """The lambda that a run chooses must be about as good as the best one, also on data that invite a wrong choice."""
 
+import json
 import math
 import random
 
@@ -155,6 +156,61 @@ def test_neither_the_unit_of_the_weights_nor_rows_without_weight_change_lambda(s
         return trained(path, "--columns", "mass=weight")["settings"]["lambda"]
 
     assert [choose(100, 150), choose(0.001, 150), choose(0.25, 300)] == pytest.approx([choose(0.25, 150)] * 3, rel=0.03)
+
+
+def write_visits(swarm, name, loss, shops, span):
+    """Writes visits whose label depends on end − start, which is at most 10. The starts lie between 0 and `span`."""
+    rng = random.Random(1)
+    effects = [rng.gauss(0, 1) for _ in range(shops)]
+    lines = ["start,end,z,shop,label\n"] if name.endswith(".csv") else []
+    for _ in range(12_000):
+        start, length, z, shop = span * rng.random(), rng.uniform(0, 10), rng.gauss(0, 1), rng.randrange(shops)
+        score = length - 5 + 3 * z + effects[shop]
+        label = draw_class(rng, score) if loss == "logistic" else score + rng.gauss(0, 1)
+        if name.endswith(".csv"):
+            lines.append(f"{start:.2f},{start + length:.2f},{z:.3f},s{shop},{label:.4g}\n")
+        else:
+            lines.append(f"{label:.4g} 1:{start:.2f} 2:{start + length:.2f} 3:{z:.3f} {4 + shop}:1\n")
+    return swarm.write(name, lines)
+
+
+@pytest.mark.parametrize(
+    ("name", "loss", "shops", "options"),
+    [
+        ("visits.csv", "squared", 520, []),
+        ("visits.csv", "logistic", 100, []),
+        ("visits.csv", "logistic", 2000, []),
+        ("visits.csv", "logistic", 100, ["--splines"]),
+        ("visits.csv", "logistic", 100, ["--columns=shop=group"]),
+        ("visits.svm", "squared", 520, []),
+        ("visits.svm", "logistic", 30, []),
+    ],
+    ids=["wide", "small-classifier", "wide-classifier", "curves", "groups", "wide-svmlight", "small-svmlight"],
+)
+def test_a_signal_in_the_difference_of_two_columns_is_found(swarm, name, loss, shops, options):
+    # With a short span, the same signal needs no large weights.
+    plain, hidden = (
+        measure_loss(write_visits(swarm, name, loss, shops, span), "20%", *options) for span in (10, 50_000)
+    )
+    assert hidden <= 1.05 * plain
+
+
+@pytest.mark.parametrize("options", [[], ["--columns=shop=group"]], ids=["evidence", "validation"])
+def test_a_rare_class_of_long_visits_is_found_although_a_newton_step_overshoots(swarm, options):
+    rng = random.Random(1)
+    lines = ["start,end,shop,label\n"]
+    for row in range(12_000):
+        start, length = rng.uniform(0, 50_000), rng.expovariate(0.5)
+        lines.append(f"{start:.2f},{start + length:.2f},s{row % 50},{draw_class(rng, 2 * (length - 10))}\n")
+    # A constant has a loss of about 0.04.
+    assert measure_loss(swarm.write("visits.csv", lines), "20%", *options) < 0.015
+
+
+def test_nodes_with_divided_rows_find_a_signal_in_the_difference_of_two_columns(swarm):
+    visits, out = write_visits(swarm, "visits.csv", "squared", 520, 50_000), swarm.directory / "out"
+    hogwild("local", "sync", 2, "--train", visits, "--split", "--test=20%", "--out", out)
+    # The noise is 1. Without the signal, the RMSE is 3.
+    assert json.loads((out / "node-1/report.json").read_text())["result"]["measures"]["rmse"] < 1.1
 
 
 @pytest.mark.slow

@@ -60,6 +60,7 @@ std::unique_ptr<SearchDirection> make_direction(LocalProblem& local) {
 struct Identity final : Preconditioner {
   void prepare(const LossPoint& /*point*/, double /*l2*/) override {}
   void rescale(const Eigen::VectorXd& /*factors*/) override {}
+  Eigen::MatrixXd hessian_head(const LossPoint& /*point*/) override { return {}; }
   Eigen::VectorXd estimate_effective_shares(const LossPoint& /*point*/, double /*l2*/) override {
     return {};
   }
@@ -89,6 +90,10 @@ class HesitantDirection final : public SearchDirection {
   }
   void set_l2(double l2) override { inner_->set_l2(l2); }
   void reset() override { inner_->reset(); }
+  void rescale(const Eigen::VectorXd& factors) override { inner_->rescale(factors); }
+  Eigen::MatrixXd hessian_head(const LossPoint& point) override {
+    return inner_->hessian_head(point);
+  }
   [[nodiscard]] bool predicts_minimum() const override { return false; }
 
  private:
@@ -487,6 +492,36 @@ BOOST_AUTO_TEST_CASE(the_penalties_of_groups_survive_a_resume_from_any_request) 
     BOOST_TEST(resumed.has_converged);
     for (std::size_t j = 0; j < whole.weights.w.size(); ++j) {
       BOOST_TEST(std::abs(resumed.weights.w[j] - whole.weights.w[j]) < 0.005);
+    }
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_hidden_signal_survives_a_resume_from_any_request) {
+  // The class depends on feature 2, and on 10,000 times the difference of the features 0 and 1.
+  const Eigen::MatrixXf x = random_matrix(1'000, 4).cast<float>();
+  for (const std::uint32_t categories : {5U, 600U}) {
+    std::vector<Entries> entries;
+    std::vector<float> targets;
+    for (std::uint32_t i = 0; i < x.rows(); ++i) {
+      const float end = x(i, 0) + 1e-4F * x(i, 1);
+      entries.push_back({{0, x(i, 0)}, {1, end}, {2, x(i, 2)}, {3 + i % categories, 1.0F}});
+      targets.push_back(std::copysign(1.0F, x(i, 1) + x(i, 2) + x(i, 3)));
+    }
+    LocalProblem local(make_rows(entries, RowLabels(targets), 3 + categories),
+                       make_rule(Loss::kLogistic, 1e-3));
+    local.problem.chooses_l2 = true;
+    local.problem.penalty_groups.resize(3, 0);
+    local.problem.penalty_groups.resize(3 + categories, 1);
+
+    const Solution whole = local.solve_from_zero();
+    for (std::uint64_t passes = 0; passes < whole.passes; ++passes) {
+      local.max_passes = passes;
+      local.solve_from_zero();
+      const SolverPass last = decode<SolverPass>(local.last_pass, local.problem.size).value();
+      local.max_passes = 3 * whole.passes;
+      const std::vector<double> w = local.solve_from_zero(&last).weights.w;
+      BOOST_TEST(std::abs(1e-4 * w[1] / w[2] - 1.0) < 0.3,
+                 categories << " categories, pass " << passes);
     }
   }
 }
