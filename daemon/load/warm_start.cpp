@@ -12,6 +12,7 @@
 #include "daemon/os/exit_code.hpp"
 #include "sgd/learn/losses/loss.hpp"
 #include "sgd/model/model_file.hpp"
+#include "sgd/model/positive_class.hpp"
 #include "sgd/table/recipe/recipe.hpp"
 
 namespace hogwild::daemon {
@@ -38,7 +39,9 @@ std::expected<sgd::JobOptions, std::string> continue_options(const sgd::JobOptio
     // so it flips if --positive swaps the classes.
     const bool swaps_classes =
         given.positive && sgd::is_label(*given.positive, model.labels[1], names);
-    if (kept.threshold && swaps_classes) kept.threshold = 1 - *kept.threshold;
+    if (kept.threshold && swaps_classes) {
+      kept.threshold = sgd::complement_threshold(*kept.threshold);
+    }
   }
 
   if (const auto& settings = model.settings) {

@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+#include <limits>
 #include <utility>
 #include <vector>
 
@@ -15,7 +17,7 @@ namespace {
 void swap_positive_class(LinearModel& model) {
   std::swap(model.labels[0], model.labels[1]);
   model.negate_scores();
-  if (model.threshold) model.threshold = 1 - *model.threshold;
+  if (model.threshold) model.threshold = complement_threshold(*model.threshold);
 }
 
 }  // namespace
@@ -29,6 +31,10 @@ std::expected<std::uint32_t, std::string> find_given_positive(std::string_view g
   return std::unexpected(fmt::format("--positive {}: expected {} or {}", given,
                                      format_label(labels[0], names),
                                      format_label(labels[1], names)));
+}
+
+double complement_threshold(double threshold) {
+  return std::max(1.0 - threshold, std::numeric_limits<double>::min());
 }
 
 std::string describe_ambiguous_threshold(std::span<const float> labels,

@@ -34,4 +34,7 @@ inline constexpr std::string_view kPositiveRequirement =
     const std::optional<std::string>& positive, std::optional<double> threshold,
     LinearModel& model);
 
+/// Returns the threshold of the other class, 1 − `threshold`, but never the invalid value 0.
+[[nodiscard]] double complement_threshold(double threshold);
+
 }  // namespace hogwild::sgd

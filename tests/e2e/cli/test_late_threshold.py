@@ -63,6 +63,14 @@ def test_a_server_keeps_the_named_class_when_the_guess_flips(swarm):
     assert before["label"] == server.predict([{"size": 0}])["predictions"][0]["label"] == "malignant"
 
 
+def test_the_threshold_1_survives_naming_the_other_class(swarm):
+    model, rows = train_on_findings(swarm, 53)
+    never, turned = swarm.directory / "never.model", swarm.directory / "turned.model"
+    hogwild("export", model, never, "--positive", "malignant", "--threshold", 1)
+    hogwild("export", never, turned, "--positive", "benign")
+    assert set(hogwild("predict", turned, rows).stdout.split()) == {"benign"}
+
+
 def test_the_named_class_must_be_one_of_two(swarm):
     model, rows = train_on_findings(swarm, 53)
     assert "expected benign or malignant" in hogwild("predict", model, rows, "--positive", "ill", code=3).stderr
