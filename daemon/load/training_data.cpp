@@ -370,6 +370,7 @@ DataResult<void> RowLoader::summarize_own_rows(const sgd::RowSelection& rows) {
   // A shard of a table without a given recipe must first agree on one with the other shards.
   if (fits_recipe_with_other_shards()) return publish_shard_statistics(std::move(*summary));
 
+  warn_of_held_out_outliers(rows);
   if (is_shard) description_.shard = {summary->fingerprint, summary->rows()};
 
   // Identify the test data, which are either held-out rows or a file. Held-out rows need no hash of
@@ -379,6 +380,16 @@ DataResult<void> RowLoader::summarize_own_rows(const sgd::RowSelection& rows) {
   }
   if (auto done = fingerprint_test_file(description_.recipe, is_shard); !done) return done;
   return set_summary(std::move(*summary));
+}
+
+/// Names the held-out values that lie far from those of the training `rows`.
+void RowLoader::warn_of_held_out_outliers(const sgd::RowSelection& rows) {
+  const auto holdout = find_holdout(settings_);
+  if (!holdout) return;
+  for (const std::string& text :
+       sgd::describe_held_out_outliers(rows, *holdout, description_.recipe)) {
+    add_warning(text);
+  }
 }
 
 /// Publishes the profile of a shard's table, for round 1 of shard_statistics.hpp. Drops the rows,
@@ -438,6 +449,7 @@ DataResult<void> RowLoader::read_shard_again(const sgd::SharedRecipe& recipe) {
   const sgd::RowSelection rows(raw_train_, find_holdout(settings_));
   auto summary = sgd::summarize_rows(rows, label_kind(), options_.threads);
   if (!summary) return explain(summary.error(), sgd::DataSplit::kTrain);
+  warn_of_held_out_outliers(rows);
 
   // The shard keeps its identity. Its number of rows may change, because the other shards may have
   // shown that a label such as "NA" is a class, or that it marks a row without a label.

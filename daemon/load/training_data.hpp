@@ -144,6 +144,7 @@ class RowLoader {
   [[nodiscard]] DataResult<void> open_segments();
   [[nodiscard]] DataResult<void> read_own_rows();
   [[nodiscard]] DataResult<void> summarize_own_rows(const sgd::RowSelection& rows);
+  void warn_of_held_out_outliers(const sgd::RowSelection& rows);
   [[nodiscard]] DataResult<void> publish_shard_statistics(sgd::DataSummary summary);
   /// Reads and summarizes the shard again, with the `recipe` that all shards have in common. If
   /// that is null, the source fits it from the statistics in `shard_round_`.

@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <cmath>
+#include <map>
 #include <vector>
 
 #include "sgd/base/text_buffer.hpp"
@@ -31,7 +32,67 @@ bool may_be_placeholder(std::string_view value, float gap) {
   return gap > (is_customary ? 0.0F : kWideGap);
 }
 
+/// Returns the plausible values of each of the `columns` whose range has others too, by feature id.
+/// They are those near the `training` rows, and are standardized like the features.
+std::map<std::uint32_t, NumberRange> find_exceeded_ranges(const RowSelection& training,
+                                                          std::span<const Column* const> columns) {
+  std::vector<NumberRange> ranges(columns.size());  // They include 0, which a row may omit.
+  std::map<std::uint32_t, NumberRange> exceeded;
+
+  for (std::size_t index = 0; index < training.batches().size(); ++index) {
+    training.for_each_row(index, [&](const RowBatch& batch, std::size_t row, std::uint64_t) {
+      batch.rows.for_each_nonzero(row, [&](std::uint32_t id, double value) {
+        if (id < ranges.size()) ranges[id].merge({value, value});
+      });
+    });
+
+    exceeded.clear();
+    for (std::uint32_t id = 0; id < columns.size(); ++id) {
+      const NumberScale& scale = *columns[id]->scale();
+      if (!scale.range) continue;
+      const NumberRange plausible = ranges[id].widen(kFarRangeWidths * ranges[id].width());
+      if (plausible.excludes(scale.standardize(scale.range->min)) ||
+          plausible.excludes(scale.standardize(scale.range->max))) {
+        exceeded.emplace(id, plausible);
+      }
+    }
+    // More rows can only widen the ranges, so most tables end after their first batch.
+    if (exceeded.empty()) break;
+  }
+
+  // A column that is constant in training gets no weight.
+  std::erase_if(exceeded, [](const auto& entry) { return entry.second.width() == 0.0; });
+  return exceeded;
+}
+
 }  // namespace
+
+std::vector<std::string> describe_held_out_outliers(const RowSelection& training,
+                                                    const Holdout& holdout,
+                                                    const SharedRecipe& recipe) {
+  const std::vector<const Column*> columns = list_number_columns(recipe);
+  if (columns.empty()) return {};
+  std::map<std::uint32_t, NumberRange> unreported = find_exceeded_ranges(training, columns);
+  if (unreported.empty()) return {};
+
+  std::vector<std::string> warnings;
+  const RowSelection held_out(training.batches(), holdout, DataSplit::kTest);
+  held_out.for_each_row([&](const RowBatch& batch, std::size_t row, std::uint64_t) {
+    batch.rows.for_each_nonzero(row, [&](std::uint32_t id, float value) {
+      const auto plausible = unreported.find(id);
+      if (plausible == unreported.end() || !plausible->second.excludes(double{value})) return;
+      unreported.erase(plausible);
+
+      const std::string reason = fmt::format(
+          "the held-out value {} of column {} is far outside the range of the training rows; it "
+          "can spoil the test result, and it widens the range that the model accepts without a "
+          "warning; if it is a mistake, leave the field empty",
+          format_source_value(*columns[id], value), quote_value(columns[id]->name));
+      warnings.push_back(batch.row_error(row, reason).error().message());
+    });
+  });
+  return warnings;
+}
 
 std::string describe_outliers(std::span<const OutlierFeature> outliers,
                               std::span<const std::uint32_t> feature_ids,

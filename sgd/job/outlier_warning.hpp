@@ -3,7 +3,9 @@
 #include <cstdint>
 #include <span>
 #include <string>
+#include <vector>
 
+#include "sgd/data/dataset/row_selection.hpp"
 #include "sgd/data/training/standardization.hpp"
 #include "sgd/table/recipe/recipe.hpp"
 
@@ -15,5 +17,12 @@ namespace hogwild::sgd {
 [[nodiscard]] std::string describe_outliers(std::span<const OutlierFeature> outliers,
                                             std::span<const std::uint32_t> feature_ids,
                                             const SharedRecipe& recipe);
+
+/// Returns a warning for each column of `recipe`, which may be null, in which a row that `holdout`
+/// sets aside lies far outside the range of the `training` rows. The recipe was fitted before the
+/// rows were divided, so it does not know such a value from an ordinary one.
+[[nodiscard]] std::vector<std::string> describe_held_out_outliers(const RowSelection& training,
+                                                                  const Holdout& holdout,
+                                                                  const SharedRecipe& recipe);
 
 }  // namespace hogwild::sgd
