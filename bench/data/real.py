@@ -33,6 +33,8 @@ class Table:
         The columns that hold dates, texts, and categories that are written as numbers.
     max_rows : int
         The size of the random sample that replaces a larger table, so that the benchmarks stay cheap.
+    time : str
+        If set, the test rows are those with the largest numbers in this column, instead of random rows.
     """
 
     source: str
@@ -43,6 +45,7 @@ class Table:
     texts: tuple[str, ...] = ()
     codes: tuple[str, ...] = ()
     max_rows: int = 20_000
+    time: str = ""
 
     @property
     def label_type(self) -> type:
@@ -84,13 +87,17 @@ def read_wordnet() -> pd.DataFrame:
 
 
 def prepare_split(name: str, table: Table, seed: int) -> tuple[Path, Path]:
-    """Return the cached training and test files of a random split of the rows that have a label."""
+    """Return the cached training and test files of the rows that have a label. Both files are shuffled."""
 
     def write(directory: Path) -> None:
         rows = read_source(table.source).drop(columns=list(table.drop))
         rows = rows[~rows[table.label].isin(["", "NA"])].sample(frac=1, random_state=seed).head(table.max_rows)
         rows = rows.replace("\r\n?", "\n", regex=True)  # to_csv() does not quote a carriage return
         test_rows = round(len(rows) * TEST_SHARE)
+        if table.time:
+            times = rows[table.time].astype(float)
+            is_later = times > times.quantile(1 - TEST_SHARE)
+            rows, test_rows = pd.concat([rows[is_later], rows[~is_later]]), is_later.sum()
         directory.mkdir()
         rows.iloc[test_rows:].to_csv(directory / "train.csv", index=False)
         rows.iloc[:test_rows].to_csv(directory / "test.csv", index=False)

@@ -1,6 +1,7 @@
 """--auto-features on real tables and texts, beside hogwild's defaults and LightGBM with early stopping.
 
-Each table has one random split, and each error is the RMSE or the log loss on its test rows, relative to LightGBM's.
+Each table has one split, and each error is the RMSE or the log loss on its test rows, relative to LightGBM's.
+The split is random, except that the tables named later-* are tested on their last years.
 LightGBM chooses up to 1,000 trees on 15 % of the training rows, and then fits that many to all training rows. It gets
 dates as a number, an hour, a weekday and a month. Neither program is told which numbers are codes.
 Times are CPU seconds on one thread. hogwild's cover the whole command, and LightGBM's only its two fits.
@@ -23,11 +24,11 @@ import lightgbm
 import pandas as pd
 from sklearn import metrics
 
-from bench.data.catalog import DEVELOPMENT_TABLES, HELD_OUT_TABLES, LARGE_TABLES, PENALTY_TABLES
+from bench.data.catalog import DEVELOPMENT_TABLES, HELD_OUT_TABLES, LARGE_TABLES, LATER_TABLES, PENALTY_TABLES
 from bench.data.real import Table, prepare_split, read_wordnet, read_wordnet_topics
 from bench.harness import cached_file, make_parser, measure_peak_mib, print_header, print_row, time_call, time_command
 
-TABLES = DEVELOPMENT_TABLES | HELD_OUT_TABLES | PENALTY_TABLES | LARGE_TABLES
+TABLES = DEVELOPMENT_TABLES | HELD_OUT_TABLES | PENALTY_TABLES | LARGE_TABLES | LATER_TABLES
 VARIANTS = {"default": [], "splines": ["--splines"], "auto-features": ["--auto-features"]}
 
 MAX_TREES = 1000
@@ -117,11 +118,13 @@ def summarize(results: pd.DataFrame) -> dict[str, object]:
 
 
 def print_summary(results: pd.DataFrame) -> None:
+    is_later = results.index.isin(list(LATER_TABLES))
     is_large = results["rows"] >= MIN_LARGE_ROWS
     groups = {
-        f"under {MIN_LARGE_ROWS:,} rows": results[~is_large],
-        f"{MIN_LARGE_ROWS:,} rows or more": results[is_large],
+        f"under {MIN_LARGE_ROWS:,} rows": results[~is_large & ~is_later],
+        f"{MIN_LARGE_ROWS:,} rows or more": results[is_large & ~is_later],
         "of these, the added tables": results[results.index.isin(list(LARGE_TABLES))],
+        "split by time": results[is_later],
     }
     summary = pd.DataFrame({title: summarize(group) for title, group in groups.items() if len(group) > 0})
 
