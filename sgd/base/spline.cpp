@@ -10,17 +10,15 @@ namespace hogwild::sgd {
 // Unused elements of the result have the value 0.
 std::array<SplineTerm, kSplineLevels + 1> evaluate_spline_basis(std::span<const double> knots,
                                                                 double x) {
-  constexpr float kRise = 4.0F;  // About the range of a standardized column.
-
   // Convert x to a position on an axis on which knot i lies at i.
   x = std::clamp(x, knots.front(), knots.back());
   const auto segments = static_cast<std::uint32_t>(knots.size() - 1);
   const std::uint32_t segment = count_points_up_to(knots.subspan(1, segments - 1), x);
   const double position = segment + (x - knots[segment]) / (knots[segment + 1] - knots[segment]);
 
-  // Basis function 0 is a line that rises from −kRise/2 to kRise/2.
+  // Basis function 0 is a line that rises from −kSplineRise/2 to kSplineRise/2.
   std::array<SplineTerm, kSplineLevels + 1> terms{};
-  terms[0].value = kRise * static_cast<float>(position / segments - 0.5);
+  terms[0].value = kSplineRise * static_cast<float>(position / segments - 0.5);
 
   // The other functions are nested triangles: one spans all knots, two span its halves, and so on.
   // Only one triangle of each size covers x. Find these by bisecting the knots [low, high].
@@ -40,7 +38,7 @@ std::array<SplineTerm, kSplineLevels + 1> evaluate_spline_basis(std::span<const 
     const double fraction_of_height =
         std::min((position - low) / left_width, (high - position) / right_width);
     const SplineTerm term{.index = peak,
-                          .value = kRise * static_cast<float>(height * fraction_of_height)};
+                          .value = kSplineRise * static_cast<float>(height * fraction_of_height)};
 
     // Continue in the half that contains x. Peaks to the right of x are found in descending order,
     // so they are stored from the back, which keeps the indices ascending.

@@ -21,6 +21,9 @@ namespace hogwild::sgd {
 inline constexpr std::size_t kSplineLevels = 4;
 inline constexpr std::size_t kMinKnots = 3;
 inline constexpr std::size_t kMaxKnots = (1U << kSplineLevels) + 1;
+/// Basis function 0 rises by this much from the first knot to the last, where all other functions
+/// are 0. It is about the range of a standardized column.
+inline constexpr float kSplineRise = 4.0F;
 
 /// Returns how many of the ascending `points` are at most `number`. Unlike std::upper_bound(), it
 /// has no branch that depends on the number.

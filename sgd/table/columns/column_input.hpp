@@ -28,7 +28,7 @@ namespace hogwild::sgd {
 /// (1) In a column with NumberScale::is_lenient, it counts as missing and is recorded.
 ///     A value of another type also needs NumberScale::has_mixed_types, except for kTrainShare.
 ///
-/// A number with a curve is clamped for kTest and kPredict.
+/// For kTest and kPredict, a curve continues for some way beyond its range; see NumericColumn.
 enum class TableUse : std::uint8_t {
   kFit,         ///< Training rows on which the recipe is being fitted.
   kTrain,       ///< All training rows, for a given recipe whose ranges are then widened.

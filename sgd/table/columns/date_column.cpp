@@ -172,12 +172,17 @@ class DateEncoder final : public ColumnEncoder {
             has_bit(column_.calendar_baseline, value) ? 0.0F : 1.0F};
   }
 
-  /// Reports the `days` that lie far outside the training range.
+  /// Reports the `days` that lie well outside the training range.
   void count_novel(std::span<const double> days, ColumnInput& input) const {
     // Even after a few hours of training rows, tomorrow is an ordinary date.
-    constexpr double kMinWidthDays = 1.0;
+    constexpr double kMinMarginDays = 3.0;
     NumberRange range = *column_.scale.range;
-    if (!count_far_numbers(days, range, kMinWidthDays, &UnexpectedValues::novel, input)) return;
+    const auto count_beyond = [&](double widths, Occurrences UnexpectedValues::*counter) {
+      const double margin = std::max(widths * range.width(), double{kMinMarginDays});
+      return count_outside(days, range.widen(margin), counter, input);
+    };
+    if (!count_beyond(kReportedClampWidths, &UnexpectedValues::clamped)) return;
+    if (!count_beyond(kFarRangeWidths, &UnexpectedValues::novel)) return;
 
     // Time moves on, so a date is an outlier only if it is also far from the median of its batch.
     std::vector<double> known(days.begin(), days.end());
@@ -185,21 +190,20 @@ class DateEncoder final : public ColumnEncoder {
     const auto median = known.begin() + std::ssize(known) / 2;
     std::ranges::nth_element(known, median);
     range.merge({*median, *median});
-    count_far_numbers(days, range, kMinWidthDays, &UnexpectedValues::clamped_outliers, input);
+    count_beyond(kFarRangeWidths, &UnexpectedValues::clamped_outliers);
   }
 
   /// Clamps `days` to the training range. If a date outside the range has an hour, a weekday or a
   /// month that training has not seen, `lanes` gets the indicator of the clamped date instead.
   void clamp(std::span<double> days, std::span<const std::span<FeatureEntry>> lanes,
              ColumnInput& input) const {
-    if (input.use() == TableUse::kPredict) count_novel(days, input);
+    if (!is_training(input.use())) count_novel(days, input);
 
     const NumberRange range = *column_.scale.range;
     for (std::size_t row = 0; row < days.size(); ++row) {
-      const bool is_outside = days[row] < range.min || days[row] > range.max;
-      if (!is_outside) continue;
+      if (!range.excludes(days[row])) continue;
 
-      days[row] = std::clamp(days[row], range.min, range.max);
+      days[row] = range.clamp(days[row]);
       const auto nearest = find_calendar_values(days[row]);
       for (std::size_t part = 0; part < lanes.size(); ++part) {
         FeatureEntry& entry = lanes[part][row];
@@ -378,7 +382,7 @@ std::string DateColumn::describe_novel(const std::string& name, const ColumnStat
   const std::string problem =
       fmt::format("are far outside the training range of {} to {}", format_date(scale.range->min),
                   format_date(scale.range->max));
-  return describe_values(name, stats.unexpected.novel, stats.rows, problem) +
+  return describe_values(name, stats.unexpected.out_of_reach(), stats.rows, problem) +
          "; they are clamped, so a trend does not continue";
 }
 

@@ -81,8 +81,8 @@ void NumberScale::reject(ColumnInput& input, std::size_t row, const std::string&
 // Gives each row two features: the standardized number, and an indicator that it is missing (NaN).
 // Each feature is written to a lane of `block`, which is an array with one entry per row.
 void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& setup,
-                         const Expectation& expected, ColumnInput& input,
-                         FeatureBlock& block) const {
+                         const Expectation& expected, ColumnInput& input, FeatureBlock& block,
+                         std::optional<NumberRange> levels) const {
   // A larger standardized value is an error, so that sums and products still fit in a float.
   constexpr double kMaxStandardized = 1e18;
 
@@ -101,7 +101,7 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
   if (setup.is_crossed) {
     const std::span<CrossValue> crossed = block.add_cross_values(setup.index);
     for (std::size_t row = 0; row < numbers.size(); ++row) {
-      crossed[row] = {numbers[row], values[row].value};
+      crossed[row] = {levels ? levels->clamp(numbers[row]) : numbers[row], values[row].value};
     }
   }
   if (irregular == 0) return;
@@ -125,16 +125,13 @@ void NumberScale::encode(std::span<const double> numbers, const EncoderSetup& se
   }
 }
 
-bool count_far_numbers(std::span<const double> numbers, NumberRange range, double min_width,
-                       Occurrences UnexpectedValues::*counter, ColumnInput& input) {
-  // A number is far if it lies this many widths of the range outside that range.
-  constexpr double kFarRangeWidths = 3.0;
-  const double margin = kFarRangeWidths * std::max(range.max - range.min, min_width);
-  if (margin == 0.0) return false;
+bool count_outside(std::span<const double> numbers, NumberRange range,
+                   Occurrences UnexpectedValues::*counter, ColumnInput& input) {
+  if (range.width() == 0.0) return false;
 
   bool has_any = false;
   for (std::size_t row = 0; row < numbers.size(); ++row) {
-    if (numbers[row] < range.min - margin || numbers[row] > range.max + margin) {
+    if (range.excludes(numbers[row])) {
       input.count(counter, row);
       has_any = true;
     }

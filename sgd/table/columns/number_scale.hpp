@@ -68,16 +68,24 @@ struct NumberScale {
   void reject(ColumnInput& input, std::size_t row, const std::string& found,
               const Expectation& expected) const;
   /// Adds the two features of `numbers`, in which NaN is missing, and their factors for crosses.
+  /// If `levels` is set, a number outside it gets the CrossValue::position of the nearest end.
   void encode(std::span<const double> numbers, const EncoderSetup& setup,
-              const Expectation& expected, ColumnInput& input, FeatureBlock& block) const;
+              const Expectation& expected, ColumnInput& input, FeatureBlock& block,
+              std::optional<NumberRange> levels = {}) const;
 
   friend bool operator==(const NumberScale&, const NumberScale&) = default;
 };
 
-/// Adds the `numbers` of `input` that lie far outside `range` to `counter`, and returns true if
-/// there are any. The range counts as at least `min_width` wide. Without a width, no number is far.
-bool count_far_numbers(std::span<const double> numbers, NumberRange range, double min_width,
-                       Occurrences UnexpectedValues::*counter, ColumnInput& input);
+/// A number is far from a range if it lies this many widths of the range outside it.
+inline constexpr double kFarRangeWidths = 3.0;
+/// Clamping is reported if it moves a number by this many widths of the training range. The
+/// prediction then lacks that fraction of the whole trend that training has seen.
+inline constexpr double kReportedClampWidths = 0.1;
+
+/// Adds the `numbers` of `input` that lie outside `range` to `counter`, and returns true if there
+/// are any. If the range has no width, none are counted.
+bool count_outside(std::span<const double> numbers, NumberRange range,
+                   Occurrences UnexpectedValues::*counter, ColumnInput& input);
 
 /// The number that stands for a missing value.
 inline constexpr double kMissingNumber = std::numeric_limits<double>::quiet_NaN();

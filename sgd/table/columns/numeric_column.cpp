@@ -19,15 +19,27 @@ double choose_centre(const NumberStats& numbers, bool has_intercept) {
   return !has_intercept || 2 * numbers.zeros > numbers.count ? 0.0 : numbers.mean;
 }
 
+/// Returns the numbers that a curve with the training `range` follows.
+NumberRange find_reach(NumberRange range) { return range.widen(range.width() / 2.0); }
+
+/// Returns how much basis function 0 of a curve grows from the end of its training `range` to
+/// `number`. With the linear term, that continues the line through the two ends of the curve.
+double continue_rise(NumberRange range, double number) {
+  if (!range.excludes(number) || range.width() == 0.0) return 0.0;
+  return double{kSplineRise} * (number - range.clamp(number)) / range.width();
+}
+
 /// Returns the features that `column` gives to `number`, or to a missing value.
 ColumnPoint make_number_point(const NumericColumn& column, const ColumnFeatures& first,
                               std::optional<double> number) {
   ColumnPoint point = column.scale.make_point(first, number);
   if (column.knots.empty()) return point;
-  for (const auto [index, value] :
-       evaluate_spline_basis(column.knots, number.value_or(column.scale.mean))) {
-    point.features.push_back({first.listed + index, value});
+
+  auto terms = evaluate_spline_basis(column.knots, number.value_or(column.scale.mean));
+  if (number && column.scale.range) {
+    terms[0].value += static_cast<float>(continue_rise(*column.scale.range, *number));
   }
+  for (const auto [index, value] : terms) point.features.push_back({first.listed + index, value});
   return point;
 }
 
@@ -40,13 +52,16 @@ class NumericEncoder final : public ColumnEncoder {
   void encode(ColumnInput& input, FeatureBlock& block, NameProposals& /*names*/) const override {
     std::span<const double> numbers = read(input);
     const bool has_curve = !column_.knots.empty();
-    if (column_.scale.range) {
-      if (input.use() == TableUse::kPredict) count_novel(numbers, input);
-      if (has_curve && !is_training(input.use())) numbers = clamp(numbers, input);
-    }
+    const bool is_predicted = column_.scale.range && !is_training(input.use());
+    if (is_predicted) count_novel(numbers, input);
 
-    column_.scale.encode(numbers, setup_, expected_, input, block);
-    if (has_curve) add_curve(numbers, block);
+    // Training rows widen the range instead of leaving it.
+    const std::optional<NumberRange> curve_range =
+        has_curve && is_predicted ? column_.scale.range : std::nullopt;
+    if (curve_range) numbers = clamp(numbers, find_reach(*curve_range), input);
+
+    column_.scale.encode(numbers, setup_, expected_, input, block, curve_range);
+    if (has_curve) add_curve(numbers, curve_range, block);
   }
 
   void observe(ColumnInput& input, FeatureBlock& /*block*/, ColumnValues& values) const override {
@@ -82,20 +97,21 @@ class NumericEncoder final : public ColumnEncoder {
     return numbers;
   }
 
-  /// Returns `numbers` clamped to the training range. Outside that range, only the linear part of a
-  /// curve would continue, and its slope may even have another sign than the end of the curve.
-  std::span<const double> clamp(std::span<const double> numbers, ColumnInput& input) const {
-    const NumberRange range = *column_.scale.range;
+  /// Returns `numbers` clamped to `range`. An infinite number stays, and is reported later.
+  static std::span<const double> clamp(std::span<const double> numbers, NumberRange range,
+                                       ColumnInput& input) {
     const std::span<double> clamped = input.make_numbers();  // It may be `numbers` itself.
     for (std::size_t row = 0; row < numbers.size(); ++row) {
       const double number = numbers[row];
-      clamped[row] = std::isfinite(number) ? std::clamp(number, range.min, range.max) : number;
+      clamped[row] = std::isfinite(number) ? range.clamp(number) : number;
     }
     return clamped;
   }
 
   /// Adds the spline basis functions of `numbers`. A missing number counts as the mean.
-  void add_curve(std::span<const double> numbers, FeatureBlock& block) const {
+  /// If `range` is set, the curve continues beyond it.
+  void add_curve(std::span<const double> numbers, const std::optional<NumberRange>& range,
+                 FeatureBlock& block) const {
     const std::uint32_t first = setup_.features.listed;
     std::array<std::span<FeatureEntry>, kSplineLevels + 1> lanes;
     for (std::span<FeatureEntry>& lane : lanes) lane = block.add_lane(first);
@@ -106,16 +122,23 @@ class NumericEncoder final : public ColumnEncoder {
       for (std::size_t i = 0; i < terms.size(); ++i) {
         lanes[i][row] = {first + terms[i].index, terms[i].value};
       }
+      if (range) lanes[0][row].value += static_cast<float>(continue_rise(*range, numbers[row]));
     }
   }
 
-  /// Reports the `numbers` that lie far outside the training range.
+  /// Reports the `numbers` that lie far outside the training range, or beyond the reach of a curve.
   void count_novel(std::span<const double> numbers, ColumnInput& input) const {
-    const auto count_as = [&](Occurrences UnexpectedValues::*counter) {
-      return count_far_numbers(numbers, *column_.scale.range, /*min_width=*/0.0, counter, input);
-    };
-    const bool has_novel_values = count_as(&UnexpectedValues::novel);
-    if (has_novel_values && !column_.knots.empty()) count_as(&UnexpectedValues::clamped_outliers);
+    const NumberRange range = *column_.scale.range;
+    const NumberRange plausible = range.widen(kFarRangeWidths * range.width());
+    const bool has_novel_values =
+        count_outside(numbers, plausible, &UnexpectedValues::novel, input);
+    if (column_.knots.empty()) return;
+
+    const NumberRange followed = find_reach(range).widen(kReportedClampWidths * range.width());
+    count_outside(numbers, followed, &UnexpectedValues::clamped, input);
+    if (has_novel_values) {
+      count_outside(numbers, plausible, &UnexpectedValues::clamped_outliers, input);
+    }
   }
 
   const NumericColumn& column_;
@@ -166,12 +189,15 @@ void NumericColumn::describe_features(const std::string& name, const ColumnFeatu
   }
 }
 
-// Each knot, and each end of the range, gets the height of the curve there,
+// Each knot, and each end of the range and of the reach, gets the height of the curve there,
 // including the linear term.
 std::vector<ScoreLine> NumericColumn::list_score_lines(const ColumnFeatures& first) const {
   if (knots.empty()) return {};
   std::set<double> corners(knots.begin(), knots.end());
-  if (scale.range) corners.insert({scale.range->min, scale.range->max});
+  if (scale.range) {
+    const NumberRange reach = find_reach(*scale.range);
+    corners.insert({reach.min, scale.range->min, scale.range->max, reach.max});
+  }
 
   std::vector<ScoreLine> lines;
   for (const double corner : corners) {
@@ -210,11 +236,15 @@ std::vector<std::string> NumericColumn::describe_invalid(const std::string& name
 }
 
 std::string NumericColumn::describe_novel(const std::string& name, const ColumnStats& stats) const {
-  const Occurrences& novel = stats.unexpected.novel;
   const std::string problem = fmt::format("are far outside the training range of {:.7g} to {:.7g}",
                                           scale.range->min, scale.range->max);
-  return describe_values(name, novel, stats.rows, problem) +
-         (knots.empty() ? "" : "; they are clamped, so the curve does not continue");
+  const std::string values =
+      describe_values(name, stats.unexpected.out_of_reach(), stats.rows, problem);
+  if (knots.empty()) return values;
+
+  const NumberRange reach = find_reach(*scale.range);
+  return fmt::format("{}; they are clamped, as the curve continues only from {:.7g} to {:.7g}",
+                     values, reach.min, reach.max);
 }
 
 std::string NumericColumn::format_number(double number) const {

@@ -12,8 +12,13 @@
 namespace hogwild::sgd {
 
 /// A column of numbers, booleans or durations. It has the features of a NumberScale. With knots it
-/// also has evaluate_spline_basis() of the value, or of the mean if the value is missing. After
-/// training, such a value is clamped to the training range.
+/// also has evaluate_spline_basis() of the value, or of the mean if the value is missing.
+///
+/// Beyond the training range, such a curve continues with the slope between its two ends, for half
+/// of the range's width. From there on it is flat, which limits the harm of a wrong value. The
+/// slope of the last segment would rest on few rows, and that of the linear term alone is
+/// arbitrary.
+///
 /// Column describes the members.
 struct NumericColumn {
   static constexpr ColumnTraits kTraits{

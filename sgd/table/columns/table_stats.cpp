@@ -81,6 +81,7 @@ void UnexpectedValues::merge(UnexpectedValues later) {
   examples.resize(std::min(examples.size(), kMaxExamples));
   missing.merge(later.missing);
   novel.merge(later.novel);
+  clamped.merge(later.clamped);
   clamped_outliers.merge(later.clamped_outliers);
   novel_missing.merge(later.novel_missing);
   other_offset.merge(later.other_offset);

@@ -46,6 +46,13 @@ struct NumberRange {
 
   /// Widens this range to include `other`.
   void merge(NumberRange other) { *this = {std::min(min, other.min), std::max(max, other.max)}; }
+  [[nodiscard]] double width() const { return max - min; }
+  /// Returns this range with `margin` added on both sides.
+  [[nodiscard]] NumberRange widen(double margin) const { return {min - margin, max + margin}; }
+  /// Returns true if `number` lies outside. NaN does not.
+  [[nodiscard]] bool excludes(double number) const { return number < min || number > max; }
+  /// Returns the nearest number in this range. NaN stays NaN.
+  [[nodiscard]] double clamp(double number) const { return std::clamp(number, min, max); }
 
   friend bool operator==(const NumberRange&, const NumberRange&) = default;
 };
@@ -99,6 +106,9 @@ struct UnexpectedValues {
   MissingSpellings missing{};           ///< Only while fitting.
   /// In prediction: numbers and dates far outside the training range, and new categories.
   Occurrences novel{};
+  /// In prediction: values that a curve or the trend of a date has clearly stopped following. They
+  /// include the novel values of such a column.
+  Occurrences clamped{};
   /// The novel values that may be mistakes, but whose predictions look harmless after clamping.
   Occurrences clamped_outliers{};
   /// In prediction: missing numbers or dates in a column that had none in training.
@@ -106,10 +116,14 @@ struct UnexpectedValues {
   /// Local times whose offset is not the one that their column has in place of a named zone.
   Occurrences other_offset{};
 
+  /// Returns the values that are novel or clamped.
+  [[nodiscard]] const Occurrences& out_of_reach() const {
+    return clamped.count > 0 ? clamped : novel;
+  }
   /// Returns the number of predicted values about which the model has learnt nothing.
   [[nodiscard]] std::uint64_t count_unknown() const {
     // An invalid value counts as missing, so `novel_missing` includes it unless that count is 0.
-    return novel.count + std::max(novel_missing.count, invalid.count);
+    return out_of_reach().count + std::max(novel_missing.count, invalid.count);
   }
   /// Adds the values of a later part of the input.
   void merge(UnexpectedValues later);

@@ -118,7 +118,9 @@ std::vector<std::string> describe_novel_values(const Recipe& recipe, const Table
   std::vector<std::string> notes;
   for (const auto& [index, values] : stats.unexpected) {
     const Column& column = recipe.columns[index];
-    if (values.novel.count > 0) notes.push_back(column.describe_novel(stats.column(index)));
+    if (values.out_of_reach().count > 0) {
+      notes.push_back(column.describe_novel(stats.column(index)));
+    }
     if (values.novel_missing.count > 0) {
       notes.push_back(fmt::format(
           "{}; the model has learnt nothing about missing values there, so they count as {}",

@@ -49,7 +49,7 @@ def test_the_table_gives_the_scores_of_any_date_and_of_crosses(swarm, sales, has
     rows = list(itertools.product(range(FIRST_DAY - 400, FIRST_DAY + 600, 10), ["s1", "s2"], [5]))
     new = swarm.write("new.csv", ["day,shop,price\n", *(f"{to_date(days)},{shop},{x}\n" for days, shop, x in rows)])
     predicted = hogwild("predict", model, new)
-    assert "34 of 200 values are far outside the training range of 2025-02-01 to 2025-05-31" in predicted.stderr
+    assert "170 of 200 values are far outside the training range of 2025-02-01 to 2025-05-31" in predicted.stderr
     for table in written, exported:
         lines = {line["name"]: line for line in csv.DictReader(table.read_text().splitlines())}
         scores = [compute_score(lines, *row) for row in rows]
