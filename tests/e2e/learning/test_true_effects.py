@@ -231,12 +231,12 @@ def test_categories_that_min_count_drops_are_predicted_as_they_were_trained(swar
     assert predict(swarm, model, [{"seller": "s1"}, {"seller": "new"}]) == pytest.approx([0, 0], abs=1)
 
 
-def test_a_curve_ends_with_the_training_range_and_a_line_goes_on(swarm):
+def test_a_curve_ends_half_a_width_beyond_the_training_range_and_a_line_goes_on(swarm):
     rows = [{"rain": i / 10, "label": 100 - (i / 10 - 70) ** 2 / 50} for i in range(1001)]
     new = [{"rain": rain} for rain in [-50, 0, 100, 300]]
 
     below, first, last, above = predict(swarm, fit(swarm, rows, "--splines")[0], new)
-    assert (below, above) == (first, last) == pytest.approx((2, 82), abs=1)
+    assert (below, first, last, above) == pytest.approx((-38, 2, 82, 122), abs=1)
     below, first, last, above = predict(swarm, fit(swarm, rows)[0], new)
     assert above - last == pytest.approx(2 * (last - first)) == 4 * (first - below)
 

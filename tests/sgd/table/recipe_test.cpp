@@ -397,7 +397,7 @@ BOOST_AUTO_TEST_CASE(rarest_categories_beyond_the_limit_are_hashed_with_a_note) 
       "some categories are hashed, and may share a weight: c (1 of 20001 rows)"));
 }
 
-BOOST_AUTO_TEST_CASE(curve_is_flat_beyond_its_knots_and_takes_the_mean_for_a_missing_value) {
+BOOST_AUTO_TEST_CASE(curve_is_flat_beyond_its_reach_and_takes_the_mean_for_a_missing_value) {
   const Recipe recipe =
       fit_csv("x,flag,label\n1,0,0\n2,1,1\n3,1,0\n", {.has_splines = true}).recipe;
   BOOST_TEST(
@@ -405,7 +405,8 @@ BOOST_AUTO_TEST_CASE(curve_is_flat_beyond_its_knots_and_takes_the_mean_for_a_mis
   BOOST_TEST(std::get<NumericColumn>(recipe.columns[1].reading).knots.empty());
   BOOST_TEST((*valid(parse_recipe(format_recipe(recipe), "r")) == recipe));
   const RowBatch rows = transformed(recipe, "x,flag\n9,\n,\n");
-  check_entries(rows, 0, {{0, 1 / recipe.columns[0].scale()->deviation}, {3, 1.0}, {4, 2.0}});
+  // The 9 counts as 4, which is half a width beyond the range.
+  check_entries(rows, 0, {{0, 2 / recipe.columns[0].scale()->deviation}, {3, 1.0}, {4, 4.0}});
   check_entries(rows, 1, {{2, 1.0}, {3, 1.0}, {5, 2.0}});
 }
 
