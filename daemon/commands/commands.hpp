@@ -68,7 +68,7 @@ struct WatchControl {
   std::vector<http::HistoryRow> history{};
 };
 
-/// What a watcher has seen of a run.
+/// Holds the last state of a run that a watcher has seen.
 struct WatchOutcome {
   /// The exit code for the result that was printed. It is nullopt if the nodes exited without a
   /// result, or if the watch was stopped.

@@ -121,7 +121,7 @@ class Finalizer {
     }
     if (!test.is_suspicious || spec_.settings.is_forced) return true;
 
-    // Prediction clamps dates and curves to the range of the earlier rows, and training does not.
+    // Prediction clamps dates and curves at or near their earlier range, and training does not.
     // Refuse the rows only if they also contradict the model without clamping. With --init,
     // compute_sgd_weights() returns the weights of that model.
     const auto initial = std::make_shared<const Solution>(Solution{compute_sgd_weights()});

@@ -13,9 +13,10 @@ namespace hogwild::sgd {
 
 /// Applies the --init model to the new rows of an update, with the Predictor of `hogwild predict`.
 ///
-/// The encoded training rows cannot serve for this test: prediction clamps dates and curves to the
-/// old range and imputes unknown categories, whereas training must see these values as they are.
-/// The loader therefore tests its batches before it encodes them, including any held-out rows.
+/// The encoded training rows cannot serve for this test: prediction clamps dates and curves at or
+/// near the old range and imputes unknown categories, whereas training must see these values as
+/// they are. The loader therefore tests its batches before it encodes them, including any held-out
+/// rows.
 ///
 /// Thread safety: all methods may be called concurrently, for different batches.
 class InitialModelTester {

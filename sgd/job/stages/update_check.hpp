@@ -5,7 +5,7 @@
 // that are classified with confidence have almost no curvature, so the summary of the earlier rows
 // cannot resist a few absurd ones.
 //
-// Prediction clamps dates and curves to the old range, whereas training takes each value as it is.
+// Prediction clamps dates and curves at or near the old range, whereas training clamps no value.
 // Either view alone would refuse good rows: the first if a steep trend goes on, and the second if
 // it does not. So a refusal takes two steps:
 //
