@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 
-_FIRST_LINE = b"hogwild model 7"
+_FIRST_LINE = b"hogwild model 8"
 
 
 def escape(name: str) -> str:

@@ -20,7 +20,7 @@ namespace hogwild::sgd {
 namespace {
 
 constexpr std::string_view kArchiveMagic = "hogwild model ";
-constexpr std::string_view kArchiveFirstLine = "hogwild model 7\n";
+constexpr std::string_view kArchiveFirstLine = "hogwild model 8\n";
 constexpr std::size_t kCrcBytes = 4;
 
 /// Returns the CRC-32 of `bytes` as four little-endian bytes.

@@ -2,7 +2,7 @@
 
 // The container of a model file; docs/reference/formats.md lists its fields.
 //
-//   hogwild model 7\n
+//   hogwild model 8\n
 //   {"loss":"hinge","weights":{"dtype":"<f8","offset":0,"count":2},…}\n
 //   the bytes of all arrays
 //   the CRC-32 of everything above, in 4 little-endian bytes

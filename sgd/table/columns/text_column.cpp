@@ -119,7 +119,7 @@ float TermWeights::compute_min_norm(double mean_terms) const {
 void TermWeights::weigh(std::span<FeatureEntry> terms, float min_norm) const {
   double squares = 0.0;
   for (auto& [bucket, value] : terms) {
-    value *= idf_[bucket];
+    value = std::sqrt(value) * idf_[bucket];
     const bool is_common = idf_[bucket] <= max_common_idf_;
     squares += is_common ? std::pow(double{value}, 2) : 0.0;
   }

@@ -17,8 +17,9 @@ using DocumentFrequencies = std::vector<std::pair<std::uint32_t, std::uint32_t>>
 
 /// The inverse document frequencies of the hash buckets, which all text columns share.
 ///
-/// The tf-idf value of a term is tf·(ln((1 + N)/(1 + df)) + 1), where df of the N sampled texts
-/// have the term. The values of a text are then divided by their Euclidean norm.
+/// The tf-idf value of a term that occurs tf times is √tf·(ln((1 + N)/(1 + df)) + 1), where df of
+/// the N sampled texts have the term. The root keeps repeated words, as in tables or markup, from
+/// drowning the rest of a long text. The values of a text are then divided by their Euclidean norm.
 ///
 /// A new text has unseen words where a training text had rare words, and that must not change the
 /// values of its other words. Therefore terms with df < 5 do not count in the norm. Repeated rows

@@ -487,7 +487,7 @@ def test_text_features_match_the_hashing_vectorizer(tmp_path):
     assert completed.returncode == 0, completed.stderr
     counts = HashingVectorizer(n_features=2**18, alternate_sign=False, norm=None).transform(texts)
     tfidf = TfidfTransformer(norm=None).fit(counts)
-    terms = tfidf.transform(counts)
+    terms = tfidf.transform(counts.sqrt())
     average = tfidf.transform(counts.sign()).power(2).sum() / len(texts)
     norms = np.sqrt(np.maximum(np.ravel(terms.power(2).sum(axis=1)), average / 2))
     ours, _ = load_svmlight_file(str(rows), n_features=2**18, zero_based=False)

@@ -29,7 +29,7 @@ def make_model_file(weights, labels=(1, -1), loss="logistic", **fields):
     ):
         fields[name] = {"dtype": dtype, "offset": len(arrays), "count": len(values)}
         arrays += struct.pack(f"<{len(values)}{_CODES[dtype]}", *values)
-    content = b"hogwild model 7\n%b\n%b" % (
+    content = b"hogwild model 8\n%b\n%b" % (
         json.dumps({"loss": loss, "feature_count": count, **fields}).encode(),
         arrays,
     )
