@@ -92,7 +92,7 @@ std::expected<void, std::string> parse_settings(std::string_view text, DataSourc
 bool has_csv_ending(const std::string& file) {
   const std::string lower = to_lower(file);
   std::string_view name = lower;
-  for (const std::string_view suffix : {".gz", ".bz2", ".xz", ".zst"}) {
+  for (const std::string_view suffix : {".gz", ".bz2", ".xz", ".zst", ".zstd"}) {
     if (name.ends_with(suffix)) name.remove_suffix(suffix.size());
   }
   return name.ends_with(".csv") || name.ends_with(".tsv");

@@ -65,7 +65,7 @@ struct DataSource {
 /// message says what was expected.
 ///
 /// Files are read as `format` if it is given. Otherwise, names that end in `.csv` or `.tsv`
-/// (optionally followed by `.gz`, `.bz2`, `.xz` or `.zst`) are CSV; the first of several files
+/// (optionally followed by an ending such as `.gz` or `.zst`) are CSV; the first of several files
 /// decides. Row files are recognized by their magic number or by `.hwd`. All
 /// other files are svmlight text. Parquet has the format of all tables, InputFormat::kTable.
 /// `default_split` applies if the argument has no `part=`.

@@ -5,6 +5,7 @@
 #include <lzma.h>
 #include <zlib.h>
 #include <zstd.h>
+#include <zstd_errors.h>
 
 #include <algorithm>
 #include <memory>
@@ -131,10 +132,16 @@ LineReader::Decompressor begin_zstd() {
   const std::shared_ptr<ZSTD_DCtx> context(ZSTD_createDCtx(), ZSTD_freeDCtx);
   if (!context) throw std::bad_alloc();
 
+  // Large text dumps are made with `zstd --long=31`, whose window of 2 GiB is refused by default.
+  // The window takes up memory only as far as the text fills it.
+  ZSTD_DCtx_setParameter(context.get(), ZSTD_d_windowLogMax,
+                         ZSTD_dParam_getBounds(ZSTD_d_windowLogMax).upperBound);
+
   return [context](std::string_view compressed, std::span<char> buffer) -> StepResult {
     ZSTD_inBuffer in{compressed.data(), compressed.size(), 0};
     ZSTD_outBuffer out{buffer.data(), buffer.size(), 0};
     const std::size_t result = ZSTD_decompressStream(context.get(), &out, &in);
+    if (ZSTD_getErrorCode(result) == ZSTD_error_memory_allocation) throw std::bad_alloc();
     if (ZSTD_isError(result) != 0U) return corrupt(ZSTD_getErrorName(result));
     return LineReader::DecompressStep{
         .consumed = in.pos, .produced = out.pos, .has_ended_member = result == 0};
