@@ -474,19 +474,19 @@ std::vector<std::string> RecipeFitter::warnings() const {
   }
 
   // Features that were fitted only on the first rows are poor if the rows are sorted. That happens
-  // if compression keeps the sample from being spread over the files. The search for crosses also
+  // if compressed files are too long to spread the sample over them. The search for crosses also
   // reads from the start if --test holds out a fraction of the rows, which it picks by row number.
   if (searched_prefix_rows_) {
     notes.push_back(fmt::format(
         "--auto-features has drawn only on the first {} rows; if the rows are sorted, {}",
         *searched_prefix_rows_,
         is_sample_spread_ ? "give --test a file instead of a share" : "decompress the files"));
-  } else if (!is_sample_spread_ &&
-             std::ranges::any_of(list_number_uses(recipe_), &NumberUses::has_any)) {
-    notes.push_back(
-        fmt::format("the {} come from the first rows of compressed files; if the rows are sorted, "
-                    "decompress the files",
-                    recipe_.has_splines ? "knots of --splines" : "bins of --cross"));
+  }
+  if (!is_sample_spread_) {
+    notes.emplace_back(
+        "the features were fitted on a sample of the first rows, because the compressed files are "
+        "too long to read twice; if the rows are sorted, decompress the files, or divide the rows "
+        "among 64 files or more");
   }
 
   add_label_notes(recipe_, stats_, profile_.is_regression, notes);

@@ -123,31 +123,80 @@ Result<std::uint64_t> find_record_start(const std::string& path, std::uint64_t o
   }
 }
 
-/// Appends up to `count` chunks from the start of `segment` to `sample`.
-Result<void> sample_text_segment(const std::shared_ptr<const TableFile>& file,
-                                 const TextSegment& segment, std::size_t count,
-                                 TableSample& sample) {
-  TableFileReader reader(file, segment, kBytesPerPlace);
-  for (std::size_t i = 0; i < count; ++i) {
-    if (auto chunk = reader.next()) sample.chunks.push_back(std::move(*chunk));
+/// Keeps evenly spaced chunks of a stream whose length is not known in advance, and its last chunk.
+/// Whenever it is full, it drops every second chunk and doubles the spacing.
+class SpacedChunks {
+ public:
+  /// Creates a store that keeps `min_count` to 2·`min_count` chunks of a long stream.
+  explicit SpacedChunks(std::size_t min_count) : min_count_(min_count) {}
+
+  void add(TableChunk chunk) {
+    // The previous chunk may have been kept only because it was the last.
+    if (added_ > 0 && (added_ - 1) % stride_ != 0) chunks_.pop_back();
+    if (chunks_.size() == 2 * min_count_) {
+      for (std::size_t i = 1; i < min_count_; ++i) chunks_[i] = std::move(chunks_[2 * i]);
+      chunks_.resize(min_count_);
+      stride_ *= 2;
+    }
+    chunks_.push_back(std::move(chunk));
+    ++added_;
+  }
+
+  [[nodiscard]] std::vector<TableChunk> take() && { return std::move(chunks_); }
+
+ private:
+  std::size_t min_count_;
+  std::uint64_t stride_ = 1;
+  std::uint64_t added_ = 0;
+  std::vector<TableChunk> chunks_;
+};
+
+/// Appends to `sample` a chunk of the compressed file at `path` for each of `offsets`. An offset at
+/// a third of the file stands for a third of its text. Decompresses about `max_bytes` at most, and
+/// spreads the chunks over that part if the text is longer. REQUIRES: the offsets ascend from 0.
+Result<void> sample_compressed_file(const std::string& path,
+                                    const std::shared_ptr<const TableFile>& file,
+                                    const std::vector<std::uint64_t>& offsets,
+                                    std::uint64_t max_bytes, TableSample& sample) {
+  // The file cannot seek, and only its end reveals the length of its text. With two candidates per
+  // offset, one pass is enough to have a chunk near each.
+  SpacedChunks spaced(2 * offsets.size());
+  TableFileReader reader(file, {.file = path, .is_whole = true}, kBytesPerPlace);
+  std::uint64_t bytes = 0;
+  while (auto chunk = reader.next()) {
+    if (bytes > max_bytes) {
+      sample.is_spread = false;
+      break;
+    }
+    bytes += chunk->text.size();
+    spaced.add(std::move(*chunk));
+    if (offsets.size() == 1) break;  // Only the start is wanted.
+  }
+  std::vector<TableChunk> candidates = std::move(spaced).take();
+
+  const std::uint64_t last_offset = std::max<std::uint64_t>(regular_file_size(path), 2) - 1;
+  std::size_t first_unused = 0;
+  for (const std::uint64_t offset : offsets) {
+    const std::size_t index =
+        std::max(first_unused, (candidates.size() - 1) * offset / last_offset);
+    if (index >= candidates.size()) break;
+    sample.chunks.push_back(std::move(candidates[index]));
+    first_unused = index + 1;
   }
   return reader.status();
 }
 
-/// Appends to `sample` a chunk of the file at `path` near each of `offsets`. A compressed file
-/// cannot seek, and gives as many chunks from its start. REQUIRES: there is an offset.
-Result<void> sample_file(const std::string& path, const std::shared_ptr<const TableFile>& file,
-                         const std::vector<std::uint64_t>& offsets, TableSample& sample) {
+/// Appends to `sample` a chunk of the uncompressed file at `path` near each of `offsets`.
+Result<void> sample_plain_file(const std::string& path,
+                               const std::shared_ptr<const TableFile>& file,
+                               const std::vector<std::uint64_t>& offsets, TableSample& sample) {
   const std::uint64_t size = regular_file_size(path);
-  if (is_compressed_file(path)) {
-    sample.is_spread = false;
-    return sample_text_segment(file, {path, 0, size}, offsets.size(), sample);
-  }
-
   for (const std::uint64_t offset : offsets) {
     const Result<TextSegment> segment = align_to_records({path, offset, size - offset}, *file);
     if (!segment) return std::unexpected(segment.error());
-    const Result<void> done = sample_text_segment(file, *segment, /*count=*/1, sample);
+    TableFileReader reader(file, *segment, kBytesPerPlace);
+    if (auto chunk = reader.next()) sample.chunks.push_back(std::move(*chunk));
+    const Result<void>& done = reader.status();
     if (done) continue;
 
     // Malformed text in the middle of a file is left to the pass over all rows, which knows the
@@ -181,16 +230,25 @@ Result<void> sample_everything(const TableInput& input, const TableHints& hints,
   if (sample.chunks.empty()) {
     return std::unexpected(empty_table_error(input.name, hints.format, first != nullptr));
   }
-  sample.is_complete = sample.is_spread = true;
+  sample.is_complete = true;
   return {};
+}
+
+/// Returns the offset of the sample's `place` in concatenated files of `total` bytes.
+std::uint64_t locate_place(std::size_t place, std::uint64_t total, bool is_compressed) {
+  if (is_compressed) return (total - 1) * place / (kSamplePlaces - 1);
+
+  // A chunk of plain text starts at its place, so the last place lies one chunk before the end.
+  const std::uint64_t span = total - std::min<std::uint64_t>(total - 1, kBytesPerPlace);
+  return (span - 1) / (kSamplePlaces - 1) * place;
 }
 
 /// Fills `sample` from evenly spaced places of the concatenated files, which have `total` bytes.
 Result<void> sample_places(const TableInput& input, const TableHints& hints, std::uint64_t total,
-                           TableSample& sample) {
-  // The last place lies one chunk before the end.
-  const std::uint64_t span = total - std::min<std::uint64_t>(total - 1, kBytesPerPlace);
-  const std::uint64_t spacing = (span - 1) / (kSamplePlaces - 1);
+                           std::uint64_t max_decompressed_bytes, TableSample& sample) {
+  // Small files get here only if decompression has made them large.
+  const bool is_compressed =
+      total <= kMaxCompleteBytes || is_compressed_file(input.files.back().path);
 
   std::shared_ptr<const TableFile> first;
   std::uint64_t file_start = 0;
@@ -200,7 +258,7 @@ Result<void> sample_places(const TableInput& input, const TableHints& hints, std
     const std::uint64_t size = regular_file_size(file.path);
     std::vector<std::uint64_t> offsets;
     for (; place < kSamplePlaces; ++place) {
-      const std::uint64_t offset = spacing * place;
+      const std::uint64_t offset = locate_place(place, total, is_compressed);
       if (offset >= file_start + size) break;
       offsets.push_back(offsets.empty() ? 0 : offset - file_start);
     }
@@ -215,9 +273,13 @@ Result<void> sample_places(const TableInput& input, const TableHints& hints, std
     if (!head.status()) return head.status();
     if (head.file()->names.empty()) continue;  // The file has only blank lines.
     if (!first) first = head.file();
-    if (auto sampled = sample_file(file.path, head.file(), offsets, sample); !sampled) {
-      return sampled;
-    }
+
+    const std::uint64_t max_bytes = max_decompressed_bytes / kSamplePlaces * offsets.size();
+    const Result<void> sampled =
+        is_compressed_file(file.path)
+            ? sample_compressed_file(file.path, head.file(), offsets, max_bytes, sample)
+            : sample_plain_file(file.path, head.file(), offsets, sample);
+    if (!sampled) return sampled;
   }
 
   if (sample.chunks.empty()) return file_error(input.name, "no rows");
@@ -401,14 +463,18 @@ Result<TextSegment> align_to_records(const TextSegment& segment, const TableFile
   return TextSegment{segment.file, *first, *last - *first};
 }
 
-Result<TableSample> sample_table(const TableInput& input, const TableHints& hints) {
+Result<TableSample> sample_table(const TableInput& input, const TableHints& hints,
+                                 std::uint64_t max_decompressed_bytes) {
   std::uint64_t total = 0;
   for (const TableInput::File& file : input.files) total += regular_file_size(file.path);
 
-  const bool is_large = total > kMaxCompleteBytes;
-  TableSample sample{.is_spread = is_large};
-  const Result<void> done = is_large ? sample_places(input, hints, total, sample)
-                                     : sample_everything(input, hints, sample);
+  TableSample sample;
+  Result<void> done;
+  if (total <= kMaxCompleteBytes) done = sample_everything(input, hints, sample);
+  if (done && !sample.is_complete) {
+    sample.chunks.clear();
+    done = sample_places(input, hints, total, max_decompressed_bytes, sample);
+  }
   if (!done) return std::unexpected(done.error());
 
   revise_decimal_separators(hints, sample);

@@ -135,11 +135,11 @@ def test_each_csv_record_is_read_once_and_the_model_predicts_the_table(swarm, tr
 
 
 def test_a_class_that_is_not_in_the_sample_must_be_listed_in_labels(swarm):
-    # The sample takes only the start of a compressed file with more than 16 MiB of text.
+    # The sample of more than 16 MiB of text has a gap after its first 128 KiB.
     lines = [f"{row % 2},{'-' * 500},{['no', 'yes'][row % 2]}\n" for row in range(40_000)]
-    table = write(swarm, "table.csv.gz", ["x,padding,label\n", *lines, "2,-,maybe\n"])
+    table = write(swarm, "table.csv.gz", ["x,padding,label\n", *lines[:400], "2,-,maybe\n", *lines[400:]])
     arguments = ["--split", "--train", table, *SGD, "--epochs", 1]
-    swarm.launch("one", *arguments).assert_ends(3, r"table.csv.gz:40002:5: found the label \S+maybe.*--labels")
+    swarm.launch("one", *arguments).assert_ends(3, r"table.csv.gz:402:5: found the label \S+maybe.*--labels")
     node = swarm.launch("two", *arguments, "--labels", "no,yes,maybe")
     node.assert_ends()
     assert node.report()["run"]["rows"] == 40001

@@ -173,6 +173,43 @@ BOOST_AUTO_TEST_CASE(error_in_a_segment_has_the_line_of_the_file) {
   BOOST_TEST(error_message(labels).starts_with(path + ":5:1: found \"x\""));
 }
 
+BOOST_AUTO_TEST_CASE(sample_of_compressed_files_is_spread_as_far_as_the_limit_allows) {
+  constexpr int kRows = 5000;  // 40 MB
+  const auto compress_rows = [](int first, int count) {
+    std::string text = "row,padding\n";
+    const std::string padding(8000, 'x');
+    for (int row = first; row < first + count; ++row) text += fmt::format("{},{}\n", row, padding);
+    return zstd(text);
+  };
+  // Returns the last sampled row, and checks that no gap is much longer than a 64th of the rows.
+  const auto find_end = [](const TableSample& sample) {
+    BOOST_TEST(sample.chunks.size() == 64U);
+    int previous = -1;
+    for (const TableChunk& chunk : sample.chunks) {
+      for (RecordCursor records(chunk); records.next();) {
+        const int row = std::stoi(std::string(records.fields()[0]));
+        BOOST_TEST((row > previous && row < previous + kRows / 25), previous << " to " << row);
+        previous = row;
+      }
+    }
+    return previous;
+  };
+
+  write_file("whole", compress_rows(0, kRows));
+  for (int i = 0; i < 5; ++i) {
+    write_file(fmt::format("part{}", i), compress_rows(i * kRows / 5, kRows / 5));
+  }
+  for (const char* const name : {"whole", "part?"}) {
+    const TableSample sample = valid(sample_table(TableInput(temp_path(name)), {}));
+    BOOST_TEST(sample.is_spread);
+    BOOST_TEST(find_end(sample) == kRows - 1);
+  }
+
+  const TableSample half = valid(sample_table(TableInput(temp_path("whole")), {}, 20'000'000));
+  BOOST_TEST(!half.is_spread);
+  BOOST_TEST(std::abs(find_end(half) - kRows / 2) < 20);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace hogwild::sgd
