@@ -82,6 +82,53 @@ void add_numeric_class_note(const Recipe& recipe, const TableStats& stats,
   }
 }
 
+/// Returns the parts of the class `name` between `separator`s, without brackets and quotes.
+std::vector<std::string_view> split_tags(std::string_view name, char separator) {
+  constexpr std::string_view kDecoration = " []{}()'\"";
+  std::vector<std::string_view> tags;
+  while (!name.empty()) {
+    const std::string_view part = take_until(name, separator);
+    const std::size_t first = part.find_first_not_of(kDecoration);
+    if (first == std::string_view::npos) continue;
+    tags.push_back(part.substr(first, part.find_last_not_of(kDecoration) + 1 - first));
+  }
+  return tags;
+}
+
+/// Returns describe_tag_lists() for tags between `separator`s.
+std::optional<std::string> describe_separated_tags(std::span<const std::string> classes,
+                                                   char separator) {
+  struct Roles {
+    bool leads = false;    ///< True if the tag starts a list of several tags.
+    bool follows = false;  ///< True if the tag comes later in a list.
+  };
+  std::map<std::string_view, Roles> roles;
+  std::vector<std::string_view> lists;
+  for (const std::string& name : classes) {
+    const std::vector<std::string_view> tags = split_tags(name, separator);
+    if (tags.size() > 1) lists.push_back(name);
+    for (std::size_t i = 0; i < tags.size(); ++i) {
+      Roles& tag = roles[tags[i]];
+      tag.leads |= i == 0 && tags.size() > 1;
+      tag.follows |= i > 0;
+    }
+  }
+
+  // Few tags give many classes, and a tag's position depends on which others are present. The parts
+  // of names such as "Paris, France" or "red, large" stay in place. The limits are judgements.
+  constexpr std::size_t kMinLists = 3;
+  constexpr std::ptrdiff_t kMaxTagsPerMovingTag = 8;
+  const auto moving_tags = std::ranges::count_if(
+      roles, [](const auto& tag) { return tag.second.leads && tag.second.follows; });
+  if (lists.size() < kMinLists || classes.size() <= roles.size()) return std::nullopt;
+  if (kMaxTagsPerMovingTag * moving_tags < std::ssize(roles)) return std::nullopt;
+
+  return fmt::format(
+      "the {} classes look like lists of {} tags, such as {}, but each list counts as one class; "
+      "to predict several labels per row, train one model per tag, or use svmlight text",
+      classes.size(), roles.size(), quote_value(lists.front()));
+}
+
 }  // namespace
 
 std::vector<std::string> describe_invalid_values(const Recipe& recipe, const TableStats& stats) {
@@ -139,8 +186,17 @@ std::vector<std::string> describe_novel_values(const Recipe& recipe, const Table
   return notes;
 }
 
+std::optional<std::string> describe_tag_lists(std::span<const std::string> classes) {
+  for (const char separator : {',', ';', '|', ' '}) {
+    if (auto note = describe_separated_tags(classes, separator)) return note;
+  }
+  return std::nullopt;
+}
+
 void add_label_notes(const Recipe& recipe, const TableStats& stats, bool is_regression,
                      std::vector<std::string>& notes) {
+  if (auto note = describe_tag_lists(recipe.classes)) notes.push_back(std::move(*note));
+
   if (!recipe.classes.empty()) {
     add_class_spelling_notes(recipe.classes, notes);
     add_missing_label_notes(recipe, stats, notes);

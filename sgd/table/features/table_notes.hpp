@@ -1,5 +1,7 @@
 #pragma once
 
+#include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -15,6 +17,9 @@ namespace hogwild::sgd {
 /// Returns one line for each column with values unlike the training data, and for unknown labels.
 [[nodiscard]] std::vector<std::string> describe_novel_values(const Recipe& recipe,
                                                              const TableStats& stats);
+
+/// Returns a line for the user if the `classes` look like lists of tags, such as "news,sport".
+[[nodiscard]] std::optional<std::string> describe_tag_lists(std::span<const std::string> classes);
 
 /// Adds a line to `notes` for each class or target of the training rows that may be a mistake.
 void add_label_notes(const Recipe& recipe, const TableStats& stats, bool is_regression,

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "sgd/data/dataset/labels.hpp"
+#include "sgd/table/features/table_notes.hpp"
 #include "sgd/table/fitting/recipe_fitter.hpp"
 
 namespace hogwild::sgd {
@@ -166,11 +167,12 @@ Result<void> RecipeFitter::validate_class_count(std::span<const std::string> nam
   const auto is_amount = [&](const std::string& name) {
     return is_missing(name) || parse_formatted_number(name, recipe_.decimal_separator);
   };
-  const std::string advice =
+  std::string advice =
       std::ranges::all_of(names, is_amount)
           ? "numbers; expected --loss squared to predict numbers"
           : fmt::format("values in {} rows; expected --label with a column of a few classes",
                         stats_.rows);
+  if (const auto note = describe_tag_lists(names)) advice += "; " + *note;
   return error_at(
       name_, {},
       fmt::format(R"(column "{}" has {}{} different {})", is_table ? recipe_.label_column : "LABEL",
